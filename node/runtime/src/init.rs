@@ -6,6 +6,7 @@
 
 pub(crate) mod bundle;
 mod devices;
+mod hooks;
 mod kernel_mounts;
 mod masks;
 mod mount_point;
@@ -76,6 +77,13 @@ fn execute(
     };
     sys::process::reset().map_err(|error| error.to_string())?;
     join(groups)?;
+    let helper = match task {
+        Task::Start(spec) if !spec.hooks.is_empty() => match hooks::Helper::fork(spec, &last)? {
+            None => return Ok(()),
+            helper => helper,
+        },
+        _ => None,
+    };
     if let Some(profile) = &process.apparmor {
         confine_on_exec(profile)?;
     }
@@ -92,6 +100,8 @@ fn execute(
     }
     if let Some((spec, sources)) = sources {
         root::populate(spec, sources, users.as_ref())?;
+        helper.map_or(Ok(()), hooks::Helper::run)?;
+        root::finish(spec)?;
     }
     process::run(socket, process, descriptors, users)
 }

@@ -30,6 +30,7 @@ pub mod shim;
 
 // Container specs, and the protocol that carries them.
 mod apparmor;
+mod cdi;
 mod message;
 mod oci;
 mod plan;

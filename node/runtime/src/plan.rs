@@ -52,8 +52,6 @@ pub(crate) enum Error {
     NoCommand,
     #[error("user group is specified without user")]
     GroupWithoutUser,
-    #[error("CDI devices are not supported by this runtime: use containerd")]
-    CdiDevices,
     #[error("recursive read-only mounts must be read-only and private")]
     RecursiveReadOnly,
     #[error("mounts of images must be read-only")]
@@ -95,6 +93,7 @@ pub(crate) fn spec(inputs: SpecInputs<'_>) -> Result<Spec, Error> {
         masked_paths: unless(privileged, &security.masked_paths),
         read_only_paths: unless(privileged, &security.readonly_paths),
         process,
+        hooks: Vec::new(),
     };
     if let Some(map) = users::of_pod(inputs.pod).map_err(Error::Invalid)? {
         users::apply(&mut spec, map);
@@ -114,9 +113,6 @@ pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(
     user(&security, &image.user)?;
     capabilities::of(&security).map_err(Error::Invalid)?;
     mounts::image_volumes(image, config).map_err(Error::Invalid)?;
-    if !config.cdi_devices.is_empty() {
-        return Err(Error::CdiDevices);
-    }
     for mount in &config.mounts {
         let private = mount.propagation() == MountPropagation::PropagationPrivate;
         if mount.recursive_read_only && !(mount.readonly && private) {

@@ -32,6 +32,33 @@ pub(crate) struct Spec {
     pub(crate) masked_paths: Vec<String>,
     pub(crate) read_only_paths: Vec<String>,
     pub(crate) process: Process,
+    #[serde(default)]
+    pub(crate) hooks: Vec<Hook>,
+}
+
+/// An OCI hook, as CDI specs write it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct Hook {
+    pub(crate) hook_name: String,
+    pub(crate) path: String,
+    /// Including the program's name.
+    pub(crate) args: Vec<String>,
+    pub(crate) env: Vec<String>,
+    timeout: u64,
+}
+
+impl Hook {
+    /// The only kind that the built-in init runs.
+    pub(crate) const CREATE_CONTAINER: &str = "createContainer";
+    const DEFAULT_TIMEOUT_SECONDS: u64 = 60;
+
+    pub(crate) fn timeout_seconds(&self) -> u64 {
+        match self.timeout {
+            0 => Self::DEFAULT_TIMEOUT_SECONDS,
+            seconds => seconds,
+        }
+    }
 }
 
 /// A cgroup in one hierarchy.
@@ -52,6 +79,15 @@ pub(crate) struct Mount {
     /// Whether a host path is ID-mapped to the pod's user namespace.
     #[serde(default)]
     pub(crate) id_mapped: bool,
+    #[serde(default)]
+    pub(crate) restrictions: Restrictions,
+}
+
+/// The flags that the bind mount of a host path gets in addition to its source's.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Restrictions {
+    pub(crate) nosuid: bool,
+    pub(crate) noexec: bool,
 }
 
 /// The source of a mount.

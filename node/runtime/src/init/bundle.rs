@@ -20,7 +20,7 @@ use rustix::thread::{LinkNameSpaceType, UnshareFlags};
 use super::{Failure, explain, join, process, root, rootfs};
 use crate::oci::Bundle;
 use crate::oci::config::{self, Bind};
-use crate::spec::{Identity, Mount, Source, Spec};
+use crate::spec::{Identity, Mount, Restrictions, Source, Spec};
 use crate::wire;
 
 /// The mount point of the scratch tmpfs. Every container gets this directory anyway.
@@ -94,6 +94,7 @@ fn stage(spec: &Spec, host: OwnedFd) -> Result<Staged, Failure> {
         ..spec.clone()
     };
     root::populate(&staging, root::enter(&staging, host, None)?, None)?;
+    root::finish(&staging)?;
     let root = rootfs::open()?;
     let clone = |locate: &Option<String>| {
         let tree = locate
@@ -131,6 +132,7 @@ fn scratch() -> Mount {
         },
         read_only: false,
         id_mapped: false,
+        restrictions: Restrictions::default(),
     }
 }
 

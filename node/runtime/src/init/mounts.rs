@@ -104,6 +104,8 @@ fn make_one(root: &Root, mount: &Mount, tree: &OwnedFd) -> io::Result<()> {
             let mut flags = MountFlags::empty();
             flags.set(MountFlags::RDONLY, mount.read_only);
             flags.set(MountFlags::NODEV, !devices);
+            flags.set(MountFlags::NOSUID, mount.restrictions.nosuid);
+            flags.set(MountFlags::NOEXEC, mount.restrictions.noexec);
             if !flags.is_empty() {
                 restrict(&path_of(tree), flags)?;
             }

@@ -105,6 +105,7 @@ pub(super) fn enter(
 }
 
 /// Makes the mounts and devices in the root. The process must be in the container's PID namespace, for `/proc`.
+/// [`finish`] follows.
 pub(super) fn populate(
     spec: &Spec,
     mut sources: Sources,
@@ -121,17 +122,22 @@ pub(super) fn populate(
     mounts::make(&root, spec, sources.trees, &sources.groups)?;
     devices::make(&root, spec)?;
     masks::apply(&root, spec)?;
+    rustix::process::chdir("/").map_err(|error| explain("enter", "/", error.into()))
+}
+
+/// Makes a populated root read-only if the spec says so.
+pub(super) fn finish(spec: &Spec) -> Result<(), Failure> {
     if spec.read_only {
         // Later it could not be created. If this fails, the process reports that it cannot enter it.
-        _ = root.create(&spec.process.directory, true);
+        _ = rootfs::open()?.create(&spec.process.directory, true);
         rootfs::restrict(Path::new("/"), MountFlags::RDONLY)
             .map_err(|error| explain("restrict mount", "/", error))?;
     }
     rustix::process::umask(Mode::WGRP | Mode::WOTH);
-    rustix::process::chdir("/").map_err(|error| explain("enter", "/", error.into()))
+    Ok(())
 }
 
-fn switch(namespace: BorrowedFd<'_>) -> Result<(), Failure> {
+pub(super) fn switch(namespace: BorrowedFd<'_>) -> Result<(), Failure> {
     move_into_link_name_space(namespace, Some(LinkNameSpaceType::Mount))
         .map_err(|error| explain("enter", "a mount namespace", error.into()))
 }

@@ -54,6 +54,18 @@ pub(crate) fn container(
             "rootfsPropagation": root_propagation(spec),
         },
     });
+    for hook in &spec.hooks {
+        let args = if hook.args.is_empty() {
+            std::slice::from_ref(&hook.path)
+        } else {
+            hook.args.as_slice()
+        };
+        let entry = json!({"path": hook.path, "args": args, "env": hook.env, "timeout": hook.timeout_seconds()});
+        match &mut config["hooks"][&hook.hook_name] {
+            Value::Array(entries) => entries.push(entry),
+            missing => *missing = json!([entry]),
+        }
+    }
     if let Some(profile) = &options.seccomp {
         config["linux"]["seccomp"] = profile.clone();
     }

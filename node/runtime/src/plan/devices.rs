@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::capabilities;
-use crate::spec::{Mount, Propagation, Source, Spec};
+use crate::spec::{Mount, Propagation, Restrictions, Source, Spec};
 
 /// Makes the container's own nodes in `/dev` the only usable ones: its root and volumes are mounted
 /// `nodev`, and it loses `CAP_MKNOD`.
@@ -34,5 +34,6 @@ pub(crate) fn bind_from_host(spec: &mut Spec) {
         target: device.path,
         read_only: false,
         id_mapped: false,
+        restrictions: Restrictions::default(),
     }));
 }

@@ -9,7 +9,7 @@ use proto::cri::{
 };
 
 use crate::image::{Config, Image};
-use crate::spec::{Mount, Propagation, Source};
+use crate::spec::{Mount, Propagation, Restrictions, Source};
 
 /// Each volume of an image costs a mount and a descriptor.
 const IMAGE_VOLUMES_MAX: usize = 256;
@@ -88,6 +88,7 @@ fn host(target: &str, source: &Path, read_only: bool) -> Mount {
         },
         read_only,
         id_mapped: false,
+        restrictions: Restrictions::default(),
     }
 }
 
@@ -102,6 +103,7 @@ fn default_mounts(privileged: bool) -> Vec<Mount> {
         },
         read_only: target == "/sys" && !privileged,
         id_mapped: false,
+        restrictions: Restrictions::default(),
     };
     let terminals = "newinstance,ptmxmode=0666,mode=0620,gid=5";
     vec![
@@ -115,6 +117,7 @@ fn default_mounts(privileged: bool) -> Vec<Mount> {
             source: Source::Groups,
             read_only: !privileged,
             id_mapped: false,
+            restrictions: Restrictions::default(),
         },
     ]
 }
@@ -133,6 +136,7 @@ fn requested(config: &ContainerConfig, volumes: &[Arc<Image>]) -> Vec<Mount> {
         },
         read_only: mount.readonly || mount.image.is_some(),
         id_mapped: !mount.uid_mappings.is_empty(),
+        restrictions: Restrictions::default(),
     };
     let mut mounts: Vec<Mount> = config.mounts.iter().map(&mut mount).collect();
     mounts.sort_by_key(|mount| mount.target.matches('/').count());
@@ -153,7 +157,7 @@ fn host_source(mount: &proto::cri::Mount) -> Source {
 }
 
 /// Makes a path absolute, without trailing or repeated slashes.
-fn clean(path: &str) -> String {
+pub(crate) fn clean(path: &str) -> String {
     let parts = path
         .split('/')
         .filter(|part| !part.is_empty() && *part != ".");

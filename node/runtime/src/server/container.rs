@@ -12,15 +12,29 @@ use super::{
 };
 use crate::image::Image;
 use crate::message::{self, End, PidNamespace, Request, Running};
-use crate::mode;
 use crate::oci::{self, gvisor};
 use crate::plan::{self, SpecInputs, mounts::namespaces};
 use crate::spec::Spec;
+use crate::{cdi, mode};
 
 /// The exit code of a container whose program could not be started.
 const START_ERROR: i32 = 128;
 
 impl Runtime {
+    /// Resolves CDI devices before a container is created: a failed start would count as a run.
+    pub(super) async fn check_cdi_devices(
+        &self,
+        pod: &str,
+        config: &ContainerConfig,
+    ) -> Result<(), Error> {
+        let names = cdi::requested(config);
+        if !names.is_empty() {
+            let pod = self.pod(pod)?.record.lock().clone();
+            containment::detached(move || devices::cdi_edits(&pod, &names)).await??;
+        }
+        Ok(())
+    }
+
     /// Creates a container without starting it.
     pub(super) fn create_container(
         &self,
@@ -233,6 +247,7 @@ impl Runtime {
             filters: crate::seccomp::filters(&security).map_err(Error::failed)?,
         })
         .map_err(Error::invalid)?;
+        devices::cdi_edits(pod, &cdi::requested(&record.config))?.apply(&mut spec);
         spec.process.apparmor = apparmor_profile(pod, &record.config)?;
         propagation::check(&record.id, &spec).map_err(Error::failed)?;
         spec.groups = self.tree.create(&path, &resources)?;

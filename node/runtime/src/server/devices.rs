@@ -7,9 +7,10 @@ use std::path::Path;
 
 use proto::cri::ContainerConfig;
 
+use super::{Error, store};
 use crate::rootless::in_user_namespace;
-use crate::spec::{Device, Spec};
-use crate::{cgroup, plan};
+use crate::spec::{Device, Hook, Spec};
+use crate::{cdi, cgroup, plan};
 
 /// The character devices that every container has, with their major and minor numbers.
 const DEFAULT_DEVICES: [(&str, u32, u32); 6] = [
@@ -73,6 +74,34 @@ pub(super) fn all(config: &ContainerConfig, privileged: bool) -> io::Result<Vec<
         }
     }
     Ok(devices)
+}
+
+/// The edits for a container's CDI devices, if its pod's runtime can apply them.
+pub(super) fn cdi_edits(pod: &store::Pod, names: &[String]) -> Result<cdi::Edits, Error> {
+    let edits = cdi::resolve(names, &cdi::DIRECTORIES).map_err(Error::failed)?;
+    let has_hooks = !edits.hooks.is_empty();
+    if pod.is_gvisor && (has_hooks || edits.has_nodes()) {
+        return Err(Error::invalid(
+            "gVisor does not support the device nodes and hooks of CDI devices",
+        ));
+    }
+    if pod.protocol < 4 && (has_hooks || !edits.mounts.is_empty()) {
+        return Err(Error::failed(
+            "the pod was started by a version of Pintle without CDI support: recreate the pod",
+        ));
+    }
+    if !pod.is_external
+        && let Some(hook) = edits
+            .hooks
+            .iter()
+            .find(|it| it.hook_name != Hook::CREATE_CONTAINER)
+    {
+        return Err(Error::invalid(format!(
+            "the built-in runtime does not run the {} hook {} of a CDI device: use a RuntimeClass with runc or crun",
+            hook.hook_name, hook.path
+        )));
+    }
+    Ok(edits)
 }
 
 /// Restricts a container, whose cgroups exist, to the devices in its spec, unless it is privileged.
