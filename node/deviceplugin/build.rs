@@ -1,11 +1,13 @@
-//! Compiles the .proto file with protox, so that no `protoc` has to be installed.
+//! Compiles the .proto files with protox, so that no `protoc` has to be installed.
 
 /// The messages that the kubelet stores in its checkpoint.
-const STORED: [&str; 4] = [
-    "ContainerAllocateResponse",
-    "Mount",
-    "DeviceSpec",
-    "CdiDevice",
+const STORED: [&str; 6] = [
+    ".v1beta1.ContainerAllocateResponse",
+    ".v1beta1.Mount",
+    ".v1beta1.DeviceSpec",
+    ".v1beta1.CdiDevice",
+    ".k8s.io.kubelet.pkg.apis.dra.v1.Claim",
+    ".k8s.io.kubelet.pkg.apis.dra.v1.Device",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -13,8 +15,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut builder = tonic_prost_build::configure().btree_map(".");
     for message in STORED {
         let derive = "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]";
-        builder = builder.type_attribute(format!(".v1beta1.{message}"), derive);
+        builder = builder.type_attribute(message, derive);
     }
-    builder.compile_fds(protox::compile(["v1beta1.proto"], ["proto"])?)?;
+    builder.compile_fds(protox::compile(["v1beta1.proto", "dra.proto"], ["proto"])?)?;
     Ok(())
 }

@@ -8,6 +8,11 @@
 
 tonic::include_proto!("v1beta1");
 
+/// The node service of drivers for dynamic resource allocation.
+pub mod dra {
+    tonic::include_proto!("k8s.io.kubelet.pkg.apis.dra.v1");
+}
+
 /// The API version in a [`RegisterRequest`].
 pub const VERSION: &str = "v1beta1";
 /// The health of a [`Device`] that may be allocated.

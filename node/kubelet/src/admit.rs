@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 use reconcile::taints::is_tolerated;
 
 use crate::evicted;
-use crate::pod::{PodExt, is_critical, is_static};
+use crate::pod::{PodExt, is_claimed, is_critical, is_static};
 use crate::resources::{self, Class, List};
 use crate::sysctls::Allowlist;
 use crate::worker_state::Failure;
@@ -103,6 +103,9 @@ fn check_resources(
         return Err(insufficient("pods", 1, count, max_pods));
     }
     for (name, requested) in resources::requests(pod) {
+        if is_claimed(pod, &name) {
+            continue;
+        }
         let of = |list| match name.as_str() {
             "cpu" => resources::milli(list, &name),
             _ => resources::whole(list, &name),
@@ -114,7 +117,10 @@ fn check_resources(
             // It belongs to the cluster, not to a node.
             (true, None) => continue,
         };
-        let others = others.iter().map(|other| resources::requests(other));
+        let others = others
+            .iter()
+            .filter(|other| !is_claimed(other, &name))
+            .map(|other| resources::requests(other));
         let used = others
             .filter_map(|requests| requests.get(&name).copied())
             .sum();

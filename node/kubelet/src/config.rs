@@ -1,6 +1,7 @@
 //! A kubelet's whole configuration.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -28,6 +29,7 @@ pub struct Config {
     /// Where an issued serving certificate is kept, if not in `pki` in the root directory.
     pub(crate) cert_dir: Option<PathBuf>,
     pub(crate) log_links: Option<LogLinks>,
+    pub(crate) external_ips: Vec<IpAddr>,
 }
 
 /// The restrictions that the HTTPS server enforces.
@@ -39,6 +41,15 @@ pub(crate) struct Hardening {
 }
 
 impl Config {
+    /// Reports these as the Node's `ExternalIP` addresses.
+    #[must_use]
+    pub fn with_external_ips(self, ips: Vec<IpAddr>) -> Self {
+        Self {
+            external_ips: ips,
+            ..self
+        }
+    }
+
     /// Keeps a link to each container's log in `directory`, as in `/var/log/containers`. `pod_logs` is the path under
     /// which their readers find [`Settings::pod_logs_dir`].
     pub fn link_logs(&mut self, directory: PathBuf, pod_logs: PathBuf) {
@@ -95,6 +106,7 @@ impl From<Settings> for Config {
             tuning: Tuning::default(),
             cert_dir: None,
             log_links: None,
+            external_ips: Vec::new(),
         }
     }
 }

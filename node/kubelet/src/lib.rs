@@ -47,6 +47,7 @@ pub mod volume;
 mod config;
 mod csi_state;
 mod devices;
+mod dra;
 mod image;
 mod log_links;
 mod pod_files;

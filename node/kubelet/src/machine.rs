@@ -45,9 +45,21 @@ impl Machine {
         }
         capacity.extend(huge_pages());
         let allocatable = allocatable(&capacity, settings);
-        let mut ips: Vec<String> = settings.node_ips.iter().map(IpAddr::to_string).collect();
+        let resolve = |ip: &IpAddr| {
+            if ip.is_unspecified() {
+                address(ip.is_ipv6())
+            } else {
+                *ip
+            }
+        };
+        let mut ips: Vec<String> = settings
+            .node_ips
+            .iter()
+            .map(|ip| resolve(ip).to_string())
+            .collect();
+        ips.dedup();
         if ips.is_empty() {
-            ips.push(address().to_string());
+            ips.push(address(false).to_string());
         }
         Self {
             capacity,
@@ -133,13 +145,21 @@ fn huge_pages() -> List {
     sizes.collect()
 }
 
-/// The source address of the default route. No packet is sent.
-fn address() -> IpAddr {
-    let found = UdpSocket::bind("0.0.0.0:0").and_then(|socket| {
-        socket.connect("192.0.2.1:9")?;
-        socket.local_addr()
+/// The source address of the default route of the preferred family, or else of the other. No packet is sent.
+fn address(prefers_ipv6: bool) -> IpAddr {
+    let mut routes = [("0.0.0.0:0", "192.0.2.1:9"), ("[::]:0", "[2001:db8::1]:9")];
+    if prefers_ipv6 {
+        routes.reverse();
+    }
+    let found = routes.into_iter().find_map(|(local, remote)| {
+        let socket = UdpSocket::bind(local).ok()?;
+        socket.connect(remote).ok()?;
+        match socket.local_addr().ok()?.ip() {
+            IpAddr::V6(ip) if ip.is_unicast_link_local() || ip.is_loopback() => None,
+            ip => Some(ip),
+        }
     });
-    found.map_or(IpAddr::from([127, 0, 0, 1]), |address| address.ip())
+    found.unwrap_or(IpAddr::from([127, 0, 0, 1]))
 }
 
 fn info(runtime: &str) -> NodeSystemInfo {

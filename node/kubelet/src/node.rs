@@ -189,6 +189,10 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
         address: address.to_owned(),
     };
     let ips = machine.ips.iter().map(|ip| address("InternalIP", ip));
+    let external = shared
+        .external_ips
+        .iter()
+        .map(|ip| address("ExternalIP", &ip.to_string()));
     let name = address("Hostname", &shared.settings.node_name);
     let (mut capacity, mut allocatable) = (machine.capacity.clone(), machine.allocatable.clone());
     (shared.devices).add_resources(&mut capacity, &mut allocatable);
@@ -196,8 +200,9 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
     let is_uninitialized = stored.addresses.as_ref().is_none_or(Vec::is_empty);
     let sets_addresses = !shared.tuning.has_cloud_provider
         || (is_uninitialized && !shared.settings.node_ips.is_empty());
+    let addresses = sets_addresses.then(|| ips.chain(external).chain([name]).collect());
     let mut status = NodeStatus {
-        addresses: sets_addresses.then(|| ips.chain([name]).collect()),
+        addresses,
         allocatable: Some(allocatable),
         capacity: Some(capacity),
         conditions: Some(conditions),

@@ -149,6 +149,19 @@ pub fn addresses(sandbox: &PodSandboxStatus) -> Vec<String> {
         .collect()
 }
 
+/// Keeps one address of each family, as the API demands, and puts that of the node's primary family first.
+pub(crate) fn order_addresses(sandbox: &mut PodSandboxStatus, host_ips: &[String]) {
+    let prefers_ipv6 = host_ips.first().is_some_and(|ip| ip.contains(':'));
+    let mut ips = addresses(sandbox);
+    ips.sort_by_key(|ip| ip.contains(':') != prefers_ipv6);
+    ips.dedup_by_key(|ip| ip.contains(':'));
+    if let Some(network) = &mut sandbox.network {
+        let mut ips = ips.into_iter();
+        network.ip = ips.next().unwrap_or_default();
+        network.additional_ips = ips.map(|ip| proto::cri::PodIp { ip }).collect();
+    }
+}
+
 /// Converts a CRI timestamp in nanoseconds; `None` for zero.
 #[must_use]
 pub fn time(nanoseconds: i64) -> Option<Timestamp> {

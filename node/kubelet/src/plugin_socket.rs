@@ -16,6 +16,8 @@ use tonic::{Code, Response, Status};
 pub(crate) const MAX_RESPONSE: usize = 64 << 10;
 /// The maximum length of a plugin's text in Events and logs, in characters.
 const MAX_MESSAGE: usize = 768;
+/// The maximum length of a driver's name.
+pub(crate) const MAX_NAME: usize = 63;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A failed call.
@@ -88,6 +90,23 @@ pub(crate) async fn call<T>(
         Ok(response) => Ok(response?.into_inner()),
         Err(_) => Err(Status::deadline_exceeded("context deadline exceeded").into()),
     }
+}
+
+/// The socket that the plugin at `registration` has announced, if that is a valid path.
+pub(crate) fn endpoint(registration: &Path, announced: &str) -> Option<PathBuf> {
+    match announced.trim_start_matches("unix://") {
+        "" => Some(registration.to_owned()),
+        path => (path.starts_with('/') && truncate(path) == path).then(|| path.into()),
+    }
+}
+
+/// Whether a CSI or DRA driver may have this name, which becomes part of paths and URLs.
+pub(crate) fn is_driver_name(name: &str) -> bool {
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+        !label.is_empty() && label.trim_matches('-') == label && label.bytes().all(is_allowed)
+    };
+    name.len() <= MAX_NAME && name.split('.').all(is_label)
 }
 
 /// The beginning of a text that a plugin has chosen.

@@ -5,7 +5,8 @@
 //! socket is removed or replaced ─▶ csi::deregister
 //! ```
 //!
-//! Each socket has a task of its own, so a plugin that hangs delays no other. Only CSI drivers are accepted.
+//! Each socket has a task of its own, so a plugin that hangs delays no other. A DRA driver goes to [`crate::dra`] after the
+//! same handshake.
 
 mod directory;
 
@@ -21,6 +22,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::csi::{self, Driver};
 use crate::csi_state::Error;
+use crate::dra::Plugin;
 use crate::plugin_socket;
 use crate::shared::Shared;
 use directory::{Directory, Socket};
@@ -64,14 +66,20 @@ async fn keep_registered(shared: Arc<Shared>, path: PathBuf, removed: Cancellati
     let mut driver = None;
     let registering = async {
         let mut backoff = INITIAL_BACKOFF;
-        while let Err(error) = register(&shared, &path, &mut driver).await {
-            shared.failures.transient(ACTION, path.display(), error);
+        loop {
+            match register(&shared, &path, &mut driver).await {
+                Ok(plugin) => break plugin,
+                Err(error) => shared.failures.transient(ACTION, path.display(), error),
+            }
             tokio::time::sleep(backoff).await;
             backoff = MAX_BACKOFF.min(backoff * 2);
         }
-        shared.failures.clear(ACTION, path.display());
     };
-    removed.run_until_cancelled(registering).await;
+    let plugin = removed.run_until_cancelled(registering).await.flatten();
+    shared.failures.clear(ACTION, path.display());
+    if let Some(plugin) = plugin {
+        shared.claims.serve(plugin, removed.cancelled()).await;
+    }
     removed.cancelled().await;
     if let Some(driver) = driver {
         csi::deregister(&shared, &driver).await;
@@ -79,12 +87,12 @@ async fn keep_registered(shared: Arc<Shared>, path: PathBuf, removed: Cancellati
 }
 
 /// Performs the handshake. `driver` is set as soon as there may be something to deregister. A plugin that can never
-/// be accepted is rejected once, which counts as success.
+/// be accepted is rejected once, which counts as success. Returns the plugin if it is a DRA driver.
 async fn register(
     shared: &Shared,
     path: &Path,
     driver: &mut Option<Arc<Driver>>,
-) -> Result<(), Error> {
+) -> Result<Option<Plugin>, Error> {
     let channel = plugin_socket::connect(path).await?;
     let mut client =
         RegistrationClient::new(channel).max_decoding_message_size(plugin_socket::MAX_RESPONSE);
@@ -93,9 +101,21 @@ async fn register(
         csi::deregister(shared, &earlier).await;
         *driver = None;
     }
-    let registered = match accept(&shared.settings.root_dir, path, &info) {
-        Ok(accepted) => csi::register(shared, driver.insert(Arc::new(accepted))).await,
-        Err(message) => Err(Error::Invalid(message)),
+    let registered = match info.r#type.as_str() {
+        "CSIPlugin" => match Driver::new(&shared.settings.root_dir, path, &info) {
+            Ok(accepted) => csi::register(shared, driver.insert(Arc::new(accepted)))
+                .await
+                .map(|()| None),
+            Err(message) => Err(Error::Invalid(message)),
+        },
+        "DRAPlugin" => Plugin::new(path, &info)
+            .map(Some)
+            .map_err(|error| Error::Invalid(error.to_string())),
+        other => Err(Error::Invalid(format!(
+            "plugin type {:?} is not supported: only CSI and DRA drivers register in {REGISTRY}; device plugins \
+             register at device-plugins/kubelet.sock",
+            plugin_socket::truncate(other)
+        ))),
     };
     if let Err(error) = &registered {
         tracing::warn!(socket = %path.display(), error = error.to_string(), "failed to register plugin");
@@ -109,21 +129,10 @@ async fn register(
             .unwrap_or_default(),
     };
     let notified = plugin_socket::call(TIMEOUT, client.notify_registration_status(status)).await;
-    if driver.is_none() {
-        return Ok(());
+    if driver.is_none() && registered.is_err() {
+        return Ok(None);
     }
-    registered?;
+    let plugin = registered?;
     notified?;
-    Ok(())
-}
-
-fn accept(root: &Path, path: &Path, info: &PluginInfo) -> Result<Driver, String> {
-    if info.r#type != "CSIPlugin" {
-        return Err(format!(
-            "plugin type {:?} is not supported: only CSI drivers register in {REGISTRY}; device plugins register at \
-             device-plugins/kubelet.sock, and dynamic resource allocation is not implemented",
-            plugin_socket::truncate(&info.r#type)
-        ));
-    }
-    Driver::new(root, path, info)
+    Ok(plugin)
 }

@@ -183,6 +183,17 @@ pub(crate) fn is_critical(pod: &Pod) -> bool {
             .is_some_and(|priority| priority >= SYSTEM_CRITICAL_PRIORITY)
 }
 
+/// Whether the scheduler has satisfied an extended resource of the pod with a ResourceClaim. It does so only on nodes
+/// where no device plugin offers the resource.
+pub(crate) fn is_claimed(pod: &Pod, resource: &str) -> bool {
+    let status = pod.status().extended_resource_claim_status.as_ref();
+    status.is_some_and(|it| {
+        it.request_mappings
+            .iter()
+            .any(|it| it.resource_name == resource)
+    })
+}
+
 /// Converts an ephemeral container to a `Container`, whose fields it shares.
 fn as_container(container: &EphemeralContainer) -> Container {
     let EphemeralContainer {

@@ -122,6 +122,7 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), Fa
         tuning,
         cert_dir: options.cert_dir.clone(),
         log_links: None,
+        external_ips: Vec::new(),
         hardening: hardening?,
         settings,
         pod_pids_limit,

@@ -21,6 +21,7 @@ use crate::config::Config;
 use crate::cri::Cri;
 use crate::csi_state::Csi;
 use crate::devices::{self, DeviceManager};
+use crate::dra::ClaimManager;
 use crate::events::Recorder;
 use crate::hooks::{Hooks, NoHooks};
 use crate::image::Images;
@@ -213,6 +214,7 @@ async fn run(
         () = evict::run(&shared, &workers) => {}
         () = serve_device_plugins(&shared) => {}
         () = plugins::watch(&shared) => {}
+        () = shared.claims.run(&shared.client, &shared.settings.node_name, &shared.failures) => {}
         () = csi::run(&shared) => {}
         () = rotate::run(&shared) => {}
         () = pleg::run(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
@@ -252,6 +254,8 @@ fn share(
     Shared {
         csi: Csi::restore(&settings.root_dir),
         devices: DeviceManager::load(&settings.root_dir, &machine.info.boot_id),
+        claims: ClaimManager::load(&settings.root_dir, &machine.info.boot_id),
+        external_ips: config.external_ips,
         qos: QosWeights::new(&machine.allocatable),
         limits: NodeLimits::new(&settings, machine.memory, config.pod_pids_limit),
         cleanups: Cleanups::default(),
@@ -278,14 +282,17 @@ fn share(
     }
 }
 
-/// Watches this Node, and passes its pod CIDR to the runtime.
+/// Watches this Node, and passes its pod CIDRs to the runtime.
 async fn watch_node(shared: &Shared, store: Store<Node>) {
     let api: Api<Node> = Api::all(shared.client.clone());
     let field = format!("metadata.name={}", shared.settings.node_name);
     let cidr = tokio::sync::watch::Sender::new(shared.settings.pod_cidr.clone());
     let on_change = |change: Change<Node>| {
         if let Change::Applied(_, node) = change {
-            let assigned = node.spec.as_ref().and_then(|spec| spec.pod_cidr.clone());
+            let assigned = node.spec.as_ref().and_then(|spec| match &spec.pod_cidrs {
+                Some(all) if !all.is_empty() => Some(all.join(",")),
+                _ => spec.pod_cidr.clone(),
+            });
             let assigned = assigned.filter(|assigned| !assigned.is_empty());
             if let Some(assigned) = assigned {
                 cidr.send_if_modified(|known| {
@@ -394,6 +401,7 @@ async fn watch_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, 
                 };
                 clean::clean(&shared, is_known).await;
                 shared.devices.release(|uid| !is_known(uid));
+                shared.claims.release_orphans(is_known);
             });
         }
     };

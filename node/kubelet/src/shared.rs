@@ -1,5 +1,6 @@
 //! State and clients shared by all pod workers.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
@@ -15,6 +16,7 @@ use crate::config::Tuning;
 use crate::cri::Cri;
 use crate::csi_state::Csi;
 use crate::devices::DeviceManager;
+use crate::dra::ClaimManager;
 use crate::events::Recorder;
 use crate::hooks::Hooks;
 use crate::image::Images;
@@ -41,12 +43,16 @@ pub(crate) struct Shared {
     pub(crate) runtime: String,
     /// The node's capacity, addresses and system info.
     pub(crate) machine: Machine,
+    /// The node's ExternalIP addresses.
+    pub(crate) external_ips: Vec<IpAddr>,
     /// The node's pressure conditions.
     pub(crate) pressures: Pressures,
     /// CSI drivers and volumes.
     pub(crate) csi: Csi,
     /// The devices of device plugins.
     pub(crate) devices: Arc<DeviceManager>,
+    /// DRA drivers and prepared ResourceClaims.
+    pub(crate) claims: ClaimManager,
     /// The CPU weights of the QoS cgroups.
     pub(crate) qos: QosWeights,
     /// The limits that protect the node from its pods.

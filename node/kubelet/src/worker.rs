@@ -33,7 +33,7 @@ use tonic::Status;
 use crate::objects::Watched;
 use crate::observed::RuntimePodStatus;
 use crate::plan::{Cause, Plan, Step, plan};
-use crate::pod::PodExt;
+use crate::pod::{PodExt, is_terminal_phase};
 use crate::pod_certificates::PodCertificates;
 use crate::probe::Probes;
 use crate::references::Values;
@@ -81,6 +81,7 @@ pub(crate) struct Worker {
     values: Values,
     volumes: VolumeManager,
     setup_backoff: Backoff,
+    claim_backoff: Backoff,
     /// When a token or certificate is due, or a volume that has failed.
     next_refresh: Option<Timestamp>,
     /// The IDs of containers that were stopped in order to be restarted.
@@ -136,6 +137,7 @@ impl Worker {
             values: Values::default(),
             volumes: VolumeManager::default(),
             setup_backoff: Backoff::default(),
+            claim_backoff: Backoff::default(),
             next_refresh: None,
             killed: BTreeSet::new(),
             is_terminating: false,
@@ -282,9 +284,8 @@ impl Worker {
         self.record_backoffs(pod, &steps);
         // Kubernetes stops and starts a changed container in one sync, so the pod does not become unready in between.
         let starts = steps.iter().any(|it| matches!(it, Step::Start { .. }));
-        if !(self.is_replacing && starts) {
-            self.update_status(pod, &observed, false);
-        }
+        let is_restarting = self.is_replacing && starts;
+        let has_ended = !is_restarting && self.update_status(pod, &observed, false);
         // With a readiness probe it would be unready anyway, and must not stay ready during a long pull.
         let is_probed = |name: &str| {
             pod.member(name)
@@ -293,7 +294,7 @@ impl Worker {
         let replaces = |step: &Step| matches!(step, Step::Kill { cause: Cause::Other, name, .. } if !is_probed(name));
         self.is_replacing = steps.iter().any(replaces);
         // A pod also fails if the runtime has lost a container that may not run twice.
-        if finished || self.is_reported_terminal(pod) {
+        if finished || has_ended || self.is_reported_terminal(pod) {
             self.is_terminating = true;
             return Next::Again;
         }
@@ -426,8 +427,8 @@ impl Worker {
         }
     }
 
-    /// Computes and reports the pod's status.
-    fn update_status(&self, pod: &Pod, observed: &RuntimePodStatus, is_over: bool) {
+    /// Computes and reports the pod's status. Returns whether the computed phase is terminal.
+    fn update_status(&self, pod: &Pod, observed: &RuntimePodStatus, is_over: bool) -> bool {
         let known = self.shared.table.newest(pod.uid());
         let previous = known.as_ref().map_or(pod.status(), |(pod, _)| pod.status());
         let mut status = status::status(&StatusInputs {
@@ -446,8 +447,17 @@ impl Worker {
         }
         self.report_resize(pod, observed, previous, &mut status);
         self.shared.devices.add_health(pod.uid(), &mut status);
+        self.shared.claims.add_health(pod, &mut status, &self.wake);
         evicted::mark_disruption(pod, &mut status, Timestamp::now());
+        let has_ended = is_terminal_phase(status.phase.as_deref());
+        // The claims of a terminal pod are deallocated, so its devices must be unprepared first.
+        if has_ended && !pod.is_terminal() && self.shared.claims.is_used_by(pod.uid()) {
+            status.phase.clone_from(&previous.phase);
+            status.reason.clone_from(&previous.reason);
+            status.message.clone_from(&previous.message);
+        }
         self.shared.update_status(pod.uid(), status);
+        has_ended
     }
 
     fn is_reported_terminal(&self, pod: &Pod) -> bool {

@@ -11,13 +11,12 @@ use csiapi::v1::node_service_capability::rpc::Type as Capability;
 use tonic::transport::Channel;
 
 use super::Error;
-use crate::plugin_socket;
+use crate::plugin_socket::{self, MAX_NAME, is_driver_name};
 
 /// The root directory that drivers' manifests assume.
 pub(crate) const DEFAULT_ROOT: &str = "/var/lib/kubelet";
 /// The timeout of a call, as in Kubernetes.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
-const MAX_NAME: usize = 63;
 
 /// A driver that has requested registration.
 #[derive(Debug)]
@@ -39,7 +38,7 @@ impl Driver {
     /// Validates the `PluginInfo` of the plugin at the socket `registration`.
     pub(crate) fn new(root: &Path, registration: &Path, info: &PluginInfo) -> Result<Self, String> {
         let name = &info.name;
-        if !is_valid_name(name) {
+        if !is_driver_name(name) {
             return Err(format!(
                 "invalid CSI driver name {:?}: it must be a DNS subdomain of at most {MAX_NAME} characters",
                 plugin_socket::truncate(name)
@@ -49,14 +48,10 @@ impl Driver {
         if !info.supported_versions.iter().any(is_v1) {
             return Err(format!("CSI driver {name} does not support CSI 1.x"));
         }
-        let socket = match info.endpoint.trim_start_matches("unix://") {
-            "" => registration.to_owned(),
-            path if path.starts_with('/') && plugin_socket::truncate(path) == path => path.into(),
-            _ => {
-                return Err(format!(
-                    "the endpoint of CSI driver {name} is not the absolute path of a Unix socket"
-                ));
-            }
+        let Some(socket) = plugin_socket::endpoint(registration, &info.endpoint) else {
+            return Err(format!(
+                "the endpoint of CSI driver {name} is not the absolute path of a Unix socket"
+            ));
         };
         Ok(Self {
             name: name.clone(),
@@ -92,15 +87,6 @@ impl Connection {
     pub(crate) fn path(&self, relative: &Path) -> String {
         self.root.join(relative).display().to_string()
     }
-}
-
-/// The name becomes part of paths.
-fn is_valid_name(name: &str) -> bool {
-    let is_label = |label: &str| {
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-        !label.is_empty() && label.trim_matches('-') == label && label.bytes().all(is_allowed)
-    };
-    name.len() <= MAX_NAME && name.split('.').all(is_label)
 }
 
 /// A manifest mounts the root directory into the driver's container under the same path that it uses for the socket.

@@ -12,7 +12,7 @@ use super::edits::Edits;
 use super::inventory::{Allocation, Candidates};
 use super::plugin::{self, CALL_TIMEOUT};
 use super::{DeviceManager, Error};
-use crate::pod::{Kind, Member, PodExt};
+use crate::pod::{Kind, Member, PodExt, is_claimed};
 use crate::resources;
 
 /// How long a container waits for a plugin to register again, or for a deleted pod to release its devices.
@@ -41,6 +41,9 @@ impl DeviceManager {
                 continue;
             };
             for resource in limits.keys() {
+                if is_claimed(pod, resource) {
+                    continue;
+                }
                 let count = resources::whole(Some(limits), resource).unwrap_or(0);
                 let demand = Demand {
                     uid: pod.uid(),

@@ -89,7 +89,11 @@ fn new_node(shared: &Shared) -> Node {
             annotations.insert(PROVIDED_IP.to_owned(), shared.machine.ips.join(","));
         }
     }
-    let pod_cidr = Some(settings.pod_cidr.clone()).filter(|it| !it.is_empty());
+    let pod_cidrs: Vec<String> = settings
+        .pod_cidr
+        .split_terminator(',')
+        .map(|it| it.trim().to_owned())
+        .collect();
     Node {
         metadata: ObjectMeta {
             name: Some(settings.node_name.clone()),
@@ -99,8 +103,8 @@ fn new_node(shared: &Shared) -> Node {
         },
         spec: Some(NodeSpec {
             taints: (!taints.is_empty()).then_some(taints),
-            pod_cidrs: pod_cidr.clone().map(|it| vec![it]),
-            pod_cidr,
+            pod_cidr: pod_cidrs.first().cloned(),
+            pod_cidrs: (!pod_cidrs.is_empty()).then_some(pod_cidrs),
             provider_id: shared.tuning.provider_id.clone(),
             ..NodeSpec::default()
         }),

@@ -2,13 +2,13 @@
 
 use std::fs;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -25,6 +25,7 @@ const CERTIFICATE_YEARS: u64 = 1;
 const BIND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between attempts to bind.
 const BIND_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+const BACKLOG: u32 = 1024;
 
 /// The kubelet's listening sockets.
 pub(super) struct Listeners {
@@ -49,7 +50,7 @@ pub(super) async fn open(settings: &mut Settings) -> Result<Listeners, Error> {
 async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
     let started_at = Instant::now();
     loop {
-        match TcpListener::bind((address, port)).await {
+        match listen(address, port).await {
             Ok(listener) => return Ok(listener),
             Err(error)
                 if error.kind() == io::ErrorKind::AddrInUse
@@ -65,6 +66,25 @@ async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
                 });
             }
         }
+    }
+}
+
+/// As in Go, `0.0.0.0` and `::` both stand for all addresses of the families that the host has.
+async fn listen(address: IpAddr, port: u16) -> io::Result<TcpListener> {
+    if !address.is_unspecified() {
+        return TcpListener::bind((address, port)).await;
+    }
+    let dual_stack = TcpSocket::new_v6().and_then(|socket| {
+        rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+        socket.set_reuseaddr(true)?;
+        socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
+        socket.listen(BACKLOG)
+    });
+    match dual_stack {
+        Err(error) if error.kind() != io::ErrorKind::AddrInUse => {
+            TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await
+        }
+        bound => bound,
     }
 }
 

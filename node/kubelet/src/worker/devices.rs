@@ -1,4 +1,4 @@
-//! A pod's devices: their allocation as the last step of admission, and their preparation for each container.
+//! A pod's devices: those of device plugins, allocated as the last step of admission, and those of ResourceClaims.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
@@ -7,6 +7,7 @@ use reconcile::events::EventType;
 use super::Worker;
 use crate::devices::{Edits, Error};
 use crate::pod::{Member, PodExt, is_static};
+use crate::retry::Backoff;
 use crate::status;
 use crate::worker_state::Failure;
 
@@ -47,17 +48,28 @@ impl Worker {
         prepared.await.map_err(fail)
     }
 
-    /// Whether the pod needs dynamic resource allocation, which is not implemented; an Event says so.
-    pub(super) fn lacks_resource_claims(&self, pod: &Pod) -> bool {
-        let Some(claim) = pod.spec().resource_claims.iter().flatten().next() else {
-            return false;
-        };
-        let message = format!(
-            "Failed to prepare dynamic resources: resource claim {:?} needs dynamic resource allocation, which this kubelet does not support: request the device from a device plugin",
-            claim.name
-        );
-        let (events, reason) = (&self.shared.events, "FailedPrepareDynamicResources");
-        events.pod(pod, None, EventType::Warning, reason, message);
-        true
+    /// Has the DRA drivers prepare the pod's claims. The error is the time to try again.
+    pub(super) async fn prepare_claims(&mut self, pod: &Pod) -> Result<(), Timestamp> {
+        let prepared = Box::pin(self.shared.claims.prepare(&self.shared.client, pod)).await;
+        if let Err(error) = prepared {
+            let message = format!("Failed to prepare dynamic resources: {error}");
+            self.warn(pod, "FailedPrepareDynamicResources", &message);
+            return Err(self.claim_backoff.next_attempt());
+        }
+        self.claim_backoff = Backoff::default();
+        Ok(())
+    }
+
+    /// Releases the claims of a stopped pod. The error is the time to try again.
+    pub(super) async fn unprepare_claims(&mut self, pod: &Pod) -> Result<(), Timestamp> {
+        let unprepared = self.shared.claims.unprepare(pod.uid()).await;
+        unprepared.map_err(|error| {
+            let message = format!("Failed to unprepare dynamic resources: {error}");
+            self.warn(pod, "FailedUnprepareDynamicResources", &message);
+            self.shared
+                .failures
+                .warn("unprepare resource claims", pod.full_name(), error);
+            self.claim_backoff.next_attempt()
+        })
     }
 }

@@ -14,7 +14,7 @@ use tonic::{Code, Status};
 
 use super::Worker;
 use crate::container::{MESSAGE_PATH, MESSAGE_POLICY};
-use crate::observed::{RuntimeContainer, RuntimePodStatus};
+use crate::observed::{RuntimeContainer, RuntimePodStatus, order_addresses};
 use crate::pod::PodExt;
 use crate::restart::forced;
 use crate::sandbox::UID;
@@ -71,6 +71,9 @@ impl Worker {
                     status,
                 });
             }
+        }
+        for sandbox in &mut observed.sandboxes {
+            order_addresses(sandbox, &self.shared.machine.ips);
         }
         observed.sort();
         self.killed.retain(|id| ids.contains(id));

@@ -15,7 +15,7 @@ use super::{RETRY_INTERVAL, Worker, after};
 use crate::container::{self, ContainerInputs};
 use crate::env::{self, Sources};
 use crate::image::{ImageError, ImageRequest};
-use crate::observed::{RuntimePodStatus, attempt};
+use crate::observed::{RuntimePodStatus, attempt, order_addresses};
 use crate::plan::{Cause, back_off_key};
 use crate::pod::{Member, PodExt, is_static};
 use crate::restart::forced;
@@ -37,9 +37,7 @@ impl Worker {
         observed: &mut RuntimePodStatus,
         attempt: u32,
     ) -> Result<(), Timestamp> {
-        if self.lacks_resource_claims(pod) {
-            return Err(after(RETRY_INTERVAL));
-        }
+        self.prepare_claims(pod).await?;
         let events = self.shared.events.clone();
         if !observed.sandboxes.is_empty() {
             let message = "Pod sandbox changed, it will be killed and re-created.";
@@ -93,7 +91,8 @@ impl Worker {
         };
         let status = self.shared.cri.runtime().pod_sandbox_status(request).await;
         let status = status.map_err(|error| fail("Unable to get pod sandbox status", &error))?;
-        let status = status.into_inner().status.unwrap_or_default();
+        let mut status = status.into_inner().status.unwrap_or_default();
+        order_addresses(&mut status, &self.shared.machine.ips);
         observed.sandboxes.insert(0, status);
         // Report the pod's IP now, since image pulls may take long.
         self.update_status(pod, observed, false);
@@ -142,6 +141,8 @@ impl Worker {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
+        // This has work to do only if the checkpoint was lost.
+        self.prepare_claims(pod).await?;
         self.prepare_network(pod, observed).await?;
         if let Some(exit) = after_exit {
             let key = back_off_key(&member);
@@ -298,6 +299,9 @@ impl Worker {
                 .insert(forced::GENERATION.to_owned(), generation.to_string());
         }
         devices.apply(&mut config);
+        self.shared
+            .claims
+            .add_devices(pod, &member.container.name, &mut config.cdi_devices);
         config
             .devices
             .extend(mounts::devices(pod, member, &locations));

@@ -29,9 +29,13 @@ impl Worker {
             return self.stop_pod(pod, &observed).await;
         }
         self.release_resources(pod);
+        let unprepared = self.unprepare_claims(pod).await;
         // A rejected pod keeps its status.
         if !self.is_reported_terminal(pod) || !observed.containers.is_empty() {
             self.update_status(pod, &observed, true);
+        }
+        if let Err(retry) = unprepared {
+            return Next::Wait(Some(retry));
         }
         let known = self.shared.table.newest(pod.uid());
         let is_evicted =
@@ -61,8 +65,12 @@ impl Worker {
             return self.stop_pod(pod, &observed).await;
         }
         self.release_resources(pod);
+        let unprepared = self.unprepare_claims(pod).await;
         if !is_removed && !self.is_torn_down {
             self.update_status(pod, &observed, true);
+        }
+        if let Err(retry) = unprepared {
+            return Next::Wait(Some(retry));
         }
         if let Err(error) = self.clear(pod, true).await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");

@@ -294,10 +294,11 @@ async fn an_inline_volume_is_republished_with_tokens() {
 async fn a_broken_driver_fails_only_its_own_pods() {
     let (cluster, driver) = start(json!({"volumeLifecycleModes": ["Ephemeral"]}), &[]).await;
     for (kind, name, error) in [
+        ("DRAPlugin", "dra.example", "invalid DRA driver"),
         (
-            "DRAPlugin",
-            "dra.example",
-            r#"plugin type "DRAPlugin" is not supported"#,
+            "Other",
+            "other.example",
+            r#"plugin type "Other" is not supported"#,
         ),
         ("CSIPlugin", "../escape", "invalid CSI driver name"),
     ] {

@@ -133,6 +133,6 @@ async fn a_pod_with_a_resource_claim_does_not_start_without_its_devices() {
         "resourceClaims": [{"name": "gpu", "resourceClaimName": "gpu"}],
     });
     cluster.create(&spec).await;
-    (cluster.until_event("FailedPrepareDynamicResources", "does not support")).await;
+    (cluster.until_event("FailedPrepareDynamicResources", "ResourceClaim gpu")).await;
     assert_eq!(cluster.runtime.sandbox_requests(), 0);
 }
