@@ -135,8 +135,11 @@ impl Batch {
         self.message(Kind::NewRule, table, CREATE | APPEND, object, |out| {
             out.text(2, chain);
             out.nest(4, |out| {
+                if rule.reads_direction {
+                    crate::expression::write_direction(out);
+                }
                 for (step, number) in rule.steps.iter().zip(numbers) {
-                    step.write(out, number);
+                    step.write(out, table.family, number);
                 }
                 if rule.writes_mss {
                     crate::expression::write_mss(out);

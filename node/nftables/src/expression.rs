@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::attribute::Writer;
 pub use crate::value::Verdict;
-use crate::{Element, Set, Value};
+use crate::{Element, Family, Set, Value};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_expression::*;
@@ -251,11 +251,23 @@ pub(crate) fn write_mss(out: &mut Writer) {
     });
 }
 
+/// Writes the expression that loads `ct direction` into the first register.
+pub(crate) fn write_direction(out: &mut Writer) {
+    const NFT_CT_DIRECTION: u32 = 1;
+    out.nest(1, |out| {
+        out.text(1, "ct");
+        out.nest(2, |out| {
+            out.u32(1, Register(0).number());
+            out.u32(2, NFT_CT_DIRECTION);
+        });
+    });
+}
+
 impl Expression {
     /// Encodes the expression. `number` is the ID of its anonymous set, which was sent before.
-    pub(crate) fn write(&self, out: &mut Writer, number: u32) {
+    pub(crate) fn write(&self, out: &mut Writer, family: Family, number: u32) {
         let mut content = Writer::default();
-        let name = self.content(&mut content, number);
+        let name = self.content(&mut content, family, number);
         // NFTA_LIST_ELEM { NFTA_EXPR_NAME, NFTA_EXPR_DATA }
         out.nest(1, |out| {
             out.text(1, name);
@@ -264,7 +276,7 @@ impl Expression {
     }
 
     /// The attributes, numbered as in the kernel's `enum nft_…_attributes`; returns the expression's name.
-    fn content(&self, out: &mut Writer, number: u32) -> &'static str {
+    fn content(&self, out: &mut Writer, family: Family, number: u32) -> &'static str {
         match self {
             Self::Meta { to, key } => {
                 out.u32(1, to.number());
@@ -412,9 +424,14 @@ impl Expression {
                 "redir"
             }
             Self::Reject => {
-                // NFT_REJECT_ICMPX_UNREACH: the kernel takes the code of the packet's family.
-                out.u32(1, 2);
-                out.u8(2, 1);
+                // Only inet tables know NFT_REJECT_ICMPX_UNREACH; the others would drop silently.
+                let (kind, port_unreachable) = match family {
+                    Family::Inet => (2, 1),
+                    Family::Ip => (0, 3),
+                    Family::Ip6 => (0, 4),
+                };
+                out.u32(1, kind);
+                out.u8(2, port_unreachable);
                 "reject"
             }
             Self::Reset => {

@@ -15,6 +15,8 @@ const SYN: u8 = 2;
 /// A rule: matches, then statements, in the order of the builder calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rule {
+    /// Whether the first register is loaded with `ct direction` before the steps.
+    pub(crate) reads_direction: bool,
     pub(crate) steps: Vec<Expression>,
     /// Whether the first register is written to the MSS option after the steps.
     pub(crate) writes_mss: bool,
@@ -27,6 +29,20 @@ impl Rule {
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// A rule that matches the packets of the side that opened their connection.
+    #[must_use]
+    pub fn original_direction() -> Self {
+        let rule = Self {
+            reads_direction: true,
+            ..Self::default()
+        };
+        rule.step(Expression::Compare {
+            from: FIRST,
+            by: Comparison::Equal,
+            value: 0_u8.into(),
+        })
     }
 
     /// Sets the comment that `nft list` shows, truncated to 127 bytes.

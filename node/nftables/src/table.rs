@@ -96,6 +96,15 @@ impl Chain {
             base: Some(("nat", hook, priority)),
         }
     }
+
+    /// A base chain at the output hook, after which a packet whose mark has changed is routed again.
+    #[must_use]
+    pub fn route(name: impl Into<String>, priority: i32) -> Self {
+        Self {
+            name: name.into(),
+            base: Some(("route", Hook::Output, priority)),
+        }
+    }
 }
 
 /// A set, or a map if its elements have data.

@@ -122,6 +122,15 @@ fn refused(objects: &Objects) {
         assert_response(from, "10.96.0.21:80", "connection refused");
         assert_response(from, "10.96.0.20:81", "connection refused");
     }
+    let datagram = harness::netns::within("p1", || {
+        let socket = std::net::UdpSocket::bind("0.0.0.0:0")?;
+        socket.set_read_timeout(Some(std::time::Duration::from_secs(30)))?;
+        socket.connect("10.96.0.21:53")?;
+        socket.send(b"query")?;
+        socket.recv(&mut [0])
+    });
+    let error = datagram.unwrap().join().unwrap().unwrap().unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::ConnectionRefused);
 }
 
 fn node_port(objects: &Objects) {
