@@ -7,7 +7,6 @@
 //!
 //! Firewalls are restarted and reloaded at any time, so the ruleset's generation is polled.
 
-mod command;
 mod firewalld;
 mod iptables;
 mod nft;

@@ -12,8 +12,10 @@
 //! Two Services survive the failure of a server sooner than their EndpointSlices show it: see [`probe`] and [`local_dns`].
 //!
 //! The layers, from the top: `run`, `sync` and `firewall`; `guard`, `health`, `table`, `flows` and `uplink`; `wireguard`;
-//! `source`, `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `host`, `netlink` and `metrics`.
+//! `source`, `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `host`, `command`,
+//! `netlink` and `metrics`.
 
+mod command;
 mod endpoint;
 pub mod firewall;
 mod flows;

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::{fs, io};
 
-use super::command;
 use super::policy::Policy;
+use crate::command;
 
 const ZONE: &str = "trusted";
 const PORT: &str = "Port";

@@ -9,9 +9,9 @@ use std::path::PathBuf;
 
 use nftables::Family;
 
-use super::command;
 use super::placement::{Action, Chains};
 use super::policy::{Direction, Match, Policy};
+use crate::command;
 
 /// iptables or ip6tables, in one of two implementations; a host can have rules in all four.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

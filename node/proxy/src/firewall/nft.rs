@@ -7,9 +7,9 @@ use std::io;
 use nftables::{Family, FilterChain, Table};
 use serde_json::Value;
 
-use super::command;
 use super::placement::{Action, Chains};
 use super::policy::{Direction, Match, Policy};
+use crate::command;
 
 /// The table names that distributions use for the host's firewall. Other tables may belong to a program that must
 /// not be overridden, such as a VPN's kill switch.

@@ -2,7 +2,8 @@
 
 use std::io;
 
-use super::{Backend, command, detect, legacy, nft};
+use super::{Backend, detect, legacy, nft};
+use crate::command;
 
 /// A firewall that may drop a node's traffic.
 #[derive(Clone, Debug)]

@@ -1,4 +1,4 @@
-//! Subprocess execution for the host's firewall tools.
+//! Finds and runs the host's programs.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use tokio::io::AsyncWriteExt as _;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Finds a program on `PATH` or in the system directories, which `PATH` lacks after a plain `su`.
-pub(super) fn find(name: &str) -> Option<PathBuf> {
+pub(crate) fn find(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let system = ["/usr/sbin", "/sbin", "/usr/bin", "/bin"].map(PathBuf::from);
     let directories = std::env::split_paths(&path).chain(system);
@@ -20,13 +20,13 @@ pub(super) fn find(name: &str) -> Option<PathBuf> {
 }
 
 /// As [`find`], with an error that names the missing program.
-pub(super) fn require(name: &str) -> io::Result<PathBuf> {
+pub(crate) fn require(name: &str) -> io::Result<PathBuf> {
     let missing = || io::Error::new(io::ErrorKind::NotFound, format!("{name} is not installed"));
     find(name).ok_or_else(missing)
 }
 
 /// Runs a program with `input` on stdin and returns its stdout. A failure carries its stderr.
-pub(super) async fn run(program: &Path, arguments: &[&str], input: &str) -> io::Result<String> {
+pub(crate) async fn run(program: &Path, arguments: &[&str], input: &str) -> io::Result<String> {
     let running = async {
         let mut child = tokio::process::Command::new(program)
             .args(arguments)
