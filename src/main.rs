@@ -27,10 +27,12 @@ mod volume;
 // Starting and running a server or a joined node.
 mod control_plane;
 mod greeting;
+mod node_addresses;
 mod node_bootstrap;
 mod preflight;
 mod server_process;
 mod systemd;
+mod tunnel_agent;
 mod up_flags;
 
 // Finding and operating on a cluster; the role table and its users.

@@ -113,6 +113,7 @@ fn connect(
         kubelet: connector(Kind::Kubelet)?,
         proxy: connector(Kind::Proxy)?,
     };
+    crate::tunnel_agent::start(node_config, &rotation.failover)?;
     let kubelet = rotation.failover.client(&rotation.kubelet);
     let proxy = rotation.failover.client(&rotation.proxy);
     let proxy = reconcile::client::as_kube_proxy(kubelet.clone(), Some(proxy));
@@ -166,7 +167,7 @@ async fn follow_servers(failover: &Failover, client: Client) {
             .into_iter()
             .flat_map(|(_, urls)| urls.to_vec())
             .collect();
-        failover.learn(&published.current().with_external_urls(&urls));
+        failover.learn(&urls, &published.current().with_external_urls(&urls));
         changes.wait(None).await;
     }
 }

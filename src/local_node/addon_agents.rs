@@ -79,7 +79,7 @@ pub(crate) fn start(
         reserved_ports,
         annotations: annotations.clone(),
     };
-    let ports = ports.with_owners(port_owners);
+    let ports = ports.with_secondary(port_owners, node.secondary_address);
     let mut controllers: Vec<Arc<dyn Controller>> = vec![volumes.clone(), Arc::new(ports)];
     let enforcer = may_enforce_policies.then(|| {
         Arc::new(Enforcer::new(node.name.clone(), services.dns()).with_kubelet(kubelet.clone()))

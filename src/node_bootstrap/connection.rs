@@ -24,6 +24,12 @@ impl KeyPair {
         }
     }
 
+    /// A TLS client with this identity that trusts only the certificates in `ca`.
+    pub(crate) fn tls_client(&self, ca: &str) -> Result<tls::Client, tls::Error> {
+        let trust = tls::Trust::Those(ca.as_bytes());
+        tls::Client::with_identity(self.cert.as_bytes(), self.key.as_bytes(), trust)
+    }
+
     pub(crate) fn info(&self) -> anyhow::Result<pki::CertificateInfo> {
         pki::CertificateInfo::of(&self.cert).map_err(anyhow::Error::msg)
     }

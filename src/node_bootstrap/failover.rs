@@ -147,11 +147,11 @@ impl Failover {
         (self.known.borrow().urls[0].clone(), epoch.clone())
     }
 
-    /// Takes in the servers that the cluster advertises.
-    pub(crate) fn learn(&self, advertised: &[String]) {
+    /// Takes in the servers that the cluster advertises, and `all` their URLs, which include the external ones.
+    pub(crate) fn learn(&self, advertised: &[String], all: &[String]) {
         self.known.send_if_modified(|known| {
             let before = known.clone();
-            known.learn(advertised);
+            known.learn(all);
             *known != before
         });
         let new = tunnel::Servers {

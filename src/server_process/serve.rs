@@ -13,6 +13,7 @@ use crate::data_dir::lifecycle::{self, Lifecycle};
 use crate::data_dir::membership::Peer;
 use crate::local_node::node_config::NodeConfig;
 use crate::members::register;
+use crate::node_addresses::NodeAddresses;
 use crate::node_bootstrap::removal::Revoked;
 use crate::settings::encryption;
 use crate::up_flags::UpFlags;
@@ -60,6 +61,9 @@ impl UpFlags {
             let kv = kv.await.ok().inspect(crate::metrics::export_store);
             let (ready, backups) = self.back_up_and_monitor(route.clone(), kv.clone(), ready);
             let mut flags = self.api_flags(pki, node_config, peer)?;
+            let plugin = NodeAddresses::new(&self.data_dir, node_config, handles.revoked.clone())?;
+            flags.admission_plugin = Some(Arc::new(plugin));
+            flags.accepts_tunnels = true;
             flags.revocations = Some(handles.revoked.clone());
             handles.store.get_or_init(|| route.clone());
             flags.local_txn = kv.map(|kv| {

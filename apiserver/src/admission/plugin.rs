@@ -33,6 +33,11 @@ pub trait Lookup {
         objects.into_iter().map(Arc::new).collect()
     }
 
+    /// As [`Lookup::list`] for all namespaces, but it may skip objects whose JSON lacks a text.
+    fn list_containing(&self, group: &str, resource: &str, _text: &str) -> Vec<Value> {
+        self.list(group, resource, "")
+    }
+
     /// Returns a label of a Node.
     fn node_label(&self, node: &str, key: &str) -> Option<String> {
         let node = self.get("", "nodes", "", node)?;

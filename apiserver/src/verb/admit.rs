@@ -320,8 +320,8 @@ impl<'a> Admission<'a> {
                     return Ok(());
                 }
                 let name = crate::object::name(object);
-                self.with(name, old, |request, _| {
-                    quota::charge(request, object, &quotas, self.ctx.now)
+                self.with(name, old, |request, lookup| {
+                    quota::charge_with_lookup(request, object, &quotas, lookup, self.ctx.now)
                 })?
             };
             for charge in charges {

@@ -125,7 +125,7 @@ async fn nothing_is_interrupted_while_no_server_is_ready() {
 #[tokio::test(start_paused = true)]
 async fn a_single_server_is_not_probed_until_a_request_fails() {
     let (cluster, failover, client) = start(&["name"]);
-    failover.learn(&["a".to_owned()]);
+    failover.learn(&["a".to_owned()], &["a".to_owned()]);
     sleep(Duration::from_secs(30)).await;
     assert_eq!(cluster.count("/readyz"), 0);
     cluster.set("name", State::Killed);

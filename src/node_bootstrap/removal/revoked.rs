@@ -60,7 +60,14 @@ impl Revoked {
         self.index.write().removed.remove(node);
     }
 
-    pub(super) fn set_known(&self) {
+    /// Whether the last kubelet that was accepted from an address is this node's.
+    pub(crate) fn connects_from(&self, node: &str, address: IpAddr) -> bool {
+        let index = self.index.read();
+        let last = index.kubelets.get(&address);
+        last.is_some_and(|(name, _)| name == node)
+    }
+
+    pub(crate) fn set_known(&self) {
         self.is_known.send_replace(true);
     }
 }
@@ -71,7 +78,7 @@ impl Revocations for Revoked {
         if (node.is_none() && user.name != PROXY_USER) || peer.certificates.is_empty() {
             return None;
         }
-        let address = peer.address?.ip();
+        let address = peer.address?.ip().to_canonical();
         Some(Box::pin(async move {
             // The sender lives as long as `self`.
             let _ = self.is_known.subscribe().wait_for(|it| *it).await;

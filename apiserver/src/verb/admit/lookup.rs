@@ -67,6 +67,14 @@ impl Lookup for CacheLookup<'_> {
         })
     }
 
+    fn list_containing(&self, group: &str, resource: &str, text: &str) -> Vec<Value> {
+        let finder = memchr::memmem::Finder::new(text);
+        self.decode_all((group, resource), "", |entry| {
+            finder.find(entry.bare.as_ref().ok()?)?;
+            entry.tree().ok()
+        })
+    }
+
     fn node_label(&self, node: &str, key: &str) -> Option<String> {
         self.entry("", "nodes", "", node)?
             .label(key)
