@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{CWD, MemfdFlags};
 use rustix::mount::MoveMountFlags;
-use rustix::process::{Pid, WaitOptions};
+use rustix::process::{Pid, Signal, WaitOptions};
 
 use super::{Failure, bundle, explain, root};
 use crate::oci::config;
@@ -66,11 +66,22 @@ impl Helper {
         let response = wire::receive::<Option<Failure>>(&self.socket).map_err(failed)?;
         // If init has forked into a shared PID namespace, the shim reaps the helper instead.
         _ = rustix::process::waitpid(Some(self.pid), WaitOptions::empty());
+        kill_leftovers();
         let (failure, namespaces) = response.unwrap_or_default();
         match namespaces.first() {
             Some(namespace) => root::switch(namespace.as_fd()),
             None => Err(failure.unwrap_or_else(|| failed(io::ErrorKind::UnexpectedEof.into()))),
         }
+    }
+}
+
+/// Kills what hooks have left in the container's own PID namespace, where it would expose the host's files and all
+/// capabilities. Hooks do not run in a namespace that the pod's containers share.
+fn kill_leftovers() {
+    if rustix::process::getpid() == Pid::INIT {
+        // This is `kill(-1)`: every other process of the namespace. It fails if there is none.
+        _ = rustix::process::kill_process_group(Pid::INIT, Signal::KILL);
+        while rustix::process::wait(WaitOptions::empty()).is_ok() {}
     }
 }
 

@@ -5,6 +5,7 @@
 mod layout;
 mod node;
 
+mod cdi;
 mod devices;
 mod full_disk;
 mod host_files;
