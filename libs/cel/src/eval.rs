@@ -34,6 +34,28 @@ pub struct Evaluation<'a> {
 impl Program {
     /// Evaluates the expression, and cancels it when its cost exceeds the limit.
     pub fn eval<'a>(&'a self, activation: &Activation<'a>, cost_limit: u64) -> Evaluation<'a> {
+        self.eval_within(activation, cost_limit, MAX_WORK).0
+    }
+
+    /// As [`Program::eval`], but the limit and the returned cost also cover the work that CEL's cost model leaves out.
+    pub(crate) fn eval_with_effort<'a>(
+        &'a self,
+        activation: &Activation<'a>,
+        limit: u64,
+    ) -> Evaluation<'a> {
+        let work_limit = limit.saturating_mul(WORK_PER_ITERATION).min(MAX_WORK);
+        let (mut evaluation, work) =
+            self.eval_within(activation, limit.min(PER_CALL_LIMIT), work_limit);
+        evaluation.cost = evaluation.cost.max(work.div_ceil(WORK_PER_ITERATION));
+        evaluation
+    }
+
+    fn eval_within<'a>(
+        &'a self,
+        activation: &Activation<'a>,
+        cost_limit: u64,
+        work_limit: u64,
+    ) -> (Evaluation<'a>, u64) {
         let slots = std::iter::repeat_with(|| Slot::Ready(Ok(Value::Null)))
             .take(self.plan.slots)
             .collect();
@@ -43,12 +65,11 @@ impl Program {
             cost: 0,
             cost_limit,
             work: 0,
+            work_limit,
         };
         let result = evaluator.eval(&self.plan.root);
-        Evaluation {
-            result,
-            cost: evaluator.cost,
-        }
+        let cost = evaluator.cost;
+        (Evaluation { result, cost }, evaluator.work)
     }
 }
 
@@ -58,6 +79,7 @@ struct Evaluator<'a, 'r> {
     cost: u64,
     cost_limit: u64,
     work: u64,
+    work_limit: u64,
 }
 
 /// The values of a loop's first and second variable.
@@ -265,7 +287,7 @@ impl<'a> Evaluator<'a, '_> {
 
     fn spend(&mut self, work: u64) -> Result<()> {
         self.work = self.work.saturating_add(work);
-        if self.work > MAX_WORK {
+        if self.work > self.work_limit {
             Err(Error::COST_LIMIT)
         } else {
             Ok(())

@@ -24,6 +24,7 @@
 mod access;
 mod activation;
 mod check;
+mod device;
 mod env;
 mod error;
 mod estimate;
@@ -40,6 +41,7 @@ mod value;
 
 pub use access::{AccessCheck, Authorizer, Decision};
 pub use activation::Activation;
+pub use device::{Device, DeviceAttribute, DeviceSelector};
 pub use env::Env;
 pub use error::{CompileError, Error};
 pub use estimate::CostEstimate;

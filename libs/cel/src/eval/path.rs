@@ -128,7 +128,7 @@ fn lookup<'a>(
     key: &Value<'a>,
 ) -> Result<Option<Value<'a>>> {
     match container {
-        Value::Map(map) => map.get(key),
+        Value::Map(map) => Ok(map.get(key)?.or_else(|| map.fallback())),
         Value::List(list) => element(list, key),
         Value::Struct(object) => object.fields.get(key),
         Value::Variables => {

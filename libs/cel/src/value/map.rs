@@ -27,6 +27,7 @@ struct Built<'a> {
     entries: Vec<(Value<'a>, Value<'a>)>,
     positions: HashMap<Key<'a>, usize>,
     extent: Extent,
+    has_fallback: bool,
 }
 
 /// A scalar that can be hashed. Numbers of different types are different keys.
@@ -64,12 +65,24 @@ impl<'a> Key<'a> {
 
 impl<'a> Map<'a> {
     pub(crate) fn new() -> Self {
+        Self::with_fallback(false)
+    }
+
+    /// An empty map. With a fallback, selecting a missing key yields an empty map, though the key is not `in` it.
+    pub(crate) fn with_fallback(has_fallback: bool) -> Self {
         let built = Built {
             entries: Vec::new(),
             positions: HashMap::new(),
             extent: Extent::flat(0),
+            has_fallback,
         };
         Self(Storage::Built(Arc::new(built)))
+    }
+
+    /// What selecting a missing key yields.
+    pub(crate) fn fallback(&self) -> Option<Value<'a>> {
+        matches!(&self.0, Storage::Built(built) if built.has_fallback)
+            .then(|| Value::Map(Self::new()))
     }
 
     pub(super) fn view(fields: &'a Fields, schema: Option<&'a Schema>) -> Self {
