@@ -1,6 +1,7 @@
-//! The binding cycle: the API requests that follow a scheduling decision (binding, volume binding, pod status updates
+//! The binding cycle: the API requests that follow a scheduling decision (binding, volumes, devices, pod status updates
 //! and preemption).
 
+mod claims;
 mod volumes;
 
 use std::sync::Arc;
@@ -62,6 +63,7 @@ impl Actor {
                     "unschedulable"
                 };
                 metrics::attempted(&pod, result, started);
+                self.remove_obstacle(&pod).await;
                 self.handle_failure(&pod, verdict).await;
             }
         }
@@ -76,10 +78,22 @@ impl Actor {
         let node = &placement.node;
         // The watch may remove a bound pod from the queue before the response arrives.
         let attempts = self.shared.access(|state| state.attempts(pod));
-        let bound = match self.bind_volumes(&placement.volumes).await {
-            Ok(()) => self.bind_pod(pod, node).await,
-            Err(error) => Err(format!("running PreBind plugin \"VolumeBinding\": {error}")),
+        let mut claims = self.claim_binding(pod);
+        let bound = match (self.bind_volumes(&placement.volumes).await, &mut claims) {
+            (Ok(()), None) => self.bind_pod(pod, node).await,
+            // Boxed, so that the tasks of other pods stay small.
+            (Ok(()), Some(claims)) => match Box::pin(self.bind_claims(claims)).await {
+                Ok(()) => self.bind_pod(pod, node).await,
+                Err(error) => Err(format!(
+                    "running PreBind plugin \"DynamicResources\": {error}"
+                )),
+            },
+            (Err(error), _) => Err(format!("running PreBind plugin \"VolumeBinding\": {error}")),
         };
+        if let (Err(_), Some(claims)) = (&bound, &claims) {
+            Box::pin(self.unbind_claims(claims)).await;
+        }
+        drop(claims);
         metrics::attempted(
             pod,
             if bound.is_ok() { "scheduled" } else { "error" },

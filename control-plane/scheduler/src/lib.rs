@@ -9,13 +9,14 @@
 //! [`Scheduler`] is the control loop, and [`run`] the program with the `kube-scheduler` flags.
 //!
 //! The layers, from the top: `run`, `flags`; `scheduler`, `config`; `act`, `source`; `shared`, `state`; `preempt`, `cycle`;
-//! `profile`, `plugin`; `snapshot`, `queue`, `cluster_event`, `events`, `metrics`; `view`.
+//! `profile`, `plugin`; `snapshot`, `queue`, `cluster_event`, `events`, `metrics`; `dra`; `view`.
 
 mod act;
 pub mod cluster_event;
 pub mod config;
 pub mod cycle;
 mod deprecated;
+mod dra;
 mod events;
 #[cfg(test)]
 mod fixture;

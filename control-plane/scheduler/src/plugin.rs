@@ -166,7 +166,7 @@ pub fn all() -> Vec<Entry> {
         entry(Arc::new(volume_zone::VolumeZone), 0),
         entry(Arc::new(PodTopologySpread::default()), 2),
         entry(Arc::new(InterPodAffinity::default()), 2),
-        entry(Arc::new(dynamic_resources::DynamicResources), 0),
+        entry(Arc::new(dynamic_resources::DynamicResources), 2),
         entry(Arc::new(node_resources::Balanced::default()), 1),
         entry(Arc::new(image_locality::ImageLocality), 1),
     ]

@@ -64,7 +64,7 @@ pub struct Queue {
     backing_off: BTreeSet<(Instant, Arc<str>)>,
     /// Unschedulable pods that wait for a cluster event, ordered by since when.
     waiting: BTreeSet<(Instant, Arc<str>)>,
-    /// Pods with scheduling gates.
+    /// Pods with scheduling gates, or that wait for their ResourceClaims.
     gated: HashSet<Arc<str>>,
 }
 
@@ -231,6 +231,35 @@ impl Queue {
             entry.failures = entry.failures.max(entry.rejections);
             self.wake(uid, now);
         }
+    }
+
+    /// Sets a popped pod aside until it is updated or [`Queue::ungate`] selects it. That does not count as an attempt.
+    pub(crate) fn gate(&mut self, uid: &str) {
+        if let Some(entry) = self.entries.get_mut(uid) {
+            entry.attempts = entry
+                .attempts
+                .filter(|it| it.0 > 1)
+                .map(|(count, first)| (count - 1, first));
+        }
+        self.put(uid, QueueState::Gated);
+    }
+
+    /// Activates the selected pods, unless they have scheduling gates.
+    pub(crate) fn ungate(&mut self, is_ready: impl Fn(&Pod) -> bool) {
+        let gated = self.gated.iter().filter_map(|uid| self.get(uid));
+        let ready = gated.filter(|pod| pod.gates.is_empty() && is_ready(pod));
+        let ready: Vec<Arc<str>> = ready.map(|pod| pod.uid.clone()).collect();
+        for uid in ready {
+            self.put(&uid, QueueState::Ready);
+        }
+    }
+
+    /// Gives a pod a backoff that neither an event nor an idle queue cuts short.
+    pub(crate) fn defer(&mut self, uid: &str, until: Instant) {
+        if let Some(entry) = self.entries.get_mut(uid) {
+            entry.failures = entry.failures.max(1);
+        }
+        self.put(uid, QueueState::BackingOff(until));
     }
 
     /// Marks the start or end of a pod's preemption.

@@ -21,7 +21,7 @@ use crate::state::{State, Work};
 use crate::{events, source};
 use in_order::InOrder;
 
-/// Maximum concurrent binding cycles without volumes to bind; at the limit the next scheduling cycle waits.
+/// Maximum concurrent binding cycles without volumes or devices to bind; at the limit the next scheduling cycle waits.
 const MAX_BINDINGS: usize = 64;
 /// Scheduling cycles between two yields. On a busy runtime a yield takes ten times as long as a cycle.
 const BATCH: usize = 16;
@@ -76,16 +76,22 @@ async fn work(actor: Actor) {
             return;
         };
         let started = Instant::now();
-        let (work, next) = actor.shared.access(|state| {
+        let (work, has_devices, next) = actor.shared.access(|state| {
             let work = state.step(started);
             pending.set(state.queue_lengths());
-            (work, state.next())
+            let demands = &state.world.devices.demands;
+            let has_devices = match &work {
+                Some(Work::Bind(pod, _) | Work::Tell(pod, _)) => demands.contains_key(&pod.uid),
+                None => false,
+            };
+            (work, has_devices, state.next())
         });
         if let Some(work) = work {
             metrics::decided(started);
-            // Provisioning may take minutes, and must not keep other pods from being scheduled.
-            let awaits_volumes = matches!(&work, Work::Bind(_, it) if !it.volumes.is_empty());
-            let permit = (!awaits_volumes).then_some(permit);
+            // Volumes and devices may take minutes, and must not keep other pods from being scheduled.
+            let may_wait =
+                matches!(&work, Work::Bind(_, it) if has_devices || !it.volumes.is_empty());
+            let permit = (!may_wait).then_some(permit);
             let actor = actor.clone();
             let (Work::Bind(pod, _) | Work::Tell(pod, _)) = &work;
             acting.spawn(pod.uid.clone(), async move {
@@ -93,7 +99,8 @@ async fn work(actor: Actor) {
                 drop(permit);
             });
             cycles = (cycles + 1) % BATCH;
-            if cycles == 0 {
+            // An allocation can take as long as thousands of other cycles.
+            if cycles == 0 || has_devices {
                 tokio::task::yield_now().await;
             }
             continue;

@@ -13,6 +13,10 @@ pub(crate) struct Shared {
     pub(crate) changed: Notify,
     /// Notified when a PV, PVC or StorageClass changes.
     pub(crate) storage: watch::Sender<()>,
+    /// Notified when an object of `resource.k8s.io` changes.
+    pub(crate) devices: watch::Sender<()>,
+    /// Held while a pod is added to an allocated ResourceClaim, so that the writes of replicas do not conflict.
+    pub(crate) shared_claims: tokio::sync::Mutex<()>,
     /// Rate-limits the warnings about failed requests.
     pub(crate) failures: reconcile::FailureLog,
 }
@@ -23,6 +27,8 @@ impl Shared {
             state: Mutex::new(state),
             changed: Notify::new(),
             storage: watch::Sender::new(()),
+            devices: watch::Sender::new(()),
+            shared_claims: tokio::sync::Mutex::new(()),
             failures: reconcile::FailureLog::default(),
         }
     }

@@ -18,6 +18,7 @@ mod workloads;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, OnceLock};
 
+use crate::dra::Devices;
 use crate::view::budget::Budget;
 use crate::view::{Node, Pod};
 
@@ -61,6 +62,8 @@ pub struct Snapshot {
     pub budgets: BTreeMap<(String, String), Budget>,
     /// Pods with a nominated node.
     pub nominated: Nominated,
+    /// The objects of dynamic resource allocation.
+    pub(crate) devices: Devices,
 }
 
 impl Snapshot {

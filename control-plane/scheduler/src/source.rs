@@ -1,5 +1,7 @@
 //! The scheduler's informers and event handlers: watches each kind that decisions depend on, and updates the state.
 
+mod devices;
+
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::Arc;
@@ -22,6 +24,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use crate::dra::Demand;
 use crate::shared::Shared;
 use crate::snapshot::Owner;
 use crate::state::State;
@@ -97,10 +100,26 @@ impl Informers<'_> {
 
     fn pods(&mut self) {
         let compactor = Mutex::new(Compactor::default());
-        let read = move |pod: PartialPod| compactor.lock().compact(pod.into());
-        self.watch(NOT_TERMINATED, read, |state, _, pod, old| match pod {
-            Some(pod) => state.set_pod(pod, Instant::now()),
-            None => state.remove_pod(old, Instant::now()),
+        let read = move |pod: PartialPod| {
+            let demand = Demand::of(pod.fields()).map(Arc::new);
+            (Arc::new(compactor.lock().compact(pod.into())), demand)
+        };
+        let needed = Arc::new(Notify::new());
+        let notify = needed.clone();
+        self.watch(NOT_TERMINATED, read, move |state, _, new, known| {
+            let (pod, demand) = &**known;
+            if new.is_none() {
+                return state.remove_pod(pod, Instant::now());
+            }
+            if state.set_demand(pod, demand.clone()) {
+                notify.notify_one();
+            }
+            state.set_pod(pod.clone(), Instant::now());
+        });
+        let (client, shared) = (self.client.clone(), self.shared.clone());
+        self.tasks.spawn(async move {
+            needed.notified().await;
+            devices::follow(&client, &shared).await;
         });
     }
 

@@ -3,6 +3,7 @@
 //! A pod is assumed on its node as soon as the node is chosen. If the binding fails, that is undone
 //! ([`State::forget_assumed`]); if it succeeds, the pod's watch event confirms it.
 
+mod devices;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +17,7 @@ use tokio::time::Instant;
 
 use crate::cluster_event::{ClusterEvent, Storage as Change};
 use crate::cycle::{self, FitError, Placement, SearchState};
+use crate::dra::{Attempt, Throttle};
 use crate::metrics;
 use crate::plugin::volume_binding::Bindings;
 use crate::preempt::{self, Plan};
@@ -59,6 +61,7 @@ pub struct State {
     search_state: SearchState,
     /// Assumed pods whose binding is in flight.
     binding: HashMap<Arc<str>, Placement>,
+    throttle: Throttle,
 }
 
 impl State {
@@ -74,6 +77,7 @@ impl State {
                 random: StdRng::from_os_rng(),
             },
             binding: HashMap::new(),
+            throttle: Throttle::default(),
         }
     }
 
@@ -81,6 +85,11 @@ impl State {
     pub fn step(&mut self, now: Instant) -> Option<Work> {
         loop {
             let pod = self.queue.take(now)?;
+            if self.world.devices.is_gated(&pod.uid) {
+                self.throttle.remove(&pod.uid);
+                self.queue.gate(&pod.uid);
+                continue;
+            }
             let name = format_args!("{}/{}", pod.namespace(), pod.name);
             match containment::catch(Unit::Scheduling, &name, || self.schedule(&pod, now)) {
                 Ok(Some(work)) => return Some(work),
@@ -95,7 +104,14 @@ impl State {
         let mut profiles = self.profiles.iter();
         let profile = profiles.find(|profile| profile.name == pod.scheduler);
         let profile = profile.filter(|_| !pod.family.is_leaving)?;
+        let has_demand = self.world.devices.demands.contains_key(&pod.uid);
+        if has_demand {
+            *self.world.devices.attempt.get_mut() = Attempt::new(self.throttle.budget(&pod.uid));
+        }
         let decision = cycle::decide(profile, pod, &self.world, &mut self.search_state);
+        if has_demand {
+            return Some(self.conclude_with_devices(pod, decision, now));
+        }
         Some(match decision {
             Ok(placement) => {
                 self.assume(pod, &placement);
@@ -318,6 +334,7 @@ impl State {
 
     /// Handles a deleted or terminated pod.
     pub fn remove_pod(&mut self, pod: &Pod, now: Instant) {
+        self.set_demand(pod, None);
         self.queue.remove(&pod.uid);
         let was_nominated = !self.world.nominated.node(&pod.uid).is_empty();
         self.world.nominated.remove(&pod.uid);

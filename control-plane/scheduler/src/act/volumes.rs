@@ -165,7 +165,7 @@ fn read_volume(object: &Value) -> Result<Volume, Error> {
 }
 
 /// An object, or null if it does not exist.
-async fn get(client: &Client, path: &str) -> Result<Value, Error> {
+pub(super) async fn get(client: &Client, path: &str) -> Result<Value, Error> {
     match call::get(client, path).await {
         Err(error) if error.is_not_found() => Ok(Value::Null),
         result => result,

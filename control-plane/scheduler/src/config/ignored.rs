@@ -66,16 +66,10 @@ fn plugins(path: &str, profile: &ProfileConfig, warnings: &mut Warnings) {
             continue;
         }
         for name in set.enabled.iter().map(|plugin| plugin.name.as_str()) {
-            let instead = match name {
-                "DynamicResources" => {
-                    "devices are not allocated, so pods with resource claims stay Pending"
-                }
-                _ if NOT_IMPLEMENTED.contains(&name) => {
-                    "the plugin is not implemented, so it excludes no node"
-                }
-                _ => continue,
-            };
-            warnings.add_field(format_args!("{path}.enabled[{name}]"), instead);
+            if NOT_IMPLEMENTED.contains(&name) {
+                let instead = "the plugin is not implemented, so it excludes no node";
+                warnings.add_field(format_args!("{path}.enabled[{name}]"), instead);
+            }
         }
         for name in set.disabled.iter().map(|plugin| plugin.name.as_str()) {
             let is_optional = matches!(name, "*" | PREEMPTION)

@@ -70,8 +70,16 @@ impl Plugin for Fit {
         "NodeResourcesFit"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
-        Ok(Scope::each(ResourcesFilter { of: self, pod }))
+    fn prepare<'a>(
+        &'a self,
+        pod: &'a Pod,
+        world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
+        Ok(Scope::each(ResourcesFilter {
+            of: self,
+            pod,
+            world,
+        }))
     }
 
     fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
@@ -99,14 +107,17 @@ impl Plugin for Fit {
         Some(hosts.iter().map(score).collect())
     }
 
-    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
+    fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, world: &Snapshot) -> bool {
         let fits_if_empty = |node: &Node| {
-            self.insufficient(pod, node, &Resources::default(), 0)
+            self.insufficient(pod, world, node, &Resources::default(), 0)
                 .is_empty()
         };
         match event {
             ClusterEvent::NodeAdded(node) => fits_if_empty(node),
-            ClusterEvent::NodeChanged(old, new) => fits_if_empty(new) && has_more(pod, old, new),
+            ClusterEvent::NodeChanged(old, new) => {
+                // An extended resource that a device plugin withdraws may fall to a DeviceClass.
+                fits_if_empty(new) && (has_more(pod, old, new) || !fits_if_empty(old))
+            }
             ClusterEvent::PodGone(_) => true,
             ClusterEvent::PodChanged(old, new) => takes_less(pod, old, new),
             ClusterEvent::Itself(old, new) => takes_less(old, old, new),
@@ -148,13 +159,18 @@ fn requested<'a>(ranked: &'a [Ranked], of: &Resources) -> Vec<(&'a Ranked, i64)>
 struct ResourcesFilter<'a> {
     of: &'a Fit,
     pod: &'a Pod,
+    world: &'a Snapshot,
 }
 
 impl<'a> Check<'a> for ResourcesFilter<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
-        let insufficient =
-            self.of
-                .insufficient(self.pod, &host.node, &host.requested, host.pods.len());
+        let insufficient = self.of.insufficient(
+            self.pod,
+            self.world,
+            &host.node,
+            &host.requested,
+            host.pods.len(),
+        );
         if insufficient.is_empty() {
             return Ok(());
         }
@@ -174,6 +190,7 @@ impl Fit {
     fn insufficient(
         &self,
         pod: &Pod,
+        world: &Snapshot,
         node: &Node,
         taken: &Resources,
         pods: usize,
@@ -208,6 +225,7 @@ impl Fit {
             if *requested > 0
                 && !self.ignores(name)
                 && *requested > all.wrapping_sub(taken.get(name))
+                && (all > 0 || !world.devices.provides(&pod.uid, name))
             {
                 insufficient.push((format!("Insufficient {name}").into(), *requested > all));
             }

@@ -300,7 +300,7 @@ fn pod_affinity_and_anti_affinity_apply() {
 }
 
 #[test]
-fn pods_with_resource_claims_stay_pending() {
+fn pods_with_unknown_resource_claims_stay_pending() {
     let incoming = pod(
         "p",
         json!({"resourceClaims": [{"name": "gpu", "resourceClaimName": "x"}]}),

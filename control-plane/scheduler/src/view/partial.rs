@@ -14,6 +14,13 @@ use super::Labels;
 #[serde(from = "Pod")]
 pub(crate) struct PartialPod(v1::Pod);
 
+impl PartialPod {
+    /// The fields that were decoded.
+    pub(crate) fn fields(&self) -> &v1::Pod {
+        &self.0
+    }
+}
+
 impl From<PartialPod> for super::Pod {
     fn from(pod: PartialPod) -> Self {
         pod.0.into()
@@ -144,6 +151,7 @@ partial! {
         init_container_statuses: Vec<ContainerStatus> => list,
         nominated_node_name: String,
         phase: String,
+        resource_claim_statuses: Vec<v1::PodResourceClaimStatus>,
         resources: v1::ResourceRequirements,
         start_time: Time,
     }
