@@ -53,17 +53,19 @@ pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
         return std::future::pending().await;
     };
     reap_inherited();
-    let mut warned = [false; 2];
+    let (families, mut warned) = (node_config.pods.ranges.families(), [false; 2]);
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        for (family, warned) in node_config.pods.ranges.families().values().zip(&mut warned) {
+        for (family, warned) in families.values().zip(&mut warned) {
             let old = node_config.addresses().get(family);
             if old.is_some_and(is_assigned) {
                 *warned = false;
                 continue;
             }
             match (old, node_config.address_flags.of(family)) {
-                (None, Ok(new)) => return tracing::warn!(%new, "node address added, restarting"),
+                (None, Ok(new)) if family != families.primary => {
+                    return tracing::warn!(%new, "node address added, restarting");
+                }
                 (Some(old), Ok(new)) if new != old => {
                     return tracing::warn!(%old, %new, "node address changed, restarting");
                 }

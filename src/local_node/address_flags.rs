@@ -50,13 +50,14 @@ impl AddressFlags {
 
     /// The node's addresses in a cluster of these families. The secondary one may be missing.
     pub(crate) fn resolve(self, families: PerFamily<Family>) -> anyhow::Result<PerFamily<IpAddr>> {
-        for address in self.node_ip.iter().flat_map(|it| it.values()) {
-            let family = address.family();
-            ensure!(
-                families.get(family).is_some(),
-                "--node-ip {address} is an {family} address, but the cluster's only IP family is {families}"
-            );
+        // Releases up to 0.1.1 accepted an IPv6 address in an IPv4 cluster.
+        let is_foreign = |it: &PerFamily<IpAddr>| {
+            it.primary.is_ipv6() && it.secondary.is_none() && families.get(Family::V6).is_none()
+        };
+        if let Some(given) = self.node_ip.filter(is_foreign) {
+            return Ok(given);
         }
+        self.check_families(families)?;
         Ok(PerFamily {
             primary: self.of(families.primary)?,
             secondary: families.secondary.and_then(|it| self.of(it).ok()),
@@ -79,6 +80,17 @@ impl AddressFlags {
                  front of NAT belongs in --node-external-ip"
             );
         }
-        self.resolve(families).map(drop)
+        self.check_families(families)
+    }
+
+    fn check_families(self, families: PerFamily<Family>) -> anyhow::Result<()> {
+        for address in self.node_ip.iter().flat_map(|it| it.values()) {
+            let family = address.family();
+            ensure!(
+                families.get(family).is_some(),
+                "--node-ip {address} is an {family} address, but the cluster's only IP family is {families}"
+            );
+        }
+        Ok(())
     }
 }

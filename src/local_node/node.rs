@@ -27,7 +27,6 @@ use super::dns::{self, ZONE};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::{addon_agents, daemons, node_name, node_network, standard_paths};
-use crate::ip_family::HasFamily as _;
 use crate::settings::addons::Addon;
 use crate::settings::cluster_cidr::ClusterCidr;
 use crate::settings::role_args::path_flag;
@@ -156,8 +155,12 @@ pub(crate) fn start(
     tokio::spawn(pods.report_exhaustion(client.clone(), node_config.name.clone()));
     // CNI plugins may route pod addresses that are not known here.
     let restricts_forwarding = node_config.has_own_bridge() && node_config.firewall_rules;
-    for address in node_config.addresses().values() {
-        let family = address.family();
+    for family in pods.ranges.families().values() {
+        // kube-proxy enables forwarding also for a family whose address is still missing.
+        let address = node_config
+            .addresses()
+            .get(family)
+            .unwrap_or(node_config.address);
         let range = services
             .0
             .get(family)

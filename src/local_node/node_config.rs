@@ -166,6 +166,13 @@ impl NodeFlags {
                 Some(directory) => cni::check_encryptable(directory)?,
                 None => {}
             }
+            for address in self.addresses.resolve(chosen.families())?.values() {
+                anyhow::ensure!(
+                    !chosen.pods.networks().iter().any(|it| it.contains(address)),
+                    "--wireguard needs the node's address {address} to be outside the pod CIDR {}",
+                    chosen.pods
+                );
+            }
             let port = self.wireguard_port;
             std::net::UdpSocket::bind((std::net::Ipv4Addr::UNSPECIFIED, port)).with_context(
                 || format!("failed to listen on UDP port {port} (--wireguard-port)"),
@@ -269,9 +276,6 @@ impl NodeFlags {
             PodNetwork::of_external_runtime()
         };
         let is_encrypted = wireguard::is_enabled(&data_dir)?;
-        if is_encrypted {
-            network.check_encryptable()?;
-        }
         Ok(NodeConfig {
             name: self.valid_name(&data_dir)?,
             address: addresses.primary,

@@ -30,6 +30,10 @@ pub(super) fn start(
 ) -> anyhow::Result<()> {
     let node = node.clone();
     let Some(port) = node.wireguard_port else {
+        tokio::spawn(
+            stop.clone()
+                .run_until_cancelled_owned(clear_wireguard(node.name.clone())),
+        );
         tokio::spawn(route(node, reader, stop));
         return Ok(());
     };
@@ -44,6 +48,15 @@ pub(super) fn start(
         );
     }));
     Ok(())
+}
+
+/// Its filter would drop the traffic of the unencrypted routes.
+async fn clear_wireguard(node: String) {
+    let failures = FailureLog::default();
+    while let Err(error) = proxy::wireguard::clear().await {
+        failures.warn("remove the WireGuard device of node", &node, error);
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Reports a CNI plugin with its own routing that is installed while WireGuard runs.
@@ -62,9 +75,6 @@ async fn report_unencrypted(node: &NodeConfig) {
 /// Keeps the routes while the pod network needs them, and removes them otherwise: they would take precedence over a
 /// plugin's route into its tunnel.
 async fn route(node: NodeConfig, client: Client, stop: CancellationToken) {
-    if let Err(error) = proxy::wireguard::clear().await {
-        tracing::warn!(%error, "failed to remove the WireGuard interface");
-    }
     let needs_routes = || !node.replaced.has(Addon::PodNetwork) && node.network.needs_routes();
     while !stop.is_cancelled() {
         let (is_needed, phase) = (needs_routes(), stop.child_token());
@@ -158,14 +168,12 @@ async fn follow_other_nodes(node: &NodeConfig, client: &Client) {
     }
 }
 
+/// The first of each family: a node must not open other hosts' firewalls to further machines.
 fn internal_ips(node: Node) -> Vec<IpAddr> {
-    let addresses = node
-        .status
-        .and_then(|it| it.addresses)
-        .into_iter()
-        .flatten();
-    addresses
-        .filter(|it| it.type_ == "InternalIP")
-        .filter_map(|it| it.address.parse().ok())
-        .collect()
+    let addresses = node.status.and_then(|it| it.addresses).unwrap_or_default();
+    let internal = addresses.iter().filter(|it| it.type_ == "InternalIP");
+    let mut all: Vec<IpAddr> = internal.filter_map(|it| it.address.parse().ok()).collect();
+    all.sort_by_key(IpAddr::is_ipv6);
+    all.dedup_by_key(|it| it.is_ipv6());
+    all
 }

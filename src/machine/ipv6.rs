@@ -30,9 +30,18 @@ pub(crate) fn check() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether the machine has a default route of IPv6 only.
+/// Whether the machine has a default route of IPv6 only, on an interface without IPv4.
 pub(crate) fn is_only_family() -> bool {
-    super::address().is_err() && address().is_ok()
+    let has_ipv4 = |uplink: &Route| {
+        super::routes()
+            .iter()
+            .any(|it| it.interface == uplink.interface)
+    };
+    super::address().is_err()
+        && address().is_ok()
+        && !routes()
+            .iter()
+            .any(|it| it.network.length() == 0 && has_ipv4(it))
 }
 
 /// A stable address on the interface of the IPv6 default route, or else on that of the IPv4 default route.

@@ -137,7 +137,15 @@ pub(super) fn cidrs(subject: &Subject<'_>) -> Vec<Check> {
 pub(crate) fn firewall(subject: &Subject<'_>) -> Vec<Check> {
     let flags = &subject.up.node;
     let interface = node::bridge(flags.is_embedded());
-    let found = crate::admin::block_on(async { Ok(proxy::firewall::survey(&interface).await?) });
+    let has_ipv6 = subject
+        .up
+        .network()
+        .is_ok_and(|it| it.pods.networks().iter().any(|it| it.is_ipv6()));
+    let found = crate::admin::block_on(async {
+        let mut found = proxy::firewall::survey(&interface).await?;
+        found.retain(|it| has_ipv6 || !it.is_ipv6_only);
+        Ok(found)
+    });
     let found = match found {
         Ok(found) if found.is_empty() => {
             return vec![Check::ok("firewall", "nothing drops traffic by default")];

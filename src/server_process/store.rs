@@ -116,7 +116,7 @@ impl UpFlags {
         let (flags, family) = (self.node.addresses, self.families().primary);
         let of_any_family = flags
             .node_ip
-            .filter(|_| server.no_node)
+            .filter(|_| server.no_node || self.families().secondary.is_none())
             .map(|it| it.primary);
         let given = flags.given(family).or(of_any_family);
         let ip: IpAddr = match (server.no_node, given, bound) {

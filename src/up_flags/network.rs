@@ -113,9 +113,14 @@ impl UpFlags {
             .or(self.server.advertise_address)
             .or(node.map(|it| it.address))
             .or(of_peer);
-        known.or_else(|| match self.listens_at(peer) {
-            bound if bound.is_unspecified() => self.node.addresses.of(self.families().primary).ok(),
-            bound => (!bound.is_loopback()).then_some(bound),
+        known.or_else(|| {
+            match self.listens_at(peer) {
+                bound if bound.is_unspecified() => {
+                    self.node.addresses.of(self.families().primary).ok()
+                }
+                bound => Some(bound),
+            }
+            .filter(|it| !it.is_loopback())
         })
     }
 

@@ -12,14 +12,7 @@ use crate::request_context::RequestContext;
 const SELECTOR_COST_MAX: u64 = 1_000_000;
 
 static SELECTOR_ENV: LazyLock<Env> = LazyLock::new(|| {
-    let by_domain_and_name = |value| Type::map(Type::String, Type::map(Type::String, value));
-    let fields = [
-        ("driver", Type::String),
-        ("allowMultipleAllocations", Type::Bool),
-        ("attributes", by_domain_and_name(Type::Any)),
-        ("capacity", by_domain_and_name(Type::quantity())),
-    ];
-    let device = Type::object("kubernetes.DRADevice", fields);
+    let device = cel::Device::cel_type(Type::Any);
     Env::new().with_bindings().variable("device", device)
 });
 

@@ -132,7 +132,7 @@ fn protection(key: &str, value: &str) -> Option<Protection> {
         _ => WORDS.iter().find(|row| contains_any(&name, row.0))?.1,
     };
     match protection {
-        // The gateway listens on IPv4 only. cert-manager's HTTP-01 solvers have this list.
+        // It admits the whole Internet. cert-manager's HTTP-01 solvers have this list.
         Protection::AccessList if !contains_any(&name, "deny black block") => {
             items().all(|it| it != "0.0.0.0/0").then_some(protection)
         }

@@ -51,14 +51,7 @@ impl DeviceSelector {
     ///
     /// If it is invalid, or its result cannot be a `bool`.
     pub fn compile(source: &str) -> Result<Self, CompileError> {
-        let domains = |value| Type::map(Type::String, Type::map(Type::String, value));
-        let fields = [
-            ("driver", Type::String),
-            ("allowMultipleAllocations", Type::Bool),
-            ("attributes", domains(Type::Dyn)),
-            ("capacity", domains(Type::quantity())),
-        ];
-        let device = Type::object("kubernetes.DRADevice", fields);
+        let device = Device::cel_type(Type::Dyn);
         let env = Env::new().stored().with_bindings();
         let program = env.variable("device", device).compile(source)?;
         let output = program.output_type();
@@ -90,6 +83,19 @@ impl DeviceSelector {
 }
 
 impl Device {
+    /// The type of the variable `device`, given that of an attribute.
+    #[must_use]
+    pub fn cel_type(attribute: Type) -> Type {
+        let domains = |value| Type::map(Type::String, Type::map(Type::String, value));
+        let fields = [
+            ("driver", Type::String),
+            ("allowMultipleAllocations", Type::Bool),
+            ("attributes", domains(attribute)),
+            ("capacity", domains(Type::quantity())),
+        ];
+        Type::object("kubernetes.DRADevice", fields)
+    }
+
     fn value(&self) -> Result<Value<'_>, Error> {
         let mut attributes = Vec::new();
         for (name, attribute) in &self.attributes {

@@ -117,6 +117,11 @@ impl Registry {
                 let tunnel = self.wait_for(node).await;
                 match tunnel.session.open().await {
                     Err(_) if tunnel.session.closed.is_cancelled() => {}
+                    // A stream may learn of the connection's end first.
+                    Err(Error::Http(_))
+                        if timeout(VALIDITY_INTERVAL, tunnel.session.closed.cancelled())
+                            .await
+                            .is_ok() => {}
                     opened => return opened,
                 }
             }

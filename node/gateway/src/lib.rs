@@ -169,10 +169,8 @@ impl Gateway {
                 for cause in report.values_mut().filter(|it| it.is_empty() && !is_served) {
                     "the gateway does not start; see the node's log".clone_into(cause);
                 }
-                retry = report
-                    .values()
-                    .any(|it| !it.is_empty())
-                    .then_some(RETRY_INTERVAL);
+                let has_failed = report.values().any(|it| !it.is_empty());
+                retry = (has_failed || ports::lacks_ipv6(host.sockets())).then_some(RETRY_INTERVAL);
                 annotations.set(ANNOTATION, Some(&report).filter(|it| !it.is_empty()));
             }
             // After the update, so that a route is served by the time its status says so.

@@ -75,6 +75,16 @@ impl Ports<'_> {
     }
 }
 
+/// Whether a port is open for IPv4 alone, on a host that has IPv6.
+pub(crate) fn lacks_ipv6(sockets: &Sockets) -> bool {
+    let lacks =
+        |port: u16| !sockets.contains_key(&Address::Tcp((Ipv6Addr::UNSPECIFIED, port).into()));
+    sockets
+        .keys()
+        .any(|it| matches!(it, Address::Tcp(local) if lacks(local.port())))
+        && TcpSocket::new_v6().is_ok()
+}
+
 fn name(port: u16) -> String {
     format!("TCP/{port}")
 }

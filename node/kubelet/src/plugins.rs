@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use csiapi::registration::registration_client::RegistrationClient;
-use csiapi::registration::{InfoRequest, PluginInfo, RegistrationStatus};
+use csiapi::registration::{InfoRequest, RegistrationStatus};
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 

@@ -67,6 +67,17 @@ enum Backend {
     Nft(Table, Vec<FilterChain>),
 }
 
+impl Backend {
+    fn is_ipv6_only(&self) -> bool {
+        match self {
+            Self::Iptables(Iptables { family, .. }) | Self::Nft(Table { family, .. }, _) => {
+                *family == Family::Ip6
+            }
+            Self::Firewalld => false,
+        }
+    }
+}
+
 /// What the reconciler remembers between polls.
 #[derive(Default)]
 struct Progress {
@@ -148,7 +159,13 @@ impl Firewall {
     pub async fn clear(&self) -> io::Result<()> {
         let mut result = Ok(());
         for backend in detect().await?.into_iter().chain(legacy()) {
-            result = result.and(self.clear_backend(&backend).await);
+            match self.clear_backend(&backend).await {
+                // Most clusters have never touched it.
+                Err(error) if backend.is_ipv6_only() => {
+                    tracing::warn!(%error, "failed to clear the IPv6 firewall")
+                }
+                cleared => result = result.and(cleared),
+            }
         }
         result
     }
@@ -198,10 +215,10 @@ impl Firewall {
                     if !policy.concerns(*family) =>
                 {
                     // It may have the rules of a WireGuard device that is gone.
-                    match rewrite {
-                        true => self.clear_backend(backend).await,
-                        false => Ok(()),
+                    if rewrite && let Err(error) = self.clear_backend(backend).await {
+                        tracing::debug!(%error, "failed to clear the firewall of an unused IP family");
                     }
+                    Ok(())
                 }
                 Backend::Iptables(iptables) => iptables.reconcile(&policy, rewrite).await,
                 Backend::Firewalld => firewalld::reconcile(&policy, &self.state_dir).await,

@@ -98,19 +98,13 @@ impl WireGuard {
     /// `cluster` has the pod CIDR of each IP family. Creates the key file if it is missing.
     ///
     /// # Errors
-    /// The key file is not accessible, or the port is taken.
+    /// The key file is not accessible.
     pub fn new(
         node: &str,
         cluster: Vec<Prefix>,
         key_file: &Path,
         port: u16,
     ) -> Result<Self, Error> {
-        let is_taken = |error: io::Error| error.kind() == io::ErrorKind::AddrInUse;
-        if Device::find().is_none()
-            && UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port)).is_err_and(is_taken)
-        {
-            return Err(Error::PortInUse(port));
-        }
         let key = PrivateKey::load_or_create(key_file, node)
             .map_err(|error| Error::Key(key_file.to_owned(), error))?;
         Ok(Self {
@@ -206,13 +200,12 @@ impl WireGuard {
             }
         }
         let handle = connect()?;
-        let device = Device::ensure(&handle).await?;
+        // The filter is needed most if there is no device.
+        let device = Device::ensure(&handle).await;
+        let name = device.as_ref().map_or(Device::Kernel.name(), Device::name);
         let mtu = routing::mtu(&handle, &mesh.addresses).await?;
-        filter::sync(
-            Some(Filter::new(device.name(), mtu, &self.cluster, mesh)),
-            applied,
-        )
-        .await?;
+        filter::sync(Some(Filter::new(name, mtu, &self.cluster, mesh)), applied).await?;
+        let device = device?;
         let index = routing::set_up_link(&handle, device.name(), mtu, &mesh.pods).await?;
         routing::ensure(&handle, &self.cluster, Some(index)).await?;
         Ok(device)

@@ -201,6 +201,12 @@ impl Network {
     fn ranges(&self) -> Result<Vec<Prefix>, Error> {
         match &*self.inner.ranges.lock() {
             Ok(ranges) if ranges.is_empty() => Err(Error::NoCidr),
+            // A kernel without IPv6 still runs the pods of a dual-stack cluster.
+            Ok(ranges)
+                if ranges.len() > 1 && !std::path::Path::new("/proc/sys/net/ipv6").exists() =>
+            {
+                Ok(ranges.iter().copied().filter(|it| !it.is_ipv6()).collect())
+            }
             Ok(ranges) => Ok(ranges.clone()),
             Err(text) => Err(Error::Cidr(text.clone())),
         }

@@ -35,7 +35,15 @@ pub(super) struct Listeners {
 
 /// Binds the ports, and writes a kernel-chosen port back to `settings`.
 pub(super) async fn open(settings: &mut Settings) -> Result<Listeners, Error> {
-    let main = bind(settings.address, settings.port).await?;
+    // As in Go, `0.0.0.0` includes IPv6, but not for a node that has been given only an IPv4 address.
+    let ips = &settings.node_ips;
+    let address = match settings.address.is_unspecified()
+        && (ips.is_empty() || ips.iter().any(IpAddr::is_ipv6))
+    {
+        true => Ipv6Addr::UNSPECIFIED.into(),
+        false => settings.address,
+    };
+    let main = bind(address, settings.port).await?;
     if let Ok(address) = main.local_addr() {
         settings.port = address.port();
     }
@@ -69,9 +77,9 @@ async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
     }
 }
 
-/// As in Go, `0.0.0.0` and `::` both stand for all addresses of the families that the host has.
+/// `::` stands for all addresses of the families that the host has.
 async fn listen(address: IpAddr, port: u16) -> io::Result<TcpListener> {
-    if !address.is_unspecified() {
+    if address != Ipv6Addr::UNSPECIFIED {
         return TcpListener::bind((address, port)).await;
     }
     let dual_stack = TcpSocket::new_v6().and_then(|socket| {

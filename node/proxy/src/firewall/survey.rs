@@ -13,6 +13,8 @@ pub struct HostFirewall {
     pub name: String,
     /// Whether [`super::Firewall`] makes its exceptions there.
     pub is_managed: bool,
+    /// Whether it sees no IPv4.
+    pub is_ipv6_only: bool,
     /// The program that it needs for that, if it is not installed.
     pub missing_program: Option<&'static str>,
 }
@@ -25,6 +27,7 @@ pub struct HostFirewall {
 pub async fn survey(interface: &str) -> io::Result<Vec<HostFirewall>> {
     let mut found = Vec::new();
     for backend in detect().await?.into_iter().chain(legacy()) {
+        let is_ipv6_only = backend.is_ipv6_only();
         let (name, is_managed, program) = match backend {
             Backend::Iptables(it) => (it.name().to_owned(), true, None),
             Backend::Firewalld => ("firewalld".to_owned(), true, Some("busctl")),
@@ -41,6 +44,7 @@ pub async fn survey(interface: &str) -> io::Result<Vec<HostFirewall>> {
         found.push(HostFirewall {
             name,
             is_managed,
+            is_ipv6_only,
             missing_program: program.filter(|program| command::find(program).is_none()),
         });
     }

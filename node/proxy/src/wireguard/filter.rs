@@ -118,7 +118,7 @@ impl Filter {
         let leaving = by(input)
             .is_not(output, device())
             .not_to(cluster)
-            .has(Field::State, Field::NEW)
+            .lacks(Field::State, Field::ESTABLISHED | Field::RELATED)
             .lacks(Field::Status, Field::DNAT);
         // Pods keep the MTU of the host's link, and clients outside the cluster may not receive ICMP.
         let mss = u16::try_from(self.mtu.saturating_sub(headers)).unwrap_or(u16::MAX);
@@ -130,6 +130,23 @@ impl Filter {
             (
                 "postrouting",
                 unencrypted(not_by(output).to(cluster).not_to(own)),
+            ),
+            (
+                "postrouting",
+                unencrypted(
+                    not_by(output)
+                        .has(Field::Mark, MARK)
+                        .is_in(&[destination], NODES),
+                ),
+            ),
+            // Replies on connections that a host has opened before WireGuard was turned on.
+            (
+                "prerouting",
+                Rule::new()
+                    .from(own)
+                    .is_in(&[destination], TRUSTED)
+                    .lacks(Field::Status, Field::DNAT)
+                    .mark(MARK),
             ),
             ("prerouting", to(TRUSTED).from(own).mark(MARK)),
             (

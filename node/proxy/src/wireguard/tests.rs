@@ -88,6 +88,8 @@ fn pods_reach_each_other_through_a_relay_and_never_in_plain_text() {
         assert!(!echoes("p2", "p1", "10.244.1.2"), "{damage}");
         assert!(converges("p2", "p3", "10.244.3.2"), "{damage}");
     }
+    on("n2", "ip rule delete priority 80");
+    assert!(!echoes("p2", "n1", "10.1.0.2"));
     let seen = || netns::script("nft list chain ip router seen").unwrap();
     assert!(seen().contains("packets 0 "), "{}", seen());
     assert!(converges("n2", "n1", "10.1.0.2") && !seen().contains("packets 0 "));
