@@ -2,6 +2,8 @@
 
 #![expect(unsafe_code, reason = "these system calls have no safe wrapper")]
 
+use std::convert::Infallible;
+use std::ffi::CString;
 use std::fs;
 use std::io;
 use std::ptr;
@@ -38,6 +40,34 @@ pub fn fork() -> io::Result<Option<rustix::process::Pid>> {
     let pid = unsafe { libc::fork() };
     check(pid.into())?;
     Ok(rustix::process::Pid::from_raw(pid))
+}
+
+/// Executes a program with its environment in the given order, which `std::process::Command` would sort.
+///
+/// # Errors
+///
+/// If a string has a NUL byte, or the kernel refuses.
+pub fn exec(path: &str, arguments: &[String], environment: &[String]) -> io::Result<Infallible> {
+    let convert = |all: &[String]| {
+        all.iter()
+            .map(|it| CString::new(it.as_str()))
+            .collect::<Result<Vec<_>, _>>()
+    };
+    let pointers =
+        |all: &[CString]| Vec::from_iter(all.iter().map(|it| it.as_ptr()).chain([ptr::null()]));
+    let (path, arguments, environment) = (
+        CString::new(path)?,
+        convert(arguments)?,
+        convert(environment)?,
+    );
+    let (argv, envp) = (pointers(&arguments), pointers(&environment));
+    // SAFETY: the default action, which Rust's runtime has turned off, runs no code of this process. Both arrays end
+    // with a null pointer, and their strings outlive the call.
+    unsafe {
+        libc::signal(libc::SIGPIPE, libc::SIG_DFL);
+        libc::execvpe(path.as_ptr(), argv.as_ptr(), envp.as_ptr());
+    }
+    Err(io::Error::last_os_error())
 }
 
 /// Sends a signal by its number, which may be that of a real-time signal.

@@ -1,11 +1,10 @@
 //! Process setup right before `exec`: TTY, user, capabilities and seccomp filter.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::CommandExt as _;
-use std::process::Command;
 
 use beneath::Root;
 use rustix::fs::{Gid, Uid};
@@ -65,15 +64,12 @@ pub(super) fn run(
             "working directory {directory:?} is outside the container's root"
         ));
     }
-    let mut environment = process.environment.clone();
+    let mut environment = without_overridden(&process.environment);
     if !environment.iter().any(|entry| entry.starts_with("HOME=")) {
         environment.push(format!("HOME={}", user.home));
     }
     let name = process.arguments.first().ok_or("no command specified")?;
     let path = find(name, &environment)?;
-    let mut command = Command::new(&path);
-    command.arg0(name).args(&process.arguments[1..]).env_clear();
-    command.envs(environment.iter().filter_map(|entry| entry.split_once('=')));
     wire::send(socket, &InitResponse::Ready(user), &borrowed(&master))
         .map_err(|error| explain("notify", "the shim", error))?;
     drop(master);
@@ -81,8 +77,20 @@ pub(super) fn run(
         sys::seccomp::load(filter)
             .map_err(|error| format!("error loading seccomp filter into kernel: {error}"))?;
     }
-    let error = command.exec();
+    let Err(error) = sys::process::exec(&path, &process.arguments, &environment);
     Err(format!("exec {path}: {}", crate::text::os(&error)))
+}
+
+/// Keeps the last entry of each variable.
+fn without_overridden(environment: &[String]) -> Vec<String> {
+    let mut names = BTreeSet::new();
+    let last = environment
+        .iter()
+        .rev()
+        .filter(|entry| entry.split_once('=').is_some_and(|it| names.insert(it.0)));
+    let mut kept: Vec<String> = last.cloned().collect();
+    kept.reverse();
+    kept
 }
 
 /// Resolves the user of a process by the files in `root`.

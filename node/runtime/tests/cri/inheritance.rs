@@ -73,3 +73,21 @@ async fn containers_and_execs_start_the_same_however_the_server_was_started() {
         }
     }
 }
+
+/// Kubernetes' DRA tests rely on `HOME` coming last.
+#[tokio::test]
+async fn the_environment_keeps_its_order() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("order");
+    let pod = node.pod(config).await;
+    let mut config = shell(r"tr '\0' '\n' < /proc/$$/environ | cut -d= -f1 | tail -n 3");
+    config.envs = Vec::from(["z", "a"].map(|key| proto::cri::KeyValue {
+        key: key.to_owned(),
+        value: "1".into(),
+    }));
+    assert_eq!(
+        node.output(&pod, config).await,
+        (0, "z\na\nHOME\n".to_owned())
+    );
+    node.end().await;
+}
