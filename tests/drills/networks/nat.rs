@@ -80,8 +80,9 @@ fn a_node_gets_no_foreign_address_and_loses_its_key_when_deleted() {
     };
     let claim = |address: &str| {
         site.kubectl(&format!(
-            r#"--as=system:node:two --as-group=system:nodes patch node two --subresource=status --type=merge \
-            -p '{{"status": {{"addresses": [{{"type": "InternalIP", "address": "{address}"}}]}}}}'"#
+            r#"get node two -o json | jq 'del(.metadata.resourceVersion) | .status.addresses[0].address = "{address}"' |
+            {} --as=system:node:two --as-group=system:nodes replace --raw /api/v1/nodes/two/status -f -"#,
+harness::peers::kubectl().unwrap().display()
         ))
     };
     claim("192.168.1.2").unwrap();
