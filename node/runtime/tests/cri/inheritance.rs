@@ -2,7 +2,7 @@
 
 use proto::cri::*;
 
-use crate::node::{Node, messages, secured};
+use crate::node::{Node, messages, secured, shell};
 
 /// Changes all the state that common tools can change.
 const UNUSUAL: &str = r#"
@@ -81,7 +81,7 @@ async fn the_environment_keeps_its_order() {
     let config = node.pod_config("order");
     let pod = node.pod(config).await;
     let mut config = shell(r"tr '\0' '\n' < /proc/$$/environ | cut -d= -f1 | tail -n 3");
-    config.envs = Vec::from(["z", "a"].map(|key| proto::cri::KeyValue {
+    config.envs = Vec::from(["z", "a"].map(|key| KeyValue {
         key: key.to_owned(),
         value: "1".into(),
     }));
