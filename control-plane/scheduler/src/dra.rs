@@ -130,6 +130,12 @@ impl Devices {
         self.demands.contains_key(pod) && self.class_for(resource).is_some()
     }
 
+    /// Whether a DeviceClass provides any of the pod's extended resources.
+    pub(crate) fn provides_any(&self, pod: &str) -> bool {
+        let demand = self.demands.get(pod);
+        demand.is_some_and(|it| it.extended.keys().any(|it| self.class_for(it).is_some()))
+    }
+
     /// The name of the class behind an extended resource: the newest, and of those the first by name.
     fn class_for(&self, resource: &str) -> Option<&str> {
         if self.status != Status::Synced {

@@ -79,9 +79,10 @@ async fn work(actor: Actor) {
         let (work, has_devices, next) = actor.shared.access(|state| {
             let work = state.step(started);
             pending.set(state.queue_lengths());
-            let demands = &state.world.devices.demands;
+            let devices = &state.world.devices;
             let has_devices = match &work {
-                Some(Work::Bind(pod, _) | Work::Tell(pod, _)) => demands.contains_key(&pod.uid),
+                Some(Work::Bind(pod, _)) => devices.reservation(&pod.uid).is_some(),
+                Some(Work::Tell(pod, _)) => devices.demands.contains_key(&pod.uid),
                 None => false,
             };
             (work, has_devices, state.next())

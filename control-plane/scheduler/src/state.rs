@@ -86,7 +86,7 @@ impl State {
         loop {
             let pod = self.queue.take(now)?;
             if self.world.devices.is_gated(&pod.uid) {
-                self.throttle.remove(&pod.uid);
+                self.pass_turn(&pod.uid);
                 self.queue.gate(&pod.uid);
                 continue;
             }

@@ -9,6 +9,9 @@ use kube::{Client, Config};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
+/// As large as the API server's, because the scheduler evaluates every CEL selector that the API server accepts.
+const THREAD_STACK: usize = 16 * 1024 * 1024;
+
 /// The error that ends a component.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -57,6 +60,7 @@ where
     Fut: Future<Output = Result<(), Failure>>,
 {
     let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(THREAD_STACK)
         .enable_all()
         .build();
     let outcome = match runtime {

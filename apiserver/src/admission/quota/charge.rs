@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::admission::plugin::Lookup;
-use crate::admission::request::{Operation, Request};
+use crate::admission::request::{Operation, PermissionCheck, Request};
 use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -135,7 +135,20 @@ impl Evaluation<'_> {
             others.retain(|it| extended::pod_name(it) == Some(pod));
         }
         let class = |name: &str| lookup.get(group, "deviceclasses", "", name);
-        let pod = |name: &str| lookup.get("", "pods", namespace, name);
+        // Anyone but a scheduler could detach the claim from its pod, and get the next one free too.
+        let binding = PermissionCheck {
+            verb: "create",
+            group: "",
+            version: "v1",
+            resource: "bindings",
+            namespace,
+            name: "",
+        };
+        let pod = |name: &str| {
+            lookup
+                .get("", "pods", namespace, name)
+                .filter(|_| (self.request.may)(&binding))
+        };
         let mut added = extended::usage(others.iter().chain([self.object]), class, pod, self.now);
         resource_list::saturating_sub(&mut added, &extended::usage(&others, class, pod, self.now));
         added

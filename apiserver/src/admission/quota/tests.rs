@@ -292,10 +292,17 @@ fn a_device_is_charged_once_under_each_name_of_its_class() {
     const GROUP: &str = "resource.k8s.io";
     let amounts = |explicit: &str, implicit: &str| json!({"requests.example.com/gpu": explicit, "requests.deviceclass.resource.kubernetes.io/gpu": implicit});
     let quotas = [quota(amounts("9", "9"), amounts("2", "0"))];
-    let request = request_for(Operation::Create, GROUP, "resourceclaims", "ResourceClaim");
-    let used = |claim: &Value, cluster: &Cluster| {
+    let creation = || request_for(Operation::Create, GROUP, "resourceclaims", "ResourceClaim");
+    let used_by = |request: TestRequest, claim: &Value, cluster: &Cluster| {
         let charges = charge_with_lookup(&request.request(), claim, &quotas, cluster, now());
         charges.unwrap()[0].status["used"].clone()
+    };
+    let used = |claim: &Value, cluster: &Cluster| {
+        used_by(
+            creation().may(|it| it.resource == "bindings"),
+            claim,
+            cluster,
+        )
     };
     let class =
         json!({"metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "example.com/gpu"}});
@@ -314,6 +321,7 @@ fn a_device_is_charged_once_under_each_name_of_its_class() {
         "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "x", "controller": true}],
     });
     assert_eq!(used(&claim, &cluster), amounts("2", "2"));
+    assert_eq!(used_by(creation(), &claim, &cluster), amounts("4", "2"));
     // The pod's request covers only one claim.
     let cluster = cluster.with(GROUP, "resourceclaims", claim.clone());
     assert_eq!(used(&claim, &cluster), amounts("4", "2"));

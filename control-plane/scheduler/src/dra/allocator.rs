@@ -24,7 +24,7 @@ use crate::view::Node;
 use crate::view::resources::Amounts;
 
 /// The API's limit on the devices of a claim.
-const MAX_CLAIM_DEVICES: usize = 32;
+pub(super) const MAX_CLAIM_DEVICES: usize = 32;
 /// The limit on new devices of a pod, which bounds the recursion.
 const MAX_POD_DEVICES: usize = 256;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use reconcile::informer::Key;
 use serde_json::{Value, json};
 
-use super::allocator::{Allocator, Failure};
+use super::allocator::{Allocator, Failure, MAX_CLAIM_DEVICES};
 use super::budget::Budget;
 use super::claim::{Claim, results};
 use super::demand::{Demand, Extended};
@@ -244,6 +244,12 @@ impl Attempt {
                 budget.spend(containers.len().saturating_mul(containers.len() + 16))?;
                 extended.add(resource, class, containers);
             }
+        }
+        // Not fatal, because a device plugin on another node may have that many.
+        let requests = extended.requests.iter();
+        let counts = requests.filter_map(|it| it["exactly"]["count"].as_u64());
+        if counts.fold(0, u64::saturating_add) > MAX_CLAIM_DEVICES as u64 {
+            return Err(Failure::NoDevices);
         }
         if !extended.requests.is_empty() {
             pending.push(Arc::new(Claim::read(&json!({

@@ -82,7 +82,11 @@ impl Throttle {
         turn
     }
 
-    pub(crate) fn remove(&mut self, pod: &str) {
-        self.turns.remove(pod);
+    /// Passes a pod's turn to the last in line, so that no gap remains. Returns that pod and its new time.
+    pub(crate) fn remove(&mut self, pod: &str) -> Option<(Arc<str>, Instant)> {
+        let free = self.turns.remove(pod)?;
+        let (last, turn) = self.turns.iter_mut().max_by_key(|it| *it.1)?;
+        *turn = free.min(*turn);
+        Some((last.clone(), *turn))
     }
 }

@@ -28,7 +28,7 @@ impl State {
         let Some(demand) = demand else {
             devices.demands.remove(&pod.uid);
             devices.obstacles.remove(&pod.uid);
-            self.throttle.remove(&pod.uid);
+            self.pass_turn(&pod.uid);
             return false;
         };
         devices.demands.insert(pod.uid.clone(), demand);
@@ -122,6 +122,13 @@ impl State {
         Work::Tell(pod.clone(), verdict)
     }
 
+    /// Gives up the turn of a costly pod.
+    pub(super) fn pass_turn(&mut self, pod: &str) {
+        if let Some((other, turn)) = self.throttle.remove(pod) {
+            self.queue.defer(&other, turn);
+        }
+    }
+
     /// Requeues a pod with backoff, without waiting for an event.
     fn retry(&mut self, pod: &Pod, message: String, now: Instant) -> Verdict {
         self.queue.failed(&pod.uid, now);
@@ -144,6 +151,8 @@ impl State {
         self.queue
             .ungate(|pod| helps(pod) && !devices.is_gated(&pod.uid));
         // Whichever plugin rejected the pod: a class also satisfies NodeResourcesFit, and free devices allow preemption.
-        self.queue.handle_event(now, |pod, _| helps(pod));
+        self.queue.handle_event(now, |pod, _| {
+            helps(pod) && (pod.wants_devices || devices.provides_any(&pod.uid))
+        });
     }
 }

@@ -67,14 +67,17 @@ pub(super) fn reserve(live: &mut Value, claim: &Claim, new: Option<&Value>, pod:
     true
 }
 
-/// Removes the pod from `reservedFor`. If `deallocates` and no consumer is left, the allocation goes too.
+/// Removes the pod from `reservedFor`. The allocation goes with the last consumer, if `deallocates` or it was in use.
 pub(super) fn unreserve(live: &mut Value, claim: &Claim, pod: &Pod, deallocates: bool) -> bool {
     if live["metadata"]["uid"] != claim.uid || live["status"]["allocation"].is_null() {
         return false;
     }
     let was_reserved = remove(live, "/status/reservedFor", |it| it["uid"] == *pod.uid);
     let is_known = was_reserved || live["status"]["allocation"] == *claim.allocation();
-    if deallocates && is_known && items(&live["status"]["reservedFor"]).is_empty() {
+    // The controller deallocates only when it removes the last consumer itself.
+    let was_in_use =
+        was_reserved && is_protected(live) && !items(&claim.status["reservedFor"]).is_empty();
+    if (deallocates || was_in_use) && is_known && items(&live["status"]["reservedFor"]).is_empty() {
         live["status"] = json!({});
         return true;
     }
