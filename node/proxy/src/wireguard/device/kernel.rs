@@ -1,6 +1,7 @@
 //! Configures the kernel's WireGuard device over generic netlink.
 
 use std::io;
+use std::net::{Ipv4Addr, UdpSocket};
 
 use futures::TryStreamExt as _;
 use netlink_packet_wireguard::WireguardCmd;
@@ -9,7 +10,7 @@ use nl_wireguard::{
     WireguardError, WireguardHandle, WireguardIpAddress, WireguardParsed, WireguardParsedPeerFlags,
     WireguardPeerParsed,
 };
-use rtnetlink::packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NetlinkPayload};
+use rtnetlink::packet_core::{NLM_F_DUMP, NLM_F_REQUEST};
 
 use super::{Change, KEEPALIVE, NAME, State};
 use crate::wireguard::key::{PrivateKey, PublicKey};
@@ -75,7 +76,13 @@ pub(super) async fn read() -> io::Result<State> {
 pub(super) async fn set_identity(key: &PrivateKey, port: u16) -> io::Result<()> {
     let mut device = device();
     (device.private_key, device.listen_port) = (Some(key.to_base64()), Some(port));
-    connect()?.set(device).await.map_err(redact)
+    // The crate does not expose the error's number. The likely cause is that the port is taken.
+    let explain = |error| {
+        UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port))
+            .err()
+            .unwrap_or_else(|| redact(error))
+    };
+    connect()?.set(device).await.map_err(explain)
 }
 
 pub(super) async fn apply(change: &Change) -> io::Result<()> {
@@ -106,7 +113,10 @@ pub(super) async fn apply(change: &Change) -> io::Result<()> {
             .map(|chunk| chunk.iter().map(convert).collect());
         let mut device = device();
         device.peers = Some(vec![peer.clone()]);
-        handle.set(device).await.map_err(redact)?;
+        handle
+            .set(device)
+            .await
+            .map_err(|error| io::Error::other(error.msg))?;
         if chunks.len() == 0 {
             return Ok(());
         }
@@ -128,10 +138,7 @@ fn connect() -> io::Result<WireguardHandle> {
     Ok(handle)
 }
 
-/// Keeps only the error's number or kind: its text can quote the request, and so the private key.
+/// Keeps only the error's kind, for messages that have the private key: its text can quote them.
 fn redact(error: WireguardError) -> io::Error {
-    match error.netlink_msg.as_ref().map(|message| &message.payload) {
-        Some(NetlinkPayload::Error(message)) => message.to_io(),
-        _ => io::Error::other(error.kind.to_string()),
-    }
+    io::Error::other(error.kind.to_string())
 }
