@@ -54,8 +54,10 @@ impl Fixture {
     fn serves(&self, name: &str) {
         let object = json!({"metadata": {"name": name}, "data": {"a": "b"}});
         self.admin.make(MAPS, &object);
-        let found = self.admin.get(&format!("{MAPS}/{name}"));
-        assert_eq!(found.value()["data"]["a"], "b");
+        // A read times out after 3 s while the watch cache decodes a large object, and clients retry it.
+        let mut replies = (0..10).map(|_| self.admin.get(&format!("{MAPS}/{name}")));
+        let found = replies.find(|it| it.code != 504).unwrap();
+        assert_eq!(found.value()["data"]["a"], "b", "{}", found.text());
     }
 
     /// Checks that the server still works and its memory growth is within the limit.

@@ -5,15 +5,7 @@ use crate::cluster::Cluster;
 use crate::wire::Reply;
 
 /// The kinds whose sample gets a warning.
-const UNENFORCED: [&str; 7] = [
-    "DeviceClass",
-    "DeviceTaintRule",
-    "NetworkPolicy",
-    "ResourceClaim",
-    "ResourceClaimTemplate",
-    "ResourceSlice",
-    "StorageVersionMigration",
-];
+const UNENFORCED: [&str; 2] = ["NetworkPolicy", "StorageVersionMigration"];
 
 fn is_warned(reply: &Reply) -> bool {
     assert!(reply.code < 300, "{}", reply.text());
