@@ -45,9 +45,6 @@ pub struct Options {
     /// Revokes the credentials of network clients.
     #[arg(skip)]
     pub revocations: Option<std::sync::Arc<dyn crate::revocation::Revocations>>,
-    /// An admission plugin that runs after the built-in ones.
-    #[arg(skip)]
-    pub admission_plugin: Option<std::sync::Arc<dyn crate::admission::Plugin>>,
     /// Whether nodes may open tunnels to their kubelets.
     #[arg(skip)]
     pub accepts_tunnels: bool,
@@ -70,7 +67,6 @@ impl From<Flags> for Options {
             type_check_admission_policies: false,
             enforces_network_policy: false,
             local_txn: None,
-            admission_plugin: None,
             accepts_tunnels: false,
             revocations: None,
             auth: auth::AuthFlags::default(),

@@ -147,7 +147,20 @@ pub async fn serve_on(
     stop: watch::Receiver<bool>,
     ready: oneshot::Sender<Ready>,
 ) -> Result<(), Failure> {
-    let mut options: Options = options.into();
+    serve_with_plugin(options.into(), None, route, stop, ready).await
+}
+
+/// As [`serve_on`], with an admission plugin that runs after the built-in ones.
+///
+/// # Errors
+/// As [`serve_on`].
+pub async fn serve_with_plugin(
+    mut options: Options,
+    plugin: Option<Arc<dyn crate::admission::Plugin>>,
+    route: Route,
+    stop: watch::Receiver<bool>,
+    ready: oneshot::Sender<Ready>,
+) -> Result<(), Failure> {
     let reconciler = options.reconciler();
     let type_checks = options.type_check_admission_policies;
     let metrics = Metrics::new()?;
@@ -169,7 +182,7 @@ pub async fn serve_on(
         &flags.disable_admission_plugins,
     )?
     .with_config(&mut plugin_config)?
-    .with_plugin(options.admission_plugin)
+    .with_plugin(plugin)
     .with_privileged(flags.allow_privileged)
     .with_tolerations(DefaultTolerationSeconds {
         not_ready: flags.default_not_ready_toleration_seconds,

@@ -62,7 +62,6 @@ impl UpFlags {
             let (ready, backups) = self.back_up_and_monitor(route.clone(), kv.clone(), ready);
             let mut flags = self.api_flags(pki, node_config, peer)?;
             let plugin = NodeAddresses::new(&self.data_dir, node_config, handles.revoked.clone())?;
-            flags.admission_plugin = Some(Arc::new(plugin));
             flags.accepts_tunnels = true;
             flags.revocations = Some(handles.revoked.clone());
             handles.store.get_or_init(|| route.clone());
@@ -72,7 +71,13 @@ impl UpFlags {
                     Box::pin(async move { kv.txn(request).await })
                 })
             });
-            let api = apiserver::run::serve_on(flags, route.clone(), stop, ready);
+            let api = apiserver::run::serve_with_plugin(
+                flags,
+                Some(Arc::new(plugin)),
+                route.clone(),
+                stop,
+                ready,
+            );
             tokio::select! {
                 ended = api => ended.map_err(|error| anyhow!("API server failed: {error}")),
                 never = backups => match never {},
