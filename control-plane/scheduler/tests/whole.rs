@@ -289,7 +289,21 @@ async fn many_pods_are_spread_evenly() {
     let (cluster, client) = Cluster::start().await;
     let _nodes = cluster.hollow_nodes(100);
     untaint_nodes(&client, 100).await;
-    let creating = (0..300).map(|at| {
+    // Once the scheduler uses the node that was untainted last, it knows of all.
+    let last = call::list(&client, "/api/v1/nodes")
+        .await
+        .unwrap()
+        .pop()
+        .unwrap();
+    let pinned = json!({"nodeSelector": {"kubernetes.io/hostname": last["metadata"]["name"]}});
+    call::create(&client, PODS, &pod("p0", "700m", pinned))
+        .await
+        .unwrap();
+    wait_for(&client, &format!("{PODS}/p0"), |pod| {
+        pod["spec"]["nodeName"].is_string()
+    })
+    .await;
+    let creating = (1..300).map(|at| {
         let client = &client;
         async move {
             let pod = pod(&format!("p{at}"), "700m", json!({}));
