@@ -54,6 +54,7 @@ impl Cluster {
         let up = start(&[
             "up".to_owned(),
             "--no-node".to_owned(),
+            "--node-monitor-grace-period=10m".to_owned(),
             "--disable=gateway-api,local-storage".to_owned(),
             format!("--data-dir={}", data.display()),
             format!("--api-port={api}"),
