@@ -209,6 +209,19 @@ impl Server {
         response
     }
 
+    /// A client that has read an object under a CRD's new schema must not write one under the old.
+    async fn served_for(&self, info: &Info) -> Arc<Served> {
+        let is_custom = || {
+            self.served()
+                .find(&info.group, &info.version, &info.resource)
+                .is_some_and(|it| it.custom.is_some())
+        };
+        if matches!(info.verb, "create" | "update" | "patch") && is_custom() {
+            drop(self.shared.redefining.read().await);
+        }
+        self.served()
+    }
+
     /// Returns the metric labels of a request.
     fn request_labels(&self, parts: &Parts, query: &Query, info: &Info) -> metrics::RequestLabels {
         let served = self.served();
@@ -293,7 +306,7 @@ impl Server {
         if self.node_streams.serves(&info) {
             return self.open_node_stream(&user, &info, is_revoked);
         }
-        let served = self.served();
+        let served = self.served_for(&info).await;
         if let Some(route) = served.route(&info.path) {
             let request = (&user, &info, &query);
             return extension_api::respond(&self.cache, route, request, parts, body).await;

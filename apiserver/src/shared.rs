@@ -53,6 +53,8 @@ pub struct Shared {
     pub(crate) enforces_network_policy: bool,
     pub(crate) revocations: Option<Arc<dyn Revocations>>,
     served: watch::Sender<Arc<Served>>,
+    /// Locked for writing while the cache has a CRD's new schema and `served` does not.
+    pub(crate) redefining: tokio::sync::RwLock<()>,
 }
 
 impl std::fmt::Debug for Shared {
@@ -94,6 +96,7 @@ impl Shared {
             runtime_config: RuntimeConfig::default(),
             enforces_network_policy: false,
             revocations: None,
+            redefining: tokio::sync::RwLock::default(),
             served: watch::Sender::new(Arc::new(Served::builtin())),
         }
     }

@@ -68,7 +68,9 @@ async fn follow(server: &Arc<Server>) {
         let entries: Vec<&Arc<Entry>> = snapshot.from("", "").collect();
         let reconciled = reconcile_statuses(&mut state, &entries);
         // Serve the resources before their status reports them as established.
+        let redefining = server.shared().redefining.write().await;
         serve(server, &mut state, &reconciled);
+        drop(redefining);
         let mut is_done = true;
         for one in reconciled.iter().filter(|one| one.is_changed) {
             if let Err(error) = write_status(server, &one.definition).await {

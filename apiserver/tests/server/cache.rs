@@ -5,7 +5,7 @@ use std::ops::Range;
 use futures::StreamExt as _;
 use serde_json::json;
 
-use crate::support::{ApiServer, Environment};
+use crate::support::{ApiServer, Environment, until};
 
 const ALWAYS_ALLOW: &str = "--authorization-mode=AlwaysAllow";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
@@ -105,4 +105,36 @@ async fn a_patch_keeps_managed_fields_unless_it_sets_them() {
     }
     let reset = json!({"metadata": {"managedFields": [{}]}});
     assert_eq!(managers("", "merge", reset).await, "");
+}
+
+/// As Kubernetes' conformance test of defaulting expects.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_default_that_reads_show_applies_to_the_next_write() {
+    const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/dials.example.com";
+    const DIALS: &str = "/apis/example.com/v1/dials";
+    let crd = |field: &str| {
+        let schema =
+            json!({"type": "object", "properties": {field: {"type": "integer", "default": 1}}});
+        json!({
+            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": {"name": "dials.example.com"},
+            "spec": {
+                "group": "example.com", "scope": "Cluster", "names": {"plural": "dials", "kind": "Dial"},
+                "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
+            },
+        })
+    };
+    let dial = |name: &str| json!({"apiVersion": "example.com/v1", "kind": "Dial", "metadata": {"name": name}});
+    let server = ApiServer::start(&[ALWAYS_ALLOW]).await;
+    let (client, first) = (&server.client, format!("{DIALS}/a"));
+    client.create_crd(&crd("a")).await;
+    client.post(DIALS, &dial("a")).await.ok();
+    for field in ["b", "c", "d", "e", "f", "g"] {
+        client.patch(CRD, "merge", &crd(field)).await.ok();
+        until("the default is read", async || {
+            client.get(&first).await.ok()[field] == 1
+        })
+        .await;
+        assert_eq!(client.post(DIALS, &dial(field)).await.ok()[field], 1);
+    }
 }
