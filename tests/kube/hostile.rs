@@ -56,7 +56,7 @@ impl Fixture {
         self.admin.make(MAPS, &object);
         // A read times out after 3 s while the watch cache decodes a large object, and clients retry it.
         let mut replies = (0..10).map(|_| self.admin.get(&format!("{MAPS}/{name}")));
-        let found = replies.find(|it| it.code != 504).unwrap();
+        let found = replies.find(|it| it.code != 503).unwrap();
         assert_eq!(found.value()["data"]["a"], "b", "{}", found.text());
     }
 

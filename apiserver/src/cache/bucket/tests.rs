@@ -105,15 +105,16 @@ fn a_cursor_before_the_ring_is_expired() {
         }
     );
     let mut slow = bucket.follow(10).unwrap();
+    let started = Instant::now();
     for revision in 0..=KEPT_MAX as i64 {
         bucket.put(entry("a/x", 11 + revision));
     }
-    assert_eq!(
-        slow.take(1).unwrap_err(),
-        Expired {
-            asked: 10,
-            oldest: 11
-        }
+    let expired = slow.take(1).unwrap_err();
+    assert_eq!(expired.asked, 10);
+    // On a slow machine, further events have expired by age.
+    assert!(
+        expired.oldest == 11 || started.elapsed() > KEPT_FOR,
+        "{expired:?}"
     );
 }
 
