@@ -35,7 +35,7 @@ items:
 pub(super) struct Features {
     dual: bool,
     wireguard: bool,
-    /// The kubelets' port is blocked.
+    /// The worker's kubelet port is blocked. A server's own node opens no tunnel.
     tunnel: bool,
     claims: bool,
 }
@@ -75,7 +75,7 @@ impl Features {
             machines.iter_mut().for_each(Machine::add_ipv6);
         }
         if self.tunnel {
-            machines
+            machines[SERVERS..]
                 .iter_mut()
                 .for_each(|it| it.configure(BLOCK_KUBELET));
         }
