@@ -90,6 +90,7 @@ impl Cluster {
         cluster.script(&format!(
             "mount -t tmpfs -o mode=755 none /run
              mount -t tmpfs -o mode=755 none /var/log
+             mount -t tmpfs -o mode=755 none /var/lib
              mkdir disk scenarios {SCENARIOS} {MANIFESTS}
              mount --bind scenarios {SCENARIOS}
              ln -s \"$PWD/{NODE_DATA}/logs\" {POD_LOGS}

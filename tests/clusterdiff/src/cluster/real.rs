@@ -78,7 +78,6 @@ pub(super) async fn start(cluster: &mut Cluster) -> anyhow::Result<()> {
             .await?;
     }
     if cluster.layout != Layout::Simulated {
-        cluster.script("mount -t tmpfs none /var/lib")?;
         let containerd = start_containerd(cluster)?;
         start_kubelet(cluster, &programs.join("kubelet"), &containerd.endpoint()).await?;
         cluster.containerd = Some(containerd);
