@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{Ipv4Addr, UdpSocket};
 
-use futures::TryStreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _};
 use netlink_packet_wireguard::WireguardCmd;
 use nftables::Prefix;
 use nl_wireguard::{
@@ -22,12 +22,13 @@ const ALLOWED_IPS_PER_MESSAGE: usize = 500;
 pub(super) fn is_supported() -> bool {
     let resolving = async {
         let request = device().build(WireguardCmd::GetDevice).ok()?;
-        connect()
-            .ok()?
+        let mut handle = connect().ok()?;
+        let responses = handle
             .request(NLM_F_REQUEST | NLM_F_DUMP, request)
             .await
-            .ok()
-            .map(drop)
+            .ok()?;
+        // The connection logs a response that nobody reads.
+        Some(responses.take(1).count().await)
     };
     // The caller may be on a runtime's thread.
     let thread = std::thread::spawn(|| {
