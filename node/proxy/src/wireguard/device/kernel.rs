@@ -27,7 +27,7 @@ pub(super) fn is_supported() -> bool {
             .request(NLM_F_REQUEST | NLM_F_DUMP, request)
             .await
             .ok()?;
-        // The connection logs a response that nobody reads.
+        // The connection logs a warning for an unread response.
         Some(responses.take(1).count().await)
     };
     // The caller may be on a runtime's thread.
