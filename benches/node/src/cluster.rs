@@ -11,7 +11,7 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use load::server::usage::Usage;
 
-use crate::{pods, processes};
+use crate::{image, processes};
 
 pub(crate) const NODE: &str = "one";
 pub(crate) const NODE_FLAGS: [&str; 3] = ["--node-name", NODE, "--kubelet-arg=max-pods=250"];
@@ -157,7 +157,7 @@ impl Cluster {
     }
 
     pub(crate) fn import_image(&self) -> anyhow::Result<()> {
-        let image = harness::image::write(self.directory(), pods::IMAGE)?;
+        let image = harness::image::write(self.directory(), image::IMAGE)?;
         self.pintle(&["image", "import", &image.to_string_lossy()])
             .map(drop)
     }

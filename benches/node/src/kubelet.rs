@@ -10,7 +10,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::cluster::Cluster;
-use crate::pods::IMAGE;
+use crate::image::IMAGE;
 
 /// The name of its Node.
 pub(crate) const NODE: &str = "reference";

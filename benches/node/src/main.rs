@@ -7,6 +7,7 @@
 mod capped;
 mod cluster;
 mod compare;
+mod image;
 mod kubelet;
 mod pods;
 mod processes;

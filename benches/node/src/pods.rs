@@ -11,14 +11,11 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 
 use crate::cluster::Cluster;
+use crate::image::{IMAGE, WEB_SERVER};
 use crate::report::{Measurement, Unit, median, millis, quantile};
 
-/// The image of all pods.
-pub(crate) const IMAGE: &str = "localhost/busybox:1";
 /// The timeout for pods to start or to be deleted.
 const TIMEOUT: Duration = Duration::from_secs(280);
-/// The program of the pods that have probes.
-pub(crate) const WEB_SERVER: &str = "httpd";
 
 /// When a watch first showed a pod as bound, and as running.
 #[derive(Clone, Copy, Default)]

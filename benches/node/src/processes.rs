@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::pods::WEB_SERVER;
+use crate::image::WEB_SERVER;
 
 /// A sum over processes. CPU times include children that have exited, such as runc and the CNI plugins.
 #[derive(Default)]

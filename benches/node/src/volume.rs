@@ -14,7 +14,7 @@ use kube::api::{LogParams, PostParams};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::pods::IMAGE;
+use crate::image::IMAGE;
 use crate::report::{Measurement, Unit, median};
 
 const POD: &str = "writer";

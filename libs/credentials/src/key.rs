@@ -10,11 +10,11 @@ use p521::ecdsa::signature::Verifier as _;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use x509_parser::pem::Pem;
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use x509_parser::prelude::FromDer as _;
 use x509_parser::public_key::PublicKey as Parsed;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use crate::{SigningKey, TokenError};
+use crate::TokenError;
 
 /// The algorithm and curve of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,33 +45,6 @@ pub struct PublicKey {
 }
 
 impl PublicKey {
-    /// Reads the keys in a PEM text: public keys, those of certificates, and the public halves of private keys. As in
-    /// Kubernetes, blocks without a supported key are skipped.
-    ///
-    /// # Errors
-    /// There is no supported key.
-    pub fn parse(pem: &str) -> Result<Vec<Self>, TokenError> {
-        let read = |Pem { label, contents }| match label.as_str() {
-            "CERTIFICATE" => {
-                let (_, certificate) = X509Certificate::from_der(&contents).ok()?;
-                Self::from_der(certificate.public_key().raw).ok()
-            }
-            label if label.ends_with("PRIVATE KEY") => {
-                SigningKey::from_der(&contents).map(|key| key.public().clone())
-            }
-            _ => Self::from_der(&contents)
-                .or_else(|_| Self::from_raw(Kind::Rsa, &contents))
-                .ok(),
-        };
-        let keys: Vec<Self> = pem_blocks(pem).filter_map(read).collect();
-        match keys.is_empty() {
-            true => Err(TokenError::Key(
-                "data does not contain any valid RSA or ECDSA public keys".into(),
-            )),
-            false => Ok(keys),
-        }
-    }
-
     /// Reads a JSON web key; `None` if it is malformed or of an unsupported type. Its `kid` is not kept.
     #[must_use]
     pub fn from_jwk(jwk: &Value) -> Option<Self> {

@@ -7,6 +7,7 @@
 pub mod bootstrap;
 mod jwt;
 mod key;
+mod key_file;
 pub mod legacy;
 mod signing_key;
 

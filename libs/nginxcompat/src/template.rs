@@ -7,7 +7,8 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_encode};
 use regex::bytes::Captures;
 
-use crate::value::MAX_TEXT;
+/// The maximum number of bytes of a value that becomes part of a message or a regular expression.
+pub(crate) const MAX_TEXT: usize = 4096;
 
 /// Each may expand to the size of a request's header.
 const MAX_VARIABLES: usize = 16;

@@ -6,10 +6,8 @@ use http::{HeaderName, HeaderValue};
 use ipnet::IpNet;
 use regex::bytes::{Regex, RegexBuilder};
 
-use crate::template::Template;
+use crate::template::{MAX_TEXT, Template};
 
-/// The maximum number of bytes of a value that becomes part of a message or a regular expression.
-pub(crate) const MAX_TEXT: usize = 4096;
 const MAX_REGEX_SIZE: usize = 256 << 10;
 
 /// A boolean in one of Go's spellings.

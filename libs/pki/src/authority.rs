@@ -5,12 +5,12 @@ use std::time::{Duration, SystemTime};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PublicKeyData as _, SanType,
+    KeyUsagePurpose, PublicKeyData as _, SanType, SerialNumber,
 };
 
-use crate::ensure::Pair;
-use crate::inspect::CertificateInfo;
-use crate::{PkiError, files, leaf};
+use crate::inspect::{CLOCK_SKEW, CertificateInfo};
+use crate::pair::Pair;
+use crate::{PkiError, files};
 
 /// The validity of a CA, as in kubeadm.
 const VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
@@ -105,9 +105,9 @@ pub(crate) fn params(name: &str, now: SystemTime) -> Result<CertificateParams, P
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
-    params.not_before = (now - leaf::CLOCK_SKEW).into();
+    params.not_before = (now - CLOCK_SKEW).into();
     params.not_after = (now + VALIDITY).into();
-    params.serial_number = Some(leaf::serial(name)?);
+    params.serial_number = Some(serial(name)?);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![
         KeyUsagePurpose::DigitalSignature,
@@ -118,4 +118,13 @@ pub(crate) fn params(name: &str, now: SystemTime) -> Result<CertificateParams, P
     let host = name.try_into().map_err(PkiError::make(name))?;
     params.subject_alt_names = vec![SanType::DnsName(host)];
     Ok(params)
+}
+
+/// A random serial number, so that a certificate renewed with the same key is distinguishable.
+pub(crate) fn serial(what: &str) -> Result<SerialNumber, PkiError> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(PkiError::make(what))?;
+    // Positive, and of the same length always.
+    bytes[0] = bytes[0] & 0x3f | 0x40;
+    Ok(SerialNumber::from_slice(&bytes))
 }

@@ -6,20 +6,7 @@ use std::time::{Duration, SystemTime};
 use rcgen::KeyPair;
 
 use crate::leaf::{self, CertificateSpec};
-use crate::{Names, PkiError, authority, files};
-
-/// The paths and PEM contents of a certificate and its key.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Pair {
-    /// The certificate's path.
-    pub cert: PathBuf,
-    /// The key's path.
-    pub key: PathBuf,
-    /// The certificate, PEM-encoded.
-    pub cert_pem: String,
-    /// The key, PKCS #8.
-    pub key_pem: String,
-}
+use crate::{Names, Pair, PkiError, authority, files};
 
 /// The key that signs ServiceAccount tokens.
 #[derive(Clone, PartialEq, Eq)]
@@ -187,13 +174,6 @@ fn signing_key(dir: &Path) -> Result<SigningKey, PkiError> {
         public,
         public_pem,
     })
-}
-
-impl std::fmt::Debug for Pair {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let mut shown = f.debug_struct("Pair");
-        shown.field("cert", &self.cert).finish_non_exhaustive()
-    }
 }
 
 impl std::fmt::Debug for SigningKey {

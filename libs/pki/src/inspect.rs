@@ -7,7 +7,9 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use crate::leaf::CLOCK_SKEW;
+/// The tolerated clock skew between machines.
+pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
+const END: &str = "-----END CERTIFICATE-----";
 
 /// The parsed fields of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,6 +96,12 @@ impl CertificateInfo {
     pub(crate) fn is_at_end(&self, now: SystemTime) -> bool {
         now > self.renewal_time() || now < self.from
     }
+}
+
+/// Splits a PEM bundle into its certificates.
+pub fn certificates(bundle: &str) -> impl Iterator<Item = &str> {
+    let blocks = bundle.split_inclusive(END);
+    blocks.filter(|it| it.ends_with(END)).map(str::trim_start)
 }
 
 /// Whether the first certificate in `authority` signed the first in `pem`.

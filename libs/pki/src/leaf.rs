@@ -6,18 +6,16 @@ use std::time::{Duration, SystemTime};
 
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair,
-    KeyUsagePurpose, PublicKeyData as _, SanType, SerialNumber,
+    KeyUsagePurpose, PublicKeyData as _, SanType,
 };
 
-use crate::authority::Authority;
-use crate::ensure::Pair;
-use crate::inspect::{CertificateInfo, is_signed};
+use crate::authority::{Authority, serial};
+use crate::inspect::{CLOCK_SKEW, CertificateInfo, is_signed};
+use crate::pair::Pair;
 use crate::{PkiError, files};
 
 /// How long a certificate of a server or client counts by default, as kubeadm has it.
 pub(crate) const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
-/// The tolerated clock skew between machines.
-pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 
 /// The subject, SANs and usages that a certificate must have.
 #[derive(Debug, Clone, Default)]
@@ -132,13 +130,4 @@ fn make(
     let issued = params.signed_by(&key, &authority.issuer);
     let issued = issued.map_err(PkiError::make(spec.stem))?;
     Ok((issued.pem(), key.serialize_pem()))
-}
-
-/// A random serial number, so that a certificate renewed with the same key is distinguishable.
-pub(crate) fn serial(what: &str) -> Result<SerialNumber, PkiError> {
-    let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).map_err(PkiError::make(what))?;
-    // Positive, and of the same length always.
-    bytes[0] = bytes[0] & 0x3f | 0x40;
-    Ok(SerialNumber::from_slice(&bytes))
 }

@@ -21,19 +21,21 @@ mod key;
 mod kubeconfig;
 mod leaf;
 mod names;
+mod pair;
 mod request;
 mod stub;
 mod successor;
 
-pub use ensure::{Pair, Pki, SigningKey, ensure, ensure_with_lifetime};
+pub use ensure::{Pki, SigningKey, ensure, ensure_with_lifetime};
 pub use error::PkiError;
-pub use inspect::{CertificateInfo, is_signed};
+pub use inspect::{CertificateInfo, certificates, is_signed};
 pub use key::{generate_key, public_key, to_pkcs8};
 pub use kubeconfig::kubeconfig;
 pub use names::Names;
+pub use pair::Pair;
 pub use request::Request;
 pub use stub::StubRequest;
-pub use successor::{Successor, certificates, is_endorsed};
+pub use successor::{Successor, is_endorsed};
 
 #[cfg(test)]
 mod tests;

@@ -10,9 +10,7 @@ use std::time::SystemTime;
 
 use rcgen::{Issuer, KeyPair};
 
-use crate::{CertificateInfo, PkiError, authority, is_signed, key};
-
-const END: &str = "-----END CERTIFICATE-----";
+use crate::{CertificateInfo, PkiError, authority, certificates, is_signed, key};
 
 /// A CA with a new key. All fields are PEM.
 #[non_exhaustive]
@@ -43,12 +41,6 @@ impl Successor {
             endorsement: endorsement.map_err(PkiError::make(name))?.pem(),
         })
     }
-}
-
-/// Splits a PEM bundle into its certificates.
-pub fn certificates(bundle: &str) -> impl Iterator<Item = &str> {
-    let blocks = bundle.split_inclusive(END);
-    blocks.filter(|it| it.ends_with(END)).map(str::trim_start)
 }
 
 /// Whether a client that trusts the bundle `trusted` may take over `offered`: that is not empty, and each of its keys is

@@ -12,7 +12,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::files;
 use crate::keys::{self, Keys};
-use crate::suites::{provider, versions};
+use crate::provider::{provider, versions};
 use crate::verify::Servers;
 use crate::{Error, Rejected, Settings};
 

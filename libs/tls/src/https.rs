@@ -11,7 +11,7 @@ use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore, SignatureScheme};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use crate::suites::{provider, versions};
+use crate::provider::{provider, versions};
 use crate::verify::Servers;
 use crate::{Error, Settings, files, keys};
 

@@ -27,6 +27,7 @@ mod keys;
 mod names;
 mod optional_client_cert;
 mod p521;
+mod provider;
 mod revoked;
 pub mod self_signed;
 mod server;

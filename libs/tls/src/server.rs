@@ -13,8 +13,8 @@ use tokio_rustls::TlsAcceptor;
 use crate::keys::Keys;
 use crate::names::{Names, common_name};
 use crate::optional_client_cert::OptionalClientCert;
+use crate::provider::{provider, versions};
 use crate::revoked::Revoked;
-use crate::suites::{provider, versions};
 use crate::verify::Clients;
 use crate::{Error, Rejected, Settings};
 

@@ -1,15 +1,12 @@
-//! TLS cipher suites by their Go names, and protocol versions.
+//! TLS cipher suites by their Go names.
 
-use std::sync::Arc;
+use rustls::CipherSuite;
 
-use rustls::crypto::{CryptoProvider, ring};
-use rustls::{CipherSuite, SupportedCipherSuite};
-
-use crate::{Error, Settings, Version, curves};
+use crate::Error;
 
 /// A cipher suite of Go; `None` if rustls does not implement it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Suite(Option<CipherSuite>);
+pub struct Suite(pub(crate) Option<CipherSuite>);
 
 /// Names that Go knows, and that are safe enough for rustls to offer.
 const OFFERED: [(&str, CipherSuite); 9] = [
@@ -99,34 +96,4 @@ fn parse(name: &str) -> Result<Suite, Error> {
         true => Ok(Suite(None)),
         false => Err(Error::Suite(name.to_owned())),
     }
-}
-
-/// The crypto provider with the configured suites.
-pub(crate) fn provider(settings: &Settings) -> Arc<CryptoProvider> {
-    let mut provider = ring::default_provider();
-    curves::add_to(&mut provider);
-    if !settings.suites.is_empty() {
-        provider.cipher_suites.retain(|offered| match offered {
-            SupportedCipherSuite::Tls13(_) => true,
-            SupportedCipherSuite::Tls12(_) => {
-                settings.suites.contains(&Suite(Some(offered.suite())))
-            }
-        });
-    }
-    Arc::new(provider)
-}
-
-/// The enabled TLS versions.
-pub(crate) fn versions(settings: &Settings) -> Vec<&'static rustls::SupportedProtocolVersion> {
-    let min = settings.min.unwrap_or(Version::Tls12);
-    let max = settings.max.unwrap_or(Version::Tls13);
-    let all = [
-        (Version::Tls13, &rustls::version::TLS13),
-        (Version::Tls12, &rustls::version::TLS12),
-    ];
-    let enabled = all.into_iter();
-    enabled
-        .filter(|(version, _)| (min..=max).contains(version))
-        .map(|(_, version)| version)
-        .collect()
 }

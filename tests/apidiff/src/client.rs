@@ -9,8 +9,12 @@ use api::wire::{self, envelope};
 use serde_json::{Value, json};
 
 use crate::episode::{Body, JSON, PROTOBUF, Step, YAML};
-use crate::server::ADMIN;
 use crate::target::type_of;
+
+/// The token of a member of `system:masters`.
+pub(crate) const ADMIN: &str = "admin-token";
+/// The token of a user without permissions.
+pub(crate) const GUEST: &str = "guest-token";
 
 /// An HTTPS client for one server.
 pub(crate) struct Client {

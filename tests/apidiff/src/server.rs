@@ -8,15 +8,10 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use crate::client::{Client, succeeded};
+use crate::client::{ADMIN, Client, GUEST, succeeded};
 use crate::episode::Step;
 use crate::generate::SUBRESOURCES;
 use crate::target::{fixtures, group_version_path, items, target_of, targets, text};
-
-/// The token of a member of `system:masters`.
-pub(crate) const ADMIN: &str = "admin-token";
-/// The token of a user without permissions.
-pub(crate) const GUEST: &str = "guest-token";
 
 const FLAGS: [&str; 12] = [
     "--bind-address=127.0.0.1",

@@ -14,7 +14,6 @@ mod kinds;
 mod mask;
 mod options;
 mod pattern;
-mod random;
 mod recording;
 mod run;
 mod scenario;

@@ -1,5 +1,7 @@
 //! Scenarios, and the files that they are read from.
 
+mod random;
+
 use std::fs;
 use std::path::Path;
 
@@ -82,7 +84,7 @@ pub(crate) enum Component {
 
 /// The scenarios of the topics that these patterns can match; of all, if there is none.
 pub(crate) fn load(patterns: &[String]) -> anyhow::Result<Vec<Scenario>> {
-    let mut scenarios = crate::random::scenarios()?;
+    let mut scenarios = random::scenarios()?;
     for entry in fs::read_dir(Path::new(ROOT).join("scenarios"))? {
         let path = entry?.path();
         let topic = path.file_stem().unwrap_or_default().to_string_lossy();

@@ -12,14 +12,24 @@
 //! - [`fuzz_decoder`]: fuzz a decoder with mutated seeds.
 //! - [`output`]: run a command to completion, with a timeout.
 //!
+//! The workspace's own tests also use items that are hidden here, because they may change:
+//!
+//! - `ControlPlane` and `ApiServer`: Kubernetes without a node; `machines`: whole machines in network namespaces.
+//! - `Process`: what every fixture runs its programs with. It prints the end of its log if the test fails.
+//! - `wait_until` and `wait_for`: poll until `DEADLINE`, and then fail the test.
+//! - `build`: Go programs and Python environments; `skipped`: report a check that cannot run.
+//!
 //! Nothing here speaks the etcd protocol: tests bring the client they want to test with.
 //!
 //! Invariants: traffic stays on 127.0.0.1 or in private namespaces; a process is killed by its PID and never by name;
 //! a dropped [`Server`] leaves neither a process nor a file behind.
 
+#[doc(hidden)]
+pub mod build;
 mod cluster;
 mod command;
 mod containerd;
+mod control_plane;
 mod deprecated;
 mod dialer;
 mod error;
@@ -28,14 +38,17 @@ mod http;
 pub mod image;
 mod kubernetes;
 mod links;
+#[doc(hidden)]
+pub mod machines;
 pub mod netns;
 pub mod peers;
 mod ports;
 mod process;
-mod proxy;
 mod registry;
 pub mod script;
 mod server;
+mod skip;
+mod termination;
 mod wait;
 
 #[cfg(test)]
@@ -57,6 +70,15 @@ pub use registry::Registry;
 pub use rustix::process::Signal;
 pub use server::{Options, Server};
 pub use wait::{eventually, eventually_async, uninterrupted};
+
+#[doc(hidden)]
+pub use crate::{
+    command::succeed,
+    control_plane::{ApiServer, ControlPlane},
+    process::{Process, tail},
+    skip::{released_binary, skipped},
+    wait::{DEADLINE, wait_for, wait_for_async, wait_for_ok, wait_until},
+};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_root::*;

@@ -14,6 +14,8 @@
 #[cfg(test)]
 mod tests;
 
+mod proxy;
+
 use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -21,7 +23,7 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-use crate::{Error, proxy};
+use crate::Error;
 
 /// What happens to the bytes buffered by a cut link when it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -18,6 +18,7 @@ mod deprecated;
 pub mod environment;
 pub mod fault;
 pub mod history;
+mod input;
 pub mod log;
 pub mod member;
 pub mod model;

@@ -17,12 +17,12 @@ mod watching;
 mod work;
 
 pub use self::boot::Failure;
+pub use crate::input::{ANY_INCARNATION, Input};
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use store::apply::machine::Machine;
 use store::apply::{Identity, Shared};
 use store::backend::MemoryBackend;
@@ -32,7 +32,7 @@ use store::disk::memory::{Loss, MemoryDisk};
 use store::lease::Deadlines;
 use store::mvcc::CheckpointJob;
 use store::raft::driver::{Actions, LeaderStatus};
-use store::raft::{Driver, Event, GATHER, QUIET, Received};
+use store::raft::{Driver, Event, GATHER, QUIET};
 use store::wal::{SnapshotMark, Wal};
 use store::watch::{Hub, Stream};
 use tokio::sync::oneshot;
@@ -50,50 +50,6 @@ use crate::wire;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_member::*;
-
-/// Addresses a member in any incarnation.
-pub const ANY_INCARNATION: u64 = u64::MAX;
-
-/// An event for a member.
-#[derive(Clone, Debug)]
-pub enum Input {
-    /// It starts.
-    Boot,
-    /// A tick of raft's clock.
-    Tick,
-    /// The driver handles its inbox.
-    Round,
-    /// The inbox has been idle since this round.
-    Quiet(u64),
-    /// The batching delay of reads has elapsed.
-    Gathered,
-    /// It campaigns before its election timeout.
-    Stand,
-    /// A WAL write completes.
-    Written,
-    /// The apply worker runs.
-    Work,
-    /// A checkpoint is written.
-    Checkpoint,
-    /// Checks for expired leases.
-    Leases,
-    /// A client request arrives.
-    Ask(u64),
-    /// Another member forwards a lease renewal.
-    Renew(u64),
-    /// A message of another member.
-    Message(Bytes),
-    /// The transfer of a snapshot to another member ended.
-    SnapshotSent(u64, bool),
-    /// A snapshot has arrived.
-    SnapshotArrived(Received),
-    /// A membership change is requested.
-    Change(Vec<MemberChange>),
-    /// A client opens or resumes a watch.
-    Watch(usize),
-    /// A watch is polled for updates.
-    Look(usize),
-}
 
 /// A simulated member.
 pub struct Member {

@@ -2,7 +2,7 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use super::*;
-use crate::Jwt;
+use crate::{Jwt, SigningKey};
 
 fn openssl(arguments: &str, input: &str) -> String {
     let mut child = Command::new("openssl")

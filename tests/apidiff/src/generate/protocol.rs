@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::write::{APPLY_PATCH, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH};
 use super::{Builder, JSON, PROTOBUF, YAML};
+use crate::client::GUEST;
 use crate::edit::{Edit, edited};
 use crate::episode::{Body, Step};
-use crate::server::GUEST;
 use crate::target::{group_version_path, targets, text};
 
 const ACCEPTS: &[&str] = &[

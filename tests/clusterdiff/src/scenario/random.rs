@@ -9,7 +9,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::scenario::Scenario;
+use super::Scenario;
 
 const TOPIC: &str = "random";
 

@@ -12,7 +12,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use crate::links::{Link, Shared};
+use super::{Link, Shared};
 use crate::{Error, dialer};
 
 /// The size of the read buffer.
