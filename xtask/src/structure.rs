@@ -1,0 +1,109 @@
+//! `cargo xtask structure`: finds import cycles, files that no target compiles, and tests that no target runs.
+
+mod cycles;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+
+use crate::source::{self, Module, Tests, tokens};
+
+/// Fails with a list of all problems in the workspace's structure.
+pub(crate) fn check(workspace: &Path) -> anyhow::Result<()> {
+    let problems = problems(workspace)?;
+    ensure!(problems.is_empty(), "{}", problems.join("\n"));
+    Ok(())
+}
+
+fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
+    let root = fs::canonicalize(workspace).context("failed to find the workspace")?;
+    let name = |file: &Path| {
+        file.strip_prefix(&root)
+            .unwrap_or(file)
+            .display()
+            .to_string()
+    };
+    let mut problems = Vec::new();
+    let mut compiled = BTreeSet::new();
+    let mut unit_tests = Coverage::default();
+    let mut doctests = Coverage::default();
+    for target in source::packages(&root)?.iter().flat_map(|it| &it.targets) {
+        let modules = target.modules(Tests::Include)?;
+        if target.is("lib") || target.is("bin") {
+            for cycle in cycles::find(&modules) {
+                let file = name(&target.src_path);
+                problems.push(format!("{file} has an import cycle: {cycle}"));
+            }
+        }
+        for module in modules {
+            // An integration test with `test = false` is a suite that is run by name.
+            if target.test || target.is("test") {
+                unit_tests.run.insert(module.file.clone());
+            } else if has_test(&module) {
+                unit_tests.skipped.insert(module.file.clone());
+            }
+            if target.doctest {
+                doctests.run.insert(module.file.clone());
+            } else if target.is("lib") && has_doctest(&module.file)? {
+                doctests.skipped.insert(module.file.clone());
+            }
+            compiled.insert(module.file);
+        }
+    }
+    for file in source::tracked(&root, "rs")? {
+        if !compiled.contains(&file) {
+            problems.push(format!("{} belongs to no target", name(&file)));
+        }
+    }
+    for (kind, coverage) in [("test", unit_tests), ("doctest", doctests)] {
+        for file in coverage.skipped.difference(&coverage.run) {
+            let file = name(file);
+            problems.push(format!(
+                "{file} has a {kind}, but its target has `{kind} = false`"
+            ));
+        }
+    }
+    Ok(problems)
+}
+
+/// The files whose tests a target runs or skips. Several targets can share a file, and one that runs them is enough.
+#[derive(Default)]
+struct Coverage {
+    run: BTreeSet<PathBuf>,
+    skipped: BTreeSet<PathBuf>,
+}
+
+/// Looks for `#[test]` and the like of `#[tokio::test]`, also within macros.
+fn has_test(module: &Module) -> bool {
+    let mut found = false;
+    for item in &module.items {
+        tokens::walk(item, &mut |level| {
+            let mut words = tokens::attributes(level).flatten();
+            found |= words.any(|it| tokens::is_word(&it, "test"));
+        });
+    }
+    found
+}
+
+/// Looks for a fenced block in a doc comment that rustdoc would compile.
+fn has_doctest(file: &Path) -> anyhow::Result<bool> {
+    let text =
+        fs::read_to_string(file).with_context(|| format!("failed to read {}", file.display()))?;
+    let fences = text.lines().map(str::trim_start).filter_map(|line| {
+        let comment = line.strip_prefix("///").or(line.strip_prefix("//!"))?;
+        comment.trim().strip_prefix("```")
+    });
+    let is_rust = |tag: &str| {
+        matches!(
+            tag,
+            "" | "rust" | "no_run" | "should_panic" | "compile_fail"
+        ) || tag.starts_with("edition")
+    };
+    Ok(fences
+        .step_by(2)
+        .any(|tags| tags.split([',', ' ']).all(is_rust)))
+}

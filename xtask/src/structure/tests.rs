@@ -1,0 +1,87 @@
+use crate::source::fixture::workspace;
+
+fn problems(settings: &str, files: &[(&str, &str)]) -> Vec<String> {
+    super::problems(workspace(settings, files).path()).unwrap()
+}
+
+/// The problems of a crate in which `a` imports `b`, `b` imports `c`, and `c` has the given code.
+fn with_last_module(code: &str) -> Vec<String> {
+    let root = "mod a { use crate::b; } mod b { use crate::c; } mod c; pub use a::Thing;
+        mod deprecated { use crate::a; }";
+    problems("", &[("src/lib.rs", root), ("src/c.rs", code)])
+}
+
+#[test]
+fn a_cycle_is_found_however_the_import_is_written() {
+    for code in [
+        "use crate::a::Thing;",
+        "use crate::{c::{x, y}, a};",
+        "use crate::Thing;",
+        "use super::a;",
+        "mod inner { use super::super::a; }",
+        "fn f() { println!(\"{}\", crate::a::X); }",
+    ] {
+        let expected = ["src/lib.rs has an import cycle: a -> b -> c -> a"];
+        assert_eq!(with_last_module(code), expected, "{code}");
+    }
+}
+
+#[test]
+fn tests_comments_and_aliases_make_no_cycle() {
+    for code in [
+        "#[cfg(test)] mod tests { use crate::a; }",
+        "#[cfg(test)] use crate::a;",
+        "/// See [`crate::a`].\nconst X: &str = \"crate::a\";",
+        "mod a {} mod inner { use super::a; }",
+        "pub use crate::deprecated::*;",
+    ] {
+        assert_eq!(with_last_module(code), [""; 0], "{code}");
+    }
+}
+
+#[test]
+fn a_file_without_a_mod_line_is_found() {
+    let files = [
+        ("src/lib.rs", "mod a;"),
+        (
+            "src/a.rs",
+            "mod b { mod c; } #[path = \"../other/d.rs\"] mod d;",
+        ),
+        ("src/a/b/c.rs", ""),
+        ("src/a/tests.rs", ""),
+        ("other/d.rs", "mod e;"),
+        ("other/e.rs", ""),
+    ];
+    assert_eq!(
+        problems("", &files),
+        ["src/a/tests.rs belongs to no target"]
+    );
+}
+
+#[test]
+fn a_unit_test_must_be_run_by_some_target() {
+    for code in [
+        "#[test] fn t() {}",
+        "#[tokio::test(start_paused = true)] async fn t() {}",
+        "proptest! { #[test] fn t() {} }",
+    ] {
+        let files = [
+            ("src/lib.rs", "#[cfg(test)] mod tests;"),
+            ("src/tests.rs", code),
+            ("src/main.rs", "#[cfg(test)] mod tests;"),
+        ];
+        let expected = ["src/tests.rs has a test, but its target has `test = false`"];
+        assert_eq!(problems("[lib]\ntest = false", &files[..2]), expected);
+        assert_eq!(problems("[lib]\ntest = false", &files), [""; 0]);
+    }
+}
+
+#[test]
+fn only_rust_blocks_are_doctests() {
+    for (tag, count) in [("", 1), ("no_run", 1), ("text", 0)] {
+        let code = format!("//! ```{tag}\n//! x\n//! ```\n");
+        let files = [("src/lib.rs", code.as_str())];
+        assert_eq!(problems("[lib]\ndoctest = false", &files).len(), count);
+        assert_eq!(problems("", &files), [""; 0]);
+    }
+}
