@@ -25,7 +25,7 @@ use clap::builder::PossibleValuesParser;
 use crate::conformance::create_run_directory;
 use crate::images::Registry;
 use crate::local_cluster::Host;
-use crate::{isolation, peers, process, say};
+use crate::{isolation, peers, process, results, say};
 use cluster::Cluster;
 use namespace::Namespace;
 use programs::{Programs, Source};
@@ -99,6 +99,7 @@ fn run_isolated(
     let log = host.directory.join("registry.log");
     let registry = Registry::start(listener, &log, move |wanted| images.resolve(wanted))?;
 
+    results::announce_start()?;
     let mut ordinary = apps.to_vec();
     ordinary.retain(|app| app.replaces.is_none());
     let clusters = [

@@ -16,11 +16,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 
+use crate::expected::Expected;
 use crate::images::stand_ins::{self, StandIns};
 use crate::images::upstream::{self, Upstream};
 use crate::images::{Manifest, Reference, applications};
 use crate::local_cluster::Host;
-use crate::{isolation, peers, process, say};
+use crate::{isolation, peers, process, results, say};
 use cluster::{Cluster, Topology};
 use ginkgo::{Ginkgo, Selection, Suite};
 use report::Report;
@@ -52,12 +53,13 @@ enum Images {
     Upstream(Upstream),
 }
 
-/// Runs the selected tests and prints the report. Fails unless all of them pass.
+/// Runs the selected tests and prints the report. Fails unless each passes, or ends as [expected](Expected).
 pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     if let Some(pintle) = isolation::binary() {
         return run_isolated(workspace, options, pintle);
     }
     ensure!(peers::is_root()?, "the nodes need root");
+    options.selection.check()?;
     options.topology.prepare(options.selection.suite)?;
     programs(workspace, options)?;
     coredns(workspace, options)?;
@@ -99,6 +101,7 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: PathBuf) -> anyhow:
         "== creating the cluster; logs go to {}",
         directory.display()
     ))?;
+    results::announce_start()?;
     let before = Host::state()?;
     let host = Host { pintle, directory };
     let cluster = Cluster::start(&host, options.topology, options.selection.suite, images)?;
@@ -108,7 +111,7 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: PathBuf) -> anyhow:
         after == before,
         "the cluster has left changes on its host\nbefore:\n{before}\nafter:\n{after}"
     );
-    say("ok: the host's links, rules, mounts and cgroups are as before")
+    say("== the host's links, rules, mounts and cgroups are as before")
 }
 
 /// Runs the selected tests, and deletes the cluster.
@@ -120,6 +123,9 @@ fn test(
     directory: &Path,
 ) -> anyhow::Result<()> {
     let kubectl = peers::versioned_kubectl(workspace)?;
+    let expected = Expected::read(workspace)?
+        .of(&options.selection.name())
+        .on_this_machine();
     match options.selection.suite {
         Some(Suite::Gateway) => {
             return gateway::run(
@@ -128,6 +134,7 @@ fn test(
                 &kubectl,
                 directory,
                 &options.selection.flags,
+                &expected,
             );
         }
         Some(Suite::Example) => return example::run(workspace, &mut cluster, &kubectl, directory),
@@ -138,6 +145,7 @@ fn test(
         kubectl: &kubectl,
         directory,
         selection: &options.selection,
+        expected: &expected,
         has_real_images: options.real_images,
     };
     let mut report = Report::default();
@@ -149,7 +157,7 @@ fn test(
     fs::write(directory.join("summary.txt"), &summary)?;
     write!(std::io::stdout(), "{summary}")?;
     outcome?;
-    let verdict = report.verdict(options.selection.may_skip());
+    let verdict = report.verdict(&expected);
     verdict.with_context(|| format!("the suite failed; see {}", directory.display()))
 }
 

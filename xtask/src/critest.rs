@@ -18,7 +18,7 @@ use serde_json::json;
 use crate::images::{Registry, stand_ins};
 use crate::netns::Namespace;
 use crate::process::{self, Process};
-use crate::{cargo, peers, run_visibly, say};
+use crate::{cargo, peers, results, run_visibly, say};
 use images::Images;
 use report::Results;
 
@@ -62,12 +62,16 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
         "== running critest; logs are in {}",
         output.display()
     ))?;
+    results::announce_start()?;
     let start =
         |name: &str, runtime: &[&str]| Run::start(&output, name, &critest, runtime, &images);
-    let pintle = pintle.to_str().context("the runtime's path is not UTF-8")?;
     let flags = "--listen /run/cri.sock --root ./root --state /run/state --cni-conf-dir /run/cni \
         --registry-config-dir ./hosts --pod-cidr 10.88.0.0/24";
-    let pintle: Vec<&str> = [pintle].into_iter().chain(flags.split(' ')).collect();
+    let pintle: Vec<&str> = pintle
+        .iter()
+        .map(String::as_str)
+        .chain(flags.split(' '))
+        .collect();
     let runs = [
         start("containerd", &["containerd", "--config", "containerd.toml"])?,
         start("pintle", &pintle)?,
@@ -76,6 +80,7 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     remove_cgroups();
     let (reference, ours) = (reference?, ours?);
     write!(std::io::stdout(), "{}", report::summary(&reference, &ours))?;
+    report::tests(&reference, &ours).try_for_each(|test| test.announce())?;
     report::verdict(&reference, &ours)
 }
 
@@ -133,15 +138,27 @@ impl Run {
     }
 }
 
-/// The binary that `PINTLE_RUNTIME` names, or else a debug build.
-fn runtime(workspace: &Path) -> anyhow::Result<PathBuf> {
+/// The runtime's command: `PINTLE_RUNTIME`, that role of `PINTLE_TEST_PINTLE`, or else a debug build.
+fn runtime(workspace: &Path) -> anyhow::Result<Vec<String>> {
+    let find = |binary: PathBuf| {
+        let path = fs::canonicalize(&binary)
+            .with_context(|| format!("failed to find {}", binary.display()))?;
+        path.to_str()
+            .map(str::to_owned)
+            .context("the runtime's path is not UTF-8")
+    };
     if let Some(binary) = std::env::var_os("PINTLE_RUNTIME") {
-        return fs::canonicalize(binary).context("failed to find PINTLE_RUNTIME");
+        return Ok(vec![find(binary.into())?]);
+    }
+    if let Some(binary) = std::env::var_os("PINTLE_TEST_PINTLE") {
+        return Ok(vec![find(binary.into())?, "runtime".into()]);
     }
     let build = ["build", "--workspace", "--bin", "pintle-runtime"];
     run_visibly(cargo().args(build).current_dir(workspace))?;
     let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    Ok(workspace.join(target).join("debug/pintle-runtime"))
+    Ok(vec![find(
+        workspace.join(target).join("debug/pintle-runtime"),
+    )?])
 }
 
 fn configure_containerd(directory: &Path) -> anyhow::Result<()> {

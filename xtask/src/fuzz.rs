@@ -17,6 +17,7 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use clap::ValueEnum;
 
+use crate::results::{self, Test};
 use crate::{cargo, run_visibly, say};
 
 /// What one input may take. It is at most 8 KiB long.
@@ -59,9 +60,12 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         [] => Target::value_variants(),
         targets => targets,
     };
+    results::announce_start()?;
     let mut failed = Vec::new();
     for &target in targets {
-        if !fuzz(&output, target, options)? {
+        let has_passed = fuzz(&output, target, options)?;
+        Test::of(&target.name(), has_passed).announce()?;
+        if !has_passed {
             failed.push(target.name());
         }
     }

@@ -21,7 +21,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 
+use crate::partition::Partition;
 use crate::process::{self, Process};
+use crate::results::{self, Test};
 use crate::{peers, say};
 use job::{Job, Target};
 
@@ -47,6 +49,9 @@ pub(crate) struct Options {
     /// The test binaries to run
     #[arg(long, value_delimiter = ',', default_value = "cri,node")]
     test: Vec<Target>,
+    /// Run only this part of the selected tests
+    #[arg(long, value_name = "K/N", default_value = "1/1", conflicts_with_all = ["command", "quick_start"])]
+    partition: Partition,
     /// Run this bash command instead of the tests
     #[arg(long, conflicts_with_all = ["filters", "test"])]
     command: Option<String>,
@@ -94,11 +99,17 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     })?;
 
     if let Some(binary) = &options.quick_start {
-        return quick_start::run(workspace, &directory, binary, options);
+        quick_start::run(workspace, &directory, binary, options)?;
+        return Test::of("the quick start", true).announce();
     }
     let mut job = match &options.command {
         Some(command) => Job::command(command),
-        None => Job::tests(workspace, &options.test, &options.filters)?,
+        None => Job::tests(
+            workspace,
+            &options.test,
+            &options.filters,
+            options.partition,
+        )?,
     };
     for path in &options.copy {
         job.copy(path)?;
@@ -141,6 +152,7 @@ fn boot(directory: &Path, options: &Options) -> anyhow::Result<()> {
 /// Runs qemu until its guest has powered off.
 fn run_to_end(qemu: &mut Command, options: &Options) -> anyhow::Result<()> {
     process::catch_interrupts()?;
+    results::announce_start()?;
     let mut guest = Process::start(qemu)?;
     let timeout = Duration::from_secs(u64::from(options.timeout) * 60);
     let status = process::wait_for("the guest", timeout, || guest.status())?;

@@ -7,9 +7,9 @@ use std::process::Command;
 use anyhow::Context as _;
 
 use crate::checkout::git;
-use crate::{cargo, package, run_visibly, suite};
+use crate::{cargo, package, run_visibly, test_target};
 
-/// Installs from the repository's git URL, packages that binary, and tests both.
+/// Installs from the repository's git URL, packages that binary or `PINTLE_TEST_PINTLE`, and tests both.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     let directory = workspace.join("target/install");
     // Cargo takes the crates that it built from another commit of a git URL for fresh.
@@ -34,8 +34,8 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
         is_portable: false,
         has_image: false,
     };
-    let (binaries, out) = ([from_git.clone()], directory.join("package"));
-    let packages = package::write(workspace, &binaries, &out, options)?;
+    let packaged = std::env::var_os("PINTLE_TEST_PINTLE").map_or(from_git.clone(), PathBuf::from);
+    let packages = package::write(workspace, &[packaged], &directory.join("package"), options)?;
     let is_deb = |path: &&PathBuf| path.extension().is_some_and(|it| it == "deb");
     let deb = packages.iter().find(is_deb).context("there is no .deb")?;
     let root = directory.join("deb");
@@ -46,10 +46,12 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
             .arg(&root),
     )?;
 
+    let mut tests = Vec::new();
     for binary in [from_git, root.join("usr/bin/pintle")] {
-        let mut test = suite::cargo_test(workspace, "node")?;
+        let mut test = test_target::cargo_test(workspace, "node")?;
         test.args(["--", "readme::", "allocator::"]);
-        run_visibly(test.env("PINTLE_TEST_PINTLE", binary))?;
+        test.env("PINTLE_TEST_PINTLE", binary);
+        tests.push(test);
     }
-    Ok(())
+    test_target::run_all(tests)
 }

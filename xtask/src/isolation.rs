@@ -34,11 +34,13 @@ pub(crate) fn binary() -> Option<PathBuf> {
     std::env::var_os(VARIABLE).map(PathBuf::from)
 }
 
-/// Runs this program again in new namespaces, with the same arguments. Without `pintle`, a release build is tested.
+/// Runs this program again in new namespaces, with the same arguments. Without `pintle` or `PINTLE_TEST_PINTLE`, a
+/// release build is tested.
 pub(crate) fn enter(workspace: &Path, pintle: Option<&Path>) -> anyhow::Result<()> {
     ensure!(peers::is_root()?, "local clusters need root");
     peers::install(&PACKAGES)?;
-    let pintle = match pintle {
+    let named = std::env::var_os("PINTLE_TEST_PINTLE").map(PathBuf::from);
+    let pintle = match pintle.or(named.as_deref()) {
         Some(path) => path.to_owned(),
         None => build(workspace)?,
     };

@@ -11,6 +11,7 @@ mod command;
 mod conda;
 mod conformance;
 mod critest;
+mod expected;
 mod failures;
 mod fuzz;
 mod guest;
@@ -22,11 +23,18 @@ mod lint;
 mod local_cluster;
 mod netns;
 mod package;
+mod partition;
 mod peers;
 mod process;
+mod promises;
+mod qualify;
 mod releases;
+mod results;
+mod source;
+mod structure;
 mod suite;
 mod test_binaries;
+mod test_target;
 mod upgrade;
 
 use std::io::Write;
@@ -71,6 +79,10 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
+    /// Check that the public items and the command line match the lists in xtask/promised
+    Promises(promises::Options),
+    /// Check for import cycles, files that no target compiles, and tests that no target runs
+    Structure,
     /// Generate the tables of built-in kinds from Kubernetes' Go modules
     Kinds,
     /// Benchmark Pintle against the real programs; arguments go to the load generator
@@ -81,8 +93,10 @@ enum Task {
     },
     /// Install the real etcd and kubectl, and the Debian packages that tests need
     Peers,
-    /// Build the last release, and upgrade a cluster with running pods from it to this build (as root)
-    Upgrade,
+    /// Upgrade clusters with running pods from the earlier releases to this build (as root)
+    Upgrade(upgrade::Options),
+    /// Run every suite on the packaged binary, and record whether these sources can be released
+    Qualify(qualify::Options),
 }
 
 fn main() -> anyhow::Result<()> {
@@ -102,10 +116,13 @@ fn main() -> anyhow::Result<()> {
         Task::Audit { arguments } => audit::run(&workspace, &arguments),
         Task::Package(package) => package::run(&workspace, package),
         Task::Codegen { check } => codegen::run(&workspace, check),
+        Task::Promises(options) => promises::run(&workspace, &options),
+        Task::Structure => structure::check(&workspace),
         Task::Kinds => kinds::run(&workspace),
         Task::Bench { arguments } => bench::run(&workspace, &arguments),
         Task::Peers => peers::run(&workspace),
-        Task::Upgrade => upgrade::run(&workspace),
+        Task::Upgrade(options) => upgrade::run(&workspace, &options),
+        Task::Qualify(options) => qualify::run(&workspace, &options),
     }
 }
 

@@ -42,6 +42,9 @@ pub(crate) struct Package {
     /// Leave out the node image, for which Debian's packages are downloaded with apt-get
     #[arg(long)]
     no_image: bool,
+    /// Where the packages are written [default: target/dist-packages]
+    #[arg(long, value_name = "DIR")]
+    output: Option<PathBuf>,
 }
 
 /// What is made of a binary, and what is required of it.
@@ -57,7 +60,7 @@ struct Contents {
     documents: Vec<PathBuf>,
 }
 
-/// Builds the binaries, and writes the packages to `target/dist-packages`.
+/// Builds the binaries, and writes the packages.
 pub(crate) fn run(workspace: &Path, package: Package) -> anyhow::Result<()> {
     let (mut binaries, mut architectures) = (package.binary, package.arch);
     let has_toolchain = !architectures.is_empty() || is_installed("micromamba");
@@ -76,7 +79,11 @@ pub(crate) fn run(workspace: &Path, package: Package) -> anyhow::Result<()> {
     for architecture in architectures {
         binaries.push(toolchain::build(workspace, architecture, &package.profile)?);
     }
-    let out = workspace.join("target/dist-packages");
+    let out = std::path::absolute(
+        package
+            .output
+            .unwrap_or(workspace.join("target/dist-packages")),
+    )?;
     write(workspace, &binaries, &out, options)?;
     say(&format!("packages are in {}", out.display()))
 }

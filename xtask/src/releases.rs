@@ -1,4 +1,12 @@
-//! The earlier releases (docs/upgrades.md).
+//! The earlier releases (docs/upgrades.md), and the cache of their binaries.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use anyhow::Context as _;
+
+use crate::checkout::check_out;
+use crate::{cargo, run_visibly};
 
 /// A release's number and commit.
 pub(crate) struct Release {
@@ -7,7 +15,7 @@ pub(crate) struct Release {
 }
 
 /// The oldest first.
-pub(crate) const RELEASES: [Release; 2] = [
+pub(crate) const RELEASES: [Release; 3] = [
     Release {
         version: "0.1.0",
         commit: "565fbf1b2f91e7d25a528c05f032db57a3298838",
@@ -16,4 +24,63 @@ pub(crate) const RELEASES: [Release; 2] = [
         version: "0.1.1",
         commit: "a2a95164ad9acca8463e4aa3806f632593ee3097",
     },
+    Release {
+        version: "0.1.2",
+        commit: "3188665f2c479f64a5b11a71f77154663ee51a53",
+    },
 ];
+
+impl Release {
+    pub(crate) fn is_last(&self) -> bool {
+        RELEASES
+            .last()
+            .is_some_and(|last| last.commit == self.commit)
+    }
+
+    /// Its binary in the user's cache, which is built from its commit if it is missing. Only the last release is then
+    /// optimized, since that takes several times as long.
+    pub(crate) fn binary(&self, workspace: &Path) -> anyhow::Result<PathBuf> {
+        let directory = cache_home()?.join("pintle/releases").join(self.commit);
+        let is_optimized = self.is_last() || directory.join("pintle").is_file();
+        let cached = directory.join(if is_optimized {
+            "pintle"
+        } else {
+            "debug/pintle"
+        });
+        if !cached.is_file() {
+            let tree = check_out(
+                workspace,
+                self.commit,
+                &format!("target/released-{:.7}", self.commit),
+            )?;
+            let mut build = cargo();
+            build.args(["build", "--locked", "-p", "pintle", "--target-dir=target"]);
+            build
+                .args(is_optimized.then_some("--release"))
+                .env("CARGO_PROFILE_DEV_DEBUG", "0");
+            run_visibly(build.current_dir(&tree))?;
+            let profile = if is_optimized { "release" } else { "debug" };
+            copy_atomically(&tree.join(format!("target/{profile}/pintle")), &cached)
+                .with_context(|| format!("failed to write {}", cached.display()))?;
+            fs::remove_dir_all(&tree)
+                .with_context(|| format!("failed to remove {}", tree.display()))?;
+        }
+        Ok(cached)
+    }
+}
+
+fn cache_home() -> anyhow::Result<PathBuf> {
+    let configured = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    configured
+        .filter(|path| path.is_absolute())
+        .or_else(|| Some(env::home_dir()?.join(".cache")))
+        .context("failed to find the cache directory: set XDG_CACHE_HOME")
+}
+
+fn copy_atomically(from: &Path, to: &Path) -> std::io::Result<()> {
+    fs::create_dir_all(to.parent().unwrap_or(to))?;
+    let temporary = to.with_extension(std::process::id().to_string());
+    fs::copy(from, &temporary)?;
+    fs::File::open(&temporary)?.sync_all()?;
+    fs::rename(temporary, to)
+}

@@ -3,7 +3,10 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::{api_check, apps, cargo, conda, critest, install, peers, run_visibly, test_binaries};
+use anyhow::ensure;
+
+use crate::test_target::{build_programs, cargo_test};
+use crate::{api_check, apps, cargo, conda, critest, install, peers, results, run_visibly};
 
 /// The conda-forge package that has kubeadm and the kubelet.
 const NODE_PACKAGE: &str = "kubernetes-node=1.34.3";
@@ -27,11 +30,18 @@ pub(crate) enum Suite {
     /// Random objects of every kind, validated by us and by Kubernetes' own code
     Validation,
     /// 100,000 requests to our API server and to the real one, with the responses compared
-    Apidiff,
+    Apidiff {
+        /// The number of seeds, of 5,000 requests each
+        #[arg(long, default_value = "20")]
+        seeds: std::num::NonZeroU32,
+    },
     /// Records the real API server's responses that the gate compares ours with
     ApidiffRecord,
     /// Scenarios with edits and faults on whole clusters, compared with the recording of a real one (as root)
-    Clusterdiff,
+    Clusterdiff {
+        /// Patterns for TOPIC or TOPIC/NAME [default: all]
+        scenarios: Vec<String>,
+    },
     /// Records these scenarios from the real control plane, kubelet and containerd (as root)
     ClusterdiffRecord,
     /// Random CEL expressions, evaluated by us and by cel-go; the CEL specification's tests if `PINTLE_CEL_SPEC` is set
@@ -47,7 +57,10 @@ pub(crate) enum Suite {
     /// Prometheus, Argo CD, cert-manager, Traefik, rsyslog, CoreDNS and Flannel as pods on two nodes (as root)
     Apps(apps::Options),
     /// The operating drills of the manual: failed servers, restores, upgrades, expiring certificates, networks (as root)
-    Drills,
+    Drills {
+        /// Run only the drills whose name contains one of these, such as `backup::`
+        filters: Vec<String>,
+    },
     /// `kubeadm init` and `kubeadm join` with Pintle as every program (as root)
     Kubeadm,
     /// Three servers and two nodes under load while servers fail, for `PINTLE_HA_SECONDS` or 20 minutes (as root)
@@ -62,30 +75,58 @@ pub(crate) enum Suite {
     Install,
     /// The crates' public API, compared with that of every release by cargo-semver-checks
     Api,
+    /// Tests of the gate, one at a time and without its timeouts, for the variables that make them longer
+    Seeded {
+        /// The test target, or `lib` for unit tests
+        target: String,
+        /// Run only the tests whose name contains one of these
+        filters: Vec<String>,
+    },
+}
+
+impl Suite {
+    pub(crate) fn needs_root(&self) -> bool {
+        !matches!(
+            self,
+            Self::Interop
+                | Self::Validation
+                | Self::Apidiff { .. }
+                | Self::ApidiffRecord
+                | Self::Cel
+                | Self::Kubectl
+                | Self::Benches
+                | Self::Api
+                | Self::Seeded { .. }
+        )
+    }
 }
 
 /// Builds what the suite needs, and runs it.
 pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
+    ensure!(
+        !suite.needs_root() || peers::is_root()?,
+        "this suite needs root"
+    );
     // These need none of the programs that the other suites share.
     match suite {
         Suite::Critest => return critest::run(workspace),
         Suite::Apps(options) => return apps::run(workspace, options),
         Suite::Api => return api_check::run(workspace),
-        Suite::Clusterdiff => return run_visibly(&mut clusterdiff(workspace)?),
+        Suite::Clusterdiff { scenarios } => {
+            let mut command = clusterdiff(workspace)?;
+            return results::check("clusterdiff", || run_visibly(command.args(scenarios)));
+        }
         Suite::ClusterdiffRecord => return record_clusterdiff(workspace),
         _ => {}
     }
-    peers::run(workspace)?;
-    run_visibly(
-        cargo()
-            .args(test_binaries::programs())
-            .current_dir(workspace),
-    )?;
+    build_programs(workspace)?;
     let test = |target: &str| cargo_test(workspace, target);
     match suite {
         Suite::Interop => run_visibly(&mut test("interop")?),
         Suite::Validation => run_visibly(&mut test("validation")?),
-        Suite::Apidiff => apidiff(workspace, &["--seeds=20", "--requests=5000"]),
+        Suite::Apidiff { seeds } => {
+            apidiff(workspace, &[&format!("--seeds={seeds}"), "--requests=5000"])
+        }
         Suite::ApidiffRecord => apidiff(workspace, &["--record=tests/apidiff/recording"]),
         Suite::Cel => run_visibly(&mut test("oracle")?),
         Suite::Kubectl => {
@@ -95,7 +136,7 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
         Suite::Critest
         | Suite::Apps(_)
         | Suite::Api
-        | Suite::Clusterdiff
+        | Suite::Clusterdiff { .. }
         | Suite::ClusterdiffRecord => {
             unreachable!("handled above")
         }
@@ -107,13 +148,15 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
             let plugin = peers::sample_device_plugin(workspace)?;
             run_visibly(test("device_plugin")?.env("PINTLE_TEST_SAMPLE_DEVICE_PLUGIN", plugin))
         }
-        Suite::Drills => {
+        Suite::Drills { filters } => {
             peers::install(&DRILL_PACKAGES)?;
             peers::api_server(workspace)?;
             let postgres = crate::images::applications::write_postgres(workspace)?;
             let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
             run_visibly(
                 test("drills")?
+                    .arg("--")
+                    .args(filters)
                     .env("PATH", path)
                     .env("PINTLE_TEST_POSTGRES_IMAGE", postgres),
             )
@@ -127,6 +170,9 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
         Suite::Inflate => inflate(workspace),
         Suite::Benches => run_visibly(&mut test("quick")?),
         Suite::Install => install::run(workspace),
+        Suite::Seeded { target, filters } => {
+            run_visibly(test(target)?.args(["--", "--test-threads=1"]).args(filters))
+        }
     }
 }
 
@@ -172,12 +218,12 @@ fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
     let build = ["build", "--workspace", "--bin", "apidiff"];
     run_visibly(cargo().args(build).current_dir(workspace))?;
     let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    run_visibly(
-        Command::new(workspace.join(target).join("debug/apidiff"))
-            .args(arguments)
-            .envs(peers::test_environment(workspace)?)
-            .current_dir(workspace),
-    )
+    let mut command = Command::new(workspace.join(target).join("debug/apidiff"));
+    command
+        .args(arguments)
+        .envs(peers::test_environment(workspace)?)
+        .current_dir(workspace);
+    results::check("apidiff", || run_visibly(&mut command))
 }
 
 fn clusterdiff(workspace: &Path) -> anyhow::Result<Command> {
@@ -200,14 +246,4 @@ fn record_clusterdiff(workspace: &Path) -> anyhow::Result<()> {
         command.env(PROGRAMS, prefix.join("bin"));
     }
     run_visibly(command.arg("--record"))
-}
-
-/// `cargo test` for one test target, with the environment of the gate.
-pub(crate) fn cargo_test(workspace: &Path, target: &str) -> anyhow::Result<Command> {
-    let mut command = cargo();
-    command
-        .args(["test", "--workspace", "--test", target])
-        .envs(peers::test_environment(workspace)?)
-        .current_dir(workspace);
-    Ok(command)
 }

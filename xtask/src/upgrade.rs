@@ -1,50 +1,76 @@
-//! `cargo xtask upgrade`: the upgrade tests with real binaries of earlier releases. The gate and the drills run the same
-//! tests with the current build in that role, since building a release takes as long as building everything else.
+//! `cargo xtask upgrade`: the upgrade tests with real binaries of earlier releases.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use clap::builder::PossibleValuesParser;
 
-use crate::releases::RELEASES;
+use crate::releases::{RELEASES, Release};
+use crate::{peers, run_quietly, test_target};
 
-/// Three members of its store, and three of its servers, are upgraded one by one.
-const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1].commit;
-/// The release whose running pods are adopted. That test expects its data directory, which has no node ID.
-const FIRST_RELEASE: &str = RELEASES[0].commit;
-/// Names a release's binary to a test. If it is already set, the last release is not built.
+/// Names a release's binary to a test. If it is already set, it stands for the last release.
 const VARIABLE: &str = "PINTLE_RELEASED_BINARY";
 
-/// Builds the releases and runs the tests.
-pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
-    crate::peers::run(workspace)?;
-    // `cargo test` does not build the `etcd` of another package.
-    let programs: Vec<&str> = crate::test_binaries::programs().collect();
-    crate::bench::cargo(workspace, &programs)?;
-    let last = match std::env::var_os(VARIABLE) {
-        Some(binary) => {
-            std::fs::canonicalize(binary).with_context(|| format!("find {VARIABLE}"))?
+/// Beside each upgrade test is one that restarts this build, which other suites run.
+const NO_RESTARTS: &str = "--skip=restart";
+
+/// A test target, and a filter for its tests.
+type Tests = (&'static str, &'static str);
+
+/// For the first release. The test expects its data directory, which has no node ID.
+const OF_A_NODE: &[Tests] = &[("node", "host::an_upgrade")];
+/// For every later release.
+const OF_A_CLUSTER: &[Tests] = &[
+    ("e2e", "rolling::upgrade"),
+    ("drills", "upgrade::"),
+    ("drills", "a_node_of_the_last_release_has_dns"),
+];
+
+/// The options of `cargo xtask upgrade`.
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// The releases to upgrade from [default: all]
+    #[arg(value_name = "RELEASE", value_parser = PossibleValuesParser::new(RELEASES.map(|it| it.version)))]
+    releases: Vec<String>,
+}
+
+/// Builds the releases that are not cached, and runs their tests, those of the last release first.
+pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
+    ensure!(peers::is_root()?, "the upgrade tests need root");
+    test_target::build_programs(workspace)?;
+    let mut commands = Vec::new();
+    for (index, release) in RELEASES.iter().enumerate().rev() {
+        if !options.releases.is_empty() && !options.releases.iter().any(|it| it == release.version)
+        {
+            continue;
         }
-        None => build_release(workspace, LAST_RELEASE)?,
-    };
-    test(workspace, "e2e", "rolling::upgrade", &last)?;
-    test(workspace, "drills", "upgrade::", &last)?;
-    let first = build_release(workspace, FIRST_RELEASE)?;
-    test(workspace, "node", "host::an_upgrade", &first)
+        let binary = binary(workspace, release)?;
+        for (target, filter) in if index == 0 { OF_A_NODE } else { OF_A_CLUSTER } {
+            let listed = run_quietly(test_target::cargo_test(workspace, target)?.args([
+                "--",
+                "--list",
+                NO_RESTARTS,
+                filter,
+            ]))?;
+            ensure!(
+                listed.contains(": test"),
+                "no test of {target} matches {filter}"
+            );
+            let mut command = test_target::cargo_test(workspace, target)?;
+            command
+                .args(["--", "--test-threads=1", NO_RESTARTS, filter])
+                .env(VARIABLE, &binary);
+            commands.push(command);
+        }
+    }
+    test_target::run_all(commands)
 }
 
-fn build_release(workspace: &Path, commit: &str) -> anyhow::Result<PathBuf> {
-    let dir = format!("target/released-{commit:.7}");
-    let tree = crate::checkout::check_out(workspace, commit, &dir)?;
-    crate::bench::cargo(&tree, &["build", "-p", "pintle", "--target-dir=target"])?;
-    Ok(tree.join("target/debug/pintle"))
-}
-
-fn test(workspace: &Path, target: &str, filter: &str, released: &Path) -> anyhow::Result<()> {
-    let status = crate::suite::cargo_test(workspace, target)?
-        .arg(filter)
-        .env(VARIABLE, released)
-        .status()
-        .context("start cargo")?;
-    ensure!(status.success(), "the test {filter} failed ({status})");
-    Ok(())
+fn binary(workspace: &Path, release: &Release) -> anyhow::Result<PathBuf> {
+    match std::env::var_os(VARIABLE).filter(|_| release.is_last()) {
+        Some(binary) => {
+            std::fs::canonicalize(binary).with_context(|| format!("failed to find {VARIABLE}"))
+        }
+        None => release.binary(workspace),
+    }
 }

@@ -7,11 +7,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
+use clap::ValueEnum as _;
 use rustix::process::Signal;
 
 use super::{Cluster, Report};
+use crate::expected::Expected;
 use crate::local_cluster::LocalCluster;
+use crate::partition::Partition;
 use crate::process::{Process, wait_for};
 use crate::{run_quietly, say};
 
@@ -65,6 +68,9 @@ pub(super) struct Selection {
     /// Leave out the tests whose name matches; can be repeated
     #[arg(long, value_name = "REGEX")]
     skip: Vec<String>,
+    /// Run only this part of the selected tests of the e2e suite
+    #[arg(long, value_name = "K/N")]
+    partition: Option<Partition>,
     /// Number of tests that run at the same time
     #[arg(long, default_value = "8")]
     procs: NonZeroU16,
@@ -103,6 +109,7 @@ pub(super) struct Ginkgo<'a> {
     /// Receives a log and a JSON report for each phase.
     pub(super) directory: &'a Path,
     pub(super) selection: &'a Selection,
+    pub(super) expected: &'a Expected,
     pub(super) has_real_images: bool,
 }
 
@@ -163,6 +170,11 @@ impl Ginkgo<'_> {
             .arg(format!("--json-report={}.json", phase.name))
             .arg(format!("--output-dir={}", self.directory.display()))
             .args((!self.has_real_images).then(|| format!("--skip={WITHOUT_STAND_IN}")))
+            .args(
+                self.expected
+                    .omitted()
+                    .map(|regex| format!("--skip={regex}")),
+            )
             .args(&phase.flags)
             .arg(self.programs.join("e2e.test"))
             .args(["--", "--provider=skeleton"])
@@ -184,8 +196,26 @@ impl Ginkgo<'_> {
 }
 
 impl Selection {
-    /// Whether tests may skip themselves, as many do where a cloud provider or a feature is missing.
-    pub(super) fn may_skip(&self) -> bool {
+    pub(super) fn check(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.partition.is_none()
+                || !matches!(self.suite, Some(Suite::Gateway | Suite::Example)),
+            "--partition applies only to tests of the e2e suite"
+        );
+        Ok(())
+    }
+
+    /// The suite's name in the list of expected failures.
+    pub(super) fn name(&self) -> String {
+        match self.suite.and_then(|suite| suite.to_possible_value()) {
+            Some(suite) => format!("conformance-{}", suite.get_name()),
+            None if self.others => "conformance-others".to_owned(),
+            None => "conformance".to_owned(),
+        }
+    }
+
+    /// Whether it selects whole areas, which have tests of [`OTHERS_SKIPPED`].
+    fn is_broad(&self) -> bool {
         match self.suite {
             Some(Suite::DualStack | Suite::Dra | Suite::DraBeta) => false,
             Some(_) => true,
@@ -204,10 +234,12 @@ impl Selection {
             let focus = focus.chain(own.filter(|_| self.focus.is_empty()));
             flags.extend(focus.map(|regex| format!("--focus={regex}")));
             let skipped = self.skip.iter().map(String::as_str);
-            let skipped = skipped.chain(self.may_skip().then_some(OTHERS_SKIPPED));
+            let skipped = skipped.chain(self.is_broad().then_some(OTHERS_SKIPPED));
             let is_dra = matches!(self.suite, Some(Suite::Dra | Suite::DraBeta));
             let skipped = skipped.chain(is_dra.then_some(DRA_SKIPPED));
             flags.extend(skipped.map(|regex| format!("--skip={regex}")));
+            let other_parts = self.partition.into_iter().flat_map(Partition::other_names);
+            flags.extend(other_parts.map(|regex| format!("--skip={regex}")));
             flags.extend(self.flags.iter().cloned());
             Phase { name, flags }
         };

@@ -9,6 +9,9 @@ use std::fmt;
 use anyhow::ensure;
 use serde::Deserialize;
 
+use crate::expected::Expected;
+use crate::results::{State, Test};
+
 /// Characters that are shown of a failure's message.
 const MESSAGE_MAX: usize = 300;
 
@@ -16,8 +19,8 @@ const MESSAGE_MAX: usize = 300;
 #[derive(Default)]
 pub(super) struct Report {
     areas: BTreeMap<String, Counts>,
-    /// Each test that did not pass, with the reason.
-    details: Vec<String>,
+    /// Each test that started, and each failed step of the suite. Failures come last.
+    tests: Vec<Test>,
     /// Selected tests that never started, because the suite ended early.
     not_run: usize,
     /// Failures outside any test: in the suite's setup, or its timeout.
@@ -88,26 +91,20 @@ impl Report {
                 .saturating_sub(started);
             for reason in suite.special_suite_failure_reasons.unwrap_or_default() {
                 self.suite_failures += 1;
-                self.details.push(format!("FAILED the suite\n    {reason}"));
+                self.tests
+                    .push(Test::new(State::Failed, "the suite", &reason));
             }
         }
-        self.details.sort();
+        self.tests.sort();
+        self.tests.sort_by_key(|test| std::cmp::Reverse(test.state));
         Ok(())
     }
 
-    /// Fails unless every selected test passed, or skipped itself where that is allowed.
-    pub(super) fn verdict(&self, may_skip: bool) -> anyhow::Result<()> {
-        let total = self.total();
-        ensure!(total.failed == 0, "{} tests failed", total.failed);
+    /// Fails unless every selected test passed, or ended as it is expected to.
+    pub(super) fn verdict(&self, expected: &Expected) -> anyhow::Result<()> {
         ensure!(self.not_run == 0, "{} tests did not run", self.not_run);
         ensure!(self.suite_failures == 0, "a step of the suite failed");
-        ensure!(
-            may_skip || total.skipped == 0,
-            "{} tests skipped themselves",
-            total.skipped
-        );
-        ensure!(total.sum() > 0, "no test matches the selection");
-        Ok(())
+        expected.check(&self.tests)
     }
 
     fn add_spec(&mut self, spec: &Spec) {
@@ -115,22 +112,25 @@ impl Report {
         if is_skipped && spec.failure.is_none() {
             return;
         }
-        let (name, has_passed) = (spec.name(), spec.state == "passed");
+        let name = spec.name();
+        let state = match spec.state.as_str() {
+            "passed" => State::Passed,
+            _ if is_skipped => State::Skipped,
+            _ => State::Failed,
+        };
         if spec.leaf_node_type == "It" {
             let counts = self.areas.entry(area(&name).to_owned()).or_default();
-            match (has_passed, is_skipped) {
-                (true, _) => counts.passed += 1,
-                (_, true) => counts.skipped += 1,
-                _ => counts.failed += 1,
+            match state {
+                State::Passed => counts.passed += 1,
+                State::Skipped => counts.skipped += 1,
+                State::Failed => counts.failed += 1,
             }
-        } else if !has_passed {
+        } else if state == State::Passed {
+            return;
+        } else {
             self.suite_failures += 1;
         }
-        if !has_passed {
-            let state = spec.state.to_uppercase();
-            self.details
-                .push(format!("{state} {name}\n    {}", spec.message()));
-        }
+        self.tests.push(Test::new(state, &name, &spec.message()));
     }
 
     fn total(&self) -> Counts {
@@ -145,8 +145,8 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for detail in &self.details {
-            writeln!(f, "{detail}")?;
+        for test in &self.tests {
+            writeln!(f, "{test}")?;
         }
         writeln!(f, "{:<16} passed  failed skipped", "area")?;
         let areas = self

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use anyhow::ensure;
 use serde_json::Value;
 
+use crate::results::{State, Test};
+
 /// The state of each test (`passed`, `skipped`, `failed` and so on), by its full name.
 pub(super) struct Results(BTreeMap<String, String>);
 
@@ -52,6 +54,21 @@ pub(super) fn summary(reference: &Results, ours: &Results) -> String {
         text += &format!("{name}: {passed} passed, {failed} failed, {skipped} skipped\n");
     }
     text
+}
+
+/// Pintle's results. A test that neither runtime passes gives no comparison, and counts as skipped.
+pub(super) fn tests(reference: &Results, ours: &Results) -> impl Iterator<Item = Test> {
+    ours.0.iter().map(
+        |(name, state)| match (state.as_str(), reference.state(name)) {
+            ("passed", _) => Test::new(State::Passed, name, ""),
+            (_, "passed") => Test::new(State::Failed, name, state),
+            _ => Test::new(
+                State::Skipped,
+                name,
+                &format!("{state}, and containerd does not pass it either"),
+            ),
+        },
+    )
 }
 
 /// Fails unless Pintle passes every test that containerd passes.

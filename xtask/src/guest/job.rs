@@ -13,6 +13,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{pack, remove_tree};
+use crate::partition::Partition;
 use crate::{cargo, peers, run_quietly};
 
 /// The name of the job's disk in the guest's directory.
@@ -55,6 +56,7 @@ impl Job {
         workspace: &Path,
         targets: &[Target],
         filters: &[String],
+        partition: Partition,
     ) -> anyhow::Result<Self> {
         let mut job = Self::command("status=0");
         if targets.contains(&Target::Node) || targets.contains(&Target::Drills) {
@@ -65,7 +67,14 @@ impl Job {
             let directory = quote(&directory.to_string_lossy());
             job.script += &format!("export PINTLE_PEERS_DIR={directory}\n");
         }
-        let filters: Vec<String> = filters.iter().map(|filter| quote(filter)).collect();
+        for variable in ["PINTLE_TEST_PINTLE", "PINTLE_TEST_PINTLE_RUNTIME"] {
+            if let Some(program) = std::env::var_os(variable) {
+                let program = fs::canonicalize(program)
+                    .with_context(|| format!("failed to find {variable}"))?;
+                job.copy(&program)?;
+                job.script += &format!("export {variable}={}\n", quote(&program.to_string_lossy()));
+            }
+        }
         for artifact in build(workspace, targets)?.lines() {
             let artifact: Value = serde_json::from_str(artifact).unwrap_or_default();
             let Some(executable) = artifact["executable"].as_str() else {
@@ -73,8 +82,7 @@ impl Job {
             };
             job.copy(Path::new(executable))?;
             if artifact["profile"]["test"] == true {
-                let (executable, filters) = (quote(executable), filters.join(" "));
-                job.script += &format!("{executable} --test-threads=1 {filters} || status=1\n");
+                job.script += &test_script(executable, filters, partition);
             }
         }
         job.script += "exit $status\n";
@@ -105,6 +113,18 @@ impl Job {
         }
         pack(&tree, &directory.join(DISK))
     }
+}
+
+/// The lines of bash that run a part of one binary's tests. Without any name, libtest would run them all.
+fn test_script(executable: &str, filters: &[String], partition: Partition) -> String {
+    let executable = quote(executable);
+    let filters = Vec::from_iter(filters.iter().map(|filter| quote(filter))).join(" ");
+    let part = partition.line_filter();
+    format!(
+        "all=$({executable} --list {filters}) || status=1\n\
+         tests=$(sed -n 's/: test$//p' <<<\"$all\" | {part})\n\
+         [ -z \"$tests\" ] || {executable} --test-threads=1 --color=never --exact $tests || status=1\n"
+    )
 }
 
 /// Builds the test binaries and the programs of their packages, and returns cargo's JSON messages.
@@ -154,6 +174,20 @@ fn is_elf(file: &Path) -> std::io::Result<bool> {
 /// Quotes a word for bash.
 fn quote(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
+}
+
+#[test]
+fn a_test_runs_in_one_part_only() {
+    let executable = std::env::current_exe().unwrap();
+    for (part, runs) in [("1/2", 1), ("2/2", 0)] {
+        let script = test_script(
+            executable.to_str().unwrap(),
+            &["a_quoted_word".into()],
+            part.parse().unwrap(),
+        );
+        let printed = run_quietly(Command::new("bash").args(["-c", &script])).unwrap();
+        assert_eq!(printed.matches(" ... ok").count(), runs, "{printed}");
+    }
 }
 
 #[test]

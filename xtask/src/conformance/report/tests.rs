@@ -17,11 +17,14 @@ fn add(report: &mut Report, selected: usize, specs: &[Value]) {
     report.add(suites.to_string().as_bytes()).unwrap();
 }
 
-fn verdict(selected: usize, specs: &[Value], may_skip: bool) -> String {
+fn verdict(selected: usize, specs: &[Value], is_skip_listed: bool) -> String {
     let mut report = Report::default();
     add(&mut report, selected, specs);
-    let verdict = report.verdict(may_skip);
-    verdict.map_or_else(|error| error.to_string(), |()| "ok".to_owned())
+    let list = "[{suites: [a], outcome: skipped, message: no provider, reason: r}]";
+    let expected = Expected::parse(if is_skip_listed { list } else { "[]" }).unwrap();
+    let verdict = report.verdict(&expected);
+    let text = verdict.map_or_else(|error| error.to_string(), |()| "ok".to_owned());
+    text.lines().last().unwrap().to_owned()
 }
 
 #[test]
@@ -43,10 +46,9 @@ fn phases_are_summed_by_area() {
         )],
     );
     let expected = "\
-SKIPPED [sig-apps] DaemonSet works
-    needs three nodes
-TIMEDOUT [sig-node] Pods works
-    too slow
+ok: [sig-apps] Job works
+SKIPPED: [sig-apps] DaemonSet works\tneeds three nodes
+FAILED: [sig-node] Pods works\ttoo slow
 area             passed  failed skipped
 apps                  1       0       1
 node                  0       1       0
@@ -67,9 +69,13 @@ fn only_a_complete_run_passes() {
     assert_eq!(verdict(2, &[passed(), skipped()], true), "ok");
     assert_eq!(
         verdict(2, &[passed(), skipped()], false),
-        "1 tests skipped themselves"
+        "unexpected skip: [sig-apps] Job works: no provider"
     );
-    assert_eq!(verdict(2, &[passed(), failed], true), "1 tests failed");
+    assert_eq!(
+        verdict(2, &[passed(), failed], true),
+        "failure: [sig-apps] Job works: nil"
+    );
+    assert_eq!(verdict(1, &[skipped()], true), "every test skipped itself");
     assert_eq!(verdict(3, &[passed()], true), "2 tests did not run");
     assert_eq!(
         verdict(1, &[passed(), teardown], true),

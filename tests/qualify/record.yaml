@@ -1,0 +1,1 @@
+# Written by `cargo xtask qualify`; see docs/releasing.md.

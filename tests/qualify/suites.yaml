@@ -1,0 +1,379 @@
+# Every suite that a release must pass. docs/releasing.md describes the fields.
+
+timeout-seconds: 1800
+inherited: [PINTLE_ADVISORY_DB, PINTLE_CEL_SPEC, PINTLE_PEERS_DIR]
+
+product: [., ':!*.md', ':!docs', ':!tests', ':!*/tests/*', ':!*/tests.rs', ':!benches', ':!xtask', ':!.github', ':!.config']
+
+groups:
+  code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
+  pages: [README.md, docs/audit.md, docs/cka.md, docs/configuration.md, docs/flags.md, docs/hardening.md, docs/unenforced.md, docs/containerd/*.conflist, docs/examples]
+  tasks: [xtask/src/command.rs, xtask/src/conda.rs, xtask/src/partition.rs, xtask/src/peers*, xtask/src/process.rs, xtask/src/suite.rs, xtask/src/test_target.rs]
+  harness: [tests/harness, tests/fixtures, tests/peers/go.*, tests/peers/kube, docs/containerd/*.conflist, ':!*.md']
+  cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/peers/kube]
+  conformance: [xtask/src/conformance*, tests/peers/e2e]
+  clusterdiff: [tests/clusterdiff, ':!tests/clusterdiff/*.md']
+  drills: [tests/drills, tests/operate/cluster/laptop.rs, tests/operate/problems/reported.rs, docs/cka.md, docs/examples]
+  kube: [tests/kube, docs/unenforced.md]
+  node: [tests/node, README.md]
+  operate: [tests/operate, docs/audit.md, docs/hardening.md]
+
+setups:
+  package:
+    needs: &packaging [cc, make, micromamba, dpkg-deb, readelf, tar]
+    sources: [xtask/src/package*, tests/qualify/pintle-runtime.sh]
+    run: |
+      cargo xtask package --no-image --output "$OUT"
+      dpkg-deb --extract "$OUT"/*.deb "$OUT/root"
+      mkdir "$OUT/roles"
+      for role in etcd etcdctl etcdutl kubelet; do ln -s ../root/usr/bin/pintle "$OUT/roles/$role"; done
+      cp tests/qualify/pintle-runtime.sh "$OUT/roles/pintle-runtime"
+    exports:
+      PINTLE_TEST_PINTLE: root/usr/bin/pintle
+      PINTLE_TEST_ETCD: roles/etcd
+      PINTLE_TEST_ETCDCTL: roles/etcdctl
+      PINTLE_TEST_ETCDUTL: roles/etcdutl
+      PINTLE_TEST_KUBELET: roles/kubelet
+      PINTLE_TEST_PINTLE_RUNTIME: roles/pintle-runtime
+  package-arm64:
+    needs: *packaging
+    sources: [xtask/src/package*]
+    run: |
+      cargo xtask package --arch aarch64 --no-image --output "$OUT"
+      dpkg-deb --extract "$OUT"/*.deb "$OUT/root"
+    exports:
+      PINTLE_TEST_PINTLE: root/usr/bin/pintle
+
+suites:
+  - name: audit
+    sources: [xtask/src/audit.rs]
+    shards:
+      - {minutes: 1, run: cargo xtask audit}
+
+  - name: lint
+    needs: [cc, go, python3]
+    sources: [code, docs/examples]
+    is-build: true
+    shards:
+      - {minutes: 5, run: cargo xtask lint}
+
+  - name: api
+    needs: [cc]
+    sources: [xtask/src/api_check*, xtask/src/releases.rs]
+    is-build: true
+    shards:
+      - {minutes: 4, run: cargo xtask test api}
+
+  - name: gate
+    needs: &gate [root, go, python3, kubectl.1.27, kubectl.1.28, kubectl.1.29, kubectl.1.30, kubectl.1.31, kubectl.1.32, kubectl.1.33]
+    setup: package
+    sources: [code, pages]
+    shards:
+      - {minutes: 15, run: cargo xtask ci}
+
+  - name: long
+    needs: *gate
+    setup: package
+    sources: [code, pages]
+    shards:
+      - {name: 1, minutes: 10, run: cargo xtask ci --long --partition 1/3}
+      - {name: 2, minutes: 10, run: cargo xtask ci --long --partition 2/3}
+      - {name: 3, minutes: 10, run: cargo xtask ci --long --partition 3/3}
+
+  - name: conformance
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {name: 1, minutes: 10, run: cargo xtask conformance --partition 1/4}
+      - {name: 2, minutes: 10, run: cargo xtask conformance --partition 2/4}
+      - {name: 3, minutes: 10, run: cargo xtask conformance --partition 3/4}
+      - {name: 4, minutes: 10, run: cargo xtask conformance --partition 4/4}
+
+  # The serial tests run on the default cluster only.
+  - name: conformance-ha
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {name: 1, minutes: 8, run: 'cargo xtask conformance --ha --skip "\[(Serial|Disruptive)\]" --partition 1/2'}
+      - {name: 2, minutes: 8, run: 'cargo xtask conformance --ha --skip "\[(Serial|Disruptive)\]" --partition 2/2'}
+
+  - name: conformance-ipv6
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {name: 1, minutes: 8, run: 'cargo xtask conformance --ip-family ipv6 --skip "\[(Serial|Disruptive)\]" --partition 1/2'}
+      - {name: 2, minutes: 8, run: 'cargo xtask conformance --ip-family ipv6 --skip "\[(Serial|Disruptive)\]" --partition 2/2'}
+
+  - name: conformance-others
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {name: 1, minutes: 7, run: cargo xtask conformance --others --partition 1/2}
+      - {name: 2, minutes: 7, run: cargo xtask conformance --others --partition 2/2}
+
+  - name: conformance-netpol
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {minutes: 10, run: cargo xtask conformance --suite netpol}
+
+  - name: conformance-network
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {minutes: 8, run: cargo xtask conformance --suite network}
+
+  - name: conformance-storage
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {name: 1, minutes: 6, run: cargo xtask conformance --suite storage --partition 1/2}
+      - {name: 2, minutes: 6, run: cargo xtask conformance --suite storage --partition 2/2}
+
+  - name: conformance-slow
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {name: 1, minutes: 11, run: cargo xtask conformance --suite slow --partition 1/3}
+      - {name: 2, minutes: 11, run: cargo xtask conformance --suite slow --partition 2/3}
+      - {name: 3, minutes: 11, run: cargo xtask conformance --suite slow --partition 3/3}
+
+  - name: conformance-dual-stack
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {minutes: 4, run: cargo xtask conformance --suite dual-stack}
+
+  - name: conformance-dra
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {minutes: 10, run: cargo xtask conformance --suite dra}
+
+  - name: conformance-dra-beta
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {minutes: 2, run: cargo xtask conformance --suite dra-beta}
+
+  - name: conformance-gateway
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance, tests/peers/gateway]
+    shards:
+      - {minutes: 6, run: cargo xtask conformance --suite gateway}
+
+  - name: conformance-example
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance, docs/examples/three-tier.yaml]
+    shards:
+      - {minutes: 3, run: cargo xtask conformance --suite example}
+
+  - name: upgrade
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, drills, node, tests/e2e, xtask/src/upgrade.rs, xtask/src/releases.rs]
+    shards:
+      - {name: 0.1.2, minutes: 4, run: cargo xtask upgrade 0.1.2}
+      - {name: 0.1.1, minutes: 4, run: cargo xtask upgrade 0.1.1}
+      - {name: 0.1.0, minutes: 1, run: cargo xtask upgrade 0.1.0}
+
+  - name: drills
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, drills, tests/peers/kube-apiserver, xtask/src/images*]
+    shards:
+      - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: problems:: servers:: upgrade::'}
+      - {name: networks, minutes: 8, run: 'cargo xtask test drills doctor:: network:: networks::'}
+      - {name: nodes, minutes: 8, run: 'cargo xtask test drills kubelet_settings:: local_clusters:: pressure::'}
+      - {name: applications, minutes: 8, run: 'cargo xtask test drills alerts:: cka:: postgres::'}
+
+  - name: ha
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, operate]
+    shards:
+      - {minutes: 10, run: PINTLE_HA_SECONDS=480 cargo xtask test ha}
+
+  - name: operator
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, operate]
+    shards:
+      - {name: 1, minutes: 5, run: PINTLE_OPERATOR_SEED=1 cargo xtask test operator}
+      - {name: 2, minutes: 5, run: PINTLE_OPERATOR_SEED=2 cargo xtask test operator}
+      - {name: 3, minutes: 5, run: PINTLE_OPERATOR_SEED=3 cargo xtask test operator}
+
+  - name: inflate
+    needs: [root, go, python3]
+    setup: package
+    sources: [tasks, harness, tests/inflate, tests/kube/go, tests/kube/python, tests/kube/writes]
+    shards:
+      - {minutes: 15, run: PINTLE_INFLATE_SINGLES=20 PINTLE_INFLATE_TEMPLATES=5 PINTLE_INFLATE_PAIRS=3 cargo xtask test inflate}
+
+  - name: apps
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, xtask/src/apps*, tests/apps, tests/peers/apps, tests/peers/flannel-cni]
+    shards:
+      - {minutes: 10, run: cargo xtask test apps}
+
+  - name: clusterdiff
+    needs: [root]
+    setup: package
+    sources: [tasks, harness, clusterdiff]
+    shards:
+      - {name: workloads, minutes: 6, run: cargo xtask test clusterdiff autoscaler cron-job daemon-set deployment job replica-set stateful-set}
+      - {name: pods, minutes: 6, run: cargo xtask test clusterdiff environment init lifecycle probes storage-limits termination volumes}
+      - {name: cluster, minutes: 4, run: cargo xtask test clusterdiff disruption-budget garbage-collection node-faults scheduling taints volume-binding}
+
+  - name: apidiff
+    needs: [go]
+    setup: package
+    sources: [tasks, harness, tests/apidiff, tests/kube/writes, libs/api/tests, tests/peers/kube-apiserver]
+    shards:
+      - {minutes: 8, run: cargo xtask test apidiff --seeds=10}
+
+  - name: interop
+    needs: [go, java, mvn, node, npm, python3]
+    setup: package
+    sources: [tasks, harness, tests/interop, tests/apiserver, docs/examples/failover.rs]
+    shards:
+      - {minutes: 5, run: cargo xtask test interop}
+
+  - name: validation
+    needs: [cc, go]
+    sources: [tasks, harness, libs/api/tests, tests/interop/go/validation]
+    shards:
+      - {minutes: 3, run: cargo xtask test validation}
+
+  - name: cel
+    needs: [cc, go, $PINTLE_CEL_SPEC]
+    sources: [tasks, harness, libs/cel/tests, tests/interop/go/cel]
+    shards:
+      - {minutes: 3, run: cargo xtask test cel}
+
+  - name: kubectl
+    needs: [go, kubectl.1.27, kubectl.1.28, kubectl.1.29, kubectl.1.30, kubectl.1.31, kubectl.1.32, kubectl.1.33]
+    setup: package
+    sources: [tasks, harness, kube]
+    shards:
+      - {minutes: 5, run: cargo xtask test kubectl}
+
+  - name: critest
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, xtask/src/critest*, tests/peers/critest]
+    shards:
+      - {minutes: 5, run: cargo xtask test critest}
+
+  - name: csi
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/peers/csi]
+    shards:
+      - {minutes: 3, run: cargo xtask test csi}
+
+  - name: device-plugin
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/peers/e2e]
+    shards:
+      - {minutes: 2, run: cargo xtask test device-plugin}
+
+  - name: kubeadm
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, tests/kubeadm]
+    shards:
+      - {minutes: 3, run: cargo xtask test kubeadm}
+
+  - name: benches
+    needs: [go]
+    setup: package
+    sources: [tasks, harness, benches/load/*.rs]
+    shards:
+      - {minutes: 1, run: cargo xtask test benches}
+
+  - name: install
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, node, xtask/src/install.rs]
+    shards:
+      - {minutes: 2, run: cargo xtask test install}
+
+  - name: seeded-store
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, tests/compat, tests/crash, tests/e2e]
+    shards:
+      - {name: compat, minutes: 3, run: PINTLE_COMPAT_SEEDS=10 PINTLE_COMPAT_REQUESTS=5000 cargo xtask test seeded compat random}
+      - {name: crash, minutes: 3, run: 'PINTLE_CRASH_ROUNDS=150 cargo xtask test seeded crash rounds::'}
+      - {name: chaos, minutes: 4, run: PINTLE_CHAOS_SECONDS=180 cargo xtask test seeded e2e three_members_survive}
+      - {name: rolling, minutes: 2, run: PINTLE_ROLLING_ROUNDS=5 cargo xtask test seeded e2e no_request_fails}
+      - {name: rejoin, minutes: 2, run: 'PINTLE_REJOIN_WRITES=300000 cargo xtask test seeded e2e rejoin::'}
+      - {name: point-in-time, minutes: 1, run: 'PINTLE_DRILL_WRITES=30000 cargo xtask test seeded e2e point_in_time::'}
+
+  - name: seeded-apiserver
+    needs: [go]
+    setup: package
+    sources: [tasks, harness, kube]
+    shards:
+      - {name: requests, minutes: 2, run: 'PINTLE_FUZZ_SECONDS=60 cargo xtask test seeded kube fuzz::'}
+      - {name: kills, minutes: 2, run: 'PINTLE_KUBE_KILLS=30 cargo xtask test seeded kube kills::'}
+
+  - name: seeded-libraries
+    needs: [cc, go]
+    sources: [tasks, harness, tests/sim, tests/interop/go/patches, '*/tests/*', '*/tests.rs']
+    shards:
+      - {name: sim, minutes: 3, run: PINTLE_SIM_SEEDS=2000 cargo xtask test seeded seeds no_seed}
+      - {name: decoders, minutes: 2, run: PINTLE_FUZZ_SECONDS=10 cargo xtask test seeded lib mutated_}
+      - {name: patches, minutes: 2, run: PINTLE_PATCH_CASES=10000 cargo xtask test seeded patches}
+
+  - name: fuzz
+    needs: [root, c++, unshare]
+    sources: [xtask/src/fuzz.rs, tests/fuzz]
+    shards:
+      - {name: spdy, minutes: 2, run: cargo xtask fuzz spdy --seconds=110}
+      - {name: layer, minutes: 2, run: cargo xtask fuzz layer --seconds=110}
+      - {name: yaml, minutes: 2, run: cargo xtask fuzz yaml --seconds=110}
+      - {name: protobuf, minutes: 2, run: cargo xtask fuzz protobuf --seconds=110}
+      - {name: cel, minutes: 2, run: cargo xtask fuzz cel --seconds=110}
+      - {name: snapshot, minutes: 2, run: cargo xtask fuzz snapshot --seconds=110}
+      - {name: token, minutes: 2, run: cargo xtask fuzz token --seconds=110}
+
+  - name: guest
+    needs: [root, x86-64, apt-get, go]
+    setup: package
+    sources: [tasks, harness, node, node/runtime/tests, xtask/src/guest*]
+    shards:
+      - {name: 1, minutes: 10, run: cargo xtask guest --partition 1/4}
+      - {name: 2, minutes: 10, run: cargo xtask guest --partition 2/4}
+      - {name: 3, minutes: 10, run: cargo xtask guest --partition 3/4}
+      - {name: 4, minutes: 10, run: cargo xtask guest --partition 4/4}
+
+  - name: quick-start
+    needs: [root, x86-64, apt-get, go]
+    setup: package
+    sources: [tasks, xtask/src/guest*, README.md]
+    shards:
+      - {minutes: 10, run: cargo xtask guest --quick-start "$PINTLE_TEST_PINTLE"}
+
+  - name: quick-start-arm64
+    needs: [root, x86-64, apt-get]
+    setup: package-arm64
+    sources: [tasks, xtask/src/guest*, README.md]
+    shards:
+      - {minutes: 6, run: cargo xtask guest --quick-start "$PINTLE_TEST_PINTLE"}

@@ -1,0 +1,77 @@
+//! `cargo xtask qualify`: runs every suite in shards, and records whether these sources can be released.
+//!
+//! ```text
+//! suites.yaml ─▶ shards without a current pass ─▶ set-ups ─▶ supervisor ─▶ command ─▶ log
+//!                    ▲                                                                 │
+//!                record.yaml, docs/qualification.md ◀── verdict ◀── expected.yaml ◀────┘
+//! ```
+//!
+//! The record is replaced atomically after each shard, so a run can be killed at any time.
+
+mod execution;
+mod keys;
+mod needs;
+mod page;
+mod record;
+mod runner;
+mod status;
+mod supervisor;
+mod table;
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::ensure;
+
+use keys::Keys;
+use record::Record;
+use runner::Runner;
+use status::Summary;
+use table::Table;
+
+/// The options of `cargo xtask qualify`.
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Start no shard that would end after this time, such as 90m
+    #[arg(long = "for", value_name = "DURATION", value_parser = gocompat::duration::parse_non_negative)]
+    budget: Option<Duration>,
+    /// Only this suite, or this SUITE/SHARD; can be repeated
+    #[arg(long, value_name = "NAME")]
+    only: Vec<String>,
+    /// Also run the shards that have passed on these sources
+    #[arg(long)]
+    again: bool,
+    /// Run nothing: list the suites, and fail unless all have passed on these sources
+    #[arg(long, conflicts_with_all = ["budget", "again"])]
+    status: bool,
+    /// Qualify this checkout instead
+    #[arg(long, hide = true)]
+    workspace: Option<PathBuf>,
+    /// Be the supervisor of this shell command
+    #[arg(long, hide = true, exclusive = true)]
+    supervise: Option<String>,
+}
+
+/// Runs the shards that are due, and prints the status. Fails unless all selected shards have passed.
+pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
+    if let Some(script) = &options.supervise {
+        return supervisor::run(script);
+    }
+    let workspace = &std::path::absolute(options.workspace.as_deref().unwrap_or(workspace))?;
+    let table = Table::read(workspace)?;
+    let jobs = table.select(&options.only)?;
+    let keys = Keys::compute(workspace, &table)?;
+    if !options.status {
+        Runner::open(workspace, &table, &keys)?.run(&jobs, options.budget, options.again)?;
+    }
+    let summaries = Summary::of_suites(&jobs, &keys, &Record::read(workspace)?);
+    write!(std::io::stdout(), "{}", status::text(&summaries))?;
+    let red = summaries.iter().filter(|it| !it.is_green()).count();
+    ensure!(
+        red == 0,
+        "{red} of {} suites have not passed",
+        summaries.len()
+    );
+    Ok(())
+}

@@ -1,0 +1,33 @@
+//! What a suite needs of the machine, and does not install by itself.
+
+use std::env;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Access, access};
+
+/// Describes the need if this machine does not meet it. A need is `root`, `x86-64`, a `$VARIABLE` that names a path,
+/// or a program. Tests look for one such as `kubectl.1.27` beside the real `kubectl`.
+pub(super) fn missing(need: &str) -> Option<String> {
+    if let Some(variable) = need.strip_prefix('$') {
+        let exists = env::var_os(variable).is_some_and(|path| Path::new(&path).exists());
+        return (!exists).then(|| format!("an existing path in {variable}"));
+    }
+    match need {
+        "root" => (!rustix::process::geteuid().is_root()).then(|| need.to_owned()),
+        "x86-64" => (env::consts::ARCH != "x86_64").then(|| "an x86-64 machine".to_owned()),
+        _ if need.starts_with("kubectl.") => {
+            let kubectl = find_on_path("kubectl").and_then(|link| link.canonicalize().ok());
+            let exists = kubectl.is_some_and(|file| file.with_file_name(need).is_file());
+            (!exists).then(|| format!("{need} beside kubectl"))
+        }
+        program => find_on_path(program)
+            .is_none()
+            .then(|| format!("{program} on PATH")),
+    }
+}
+
+fn find_on_path(program: &str) -> Option<PathBuf> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let mut candidates = env::split_paths(&path).map(|directory| directory.join(program));
+    candidates.find(|file| file.is_file() && access(file, Access::EXEC_OK).is_ok())
+}
