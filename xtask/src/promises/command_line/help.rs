@@ -13,6 +13,8 @@ pub(super) struct Help {
 }
 
 pub(super) fn parse(text: &str) -> Help {
+    // The description before the usage is free text.
+    let text = &text[text.find("Usage:").unwrap_or(0)..];
     let mut help = Help::default();
     let mut heading = "";
     let mut lines = text.lines().filter(|it| !it.trim().is_empty()).peekable();

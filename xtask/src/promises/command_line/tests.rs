@@ -10,6 +10,7 @@ fn both_layouts_of_clap_yield_the_same_entries() {
     let listen = Arg::new("listen").long("listen").default_value("[::]:1");
     let name = Arg::new("name").long("name").env("DEMO_UNSET");
     let mut command = Command::new("demo")
+        .about("To load it:\n  bash:  source it")
         .subcommand(Command::new("save").about("Save it"))
         .args([output.value_parser(values), listen])
         .arg(name.help("Unlike\n--other [default: the host name]"))
