@@ -5,14 +5,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
-use harness::Server;
+use harness::{DEADLINE, Server};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::pair::Servers;
-
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// One certificate a line: name | issuer | key | options of `openssl x509` | extensions | verdict.
 ///
@@ -63,7 +60,7 @@ fn make_all(dir: &Path) -> Vec<(&'static str, &'static str)> {
     let openssl = |arguments: String| {
         let mut command = Command::new(harness::tool("openssl", "install openssl").unwrap());
         command.args(arguments.split_whitespace()).current_dir(dir);
-        let output = harness::output(&mut command, LIMIT).unwrap();
+        let output = harness::output(&mut command, DEADLINE).unwrap();
         assert!(output.status.success(), "{arguments}: {output:?}");
     };
     let read = |file: String| fs::read_to_string(dir.join(file)).unwrap();

@@ -5,15 +5,11 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
 
-use harness::{Options, Server};
+use harness::{DEADLINE, Options, Server};
 use serde_json::Value;
 
 use crate::pair::Servers;
-
-/// The response timeout.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One request per line: method, path, headers in brackets, and body.
 const REQUESTS: &str = r#"
@@ -239,7 +235,7 @@ pub(crate) fn send(endpoint: &str, line: &str) -> BufReader<TcpStream> {
         "{method} {path} HTTP/1.0\r\nHost: localhost\r\n{head}Content-Length: {length}\r\n\r\n{body}"
     );
     let mut stream = TcpStream::connect(endpoint).unwrap();
-    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    stream.set_read_timeout(Some(DEADLINE)).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
     BufReader::new(stream)
 }

@@ -7,14 +7,14 @@ mod trace;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use harness::eventually;
+use harness::{DEADLINE, wait_until};
 use proto::etcdserverpb::StatusRequest;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use self::trace::{Call, Unsynced, calls, strace};
 use crate::client::Client;
-use crate::wrapped::{TIMEOUT, Wrapped};
+use crate::wrapped::Wrapped;
 
 /// The entry at which the only checkpoint is taken.
 const CHECKPOINT_AT: u64 = 60;
@@ -50,7 +50,7 @@ fn check_tool(root: &Path, name: &str, arguments: &[&str]) {
     let mut command = strace(&trace);
     command.arg(harness::binary(name).unwrap()).args(arguments);
     // strace has the same pipes, so this waits for it too.
-    let output = harness::output(&mut command, TIMEOUT).unwrap();
+    let output = harness::output(&mut command, DEADLINE).unwrap();
     assert!(output.status.success(), "{output:?}");
     let (calls, mut unsynced) = (calls(&trace), Unsynced::below(root));
     assert!(last_write(&calls, root).is_some());
@@ -82,7 +82,7 @@ async fn checkpoints_backups_and_restores_are_durable_before_they_count() {
     // With no client writing, the last write to the log is the one that names the checkpoint.
     let sled = data.join("member/sled");
     let is_named = |calls: &[Call]| last_write(calls, &wal) > last_write(calls, &sled);
-    assert!(eventually(TIMEOUT, || is_named(&calls(&trace))));
+    wait_until(|| is_named(&calls(&trace)));
     let calls = calls(&trace);
     for part in ["db", "blobs", "conf", "extents"] {
         assert!(last_write(&calls, &sled.join(part)).is_some(), "{part}");

@@ -2,12 +2,9 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
+use harness::DEADLINE;
 use serde_json::Value;
-
-/// How long a start that fails may take.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The result of a failed start.
 #[derive(Debug)]
@@ -51,7 +48,7 @@ pub(crate) fn failed_start_of(command: &mut Command) -> FailedStart {
             command.env_remove(name);
         }
     }
-    let output = harness::output(command, TIMEOUT).unwrap();
+    let output = harness::output(command, DEADLINE).unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     FailedStart {
         code: output.status.code(),

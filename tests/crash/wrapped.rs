@@ -3,15 +3,11 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::time::Duration;
 
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 use serde_json::Value;
 
 use crate::start;
-
-/// How long anything that is waited for may take.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Killed when dropped.
 pub(crate) struct Wrapped {
@@ -44,7 +40,7 @@ impl Wrapped {
             serde_json::from_str(log.lines().find(|line| line.contains(text))?).ok()
         };
         assert!(
-            eventually(TIMEOUT, || find().is_some()),
+            eventually(DEADLINE, || find().is_some()),
             "no {text:?} in {}",
             log()
         );

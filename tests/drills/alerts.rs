@@ -3,10 +3,9 @@
 
 use std::fs;
 
-use harness::eventually;
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, eventually};
 use serde_json::{Value, json};
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 
 const RULES: &str = include_str!("../../docs/examples/monitoring/alerts.yaml");
 const NO_GATEWAY: &str = "--disable=gateway-api";
@@ -51,7 +50,7 @@ fn await_alerts(prometheus: &Machine, expected: &[&str]) {
             &format!("query={query}"),
         ]);
         let response: Value =
-            serde_json::from_slice(&harness::output(&mut curl, LIMIT).unwrap().stdout)
+            serde_json::from_slice(&harness::output(&mut curl, DEADLINE).unwrap().stdout)
                 .unwrap_or_default();
         response["data"]["result"]
             .as_array()
@@ -59,7 +58,7 @@ fn await_alerts(prometheus: &Machine, expected: &[&str]) {
             .unwrap_or_default()
     };
     let mut names = Vec::new();
-    let is_met = eventually(LIMIT, || {
+    let is_met = eventually(DEADLINE, || {
         let is_scraped = query("up == 1 and up offset 3s == 1").len() == 2;
         let name = |it: &Value| {
             it["metric"]["alertname"]

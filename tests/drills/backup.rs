@@ -1,8 +1,7 @@
 //! The drills of docs/backup.md.
 
-use harness::eventually;
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
+use harness::machines::{IMAGE, Machine, Network};
+use harness::wait_until;
 
 const RESTARTS: &str =
     "get pod web -o jsonpath={.status.phase}/{.status.containerStatuses[0].restartCount}";
@@ -66,9 +65,7 @@ fn a_server_that_joined_later_restores_to_before_a_deleted_namespace_and_the_oth
     one.start(&up);
     one.kubectl("create namespace shop");
     join(&mut two, &one);
-    assert!(eventually(LIMIT, || two
-        .pintle(&["snapshot", "list"])
-        .contains("takes any time")));
+    wait_until(|| two.pintle(&["snapshot", "list"]).contains("takes any time"));
     two.kubectl("-n shop create secret generic stock --from-literal=count=7");
     let before = jiff::Timestamp::now().to_string();
     two.kubectl("delete namespace shop");

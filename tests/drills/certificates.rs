@@ -3,9 +3,8 @@
 use std::fs;
 use std::time::SystemTime;
 
-use harness::eventually;
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
+use harness::machines::{IMAGE, Machine, Network};
+use harness::wait_until;
 
 const PODS: &str = "get pods -o jsonpath={.items[*].status.containerStatuses[*].containerID}";
 
@@ -44,7 +43,7 @@ fn outlive(machines: &[&Machine]) {
             .duration_since(last)
             .is_ok_and(|it| it.as_secs() > 1)
     };
-    assert!(eventually(LIMIT, has_passed));
+    wait_until(has_passed);
 }
 
 #[test]

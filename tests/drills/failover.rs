@@ -2,9 +2,8 @@
 
 use std::time::Instant;
 
-use harness::{Signal, eventually, netns};
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, Signal, eventually, netns, wait_until};
 
 /// The URL of the server that a node uses.
 fn current(node: &Machine) -> String {
@@ -53,7 +52,7 @@ fn a_node_leaves_a_server_that_is_killed_paused_cut_off_or_without_quorum() {
                     .unwrap()
                     .contains(&server.url())
             };
-            assert!(eventually(LIMIT, is_known));
+            wait_until(is_known);
         }
         let url = current(&node);
         let lost = servers.iter().position(|it| it.url() == url).unwrap();
@@ -64,19 +63,19 @@ fn a_node_leaves_a_server_that_is_killed_paused_cut_off_or_without_quorum() {
             _ => partition(&servers, lost, "add"),
         }
         let began = Instant::now();
-        assert!(eventually(LIMIT, || current(&node) != url), "{fault}");
+        assert!(eventually(DEADLINE, || current(&node) != url), "{fault}");
         println!("{fault}: the node switched after {:.1?}", began.elapsed());
         // The node sees the pod only if its watch has moved too.
         let healthy = &servers[(lost + 1) % servers.len()];
         healthy.await_kubectl("get --raw=/readyz", "ok");
         let overrides = r#"--overrides={"spec":{"nodeName":"node"}}"#;
         let run = format!("run {fault} --image={IMAGE} {overrides} --command -- sleep 3600");
-        assert!(eventually(LIMIT, || {
+        wait_until(|| {
             let created = healthy.try_kubectl(&run);
             created
                 .err()
                 .is_none_or(|error| error.contains("already exists"))
-        }));
+        });
         healthy.await_kubectl(
             &format!("get pod {fault} -o jsonpath={{.status.phase}}"),
             "Running",

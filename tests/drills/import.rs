@@ -1,30 +1,24 @@
 //! The drills of docs/import.md: from real etcd and kube-apiserver to Pintle, and back.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
-use std::process::Child;
 
-use harness::{eventually, output, peers};
-
-use crate::rig::{LIMIT, Machine, Network};
+use harness::machines::{Machine, Network};
+use harness::{DEADLINE, Process, output, peers, wait_for_ok, wait_until};
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/drills/import");
 const OLD: &str = "--kubeconfig=admin.conf";
 const ETCD_TLS: &str = "--cacert=pki/etcd/ca.crt --cert=pki/apiserver-etcd-client.crt --key=pki/apiserver-etcd-client.key";
 
 /// Real etcd and kube-apiserver; killed on drop.
-struct ControlPlane([Child; 2]);
+struct ControlPlane([Process; 2]);
 
 impl ControlPlane {
     fn start(machine: &Machine, data_dir: &str) -> Self {
         let spawn = |name: &str, arguments: &str| {
             let mut command = machine.command(peers::etcd().unwrap().with_file_name(name));
-            let log = File::create(machine.directory().join(format!("{name}.log"))).unwrap();
-            command
-                .args(arguments.split_whitespace())
-                .stderr(log)
-                .spawn()
-                .unwrap()
+            let log = machine.directory().join(format!("{name}.log"));
+            Process::start(command.args(arguments.split_whitespace()), log)
         };
         let etcd = format!(
             "--data-dir={data_dir} --listen-client-urls=https://127.0.0.1:2379 \
@@ -37,26 +31,19 @@ impl ControlPlane {
              --service-account-key-file=pki/sa.pub --service-account-signing-key-file=pki/sa.key \
              --service-account-issuer=https://issuer.example.test --service-cluster-ip-range=10.200.0.0/16 \
              --authorization-mode=Node,RBAC --encryption-provider-config=encryption.yaml";
-        let running = Self([spawn("etcd", &etcd), spawn("kube-apiserver", api)]);
-        machine.await_kubectl(&format!("{OLD} get --raw /readyz"), "ok");
+        let mut running = Self([spawn("etcd", &etcd), spawn("kube-apiserver", api)]);
+        wait_for_ok("the API server", || {
+            running.0.iter_mut().for_each(Process::assert_running);
+            machine.try_kubectl(&format!("{OLD} get --raw /readyz"))
+        });
         running
-    }
-}
-
-impl Drop for ControlPlane {
-    fn drop(&mut self) {
-        for child in &mut self.0 {
-            // It may have exited.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }
 
 fn run(machine: &Machine, program: impl AsRef<Path>, arguments: &str) {
     let done = output(
         machine.command(program).args(arguments.split_whitespace()),
-        LIMIT,
+        DEADLINE,
     )
     .unwrap();
     assert!(done.status.success(), "{arguments}: {done:?}");
@@ -98,7 +85,7 @@ fn a_real_control_plane_is_imported_and_exported_again() {
     )
     .unwrap();
     let create = format!("{OLD} create --validate=false -f widget.yaml");
-    assert!(eventually(LIMIT, || machine.try_kubectl(&create).is_ok()));
+    wait_until(|| machine.try_kubectl(&create).is_ok());
     let token = machine.kubectl(&format!("{OLD} create token robot"));
     check(&machine, &token);
 

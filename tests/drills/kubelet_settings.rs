@@ -2,10 +2,9 @@
 
 use std::fs;
 
-use harness::{Registry, eventually, netns, output};
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, Registry, netns, output, wait_until};
 use serde_json::json;
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 
 const UP: [&str; 3] = ["up", "--disable=gateway-api", "--bind-address=0.0.0.0"];
 
@@ -50,23 +49,23 @@ fn a_cloud_provider_initializes_nodes_whose_serving_certificates_follow() {
             "patch node {name} --subresource=status -p {patch}"
         ));
         assert!(!serves_cloud_name(machine));
-        assert!(eventually(LIMIT, || {
+        wait_until(|| {
             for request in server.kubectl("get csr -o name").lines() {
                 // The signer may be updating it.
                 let _ = server.try_kubectl(&format!("certificate approve {request}"));
             }
             serves_cloud_name(machine)
-        }));
+        });
         server.await_kubectl(&health, "ok");
     }
     node.stop();
     node.respawn();
-    assert!(eventually(LIMIT, || serves_cloud_name(&node)));
+    wait_until(|| serves_cloud_name(&node));
 }
 
 fn serves_cloud_name(machine: &Machine) -> bool {
     let line = "s_client -connect 127.0.0.1:10250 -CAfile pintle-data/pki/ca.crt -verify_hostname cloud.test -verify_return_error";
-    output(machine.command("openssl").args(line.split(' ')), LIMIT)
+    output(machine.command("openssl").args(line.split(' ')), DEADLINE)
         .unwrap()
         .status
         .success()
@@ -131,7 +130,7 @@ fn credential_providers_image_ages_log_rotation_and_sysctls() {
     let uid = machine.kubectl("get pod a -o jsonpath={.metadata.uid}");
     let logs = machine.data_dir().join(format!("logs/default_a_{uid}/c"));
     let mut seen = std::collections::BTreeSet::new();
-    assert!(eventually(LIMIT, || {
+    wait_until(|| {
         let names = Vec::from_iter(
             fs::read_dir(&logs)
                 .unwrap()
@@ -140,10 +139,10 @@ fn credential_providers_image_ages_log_rotation_and_sysctls() {
         assert!(names.len() <= 2, "{names:?}");
         seen.extend(names);
         seen.len() > 3
-    }));
+    });
 
     let has_image = || machine.pintle(&["image", "ls"]).contains("busybox");
     assert!(has_image());
     machine.kubectl("delete pod a --now");
-    assert!(eventually(LIMIT, || !has_image()));
+    wait_until(|| !has_image());
 }

@@ -5,11 +5,11 @@ use std::net::UdpSocket;
 use std::os::unix::fs::MetadataExt as _;
 use std::process::Stdio;
 
-use harness::{Signal, eventually, netns, output};
+use harness::machines::result;
+use harness::{DEADLINE, Signal, netns, output, wait_until};
 use serde_json::json;
 
 use crate::laptop::{Laptop, web_pod};
-use crate::rig::{LIMIT, result};
 
 const NODE_NAMES: &str = "get nodes -o jsonpath={.items[*].metadata.name}";
 
@@ -189,7 +189,7 @@ fn ten_clusters_are_created_at_once_under_sudo() {
                 ("SUDO_GID", "4321"),
                 ("HOME", "/nonexistent"),
             ]);
-            scope.spawn(move || result(output(&mut create, LIMIT * 2).unwrap()).unwrap());
+            scope.spawn(move || result(output(&mut create, DEADLINE * 2).unwrap()).unwrap());
         }
     });
     for path in [".kube", ".kube/config"] {
@@ -216,7 +216,7 @@ fn an_interrupted_create_is_undone() {
         let mut create = laptop.cluster_command("create dev --servers 3");
         let mut create = create.stderr(Stdio::null()).spawn().unwrap();
         let data_dir = laptop.state_dir().join("dev/nodes/server-1/lib/pintle/pki");
-        assert!(eventually(LIMIT, || data_dir.exists()));
+        wait_until(|| data_dir.exists());
         harness::signal(&mut create, signal).unwrap();
         assert!(!create.wait().unwrap().success());
         if signal == Signal::KILL {

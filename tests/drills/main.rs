@@ -20,8 +20,6 @@ mod networks;
 mod postgres;
 mod pressure;
 mod problems;
-#[path = "../operate/rig.rs"]
-mod rig;
 mod servers;
 mod upgrade;
 

@@ -1,9 +1,8 @@
 //! The pod network and cluster DNS on two subnets, behind host firewalls that deny by default.
 
-use harness::{eventually, output};
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, eventually, output, wait_for, wait_until};
 use serde_json::json;
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 
 /// Only the API server's port is open, and packets must pass a strict reverse-path filter.
 const FIREWALL: &str = "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter
@@ -70,10 +69,10 @@ fn pods_talk_across_subnets_and_firewalls() {
     one.kubectl("create service clusterip late --tcp=80");
     // The killed process has left rules for its port, which the new one replaces once it has all names.
     let sockets = "ss -Hlun src 10.99.1.2 | grep -o '10.99.1.2:[0-9]*' || true";
-    assert!(eventually(LIMIT, || {
+    wait_until(|| {
         let address = two.shell(sockets);
         !address.is_empty() && two.shell("nft list table ip kube-proxy").contains(&address)
-    }));
+    });
     await_name(&two, "late");
     one.kill();
     await_name(&two, "late");
@@ -97,7 +96,7 @@ fn servers_find_each_other_behind_firewalls_after_a_reboot() {
     one.await_kubectl(DNS_SERVERS, "one two");
     for (machine, other) in [(&one, &two), (&two, &one)] {
         let record = || std::fs::read_to_string(machine.data_dir().join("pintle.server")).unwrap();
-        assert!(eventually(LIMIT, || record().contains(&other.address.to_string())));
+        wait_until(|| record().contains(&other.address.to_string()));
     }
     for machine in [&mut one, &mut two] {
         machine.kill();
@@ -125,16 +124,25 @@ fn a_node_of_a_server_without_a_node_has_dns() {
     await_name(&two, "kubernetes");
 }
 
-/// Without `PINTLE_RELEASED_BINARY`, this build stands in for the release.
 #[test]
 fn a_node_of_the_last_release_has_dns() {
+    if let Some(released) = harness::released_binary() {
+        a_joined_node_has_dns(released);
+    }
+}
+
+#[test]
+fn a_node_that_joins_with_a_kubeconfig_has_dns() {
+    a_joined_node_has_dns(harness::binary("pintle").unwrap());
+}
+
+fn a_joined_node_has_dns(program: std::path::PathBuf) {
     let Some(network) = Network::isolated() else {
         return;
     };
-    let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 0));
-    if let Some(released) = std::env::var_os("PINTLE_RELEASED_BINARY") {
-        two.program = released.into();
-    }
+    let mut one = network.machine("one", 0);
+    let mut two = network.machine("two", 0);
+    two.program = program;
     one.start(&["up"]);
     let kubeconfig = one.data_dir().join("admin.kubeconfig");
     let kubeconfig = kubeconfig.to_str().unwrap();
@@ -173,14 +181,12 @@ fn web(server: &Machine, node: &Machine) {
 
 /// Waits until one pod gets another's page by the name of its Service.
 fn await_download(server: &Machine, from: &str, to: &str) {
-    let mut last = None;
-    let is_complete = eventually(LIMIT, || {
-        let mut command = server.command(harness::peers::kubectl().unwrap());
-        command.args(["exec", from, "--", "sh", "-c", DOWNLOAD, to]);
-        let done = last.insert(output(&mut command, LIMIT).unwrap());
+    let mut command = server.command(harness::peers::kubectl().unwrap());
+    command.args(["exec", from, "--", "sh", "-c", DOWNLOAD, to]);
+    let download = || output(&mut command, DEADLINE).unwrap();
+    wait_for(&format!("{from} to reach {to}"), download, |done| {
         done.stdout.trim_ascii() == SIZE.as_bytes()
     });
-    assert!(is_complete, "{from} to {to}: {last:?}");
 }
 
 /// Waits until cluster DNS resolves a Service on a machine.
@@ -188,6 +194,6 @@ fn await_name(machine: &Machine, service: &str) {
     let dig = format!(
         "dig +short +time=1 +tries=1 @10.96.0.10 {service}.default.svc.cluster.local || true"
     );
-    let is_resolved = eventually(LIMIT, || machine.shell(&dig).starts_with("10."));
+    let is_resolved = eventually(DEADLINE, || machine.shell(&dig).starts_with("10."));
     assert!(is_resolved, "{}", machine.shell("nft list ruleset"));
 }

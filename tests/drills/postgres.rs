@@ -5,11 +5,11 @@ mod disk;
 
 use std::process::Stdio;
 
-use harness::{eventually, output};
+use harness::machines::{Machine, Network, result};
+use harness::{DEADLINE, eventually, output, wait_for, wait_until};
 use serde_json::Value;
 
 use crate::backup::token;
-use crate::rig::{LIMIT, Machine, Network, result};
 use crate::servers::await_voters;
 use database::{Database, import_image};
 use disk::Disk;
@@ -26,13 +26,11 @@ fn up(machine: &mut Machine, arguments: &[&str]) -> Database {
 /// Waits until `pintle status` lists a problem with this text, or succeeds if there is none to expect.
 #[track_caller]
 fn await_status(machine: &Machine, problem: Option<&str>) {
-    let mut last = String::new();
-    let is_met = eventually(LIMIT, || {
-        let done = output(machine.command(&machine.program).arg("status"), LIMIT).unwrap();
-        last = String::from_utf8(done.stdout).unwrap();
-        done.status.success() == problem.is_none() && last.contains(problem.unwrap_or_default())
+    let status = || output(machine.command(&machine.program).arg("status"), DEADLINE).unwrap();
+    wait_for("the status", status, |done| {
+        let printed = String::from_utf8_lossy(&done.stdout);
+        done.status.success() == problem.is_none() && printed.contains(problem.unwrap_or_default())
     });
-    assert!(is_met, "{last}");
 }
 
 /// Waits until `pintle volume list` shows a volume of the database with this status, and returns its name.
@@ -40,7 +38,7 @@ fn await_status(machine: &Machine, problem: Option<&str>) {
 fn await_volume(machine: &Machine, database: &Database, status: &str) -> String {
     let list = || machine.pintle(&["volume", "list", "-o", "json"]);
     let mut found = None;
-    let is_met = eventually(LIMIT, || {
+    let is_met = eventually(DEADLINE, || {
         let rows: Vec<Value> = serde_json::from_str(&list()).unwrap();
         let mut rows = rows.into_iter();
         found = rows.find(|it| it["claim"] == database.claim() && it["status"] == status);
@@ -165,7 +163,7 @@ fn rows_return_with_a_deleted_namespace() {
     let arguments = ["up", "--point-in-time-restore"];
     let mut database = up(&mut one, &arguments);
     let is_restorable = || one.pintle(&["snapshot", "list"]).contains("takes any time");
-    assert!(eventually(LIMIT, is_restorable));
+    wait_until(is_restorable);
     let before = jiff::Timestamp::now().to_string();
     // The volume does not go back in time.
     database.insert(&one).unwrap();

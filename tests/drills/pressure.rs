@@ -5,10 +5,9 @@
 use std::fs;
 use std::path::PathBuf;
 
+use harness::machines::{IMAGE, Machine, Network};
 use harness::netns;
 use serde_json::{Value, json};
-
-use crate::rig::{IMAGE, Machine, Network};
 
 /// A node with two pods that use a little of everything.
 struct Node {

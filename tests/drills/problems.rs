@@ -3,9 +3,9 @@
 #[path = "../operate/problems/reported.rs"]
 mod reported;
 
+use harness::machines::{Machine, Network};
 use harness::netns;
 
-use crate::rig::{Machine, Network};
 use reported::{await_event, await_problem};
 
 const UP: [&str; 3] = ["up", "--no-node", "--disable=gateway-api"];

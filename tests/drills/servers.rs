@@ -1,9 +1,8 @@
 //! The drills of docs/high-availability.md.
 
-use harness::eventually;
+use harness::machines::{Machine, Network};
+use harness::{wait_for, wait_until};
 use serde_json::Value;
-
-use crate::rig::{LIMIT, Machine, Network};
 
 const LEASE_HOLDER: &str =
     "-n kube-system get lease kube-controller-manager -o jsonpath={.spec.holderIdentity}";
@@ -37,15 +36,14 @@ fn three_servers(network: &Network) -> [Machine; 3] {
 
 /// Waits until exactly these servers, in alphabetical order, are members, and all are healthy voters.
 pub(crate) fn await_voters(machine: &Machine, names: &[&str]) {
-    let mut last = Ok(String::new());
-    let is_met = eventually(LIMIT, || {
-        last = machine.try_pintle(&["server", "list", "-o", "json"]);
+    let list = || machine.try_pintle(&["server", "list", "-o", "json"]);
+    let listed = wait_for("the voters", list, |last| {
         let listed = last.as_deref().unwrap_or("[]");
         let listed: Vec<Value> = serde_json::from_str(listed).unwrap();
         let is_voter = |it: &Value| it["role"] == "leader" || it["role"] == "follower";
         listed.iter().map(|it| &it["name"]).eq(names) && listed.iter().all(is_voter)
     });
-    assert!(is_met, "{last:?}");
+    listed.unwrap();
 }
 
 fn has_the_secret(machine: &Machine) {
@@ -115,9 +113,7 @@ fn a_cluster_without_quorum_is_recovered_from_one_server() {
     two.kill();
 
     three.respawn();
-    assert!(eventually(LIMIT, || three
-        .log()
-        .contains("`pintle server recover`")));
+    wait_until(|| three.log().contains("`pintle server recover`"));
     three.stop();
     let recovered = three.pintle(&["server", "recover"]);
     assert!(

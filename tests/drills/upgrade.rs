@@ -1,13 +1,14 @@
-//! The upgrade of docs/high-availability.md. `cargo xtask upgrade` starts it from the last release; without
-//! `PINTLE_RELEASED_BINARY`, a copy of this build stands in for that.
+//! The upgrade of docs/high-availability.md. It starts from the release in `PINTLE_RELEASED_BINARY`.
+//!
+//! The restart test takes the same steps from a copy of this build, so it cannot find an incompatibility.
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use harness::eventually;
+use harness::machines::{IMAGE, Machine, Network};
+use harness::wait_until;
 
 use crate::backup::token;
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 use crate::servers::{await_voters, controllers_run};
 
 const SERVERS: [&str; 3] = ["one", "three", "two"];
@@ -34,23 +35,11 @@ fn write(server: &Machine, pod: &str, file: &str) {
     server.await_kubectl(&format!("exec {pod} -- cp /etc/hostname /data/{file}"), "");
 }
 
-fn released_binary(network: &Network) -> PathBuf {
-    std::env::var_os("PINTLE_RELEASED_BINARY").map_or_else(
-        || {
-            let copy = network.directory().join("pintle");
-            std::fs::copy(harness::binary("pintle").unwrap(), &copy).unwrap();
-            copy
-        },
-        PathBuf::from,
-    )
-}
-
 /// Three servers of the release, each with a pod of its name that has written the file `released`.
-fn released_servers(network: &Network) -> [Machine; 3] {
+fn released_servers(network: &Network, program: &Path) -> [Machine; 3] {
     let mut servers = SERVERS.map(|name| network.machine(name, 0));
-    let program = released_binary(network);
     for server in &mut servers {
-        server.program.clone_from(&program);
+        server.program = program.to_owned();
     }
     let [first, others @ ..] = &mut servers;
     first.start(&["up"]);
@@ -92,15 +81,30 @@ fn upgrade(server: &mut Machine, other: &Machine, written: &mut usize) {
         is_done.store(true, Ordering::Relaxed);
         upgraded.unwrap();
     });
-    assert!(eventually(LIMIT, || server.try_pintle(&["status"]).is_ok()));
+    wait_until(|| server.try_pintle(&["status"]).is_ok());
 }
 
 #[test]
 fn three_servers_with_pods_and_volumes_are_upgraded_one_by_one() {
+    if let Some(released) = harness::released_binary()
+        && let Some(network) = Network::isolated()
+    {
+        replace_servers(&network, &released);
+    }
+}
+
+#[test]
+fn three_servers_with_pods_and_volumes_are_restarted_one_by_one() {
     let Some(network) = Network::isolated() else {
         return;
     };
-    let mut servers = released_servers(&network);
+    let copy = network.directory().join("pintle");
+    std::fs::copy(harness::binary("pintle").unwrap(), &copy).unwrap();
+    replace_servers(&network, &copy);
+}
+
+fn replace_servers(network: &Network, old: &Path) {
+    let mut servers = released_servers(network, old);
     let containers = servers[0].kubectl(CONTAINERS);
     assert_eq!(containers.matches("://").count(), 3, "{containers}");
     let mut written = 0;

@@ -1,8 +1,7 @@
 //! Users and roles in a cluster: they reach every member, and survive kills and backups.
 
-use harness::{Cluster, ClusterOptions, Server, eventually, peers};
+use harness::{Cluster, ClusterOptions, DEADLINE, Server, eventually, peers, wait_until};
 
-use crate::client::TIMEOUT;
 use crate::{SERIAL, command};
 
 /// Runs the real `etcdctl` as `user`.
@@ -69,11 +68,11 @@ fn every_member_enforces_permissions() {
     cluster.kill(2);
     // The killed member may have been the leader.
     let grant = || etcdctl(&first, "root:secret", "role grant-permission r readwrite c");
-    assert!(eventually(TIMEOUT, || grant().0), "{}", grant().1);
+    assert!(eventually(DEADLINE, || grant().0), "{}", grant().1);
     cluster.launch(&[2]).unwrap();
     let last = cluster.endpoint(2);
     let put = || etcdctl(&last, "u:pw", "put c 1");
-    assert!(eventually(TIMEOUT, || put() == (true, "OK\n".into())));
+    wait_until(|| put() == (true, "OK\n".into()));
     assert_enforced(&last);
 
     // A restored backup still requires authentication, both with etcd's tool and server and with ours.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use harness::Cluster;
+use harness::{Cluster, wait_for_async};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::kv_client::KvClient;
@@ -12,8 +12,6 @@ use tonic::{Code, Status};
 
 /// How long one request may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-/// The timeout for anything that must happen eventually.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 async fn connect(cluster: &Cluster, member: usize) -> Result<Channel, Status> {
     let endpoint = Channel::from_shared(cluster.client_url(member)).expect("the URL is one");
@@ -122,13 +120,11 @@ pub(crate) async fn replace(cluster: &Cluster, member: usize, dead: u64, other: 
 /// Retries until `attempt` returns a value.
 ///
 /// # Panics
-/// There is none within [`TIMEOUT`].
-pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let mut found = None;
-    let succeeded = harness::eventually_async(TIMEOUT, async || {
-        found = attempt().await;
-        found.is_some()
-    });
-    assert!(succeeded.await, "waited {TIMEOUT:?} for {what}");
+/// There is none within the deadline.
+pub(crate) async fn eventually<T: std::fmt::Debug>(
+    what: &str,
+    attempt: impl AsyncFnMut() -> Option<T>,
+) -> T {
+    let found = wait_for_async(what, attempt, Option::is_some).await;
     found.unwrap()
 }

@@ -2,18 +2,14 @@
 
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::Duration;
 
-use harness::{output, peers};
-
-/// How long one command may take.
-const TIMEOUT: Duration = Duration::from_secs(120);
+use harness::{DEADLINE, output, peers};
 
 /// Runs a command with these arguments, and nothing in its environment.
 pub(crate) fn run(program: &Path, arguments: &[&str]) -> Output {
     let mut command = Command::new(program);
     command.env_clear().args(arguments);
-    output(&mut command, TIMEOUT).unwrap()
+    output(&mut command, DEADLINE).unwrap()
 }
 
 /// Whether a command succeeded, and its stdout and stderr.

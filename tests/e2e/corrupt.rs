@@ -8,10 +8,9 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use harness::{Cluster, ClusterOptions, eventually, output, peers};
+use harness::{Cluster, ClusterOptions, DEADLINE, eventually, output, peers, wait_until};
 
 use crate::SERIAL;
-use crate::client::TIMEOUT;
 
 /// The member from the other history.
 const DIVERGED: usize = 2;
@@ -28,7 +27,7 @@ fn a_diverged_member_does_not_start() {
         id(&cluster, DIVERGED)
     );
     cluster.spawn(DIVERGED).unwrap();
-    let ended = eventually(TIMEOUT, || !cluster.is_running(DIVERGED));
+    let ended = eventually(DEADLINE, || !cluster.is_running(DIVERGED));
     assert!(ended, "the member with other data starts");
     let log = cluster.log(DIVERGED);
     assert!(log.contains(&text), "{text} is not in the log:\n{log}");
@@ -62,7 +61,7 @@ fn the_compaction_hash_check_detects_a_diverged_member() {
             .log(member)
             .contains("finished scheduled compaction")
     };
-    assert!(eventually(TIMEOUT, || has_compacted(0) && has_compacted(1)));
+    wait_until(|| has_compacted(0) && has_compacted(1));
     cluster.launch(&[DIVERGED]).unwrap();
     await_alarm(&cluster);
     assert_writes_rejected(&cluster);
@@ -107,7 +106,7 @@ fn history(cluster: &mut Cluster, value: &str) -> String {
         succeed(cluster, &["put", key, value]);
     }
     let mut terms = String::new();
-    let settled = eventually(TIMEOUT, || {
+    let settled = eventually(DEADLINE, || {
         let Some((true, text)) = run(cluster, &["endpoint", "status", "-w", "json"]) else {
             return false;
         };
@@ -134,7 +133,7 @@ fn await_alarm(cluster: &Cluster) {
     let diverged = u64::from_str_radix(&id(cluster, DIVERGED), 16).unwrap();
     let expected = format!("memberID:{diverged} alarm:CORRUPT");
     let mut shown = String::new();
-    let raised = eventually(TIMEOUT, || {
+    let raised = eventually(DEADLINE, || {
         if let Some((true, text)) = run(cluster, &["alarm", "list"]) {
             shown = text.split_whitespace().collect::<Vec<_>>().join(" ");
         }
@@ -168,7 +167,7 @@ fn succeed(cluster: &Cluster, arguments: &[&str]) -> String {
     loop {
         match run(cluster, arguments) {
             Some((true, text)) => return text,
-            other => assert!(start.elapsed() < TIMEOUT, "{arguments:?}: {other:?}"),
+            other => assert!(start.elapsed() < DEADLINE, "{arguments:?}: {other:?}"),
         }
     }
 }

@@ -20,7 +20,7 @@ fn members_bootstrap_through_a_discovery_service() {
         "{}",
         early.log()
     );
-    assert_eq!(early.child.wait().unwrap().code(), Some(1));
+    assert_eq!(early.process.wait().code(), Some(1));
     let size = "/_etcd/registry/one/_config/size";
     assert!(etcdctl(&["--endpoints", &endpoint, "put", size, "3"]).0);
     let first = start("first");
@@ -47,5 +47,5 @@ fn members_bootstrap_through_a_discovery_service() {
         "{}",
         late.log()
     );
-    assert_eq!(late.child.wait().unwrap().code(), Some(1));
+    assert_eq!(late.process.wait().code(), Some(1));
 }

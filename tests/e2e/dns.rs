@@ -4,10 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use harness::{eventually, peers};
+use harness::{DEADLINE, eventually, peers};
 
 use crate::SERIAL;
-use crate::client::TIMEOUT;
 
 const DOMAIN: &str = "example.test";
 /// Peer and client ports. They are fixed, since the namespace is private.
@@ -52,7 +51,7 @@ impl Network {
         let network = Self { dns, others };
         let printed = || fs::read_to_string(&log).unwrap_or_default();
         assert!(
-            eventually(TIMEOUT, || printed().contains("started")),
+            eventually(DEADLINE, || printed().contains("started")),
             "{}",
             printed()
         );
@@ -85,7 +84,7 @@ impl Network {
     fn capture(&self, program: &Path, arguments: &[&str]) -> (bool, String) {
         let mut command = self.command(program);
         command.args(arguments);
-        let output = harness::output(&mut command, TIMEOUT).unwrap();
+        let output = harness::output(&mut command, DEADLINE).unwrap();
         let text = [output.stdout, output.stderr].concat();
         (
             output.status.success(),
@@ -127,7 +126,7 @@ fn members_and_clients_find_members_by_dns() {
     let log = |name: &str| fs::read_to_string(path(name)).unwrap_or_default();
     for name in ["m0.log", "m1.log", "m2.log"] {
         let is_ready = || log(name).contains("ready to serve client requests");
-        assert!(eventually(TIMEOUT, is_ready), "{}", log(name));
+        assert!(eventually(DEADLINE, is_ready), "{}", log(name));
     }
     let clients = [
         harness::binary("etcdctl").unwrap(),
@@ -167,6 +166,6 @@ fn members_and_clients_find_members_by_dns() {
         network.spawn(&etcd, &arguments, &path(kind));
         let put = ["--endpoints", &address, "put", "by", kind];
         let is_put = || network.capture(&clients[1], &put).0;
-        assert!(eventually(TIMEOUT, is_put), "{}", log(kind));
+        assert!(eventually(DEADLINE, is_put), "{}", log(kind));
     }
 }

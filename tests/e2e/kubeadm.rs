@@ -3,10 +3,9 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 
 use crate::SERIAL;
-use crate::client::TIMEOUT;
 use crate::command::etcdctl;
 use crate::secure::{Running, certificates};
 
@@ -58,7 +57,7 @@ fn kubeadms_manifest_starts_the_server() {
         "/metrics",
     ] {
         assert!(
-            eventually(TIMEOUT, || responds(probe)),
+            eventually(DEADLINE, || responds(probe)),
             "{probe}: {}",
             read_log()
         );

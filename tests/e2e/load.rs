@@ -4,14 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use harness::Cluster;
+use harness::{Cluster, DEADLINE};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::kv_client::KvClient;
 use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::transport::Channel;
-
-use crate::client::TIMEOUT;
 
 /// The delay before a retry.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
@@ -62,7 +60,7 @@ pub(crate) async fn fill(members: &[Channel], prefix: &str, count: u64, size: us
                 while let Err(status) =
                     put(&to, format!("{prefix}/{number:08}"), vec![b'v'; size]).await
                 {
-                    assert!(begin.elapsed() < TIMEOUT, "{status}");
+                    assert!(begin.elapsed() < DEADLINE, "{status}");
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
             }

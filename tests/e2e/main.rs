@@ -49,7 +49,8 @@ mod v2;
 
 use tokio::sync::Mutex;
 
-/// Serializes the tests, because elections are sensitive to CPU contention.
+/// Serializes the tests, because elections are sensitive to CPU contention. It works within one process; under
+/// nextest, a test group does the same.
 static SERIAL: Mutex<()> = Mutex::const_new(());
 
 /// Parses a numeric environment variable.

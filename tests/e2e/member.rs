@@ -1,12 +1,10 @@
 //! A member process with flags chosen by the test.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 
-use harness::eventually;
+use harness::{DEADLINE, Process, eventually};
 
-use crate::client::TIMEOUT;
 use crate::command::capture;
 
 /// A URL with a free port.
@@ -46,18 +44,9 @@ pub(crate) fn restore(
 
 /// A member process with explicit flags. It ends with this.
 pub(crate) struct Member {
-    pub(crate) child: Child,
-    log: PathBuf,
+    pub(crate) process: Process,
     /// Its client address.
     pub(crate) client: String,
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        // It may have exited already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl Member {
@@ -65,7 +54,8 @@ impl Member {
     pub(crate) fn start(dir: &Path, name: &str, peer: &str, flags: &[&str]) -> Self {
         let client = url();
         let log = dir.join(format!("{name}.log"));
-        let child = Command::new(harness::binary("etcd").unwrap())
+        let mut command = Command::new(harness::binary("etcd").unwrap());
+        command
             .args([
                 format!("--name={name}"),
                 format!("--data-dir={}", dir.join(name).display()),
@@ -74,21 +64,17 @@ impl Member {
                 format!("--listen-peer-urls={peer}"),
                 format!("--initial-advertise-peer-urls={peer}"),
             ])
-            .args(flags)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(fs::File::create(&log).unwrap())
-            .spawn()
-            .unwrap();
-        Self { child, log, client }
+            .args(flags);
+        let process = Process::start(&mut command, log);
+        Self { process, client }
     }
 
     pub(crate) fn log(&self) -> String {
-        fs::read_to_string(&self.log).unwrap_or_default()
+        self.process.log()
     }
 
     /// Waits until its log contains `text`.
     pub(crate) fn await_log(&self, text: &str) -> bool {
-        eventually(TIMEOUT, || self.log().contains(text))
+        eventually(DEADLINE, || self.log().contains(text))
     }
 }

@@ -1,9 +1,8 @@
 //! Every member exports and updates the series that the rules and dashboards of etcd's monitoring mixin use.
 
-use harness::{Cluster, ClusterOptions, eventually};
+use harness::{Cluster, ClusterOptions, DEADLINE, eventually};
 
 use crate::SERIAL;
-use crate::client::TIMEOUT;
 use crate::command::etcdctl;
 
 /// Series that rules and panels select: names, and labels where they choose by them.
@@ -122,7 +121,7 @@ fn every_series_of_the_mixin_is_exported() {
             }
             problems
         };
-        let is_whole = eventually(TIMEOUT, || find_problems().is_empty());
+        let is_whole = eventually(DEADLINE, || find_problems().is_empty());
         assert!(is_whole, "member {member}: {:#?}", find_problems());
     }
 }

@@ -4,10 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use harness::{eventually, peers};
+use harness::{DEADLINE, eventually, peers};
 
 use crate::SERIAL;
-use crate::client::TIMEOUT;
 use crate::command::capture;
 use crate::secure::Running;
 
@@ -52,7 +51,7 @@ fn etcds_generated_certificates_work_with_our_client_and_server() {
     let (_server, url) = serve(&peers::etcd().unwrap(), &real, &flags);
     let is_served = || put(&etcdctl[0], &url, &any).0;
     assert!(
-        eventually(TIMEOUT, is_served),
+        eventually(DEADLINE, is_served),
         "{:?}",
         put(&etcdctl[0], &url, &any)
     );
@@ -65,7 +64,7 @@ fn etcds_generated_certificates_work_with_our_client_and_server() {
     let checked = ["--cacert", cert.as_str()];
     let is_served = || put(&etcdctl[1], &url, &checked).0;
     assert!(
-        eventually(TIMEOUT, is_served),
+        eventually(DEADLINE, is_served),
         "{:?}",
         put(&etcdctl[1], &url, &checked)
     );

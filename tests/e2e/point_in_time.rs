@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 use proto::etcdserverpb as pb;
 use proto::mvccpb::KeyValue;
 use rand::rngs::StdRng;
@@ -14,7 +14,6 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-use crate::client::TIMEOUT;
 use crate::command::etcdctl;
 use crate::member::{Member, cluster, restore, url};
 use crate::{SERIAL, from_env};
@@ -150,7 +149,7 @@ async fn a_cluster_is_restored_to_a_revision() {
     assert!(compacted.0, "{}", compacted.1);
     for member in &members {
         // Wait until the archive includes the last write.
-        let caught_up = eventually(TIMEOUT, || {
+        let caught_up = eventually(DEADLINE, || {
             let at = [
                 "--endpoints",
                 &member.client,

@@ -1,48 +1,18 @@
 //! Builds and drives the Go program `chaos`, which loads a cluster and checks the history.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::OnceLock;
 use std::sync::mpsc::{self, Receiver};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// The longest a build may take when every dependency must be downloaded first.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// Where the program's sources are.
-pub(crate) fn sources() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/e2e/chaos")
-}
+/// The program's directory in the workspace.
+const SOURCES: &str = "tests/e2e/chaos";
 
 /// Runs `go` in the program's directory.
-pub(crate) fn go(arguments: &[&str]) -> std::process::Output {
-    let go = harness::tool("go", "install Go 1.26 or newer").unwrap_or_else(|e| panic!("{e}"));
-    let mut command = Command::new(go);
-    command.current_dir(sources()).args(arguments);
-    let output = harness::output(&mut command, BUILD_TIMEOUT).unwrap_or_else(|e| panic!("{e}"));
-    assert!(
-        output.status.success(),
-        "{command:?} failed ({}):\n{}{}",
-        output.status,
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
-    output
-}
-
-/// The program, built once by the test that needs it first.
-fn program() -> &'static Path {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| {
-        let dir = harness::target_dir().unwrap().join("e2e");
-        std::fs::create_dir_all(&dir).unwrap();
-        let program = dir.join("chaos");
-        let path = program.to_str().unwrap();
-        go(&["build", "-mod=readonly", "-buildvcs=false", "-o", path, "."]);
-        program
-    })
+pub(crate) fn go(arguments: &[&str]) {
+    let mut go = harness::build::go_command(SOURCES);
+    harness::succeed(go.args(arguments), harness::build::TIMEOUT);
 }
 
 /// A running load. Dropping it kills the program.
@@ -55,7 +25,7 @@ pub(crate) struct Traffic {
 impl Traffic {
     /// Starts it and waits until the first write was acknowledged.
     pub(crate) fn start(flags: &[String], endpoints: &[String]) -> Traffic {
-        let mut child = Command::new(program())
+        let mut child = Command::new(harness::build::go(SOURCES))
             .arg("run")
             .args(flags)
             .args(endpoints)

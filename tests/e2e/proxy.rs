@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use harness::{Cluster, ClusterOptions, Held, Server, eventually, peers};
+use harness::{Cluster, ClusterOptions, DEADLINE, Held, Server, eventually, peers};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::lease_client::LeaseClient;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::SERIAL;
-use crate::client::{TIMEOUT, healthy};
+use crate::client::healthy;
 use crate::command::etcdctl;
 
 /// A gateway or proxy process, which is killed on drop.
@@ -44,7 +44,7 @@ impl ProxyProcess {
             log,
             address,
         };
-        let is_ready = eventually(TIMEOUT, || front.log().contains(ready));
+        let is_ready = eventually(DEADLINE, || front.log().contains(ready));
         assert!(is_ready, "{}", front.log());
         front
     }
@@ -126,7 +126,7 @@ impl Watcher {
     /// Waits until the output ends with `expected`, and checks that it occurs only once.
     fn awaits(&self, expected: &str) {
         assert!(
-            eventually(TIMEOUT, || self.capture().ends_with(expected)),
+            eventually(DEADLINE, || self.capture().ends_with(expected)),
             "expected {expected:?}, got {:?}; {}",
             self.capture(),
             fs::read_to_string(&self.errors).unwrap()
@@ -161,7 +161,7 @@ fn a_gateway_skips_a_stopped_member_until_it_returns() {
     assert_eq!([get_name(), get_name(), get_name()], ["b\n", "b\n", "b\n"]);
     servers[0].restart().unwrap();
     let both = || [get_name(), get_name()].contains(&"a\n".to_owned());
-    assert!(eventually(TIMEOUT, both), "{}", gateway.log());
+    assert!(eventually(DEADLINE, both), "{}", gateway.log());
 }
 
 #[test]
@@ -264,14 +264,14 @@ fn watches_are_shared_and_outlive_members() {
         proxy.capture(&["put", "x0", "0"]);
         all.iter().all(|watcher| !watcher.capture().is_empty())
     };
-    assert!(eventually(TIMEOUT, have_events), "{}", proxy.log());
+    assert!(eventually(DEADLINE, have_events), "{}", proxy.log());
     // One watch starts in the past, and is coalesced with the others once it has caught up.
     let shared = || proxy.metric("etcd_grpc_proxy_watchers_coalescing_total");
-    assert!(eventually(TIMEOUT, || shared() == 2), "{}", shared());
+    assert!(eventually(DEADLINE, || shared() == 2), "{}", shared());
     for round in 0..3 {
         let put = |value: &str| proxy.capture(&["put", "x1", value, "--command-timeout=20s"]);
         let value = round.to_string();
-        assert!(eventually(TIMEOUT, || put(&value).0), "{}", proxy.log());
+        assert!(eventually(DEADLINE, || put(&value).0), "{}", proxy.log());
         printed += &format!("PUT\nx1\n{round}\n");
         plain.awaits(&printed);
         past.awaits(&printed);
@@ -283,7 +283,7 @@ fn watches_are_shared_and_outlive_members() {
     previous.awaits(&with_previous);
     // etcdctl's watches require a leader. If the last killed member was the leader, all are reopened and coalesced
     // again.
-    assert!(eventually(TIMEOUT, || shared() == 2), "{}", shared());
+    assert!(eventually(DEADLINE, || shared() == 2), "{}", shared());
 }
 
 #[test]
@@ -297,7 +297,7 @@ fn keepalives_are_coalesced_and_proxies_discover_each_other() {
         [(); 2].map(|()| ProxyProcess::proxy(&etcd, dir.path(), &server.endpoint(), &flags));
     let known = || proxies[0].capture(&["member", "list"]).1;
     let all = |list: &str| proxies.iter().all(|proxy| list.contains(&proxy.address));
-    assert!(eventually(TIMEOUT, || all(&known())), "{}", known());
+    assert!(eventually(DEADLINE, || all(&known())), "{}", known());
     let (_, granted) = proxies[0].capture(&["lease", "grant", "4"]);
     let lease = granted.split(' ').nth(1).unwrap().to_owned();
     let keep = |proxy: &ProxyProcess| {
@@ -386,7 +386,7 @@ async fn renew_many(proxy: &ProxyProcess, count: i64) {
         }
         ids
     };
-    let mut ids = tokio::time::timeout(TIMEOUT, responded).await.unwrap();
+    let mut ids = tokio::time::timeout(DEADLINE, responded).await.unwrap();
     ids.sort_unstable();
     assert!(ids.into_iter().eq(1..=count));
 }
@@ -443,5 +443,5 @@ fn streams_that_require_a_leader_are_served_with_authentication() {
     // The command fails at the first event, which ends the watch.
     let watch = ["--user=root:pw", "watch", "k", "--rev=1", "--", "false"];
     let is_served = || proxy.capture(&watch).1.starts_with("PUT\nk\nv\n");
-    assert!(eventually(TIMEOUT, is_served), "{}", proxy.log());
+    assert!(eventually(DEADLINE, is_served), "{}", proxy.log());
 }

@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use harness::{Cluster, ClusterOptions};
+use harness::{Cluster, ClusterOptions, DEADLINE};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -82,7 +82,7 @@ async fn a_member_that_was_away_for_long_rejoins_by_a_snapshot() {
 
     let has_snapshot = || snapshots_received(&cluster, lagging) > 0;
     assert!(
-        harness::eventually(client::TIMEOUT, has_snapshot),
+        harness::eventually(DEADLINE, has_snapshot),
         "there was no snapshot"
     );
     client::healthy(&cluster, &all).await;

@@ -1,6 +1,6 @@
 //! Restoring a cluster from a backup.
 
-use harness::Server;
+use harness::{Server, wait_until};
 
 use crate::SERIAL;
 use crate::command::etcdctl;
@@ -67,14 +67,14 @@ fn three_members_are_restored_from_one_backup() {
     ];
     // The killed member may have been the leader.
     let is_put = || etcdctl(&put) == (true, "OK\n".to_owned());
-    assert!(harness::eventually(crate::client::TIMEOUT, is_put));
+    wait_until(is_put);
     let hash = |member: &Member| {
         let endpoint = ["--endpoints", &member.client, "endpoint", "hashkv"];
         let (_, printed) = etcdctl(&endpoint);
         printed.split_once(", ").map(|(_, hash)| hash.to_owned())
     };
     let all_same = || hash(&members[0]) == hash(&members[1]);
-    assert!(harness::eventually(crate::client::TIMEOUT, all_same));
+    wait_until(all_same);
 }
 
 #[test]

@@ -4,11 +4,10 @@ use std::fs;
 use std::path::Path;
 use std::process::{Child, Command};
 
-use harness::{Cluster, ClusterOptions, eventually, peers};
+use harness::{Cluster, ClusterOptions, DEADLINE, eventually, peers, wait_until};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
 use crate::SERIAL;
-use crate::client::TIMEOUT;
 use crate::command::{etcdctl, run};
 
 /// Checks that both `etcdctl`s have the same exit code, stdout and last line of stderr.
@@ -85,7 +84,7 @@ fn client_and_server_certificates_are_verified() {
     let _server = Running(command.spawn().unwrap());
     let output_of = || fs::read_to_string(&log).unwrap();
     let is_ready = || output_of().contains("ready to serve client requests");
-    assert!(eventually(TIMEOUT, is_ready), "{}", output_of());
+    assert!(eventually(DEADLINE, is_ready), "{}", output_of());
     let (ca, cert, key) = (path("ca.pem"), path("client.pem"), path("client-key.pem"));
     let known = [
         "--endpoints",
@@ -169,7 +168,7 @@ fn client_and_server_certificates_are_verified() {
         "{nameless}"
     );
     let line = "tls: client didn't provide a certificate";
-    assert!(eventually(TIMEOUT, || output_of().contains(line)));
+    wait_until(|| output_of().contains(line));
     assert!(output_of().contains("rejected connection on client endpoint"));
 }
 
@@ -198,15 +197,15 @@ fn members_use_peer_tls() {
             etcdctl(&["--endpoints", &endpoint, "put", "a", value]).0
         };
         for member in 0..3 {
-            assert!(eventually(TIMEOUT, || put(&cluster, member, "1")));
+            wait_until(|| put(&cluster, member, "1"));
         }
         // A restarted member reconnects in both directions.
         cluster.kill(2);
-        assert!(eventually(TIMEOUT, || put(&cluster, 0, "2")));
+        wait_until(|| put(&cluster, 0, "2"));
         cluster.launch(&[2]).unwrap();
         let endpoint = cluster.endpoint(2);
         let read = ["--endpoints", &endpoint, "get", "a", "--print-value-only"];
-        assert!(eventually(TIMEOUT, || etcdctl(&read) == (true, "2\n".into())));
+        wait_until(|| etcdctl(&read) == (true, "2\n".into()));
         assert!(cluster.log(0).contains("starting with peer TLS"));
     }
 }
@@ -246,11 +245,11 @@ fn members_reach_each_other_by_unix_sockets() {
     let put =
         |member: usize, value| etcdctl(&["--endpoints", &clients[member], "put", "a", value]).0;
     for member in 0..3 {
-        assert!(eventually(TIMEOUT, || put(member, "1")), "member {member}");
+        assert!(eventually(DEADLINE, || put(member, "1")), "member {member}");
     }
     drop(members.pop());
-    assert!(eventually(TIMEOUT, || put(0, "2")));
+    wait_until(|| put(0, "2"));
     members.push(start(2));
     let read = ["--endpoints", &clients[2], "get", "a", "--print-value-only"];
-    assert!(eventually(TIMEOUT, || etcdctl(&read) == (true, "2\n".into())));
+    wait_until(|| etcdctl(&read) == (true, "2\n".into()));
 }

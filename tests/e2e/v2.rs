@@ -3,10 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
-use harness::{Cluster, ClusterOptions, eventually, peers};
+use harness::{Cluster, ClusterOptions, DEADLINE, eventually, peers, wait_until};
 
 use crate::SERIAL;
-use crate::client::TIMEOUT;
 use crate::command::etcdctl;
 use crate::member::{Member, cluster, restore, url};
 
@@ -26,7 +25,7 @@ fn etcdctl_v2(endpoints: &[String], arguments: &[&str]) -> (bool, String) {
         .args(["--endpoints", &endpoints.join(",")])
         .args(["--timeout=30s", "--total-timeout=30s"])
         .args(arguments);
-    let output = harness::output(&mut command, TIMEOUT).unwrap();
+    let output = harness::output(&mut command, DEADLINE).unwrap();
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text).into_owned();
     (output.status.success(), text)
@@ -63,16 +62,16 @@ fn all_members_have_the_v2_keys() {
             .iter()
             .all(|endpoint| !keys(endpoint).contains("short"))
     };
-    assert!(eventually(TIMEOUT, || is_gone() && agree()));
+    wait_until(|| is_gone() && agree());
     // A member that is down long enough to need a Raft snapshot.
     trio.kill(2);
     for number in 0..60 {
         // The killed member may have been the leader.
         let set = || etcdctl_v2(at(number % 2), &["set", &format!("/a/{number}"), "v"]);
-        assert!(eventually(TIMEOUT, || set().0), "{}", set().1);
+        assert!(eventually(DEADLINE, || set().0), "{}", set().1);
     }
     trio.launch(&[2]).unwrap();
-    assert!(eventually(TIMEOUT, agree), "{}", keys(&endpoints[2]));
+    assert!(eventually(DEADLINE, agree), "{}", keys(&endpoints[2]));
     assert!(done(0, &["cluster-health"]).contains("cluster is healthy"));
     let leader = |endpoint: &String| {
         let (status, body) = harness::get(endpoint, "/v2/stats/leader").unwrap();
@@ -86,7 +85,7 @@ fn all_members_have_the_v2_keys() {
         trio.kill(member);
     }
     trio.launch(&[0, 1, 2]).unwrap();
-    assert!(eventually(TIMEOUT, || agree() && keys(&endpoints[0]) == before));
+    wait_until(|| agree() && keys(&endpoints[0]) == before);
     restored(&endpoints[0], &before);
 }
 
@@ -136,10 +135,10 @@ fn a_running_members_data_can_be_backed_up() {
         backup.extend(with_v3);
         let mut command = Command::new(harness::binary("etcdctl").unwrap());
         command.env_clear().env("ETCDCTL_API", "2").args(&backup);
-        let output = harness::output(&mut command, TIMEOUT).unwrap();
+        let output = harness::output(&mut command, DEADLINE).unwrap();
         assert!(output.status.success(), "{output:?}");
         // An existing backup is not overwritten.
-        let again = harness::output(&mut command, TIMEOUT).unwrap();
+        let again = harness::output(&mut command, DEADLINE).unwrap();
         assert_eq!(again.status.code(), Some(1));
         let flags = ["--force-new-cluster", "--enable-v2"];
         let member = Member::start(dir.path(), name, &url(), &flags);

@@ -3,15 +3,12 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use harness::{Options, Server, eventually, free_port, peers};
+use harness::{Options, Server, free_port, peers, wait_until};
 
 use crate::mask::Mask;
 use crate::script::{Case, FORMATS, read};
 use crate::side::{Client, Outcome, run, settle};
-
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 struct ThreeMembers {
     servers: Vec<Server>,
@@ -145,7 +142,7 @@ fn cluster_commands_match_etcdctl_on_three_members() {
                 .leader_and_other()
                 .is_some_and(|(leader, _)| leader == *to)
         };
-        assert!(eventually(TIMEOUT, leads));
+        wait_until(leads);
     }
     for line in ["move-leader 77", &format!("move-leader {leader}")] {
         compare(&all, line);

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use harness::{Cluster, ClusterOptions, Held, eventually};
+use harness::{Cluster, ClusterOptions, DEADLINE, Held, eventually, wait_until};
 
-use crate::process::{Etcdctl, TIMEOUT};
+use crate::process::Etcdctl;
 
 /// A job that runs until the file `done` appears, or its directory is removed with the test.
 const JOB: &str = "echo started; while [ -e stdout ] && [ ! -e done ]; do sleep 0.1; done";
@@ -68,7 +68,7 @@ impl Fixture {
     /// Repeats a command until it succeeds with the expected output.
     #[track_caller]
     fn until(&self, line: &str, is_expected: impl Fn(&str) -> bool) {
-        let holds = eventually(TIMEOUT, || {
+        let holds = eventually(DEADLINE, || {
             let mut etcdctl = self.spawn(line);
             etcdctl.exit_code() == 0 && is_expected(&etcdctl.stdout())
         });
@@ -104,7 +104,7 @@ impl Fixture {
         }
         let endpoint = self.cluster.endpoint(member);
         let serves = || self.spawn_at(&endpoint, "get k", &[]).exit_code() == 0;
-        assert!(eventually(TIMEOUT, serves));
+        wait_until(serves);
     }
 }
 
@@ -291,5 +291,5 @@ fn assert_job_ended(mut holder: Etcdctl, cause: &str) {
     assert_lost(&mut holder, cause);
     // A zombie has no working directory.
     let cwd = format!("/proc/{}/cwd", holder.stdout().trim());
-    assert!(eventually(TIMEOUT, || !Path::new(&cwd).exists()));
+    wait_until(|| !Path::new(&cwd).exists());
 }

@@ -1,13 +1,9 @@
 //! `make-mirror`: both clients produce the same mirror, revision by revision.
 
-use std::time::Duration;
-
-use harness::eventually;
+use harness::wait_until;
 
 use crate::script::{Case, read};
 use crate::side::Side;
-
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn case(line: &str) -> Case {
     read(line).remove(0)
@@ -33,7 +29,7 @@ fn mirrored(mut source: Side, mut destination: Side, flags: &str) -> String {
     let mirror = source.spawn(&case(&format!("make-mirror {endpoint} {flags}")));
     let has = |destination: &mut Side, value: &str| keys(destination).contains(value);
     // With --rev, the earlier keys arrive as events.
-    assert!(eventually(TIMEOUT, || has(&mut destination, "YWdhaW4=")));
+    wait_until(|| has(&mut destination, "YWdhaW4="));
     for line in [
         "txn < \"\\n\\nput a/3 three\\nput b four\\ndel a/2\\n\\n\\n\"",
         "del a/1",
@@ -41,7 +37,7 @@ fn mirrored(mut source: Side, mut destination: Side, flags: &str) -> String {
     ] {
         change(&mut source, line);
     }
-    assert!(eventually(TIMEOUT, || has(&mut destination, "RU5E")));
+    wait_until(|| has(&mut destination, "RU5E"));
     drop(mirror);
     keys(&mut destination)
 }

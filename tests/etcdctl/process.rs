@@ -3,13 +3,9 @@
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
-use harness::{Signal, eventually};
+use harness::{DEADLINE, Signal, eventually};
 use tempfile::TempDir;
-
-/// The timeout for anything that must happen eventually.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A running or finished etcdctl; dropping it kills it.
 pub(crate) struct Etcdctl {
@@ -57,13 +53,13 @@ impl Etcdctl {
 
     #[track_caller]
     pub(crate) fn awaits(&self, is_expected: impl Fn(&str) -> bool) {
-        let is_printed = eventually(TIMEOUT, || is_expected(&self.stdout()));
+        let is_printed = eventually(DEADLINE, || is_expected(&self.stdout()));
         assert!(is_printed, "{}\n{}", self.stdout(), self.stderr());
     }
 
     #[track_caller]
     pub(crate) fn exit_code(&mut self) -> i32 {
-        let has_exited = eventually(TIMEOUT, || self.child.try_wait().unwrap().is_some());
+        let has_exited = eventually(DEADLINE, || self.child.try_wait().unwrap().is_some());
         assert!(has_exited, "{}\n{}", self.stdout(), self.stderr());
         self.child.wait().unwrap().code().unwrap()
     }

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::PathBuf;
-use std::time::Duration;
 
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 
 use crate::describe;
 use crate::mask::between;
@@ -13,7 +12,6 @@ use crate::script::{Case, read_with};
 use crate::side::{Client, Live, Outcome, Side};
 
 const FORMATS: [&str; 3] = ["simple", "extended", "json"];
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The server that both clients talk to.
 pub(crate) fn server() -> PathBuf {
@@ -241,7 +239,7 @@ fn v2_watches_print_later_changes_as_etcdctl_does() {
     for side in [&mut ours, &mut real] {
         // A watch without an index sees only changes after the server has registered it.
         let metric = format!("etcd_debugging_store_watchers {}", watchers.len());
-        let counted = eventually(TIMEOUT, || {
+        let counted = eventually(DEADLINE, || {
             let page = harness::get(&side.server.endpoint(), "/metrics");
             page.is_ok_and(|(_, body)| body.contains(&metric))
         });
@@ -261,7 +259,7 @@ fn v2_watches_print_later_changes_as_etcdctl_does() {
         // Each watch is reissued after each change, and must not miss one in between.
     }
     for (shown, left, right) in &watchers {
-        let both = eventually(TIMEOUT, || {
+        let both = eventually(DEADLINE, || {
             let ended = printed(left, "END") && printed(right, "END");
             ended && left.seen.bytes() == right.seen.bytes()
         });
@@ -299,7 +297,7 @@ fn programs_are_run_for_changes_as_etcdctl_does() {
             if !line.is_empty() {
                 set(side, line);
             }
-            assert!(eventually(TIMEOUT, || printed(live, text)), "{line}");
+            assert!(eventually(DEADLINE, || printed(live, text)), "{line}");
         }
     }
     let (left, right) = (left.seen.bytes(), right.seen.bytes());

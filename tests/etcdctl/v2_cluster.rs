@@ -2,14 +2,11 @@
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
-use std::time::Duration;
 
-use harness::{Options, Server, eventually, free_port};
+use harness::{DEADLINE, Options, Server, eventually, free_port, wait_until};
 
 use crate::side::{Client, run_unmasked};
 use crate::v2::{case, real_client, server};
-
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 struct Pair {
     client: Client,
@@ -52,10 +49,10 @@ impl Pair {
         };
         // Wait until both have published their client URLs.
         let mut list = String::new();
-        assert!(eventually(TIMEOUT, || {
+        wait_until(|| {
             list = pair.output("member list").1;
             list.matches("name=m").count() == 2
-        }));
+        });
         for line in list.lines() {
             let (id, rest) = line.split_once(": name=m").unwrap();
             let name = format!("<member {}>", &rest[..1]);
@@ -107,7 +104,7 @@ fn member_loss_and_removal_match_etcdctl() {
             let page = harness::get(&pair.servers[0].endpoint(), "/health");
             page.is_ok_and(|(code, _)| code == 503)
         };
-        assert!(eventually(TIMEOUT, is_alone));
+        wait_until(is_alone);
     }
     let (code, health, _) = compare(&pairs, "cluster-health");
     assert_eq!(code, 5, "{health}");
@@ -124,7 +121,7 @@ fn member_loss_and_removal_match_etcdctl() {
             removed = pair.output("member remove <member 1>");
             removed.0 == 0
         };
-        assert!(eventually(TIMEOUT, is_done), "{removed:?}");
+        assert!(eventually(DEADLINE, is_done), "{removed:?}");
         assert_eq!(removed.1, "Removed member <member 1> from cluster");
     }
     compare(&pairs, "member remove <member 1>");

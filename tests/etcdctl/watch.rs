@@ -1,13 +1,9 @@
 //! Long-running watches: events after their start, in every output format.
 
-use std::time::Duration;
-
-use harness::eventually;
+use harness::{DEADLINE, eventually, wait_until};
 
 use crate::script::{Case, FORMATS, read};
 use crate::side::Side;
-
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn case(line: &str) -> Case {
     read(line).remove(0)
@@ -33,7 +29,7 @@ fn watches_print_later_events_as_etcdctl_does() {
         // Watches on "now" only see events made after the server has them: wait until it counts all
         // of them.
         let metric = format!("etcd_debugging_mvcc_watcher_total {}", watchers.len());
-        let counted = eventually(TIMEOUT, || {
+        let counted = eventually(DEADLINE, || {
             let page = harness::get(&side.server.endpoint(), "/metrics");
             page.is_ok_and(|(_, body)| body.contains(&metric))
         });
@@ -55,7 +51,7 @@ fn watches_print_later_events_as_etcdctl_does() {
                 .iter()
                 .any(|last| bytes.windows(last.len()).any(|w| w == *last))
         };
-        let both = eventually(TIMEOUT, || {
+        let both = eventually(DEADLINE, || {
             let (left, right) = (ours.seen.bytes(), real.seen.bytes());
             ended(&left) && ended(&right) && left.len() == right.len()
         });
@@ -80,7 +76,7 @@ fn a_watch_resumes_after_a_server_restart() {
     for revision in 2..5 {
         assert_eq!(ours.run(&case("put foo bar")).code, 0);
         let last = format!("\"mod_revision\":{revision},");
-        assert!(eventually(TIMEOUT, || printed(&last) == 1), "{last}");
+        assert!(eventually(DEADLINE, || printed(&last) == 1), "{last}");
         ours.server.kill();
         ours.server.restart().unwrap();
     }
@@ -99,17 +95,17 @@ fn interactive_watches_run_side_by_side() {
         String::from_utf8_lossy(&seen).matches(text).count()
     };
     let two = "etcd_debugging_mvcc_watcher_total 2";
-    let started = eventually(TIMEOUT, || {
+    let started = eventually(DEADLINE, || {
         let page = harness::get(&ours.server.endpoint(), "/metrics");
         page.is_ok_and(|(_, body)| body.contains(two))
     });
     assert!(started);
     // One progress response per watch, even if the request preceded the watch's creation.
-    assert!(eventually(TIMEOUT, || printed("progress notify: 1\n") == 2));
+    wait_until(|| printed("progress notify: 1\n") == 2);
     for line in ["put a 1", "put b 2", "put c 3"] {
         assert_eq!(ours.run(&case(line)).code, 0, "{line}");
     }
-    assert!(eventually(TIMEOUT, || printed("PUT\na\n1\n") == 1));
-    assert!(eventually(TIMEOUT, || printed("PUT\nb\n2\nran\n") == 1));
+    wait_until(|| printed("PUT\na\n1\n") == 1);
+    wait_until(|| printed("PUT\nb\n2\nran\n") == 1);
     assert_eq!(printed("PUT\n"), 2);
 }

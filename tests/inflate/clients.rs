@@ -2,46 +2,22 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, Stdio};
-use std::time::Duration;
+use std::process::{Child, ChildStdout, Stdio};
 
+use harness::machines::Machine;
 use serde_json::json;
 
 use crate::kinds::Kind;
-use crate::rig::{Machine, result};
 use crate::trial::Fault;
 
-/// The longest a build may take when every dependency must be downloaded first.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+const READ_PY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/inflate/read.py");
 
-fn source(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests")
-        .join(path)
-}
-
-/// The clients and their build directories are those of `tests/kube`.
-fn built(path: &str) -> PathBuf {
-    harness::target_dir().unwrap().join("kube").join(path)
-}
-
-/// Builds both clients, which may need the network.
-pub(crate) fn build() {
-    let succeed = |command: &mut Command| {
-        result(harness::output(command, BUILD_TIMEOUT).unwrap()).unwrap();
-    };
-    let mut go = Command::new(harness::tool("go", "install Go 1.26 or newer").unwrap());
-    go.args(["build", "-mod=readonly", "-buildvcs=false", "-o"]);
-    succeed(go.arg(built("go/client")).current_dir(source("kube/go")));
-    let python = harness::tool(
-        "python3",
-        "install Python 3.9 or newer with its venv module",
-    );
-    let mut venv = Command::new(python.unwrap());
-    succeed(venv.args(["-m", "venv"]).arg(built("python")));
-    let mut pip = Command::new(built("python/bin/pip"));
-    pip.args(["install", "--quiet", "--disable-pip-version-check", "-r"]);
-    succeed(pip.arg(source("kube/python/requirements.txt")));
+/// Builds the Go and Python clients of `tests/kube`. The first call may need the network.
+pub(crate) fn build() -> [PathBuf; 2] {
+    [
+        harness::build::go("tests/kube/go"),
+        harness::build::python("tests/kube/python"),
+    ]
 }
 
 /// A running client. Dropping it kills it.
@@ -54,8 +30,8 @@ pub(crate) struct Client {
 impl Client {
     /// Starts both clients, as the machine's administrator.
     pub(crate) fn both(machine: &Machine) -> [Self; 2] {
-        let start = |name, program, argument: &Path| {
-            let mut command = machine.command(built(program));
+        let start = |name, program: PathBuf, argument: &str| {
+            let mut command = machine.command(program);
             command.arg(argument).stdin(Stdio::piped());
             let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
             let responses = BufReader::new(child.stdout.take().unwrap());
@@ -65,9 +41,10 @@ impl Client {
                 responses,
             }
         };
+        let [go, python] = build();
         [
-            start("Go", "go/client", Path::new("inflated")),
-            start("Python", "python/bin/python", &source("inflate/read.py")),
+            start("Go", go, "inflated"),
+            start("Python", python, READ_PY),
         ]
     }
 

@@ -3,11 +3,11 @@
 //! Validation rejects most inflated fields of these kinds, so the scenarios stay just within its limits. No driver
 //! runs: a pod gets as far as the kubelet's attempt to prepare its claim.
 
-use harness::eventually;
+use harness::machines::IMAGE;
+use harness::{DEADLINE, eventually};
 use serde_json::{Value, json};
 
 use crate::node::{NAMESPACE, Node};
-use crate::rig::{IMAGE, LIMIT};
 use crate::trial::{self, Fault};
 
 const GROUP: &str = "/apis/resource.k8s.io/v1";
@@ -236,7 +236,7 @@ fn expect(
             .unwrap_or_default();
         list["items"].as_array().is_some_and(|it| holds(it))
     };
-    eventually(LIMIT, is_met)
+    eventually(DEADLINE, is_met)
         .then_some(())
         .ok_or(Fault::Timeout(what))
 }

@@ -15,8 +15,6 @@ mod devices;
 mod kinds;
 mod node;
 mod object;
-#[path = "../operate/rig.rs"]
-mod rig;
 mod run;
 mod trial;
 

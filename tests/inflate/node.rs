@@ -7,13 +7,13 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use base64::Engine;
-use harness::eventually;
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, eventually};
 use serde_json::json;
 
 use crate::api::Api;
 use crate::cgroup::Cgroup;
 use crate::clients::Client;
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 use crate::trial::Fault;
 
 /// The editor's namespace.
@@ -95,8 +95,8 @@ impl Node {
             "0",
         );
         let mut node = Self {
-            admin: api(&admin, LIMIT),
-            editor: api(&editor, LIMIT),
+            admin: api(&admin, DEADLINE),
+            editor: api(&editor, DEADLINE),
             clients: Client::both(&machine),
             prober: Prober::start(api(&admin, LIVEZ_LIMIT)),
             pid: fs::read_to_string(machine.directory().join("pid")).unwrap(),
@@ -128,7 +128,7 @@ impl Node {
                 .try_kubectl("exec deployment/bystander -- true")
                 .is_ok()
         };
-        eventually(LIMIT, is_rolled_out)
+        eventually(DEADLINE, is_rolled_out)
             .then_some(())
             .ok_or(Fault::Bystander)
     }

@@ -2,11 +2,11 @@
 
 use std::sync::LazyLock;
 
+use harness::machines::IMAGE;
 use serde_json::{Value, json};
 
 use crate::case::{Case, Fill, Inflation};
 use crate::kinds::{Kind, Shape, Type};
-use crate::rig::IMAGE;
 
 pub(crate) const NAME: &str = "sample";
 /// What a case adds to its object, so that the store takes it with its managed fields.

@@ -4,6 +4,7 @@ use std::env;
 use std::time::Duration;
 
 use harness::eventually;
+use harness::machines::Network;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
@@ -13,7 +14,6 @@ use crate::devices::Scenario;
 use crate::kinds::{self, Kind};
 use crate::node::Node;
 use crate::object;
-use crate::rig::Network;
 use crate::trial::{self, Fault, Outcome, Read};
 
 /// Ten times the size may cost this many times the CPU time.

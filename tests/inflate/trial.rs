@@ -4,13 +4,13 @@ use std::collections::HashSet;
 use std::fs;
 use std::time::{Duration, Instant};
 
+use harness::DEADLINE;
 use serde_json::json;
 
 use crate::api::Response;
 use crate::devices;
 use crate::kinds::Kind;
 use crate::node::{NAMESPACE, Node};
-use crate::rig::LIMIT;
 
 /// How long controllers and the kubelet may work on an object before it is deleted. A pod with thousands of
 /// containers keeps them busy for longer.
@@ -93,7 +93,7 @@ pub(crate) fn measure(
     }
     node.admin
         .delete(&format!("/api/v1/namespaces/{NAMESPACE}/events"))?;
-    node.settle(LIMIT);
+    node.settle(DEADLINE);
     let cpu = node.cgroup.cpu_time() - start - excluded;
     inspected.map(|()| Outcome { response, cpu })
 }
@@ -110,7 +110,7 @@ fn remove(node: &Node, path: &str) -> Result<(), Fault> {
 
 pub(crate) fn empty(node: &Node, collection: &str) -> Result<(), Fault> {
     let start = Instant::now();
-    while start.elapsed() < LIMIT {
+    while start.elapsed() < DEADLINE {
         let left = node.admin.list(collection)?;
         if left.is_empty() {
             return Ok(());

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use harness::Server;
 
-use crate::program::{QUIET, build, build_dir, sources};
+use crate::program::QUIET;
 
 /// The longest the whole run may take; it takes about a minute on two cores.
 const TIMEOUT: Duration = Duration::from_secs(540);
@@ -20,15 +20,7 @@ const STEPS: usize = 14;
 
 #[test]
 fn kubernetes_api_server() {
-    let go = harness::tool("go", "install Go 1.26 or newer").unwrap_or_else(|e| panic!("{e}"));
-    let program = build_dir("go").join("apiserver");
-    build(
-        Command::new(go)
-            .current_dir(sources("../apiserver"))
-            .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
-            .arg(&program)
-            .arg("."),
-    );
+    let program = harness::build::go("tests/apiserver");
     let _alone = QUIET
         .write()
         .unwrap_or_else(|poisoned| poisoned.into_inner());

@@ -2,19 +2,11 @@
 
 use std::process::Command;
 
-use crate::program::{build, build_dir, run, sources};
+use crate::program::run;
 
 /// Builds `go/<name>` and runs it.
 fn program(name: &str, scenarios: usize) {
-    let go = harness::tool("go", "install Go 1.26 or newer").unwrap_or_else(|e| panic!("{e}"));
-    let binary = build_dir("go").join(name);
-    build(
-        Command::new(go)
-            .current_dir(sources("go").join(name))
-            .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
-            .arg(&binary)
-            .arg("."),
-    );
+    let binary = harness::build::go(&format!("tests/interop/go/{name}"));
     run(&mut Command::new(binary), scenarios);
 }
 

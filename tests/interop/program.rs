@@ -3,15 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::RwLock;
-use std::time::Duration;
 
-use harness::Server;
-
-/// The longest a client's program may take; they take 5 to 30 s, most of it waiting for leases.
-const RUN_TIMEOUT: Duration = Duration::from_secs(240);
-
-/// The longest a build may take when every dependency must be downloaded first.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+use harness::{DEADLINE, Server};
 
 /// Held for reading by each client, and for writing by the test that saturates the CPU, since clients renew leases of 2
 /// s.
@@ -22,7 +15,7 @@ pub(crate) fn sources(directory: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)
 }
 
-/// A client's build directory, such as `target/interop/go`. It is kept as a cache.
+/// A client's build directory, such as `target/interop/node`. It is kept as a cache.
 pub(crate) fn build_dir(name: &str) -> PathBuf {
     let directory = harness::target_dir()
         .expect("the test knows its own path")
@@ -35,16 +28,9 @@ pub(crate) fn build_dir(name: &str) -> PathBuf {
 /// Runs one step of a build, which must succeed.
 ///
 /// # Panics
-/// With the step's output when it fails or takes longer than ten minutes.
+/// With the step's output when it fails or times out.
 pub(crate) fn build(step: &mut Command) {
-    let output = harness::output(step, BUILD_TIMEOUT).unwrap_or_else(|error| panic!("{error}"));
-    assert!(
-        output.status.success(),
-        "{step:?} failed ({}):\n{}{}",
-        output.status,
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    harness::succeed(step, harness::build::TIMEOUT);
 }
 
 /// Copies `files` of a client's sources into `directory` and prepares them there, unless `directory`
@@ -85,7 +71,7 @@ pub(crate) fn run(program: &mut Command, scenarios: usize) {
     let binary = harness::binary("etcd").unwrap_or_else(|error| panic!("{error}"));
     let mut server = Server::start(binary, &[]).unwrap_or_else(|error| panic!("{error}"));
     program.arg(server.endpoint());
-    let output = harness::output(program, RUN_TIMEOUT).unwrap_or_else(|error| panic!("{error}"));
+    let output = harness::output(program, DEADLINE).unwrap_or_else(|error| panic!("{error}"));
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
     let errors = server.error_lines();

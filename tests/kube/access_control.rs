@@ -1,5 +1,6 @@
 //! Authentication and authorization failures over the wire, with the same messages as Kubernetes.
 
+use harness::wait_until;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Options};
@@ -95,7 +96,7 @@ impl Fixture {
             let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
             robot.make(path, &review)["status"]["allowed"] == true
         };
-        assert!(harness::eventually(crate::LIMIT, may));
+        wait_until(may);
         robot
     }
 }

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use harness::eventually;
+use harness::{wait_for, wait_until};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Options};
@@ -43,13 +43,10 @@ fn cluster(dir: &std::path::Path) -> Cluster {
 
 /// Waits until the APIService's condition has this status and reason, and returns its message.
 fn await_condition(admin: &Client, status: &str, reason: &str) -> String {
-    let mut found = Value::Null;
-    let is_so = eventually(crate::LIMIT, || {
-        let object = admin.get(OWN).value();
-        found = object["status"]["conditions"][0].clone();
-        found["status"] == status && found["reason"] == reason
+    let condition = || admin.get(OWN).value()["status"]["conditions"][0].clone();
+    let found = wait_for(reason, condition, |it| {
+        it["status"] == status && it["reason"] == reason
     });
-    assert!(is_so, "{found}");
     found["message"].as_str().unwrap().to_owned()
 }
 
@@ -68,7 +65,7 @@ fn an_extension_server_is_part_of_the_api() {
     let admin = cluster.api.admin();
     // The extension server gets the front-proxy CA from this ConfigMap.
     let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
-    assert!(eventually(crate::LIMIT, || admin.get(path).code == 200));
+    wait_until(|| admin.get(path).code == 200);
     let trust = admin.get(path).value();
     let front = trust["data"]["requestheader-client-ca-file"]
         .as_str()
@@ -135,7 +132,7 @@ fn an_extension_server_is_part_of_the_api() {
         "{received}"
     );
     assert_eq!(admin.send("DELETE", OWN, &[], b"").code, 200);
-    assert!(eventually(crate::LIMIT, || discovered(&admin).is_null()));
+    wait_until(|| discovered(&admin).is_null());
 }
 
 fn is_discovered(cluster: &Cluster, admin: &Client) {
@@ -144,7 +141,7 @@ fn is_discovered(cluster: &Cluster, admin: &Client) {
         received.split_whitespace().collect::<Vec<_>>().join(" ")
     };
     let is_current = || discovered(admin)["versions"][0]["freshness"] == "Current";
-    assert!(eventually(crate::LIMIT, is_current));
+    wait_until(is_current);
     let resource = &discovered(admin)["versions"][0]["resources"][0];
     assert_eq!(resource["resource"], "things");
     assert_eq!(resource["subresources"][0]["subresource"], "shout");
@@ -215,7 +212,7 @@ fn is_used(cluster: &Cluster, admin: &Client) {
     });
     admin.make(&of("clusterrolebindings"), &binding);
     let is_let = || impersonator.get(&format!("{THINGS}/one")).code == 200;
-    assert!(eventually(crate::LIMIT, is_let));
+    wait_until(is_let);
     let one = impersonator.get(&format!("{THINGS}/one")).value();
     assert_eq!(one["user"], json!(["jane"]));
     assert_eq!(one["groups"], json!(["readers", "system:authenticated"]));

@@ -1,19 +1,13 @@
 //! A store and an API server on ephemeral ports, which are stopped on drop.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use harness::eventually;
+use harness::{DEADLINE, wait_for, wait_until};
 
 use crate::wire::{Client, Identity};
-
-/// How long a server may take to be ready on a busy machine.
-const LIMIT: Duration = Duration::from_secs(90);
-
-/// The line that an API server logs once it listens.
-const SERVING: &str = "Serving securely on ";
 
 /// A running store and API server.
 pub(crate) struct Cluster {
@@ -36,19 +30,11 @@ pub(crate) struct Options {
 
 /// An API server process. It does not own its store.
 pub(crate) struct Api {
-    child: Child,
+    server: harness::ApiServer,
     dir: tempfile::TempDir,
     certificates: pki::Pki,
     /// Where it listens: `127.0.0.1:port`.
     pub(crate) address: String,
-}
-
-impl Drop for Api {
-    fn drop(&mut self) {
-        // It may have exited already, which its log shows.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl std::ops::Deref for Cluster {
@@ -95,7 +81,6 @@ impl Api {
     /// Starts an API server on `store` and waits until it listens.
     pub(crate) fn start(store: &str, options: &Options) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let log = dir.path().join("log");
         let names = pki::Names {
             node: "test".to_owned(),
             host: "test".to_owned(),
@@ -112,41 +97,26 @@ impl Api {
         .unwrap();
         let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
         let key = &certificates.service_account;
-        let child = Command::new(env!("CARGO_BIN_EXE_pintle"))
-            .arg("kube-apiserver")
-            .arg(format!("--etcd-servers={store}"))
-            .args(["--bind-address=127.0.0.1", "--secure-port=0"])
-            .arg("--authorization-mode=Node,RBAC")
-            .arg(file("client-ca-file", &clients))
-            .arg(file("tls-cert-file", &certificates.api_server.cert))
-            .arg(file("tls-private-key-file", &certificates.api_server.key))
-            .arg("--service-account-issuer=https://kubernetes.default.svc")
-            .arg(file("service-account-key-file", &key.public))
-            .arg(file("service-account-signing-key-file", &key.private))
-            .args(&options.flags)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(File::create(&log).unwrap())
-            .spawn()
-            .unwrap();
-        let mut api = Self {
-            child,
+        let flags = [
+            "--authorization-mode=Node,RBAC".to_owned(),
+            file("client-ca-file", &clients),
+            file("tls-cert-file", &certificates.api_server.cert),
+            file("tls-private-key-file", &certificates.api_server.key),
+            "--service-account-issuer=https://kubernetes.default.svc".to_owned(),
+            file("service-account-key-file", &key.public),
+            file("service-account-signing-key-file", &key.private),
+        ];
+        let server =
+            harness::ApiServer::start(store, dir.path(), flags.iter().chain(&options.flags));
+        let api = Self {
+            address: server.address.clone(),
+            server,
             dir,
             certificates,
-            address: String::new(),
         };
-        let mut address = None;
-        let is_up = eventually(LIMIT, || {
-            let logged = api.log();
-            let line = logged.lines().find_map(|line| line.split_once(SERVING));
-            address = line.map(|(_, rest)| rest.trim().to_owned());
-            address.is_some()
-        });
-        assert!(is_up, "{}", api.log());
-        api.address = address.unwrap();
         let admin = &api.certificates.admin;
         let text = pki::kubeconfig(
-            &format!("https://{}", api.address),
+            &api.server.url(),
             &api.certificates.ca.cert_pem,
             &admin.cert_pem,
             &admin.key_pem,
@@ -158,23 +128,18 @@ impl Api {
 
     /// Waits until the bootstrap RBAC roles exist and are in effect.
     pub(crate) fn await_ready(&self) {
-        let last = || {
-            self.kubectl(&[
-                "auth",
-                "can-i",
-                "list",
-                "nodes",
-                "--as=system:kube-scheduler",
-            ])
-        };
-        assert!(
-            eventually(LIMIT, || last().starts_with("yes")),
-            "{}",
-            last()
-        );
+        // A request panics if the server has exited.
         let admin = self.admin();
-        let ready = || admin.get("/readyz").code == 200;
-        assert!(eventually(LIMIT, ready), "{}", self.log());
+        wait_until(|| admin.get("/readyz").code == 200);
+        let question = [
+            "auth",
+            "can-i",
+            "list",
+            "nodes",
+            "--as=system:kube-scheduler",
+        ];
+        let ask = || self.kubectl(&question);
+        wait_for("the bootstrap roles", ask, |it| it.starts_with("yes"));
     }
 
     /// Runs kubectl and returns its trimmed stdout and stderr.
@@ -184,7 +149,7 @@ impl Api {
             .args(arguments)
             .env("KUBECONFIG", self.kubeconfig())
             .env("HOME", self.dir());
-        let output = harness::output(&mut command, LIMIT).unwrap();
+        let output = harness::output(&mut command, DEADLINE).unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.trim().to_owned() + String::from_utf8_lossy(&output.stderr).trim()
     }
@@ -201,7 +166,7 @@ impl Api {
 
     /// Its log so far.
     pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
+        self.server.process.log()
     }
 
     /// Its certificates and keys.
@@ -230,17 +195,18 @@ impl Api {
 
     /// Sends a signal to the process.
     pub(crate) fn signal(&mut self, signal: harness::Signal) {
-        harness::signal(&mut self.child, signal).unwrap();
+        self.server.process.signal(signal).unwrap();
     }
 
     /// Whether the process is running.
     pub(crate) fn is_running(&mut self) -> bool {
-        matches!(self.child.try_wait(), Ok(None))
+        self.server.process.is_running()
     }
 
     /// The user and system CPU time that the process has used.
     pub(crate) fn cpu_time(&self) -> Duration {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.child.id())).unwrap();
+        let pid = self.server.process.pid().unwrap();
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
         let fields = stat.rsplit_once(')').unwrap().1.split_whitespace();
         // `utime` and `stime`, in ticks of 10 ms.
         let ticks = fields.skip(11).take(2).map(|it| it.parse::<u64>().unwrap());
@@ -249,6 +215,6 @@ impl Api {
 
     /// The bytes of memory that the process holds (`VmRSS`).
     pub(crate) fn memory(&self) -> u64 {
-        crate::memory::resident(self.child.id())
+        crate::memory::resident(self.server.process.pid().unwrap())
     }
 }

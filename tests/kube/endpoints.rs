@@ -4,10 +4,9 @@
 
 use std::process::Command;
 
-use harness::{Signal, eventually};
+use harness::{DEADLINE, Signal, eventually, wait_until};
 use serde_json::{Value, json};
 
-use crate::LIMIT;
 use crate::cluster::{Api, Options};
 use crate::wire::Client;
 
@@ -30,14 +29,14 @@ fn start(store: &harness::Server, ip: &str, flags: &[&str]) -> Api {
     options.flags.extend(flags.iter().map(ToString::to_string));
     let api = Api::start(&store.client_url(), &options);
     let admin = api.admin();
-    assert!(eventually(LIMIT, || admin.get("/readyz").code == 200));
+    wait_until(|| admin.get("/readyz").code == 200);
     api
 }
 
 fn etcdctl(store: &harness::Server, arguments: &[&str]) -> Value {
     let mut command = Command::new(harness::binary("etcdctl").unwrap());
     command.args(["--endpoints", &store.client_url(), "-w", "json"]);
-    let output = harness::output(command.args(arguments), LIMIT).unwrap();
+    let output = harness::output(command.args(arguments), DEADLINE).unwrap();
     assert!(output.status.success(), "{output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
 }
@@ -67,7 +66,7 @@ fn expect(via: &Api, ips: &[&str], port_of: &Api) {
         "slice": [ips.iter().map(ready).collect::<Vec<_>>(), ports],
     });
     let admin = via.admin();
-    let is_so = eventually(LIMIT, || published(&admin) == wanted);
+    let is_so = eventually(DEADLINE, || published(&admin) == wanted);
     assert!(is_so, "{}\n{wanted}\n{}", published(&admin), via.log());
 }
 
@@ -83,7 +82,7 @@ fn a_restarted_sole_server_replaces_its_address_and_repairs_the_objects() {
     let api = start(&store, "192.0.2.2", &[MASTER_COUNT]);
     expect(&api, &["192.0.2.2"], &api);
     let admin = api.admin();
-    let is_allocated = eventually(LIMIT, || admin.get(CLUSTER_IP).code == 200);
+    let is_allocated = eventually(DEADLINE, || admin.get(CLUSTER_IP).code == 200);
     assert!(is_allocated, "the repair of ClusterIPs has not run");
 
     for path in [SERVICE, ENDPOINTS, SLICE] {
@@ -130,17 +129,17 @@ fn servers_agree_by_leases_and_write_nothing_when_idle() {
     let revision = || etcdctl(&store, &["get", "none"])["header"]["revision"].clone();
     let before = revision();
     let mut least = i64::MAX;
-    assert!(eventually(LIMIT, || {
+    wait_until(|| {
         let ttl = etcdctl(&store, &["lease", "timetolive", &lease])["ttl"].as_i64();
         least = least.min(ttl.unwrap());
         ttl > Some(least)
-    }));
+    });
     assert_eq!(revision(), before);
 
     // A live server whose lease was lost takes a new one.
     etcdctl(&store, &["lease", "revoke", &lease]);
     let keys = || etcdctl(&store, &["get", "--prefix", "/registry/masterleases/"]);
-    assert!(eventually(LIMIT, || keys()["count"] == 2));
+    wait_until(|| keys()["count"] == 2);
     expect(&second, &both, &first);
 
     // A dead server is removed when its lease expires; revoking it saves the wait.
@@ -150,7 +149,7 @@ fn servers_agree_by_leases_and_write_nothing_when_idle() {
 
     // The last server gives up its lease, and leaves the Endpoints.
     second.signal(Signal::TERM);
-    assert!(eventually(LIMIT, || !second.is_running()));
+    wait_until(|| !second.is_running());
     assert_eq!(keys()["kvs"], Value::Null);
     let passive = start(&store, "192.0.2.3", &["--endpoint-reconciler-type=none"]);
     let subsets = &passive.admin().get(ENDPOINTS).value()["subsets"];
@@ -166,7 +165,7 @@ fn a_server_that_stops_withdraws_its_address() {
     let mut second = start(&store, "192.0.2.2", &flags);
     expect(&first, &["192.0.2.1", "192.0.2.2"], &second);
     second.signal(Signal::TERM);
-    assert!(eventually(LIMIT, || !second.is_running()));
+    wait_until(|| !second.is_running());
     expect(&first, &["192.0.2.1"], &first);
 }
 
@@ -192,7 +191,7 @@ fn a_reconciler_that_keeps_failing_warns() {
         parts.iter().all(|part| line.contains(part))
     };
     assert!(
-        eventually(LIMIT, || api.log().lines().any(is_warning)),
+        eventually(DEADLINE, || api.log().lines().any(is_warning)),
         "{}",
         api.log()
     );

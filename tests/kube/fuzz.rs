@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use harness::wait_until;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -65,7 +66,7 @@ fn mutated_requests_break_nothing() {
         &definition,
     );
     let is_served = || admin.get("/apis/example.com/v1/things").code == 200;
-    assert!(harness::eventually(crate::LIMIT, is_served));
+    wait_until(is_served);
     let resources = Resources::of(&admin);
     let anonymous = cluster.client(None);
     let before = cluster.memory();

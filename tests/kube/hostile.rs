@@ -3,10 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use harness::eventually;
 use serde_json::{Value, json};
 
-use crate::LIMIT;
 use crate::cluster::{Cluster, Options};
 use crate::wire::{Client, Wire};
 
@@ -54,9 +52,7 @@ impl Fixture {
     fn serves(&self, name: &str) {
         let object = json!({"metadata": {"name": name}, "data": {"a": "b"}});
         self.admin.make(MAPS, &object);
-        // A read times out after 3 s while the watch cache decodes a large object, and clients retry it.
-        let mut replies = (0..10).map(|_| self.admin.get(&format!("{MAPS}/{name}")));
-        let found = replies.find(|it| it.code != 503).unwrap();
+        let found = self.admin.get(&format!("{MAPS}/{name}"));
         assert_eq!(found.value()["data"]["a"], "b", "{}", found.text());
     }
 

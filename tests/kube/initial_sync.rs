@@ -1,8 +1,7 @@
 //! An API server that has not yet read the store.
 
-use harness::{Signal, eventually};
+use harness::{DEADLINE, Signal, eventually};
 
-use crate::LIMIT;
 use crate::cluster::{Api, Cluster, Options};
 
 #[test]
@@ -31,5 +30,5 @@ fn a_server_that_never_reached_its_store_stops_on_sigterm() {
     let url = format!("http://{}", store.local_addr().unwrap());
     let mut api = Api::start(&url, &Options::default());
     api.signal(Signal::TERM);
-    assert!(eventually(LIMIT, || !api.is_running()), "{}", api.log());
+    assert!(eventually(DEADLINE, || !api.is_running()), "{}", api.log());
 }

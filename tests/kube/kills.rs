@@ -7,21 +7,18 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
-use std::time::Duration;
 
-use harness::{ClusterOptions, Signal, eventually};
+use harness::{ClusterOptions, ControlPlane, DEADLINE, Signal, eventually, wait_until};
 use serde_json::json;
 
 use crate::cluster::{Api, Options};
 use crate::go;
-use crate::up::Up;
+use crate::wire::{Client, Identity};
 
 /// The default of `PINTLE_KUBE_KILLS`.
 const KILLS: u64 = 6;
 /// Writes that are acknowledged between two kills.
 const WRITES_PER_KILL: u64 = 140;
-/// The timeout for that many writes.
-const LIMIT: Duration = Duration::from_secs(90);
 
 fn kills() -> u64 {
     let configured = std::env::var("PINTLE_KUBE_KILLS").ok();
@@ -91,18 +88,18 @@ impl Writers {
     /// Waits for `more` further acknowledged writes.
     fn await_more(&mut self, more: u64) {
         let wanted = self.acknowledged.load(Ordering::Relaxed) + more;
-        let is_enough = eventually(LIMIT, || {
+        let is_enough = eventually(DEADLINE, || {
             let has_ended = !matches!(self.child.try_wait(), Ok(None));
             has_ended || self.acknowledged.load(Ordering::Relaxed) >= wanted
         });
-        assert!(is_enough, "{wanted} writes take longer than {LIMIT:?}");
+        assert!(is_enough, "{wanted} writes take longer than {DEADLINE:?}");
     }
 
     /// Stops the program and checks that it succeeded.
     fn end(mut self) {
         drop(self.stdin.take());
         let mut status = None;
-        let _ = eventually(2 * LIMIT, || {
+        let _ = eventually(DEADLINE, || {
             status = self.child.try_wait().unwrap();
             status.is_some()
         });
@@ -121,12 +118,12 @@ impl Writers {
 
 #[test]
 fn a_killed_server_has_every_acknowledged_write() {
-    let mut up = Up::start();
+    let mut up = ControlPlane::start(&[]);
     let kubeconfig = up.kubeconfig();
     let mut writers = Writers::start(&[&kubeconfig]);
     for _ in 0..kills() {
         writers.await_more(WRITES_PER_KILL);
-        up.kill();
+        up.process().kill();
         up.restart();
     }
     writers.end();
@@ -163,10 +160,10 @@ fn leader(store: &harness::Cluster) -> usize {
         received.is_ok_and(|(_, text)| text.lines().any(|line| line == "etcd_server_is_leader 1"))
     };
     let mut found = None;
-    assert!(eventually(LIMIT, || {
+    wait_until(|| {
         found = (0..3).find(|member| leads(*member));
         found.is_some()
-    }));
+    });
     found.unwrap()
 }
 
@@ -174,17 +171,17 @@ fn leader(store: &harness::Cluster) -> usize {
 /// left.
 #[test]
 fn a_watch_over_a_restart_misses_no_deletion() {
-    let mut up = Up::start();
-    let admin = up.admin();
+    let mut up = ControlPlane::start(&[]);
+    let admin = admin_of(&up);
     let path = "/api/v1/namespaces/default/limitranges";
     let created = admin.make(path, &json!({"metadata": {"name": "last"}}));
     let revision = created["metadata"]["resourceVersion"].as_str().unwrap();
     let deleted = admin.send("DELETE", &format!("{path}/last"), &[], b"");
     assert_eq!(deleted.code, 200, "{}", deleted.text());
-    up.kill();
+    up.process().kill();
     up.restart();
     let watch = format!("{path}?watch=1&timeoutSeconds=1&resourceVersion={revision}");
-    let received = up.admin().get(&watch).text();
+    let received = admin_of(&up).get(&watch).text();
     assert!(
         received.contains("DELETED") || received.contains("too old resource version"),
         "{received}"
@@ -222,7 +219,7 @@ fn the_server_survives_a_store_outage() {
         }
         store.restart().unwrap();
         let is_back = || admin.get(path).code == 200;
-        assert!(eventually(LIMIT, is_back));
+        wait_until(is_back);
         assert_eq!(admin.get(&format!("{path}/before")).code, 200);
     }
     admin.make(path, &object("after"));
@@ -261,7 +258,7 @@ fn a_server_that_missed_history_lists_again() {
         let revision = list["metadata"]["resourceVersion"].as_str().unwrap();
         let mut compact = Command::new(harness::binary("etcdctl").unwrap());
         compact.args(["--endpoints", &store.client_url(), "compact", revision]);
-        let output = harness::output(&mut compact, LIMIT).unwrap();
+        let output = harness::output(&mut compact, DEADLINE).unwrap();
         assert!(output.status.success(), "{output:?}");
         paused.signal(Signal::CONT);
         writers.await_more(WRITES_PER_KILL);
@@ -269,4 +266,14 @@ fn a_server_that_missed_history_lists_again() {
     writers.end();
     let received = paused.log();
     assert_eq!(received.matches("relisting").count(), 2, "{received}");
+}
+
+/// A cluster-admin client.
+fn admin_of(up: &ControlPlane) -> Client {
+    let read = |name: &str| std::fs::read_to_string(up.data_dir().join("pki").join(name)).unwrap();
+    let identity = Identity {
+        cert: read("admin.crt"),
+        key: read("admin.key"),
+    };
+    Client::new(&up.address(), &read("ca.crt"), Some(&identity))
 }

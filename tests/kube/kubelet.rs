@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::SystemTime;
 
+use harness::wait_until;
 use parking_lot::Mutex;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -278,7 +279,7 @@ fn a_read_only_user_cannot_open_streams() {
         assert_eq!(denied.code, 403, "{}", denied.text());
         denied.text().contains("cannot create resource")
     };
-    assert!(harness::eventually(crate::LIMIT, may_only_get));
+    wait_until(may_only_get);
     assert_eq!(requests.lock().len(), before);
 }
 

@@ -2,10 +2,8 @@
 
 use api::schema::{Gvk, builtin};
 use api::wire::{envelope, yaml};
-use harness::eventually;
 use serde_json::{Value, json};
 
-use crate::LIMIT;
 use crate::cluster::Cluster;
 use crate::stored::put;
 use crate::wire::{Client, Reply, Wire};
@@ -27,9 +25,6 @@ fn fill(cluster: &Cluster, count: usize, bytes: usize) {
         (format!("/registry/configmaps/default/{name}"), map.to_string().into())
     });
     put(&cluster.store, pairs);
-    // A list waits only a few seconds for the watch cache, which may take longer to decode all this.
-    let (admin, first) = (cluster.admin(), format!("{MAPS}?limit=1"));
-    assert!(eventually(LIMIT, || admin.get(&first).code == 200));
 }
 
 fn get(admin: &Client, path: &str, media: &str) -> Reply {

@@ -28,10 +28,6 @@ mod resume;
 mod rust;
 mod stored;
 mod unenforced;
-mod up;
 mod versions;
 mod wire;
 mod writes;
-
-/// How long something may take on a busy machine.
-const LIMIT: std::time::Duration = std::time::Duration::from_secs(90);

@@ -3,10 +3,9 @@
 use api::schema::builtin;
 use api::wire::nesting::STORED_NESTING;
 use api::wire::{MAX_NESTING, envelope, json::parse, yaml};
-use harness::eventually;
+use harness::wait_until;
 use serde_json::{Value, json};
 
-use crate::LIMIT;
 use crate::cluster::Cluster;
 use crate::stored::{first_event, put};
 use crate::wire::{Client, Reply};
@@ -47,7 +46,7 @@ fn define(admin: &Client, schema: &Value) {
         let mut conditions = status["conditions"].as_array().into_iter().flatten();
         conditions.any(|it| it["type"] == "Established" && it["status"] == "True")
     };
-    assert!(eventually(LIMIT, is_established));
+    wait_until(is_established);
 }
 
 fn anything() -> Value {
@@ -246,7 +245,6 @@ fn the_deepest_schemas_are_served() {
         ));
         use_up(&admin, NOTES, "n", "spec", &[JSON, YAML]);
         succeeds(&admin.send("DELETE", &path, &[], b""));
-        assert!(eventually(LIMIT, || admin.get(&path).code == 404
-            && admin.get(NOTES).code == 404));
+        wait_until(|| admin.get(&path).code == 404 && admin.get(NOTES).code == 404);
     }
 }

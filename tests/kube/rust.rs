@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use harness::eventually_async;
+use harness::{DEADLINE, eventually_async};
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams, PostParams};
@@ -19,8 +19,6 @@ use serde_json::json;
 
 use crate::cluster::Cluster;
 
-/// A generous timeout.
-const LIMIT: Duration = Duration::from_secs(90);
 const HOLD: &str = "boats.example.com/hold";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -112,7 +110,7 @@ async fn create_crd(client: &Client) -> ApiResource {
         .await
         .unwrap();
     let established = await_condition(crds, &name, conditions::is_crd_established());
-    tokio::time::timeout(LIMIT, established)
+    tokio::time::timeout(DEADLINE, established)
         .await
         .unwrap()
         .unwrap();
@@ -198,7 +196,7 @@ async fn operates(client: &Client, kind: ApiResource) {
     boats.delete("ketch", &Default::default()).await.unwrap();
     let is_gone = async || boats.get_opt("ketch").await.unwrap().is_none();
     assert!(
-        eventually_async(LIMIT, is_gone).await,
+        eventually_async(DEADLINE, is_gone).await,
         "the Boat was not deleted"
     );
     running.abort();
@@ -214,5 +212,5 @@ async fn is_set(boats: &Api<DynamicObject>, maps: &Api<ConfigMap>, sails: u32) -
                 .get("sails")
                 .is_some_and(|it| *it == sails.to_string())
     };
-    eventually_async(LIMIT, is_so).await
+    eventually_async(DEADLINE, is_so).await
 }

@@ -6,12 +6,11 @@ use std::collections::BTreeMap;
 use api::wire::{envelope, yaml};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use harness::eventually;
+use harness::{DEADLINE, eventually, wait_until};
 use proto::etcdserverpb::PutRequest;
 use proto::etcdserverpb::kv_client::KvClient;
 use serde_json::{Value, json};
 
-use crate::LIMIT;
 use crate::cluster::{Api, Cluster, Options};
 use crate::wire::Client;
 
@@ -142,7 +141,10 @@ pub(crate) fn first_event(client: &Client, path: &str) -> Value {
 /// Reads an object in every way, writes it back, and adds what differs from the recording.
 fn compare(admin: &Client, object: &Recorded, found: &mut Vec<String>) {
     let path = object.path();
-    assert!(eventually(LIMIT, || admin.get(&path).code != 404), "{path}");
+    assert!(
+        eventually(DEADLINE, || admin.get(&path).code != 404),
+        "{path}"
+    );
     let name = object.response["metadata"]["name"].as_str().unwrap();
     let selected = format!("{}?fieldSelector=metadata.name={name}", object.collection);
     let got = admin.get(&path).value();
@@ -332,7 +334,7 @@ fn objects_can_be_deleted_while_their_conversion_webhook_is_down() {
         )],
     );
     let (v1, v2) = ("/apis/example.com/v1/pins", "/apis/example.com/v2/pins");
-    assert!(eventually(LIMIT, || admin.get(v1).code == 200));
+    wait_until(|| admin.get(v1).code == 200);
     admin.make(v1, &json!({"apiVersion": "example.com/v1", "kind": "Pin", "metadata": {"name": "a"}, "inches": 2}));
     let other = json!({"apiVersion": "example.com/v2", "kind": "Pin", "metadata": {"name": "b"}, "meters": 1});
     for reply in [
@@ -358,5 +360,5 @@ fn objects_can_be_deleted_while_their_conversion_webhook_is_down() {
     assert_eq!(admin.send("DELETE", &format!("{v2}/a"), &[], b"").code, 200);
     let path = format!("/apis/apiextensions.k8s.io/v1/{name}");
     assert_eq!(admin.send("DELETE", &path, &[], b"").code, 200);
-    assert!(eventually(LIMIT, || admin.get(&path).code == 404));
+    wait_until(|| admin.get(&path).code == 404);
 }

@@ -1,15 +1,13 @@
 //! Every flag and config field of every role is enforced, or named in a warning at start.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use harness::eventually;
+use harness::{ControlPlane, DEADLINE, Process};
 use serde_json::{Value, json};
 
-use crate::LIMIT;
 use crate::cluster::{Cluster, Options};
-use crate::up::Up;
 
 const NO_EFFECT: &str = " has no effect: ";
 
@@ -40,24 +38,16 @@ fn expect(line: &str, (path, config): (&str, &str), started: &str, subjects: &[&
     let (path, log) = (directory.path().join(path), directory.path().join("log"));
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(path, config).unwrap();
-    let mut child = Command::new(env!("CARGO_BIN_EXE_pintle"))
+    let mut command = Command::new(harness::binary("pintle").unwrap());
+    command
         .args(line.split_whitespace())
-        .current_dir(&directory)
-        .stdout(Stdio::null())
-        .stderr(File::create(&log).unwrap())
-        .spawn()
-        .unwrap();
-    let read = || fs::read_to_string(&log).unwrap();
-    let is_done = eventually(LIMIT, || {
-        child.try_wait().unwrap().is_some() || read().contains(started)
-    });
-    // It may have exited already.
-    let _ = child.kill();
-    child.wait().unwrap();
+        .current_dir(&directory);
+    let mut role = Process::start(&mut command, log);
+    role.wait_for_line(&[started]);
+    role.kill();
     let mut subjects = subjects.to_vec();
     subjects.sort_unstable();
-    assert!(is_done && read().contains(started), "{}", read());
-    assert_eq!(warned(&read()), subjects, "{}", read());
+    assert_eq!(warned(&role.log()), subjects);
 }
 
 const NO_CONFIG: (&str, &str) = ("config", "");
@@ -222,7 +212,7 @@ fn the_store_and_its_proxies_warn() {
 
 #[test]
 fn up_starts_without_such_warnings() {
-    let log = Up::start().log();
+    let log = ControlPlane::start(&[]).log();
     assert!(!log.contains(NO_EFFECT), "{log}");
 }
 
@@ -264,8 +254,9 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
         ("etcd grpc-proxy", "store/etcdproxy"),
     ] {
         let code = code(&root.join(package).join("src")) + &code(&root.join("libs/serving/src"));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_pintle"));
-        let output = harness::output(command.args(role.split(' ')).arg("--help"), LIMIT).unwrap();
+        let mut command = Command::new(harness::binary("pintle").unwrap());
+        let output =
+            harness::output(command.args(role.split(' ')).arg("--help"), DEADLINE).unwrap();
         let help = String::from_utf8(output.stdout).unwrap();
         // Only flags with a short form, such as -v and -h, are indented less.
         let entries: Vec<&str> = help.split("\n      --").skip(1).collect();

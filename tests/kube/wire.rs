@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::time::Duration;
 
+use harness::DEADLINE;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
@@ -100,7 +101,7 @@ impl Client {
     pub(crate) fn connect(&self) -> io::Result<Wire> {
         let socket = TcpStream::connect(&self.address)?;
         socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(crate::LIMIT))?;
+        socket.set_read_timeout(Some(DEADLINE))?;
         socket.set_write_timeout(Some(WRITE_TIMEOUT))?;
         let name = ServerName::try_from("127.0.0.1").unwrap();
         let connection = ClientConnection::new(self.config.clone(), name);

@@ -10,12 +10,11 @@ mod update;
 use std::cell::RefCell;
 
 use api::schema::{Gvk, TypeId, builtin};
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::{PutRequest, RangeRequest};
 use serde_json::{Value, json};
 
-use crate::LIMIT;
 use crate::cluster::Cluster;
 use crate::wire::{Client, Reply, Wire};
 
@@ -150,7 +149,10 @@ impl Session {
         object["metadata"]["labels"] = json!({"sample": "yes"});
         let version = text(&object["apiVersion"]);
         let base = base(version);
-        assert!(eventually(LIMIT, || self.get(&base).code == 200), "{base}");
+        assert!(
+            eventually(DEADLINE, || self.get(&base).code == 200),
+            "{base}"
+        );
         let listed = self.get(&base).value();
         let resources = || items(&listed["resources"]);
         let own = resources()
@@ -202,7 +204,7 @@ impl Session {
             items(&object["status"]["conditions"])
                 .any(|it| it["type"] == condition && it["status"] == "True")
         };
-        assert!(eventually(LIMIT, holds), "{}", sample.path);
+        assert!(eventually(DEADLINE, holds), "{}", sample.path);
     }
 }
 

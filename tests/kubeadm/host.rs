@@ -6,9 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use harness::{eventually, netns, output};
-
-use crate::rig::{LIMIT, Machine, Network};
+use harness::machines::{Machine, Network};
+use harness::{DEADLINE, eventually, netns, output, wait_for_ok, wait_until};
 
 pub(crate) const RUNTIME: &str = "unix:///run/pintle/runtime.sock";
 
@@ -76,11 +75,7 @@ impl Host {
             cgroup: format!("pintle-kubeadm-{:08x}", rand::random::<u32>()),
             machine,
         };
-        assert!(eventually(LIMIT, || host
-            .machine
-            .directory()
-            .join("booted")
-            .exists()));
+        wait_until(|| host.machine.directory().join("booted").exists());
         host.await_success(&format!(
             "pintle image ls --container-runtime-endpoint={RUNTIME}"
         ));
@@ -107,12 +102,7 @@ impl Host {
     /// Repeats a script until it succeeds.
     #[track_caller]
     pub(crate) fn await_success(&self, script: &str) {
-        let mut last = Ok(String::new());
-        let has_succeeded = eventually(LIMIT, || {
-            last = self.try_run(script);
-            last.is_ok()
-        });
-        assert!(has_succeeded, "{script}: {last:?}");
+        wait_for_ok(script, || self.try_run(script));
     }
 
     fn shell(&self, script: &str) -> Command {
@@ -148,6 +138,6 @@ impl Drop for Host {
              done",
             self.cgroup
         );
-        eventually(LIMIT, || netns::script(&remove).is_ok());
+        let _ = eventually(DEADLINE, || netns::script(&remove).is_ok());
     }
 }

@@ -7,13 +7,12 @@
 )]
 
 mod host;
-#[path = "../operate/rig.rs"]
-mod rig;
 
 use std::fs;
 
+use harness::machines::{IMAGE, Machine, Network};
+
 use host::{Host, RUNTIME};
-use rig::{IMAGE, Machine, Network};
 
 /// The checks that concern the test's machine, and the one that expects a kubelet no newer than kubeadm.
 const IGNORED_CHECKS: &str =

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::up::LIMIT;
+use harness::DEADLINE;
 
 #[test]
 fn jemalloc_has_our_options() {
@@ -11,7 +11,7 @@ fn jemalloc_has_our_options() {
     pintle
         .arg("--version")
         .env("_RJEM_MALLOC_CONF", "confirm_conf:true");
-    let output = harness::output(&mut pintle, LIMIT).unwrap();
+    let output = harness::output(&mut pintle, DEADLINE).unwrap();
     let printed = String::from_utf8_lossy(&output.stderr);
     for option in [
         "percpu_arena:percpu",

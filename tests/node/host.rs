@@ -2,15 +2,14 @@
 //!
 //! The scripts start and stop Pintle themselves, with the helper `host/host.sh`.
 
+mod released_dual_stack;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use harness::{netns, script};
 
-use crate::up::{IMAGE, tail};
-
-/// The binary of the last release; `cargo xtask upgrade` builds it.
-const RELEASED: &str = "PINTLE_RELEASED_BINARY";
+use crate::up::IMAGE;
 
 /// Runs a script on a machine of its own, and takes down every data directory that it has used.
 fn run(test: &str, text: &str) {
@@ -28,29 +27,24 @@ fn run(test: &str, text: &str) {
     let (home, tools) = (dir.display(), kubectl.parent().unwrap().display());
     let path = format!("{home}:{tools}:{}", std::env::var("PATH").unwrap());
     let pintle = harness::binary("pintle").unwrap();
-    let released = std::env::var(RELEASED).unwrap_or_default();
     let environment = [
         ("PATH", path.as_str()),
         ("HOME", dir.to_str().unwrap()),
         ("KUBECONFIG", "kubeconfig"),
         ("PINTLE", pintle.to_str().unwrap()),
-        ("RELEASED", &released),
         (
             "FIXTURES",
             concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures"),
         ),
     ];
-    // A paragraph builds on the ones before it, so the first that fails is the last. Padding keeps line numbers right.
-    let mut padding = String::new();
-    let result = text.split_inclusive("\n\n").try_fold(0, |_, paragraph| {
-        let padded = padding.clone() + paragraph;
-        padding += &"\n".repeat(paragraph.lines().count());
-        script::run(&padded, dir, &environment, "")
-    });
+    let result = script::run(text, dir, &environment, "");
     let log = fs::read_to_string(dir.join("log")).unwrap_or_default();
     let cleaned = script::run("$ host clean", dir, &environment, "");
     if let Err(differences) = result.and(cleaned) {
-        panic!("{differences}\nthe end of the log:\n{}", tail(&log));
+        panic!(
+            "{differences}\nthe end of the log:\n{}",
+            harness::tail(&log)
+        );
     }
 }
 
@@ -104,8 +98,19 @@ fn the_server_is_process_1_of_a_container() {
 
 #[test]
 fn an_upgrade_adopts_running_pods() {
-    let text = include_str!("host/upgrade.txt");
-    run("an_upgrade_adopts_running_pods", text);
+    if harness::released_binary().is_some() {
+        let start = "$ PINTLE=$PINTLE_RELEASED_BINARY host up data";
+        let text = start.to_owned() + include_str!("host/upgrade.txt");
+        run("an_upgrade_adopts_running_pods", &text);
+    }
+}
+
+/// This build alone, on a data directory in the first release's layout: with a runtime record but no node ID.
+#[test]
+fn a_restart_adopts_running_pods() {
+    let start = "$ mkdir data && printf embedded > data/pintle.runtime && host up data";
+    let text = start.to_owned() + include_str!("host/upgrade.txt");
+    run("a_restart_adopts_running_pods", &text);
 }
 
 #[test]
@@ -147,6 +152,8 @@ fn pods_use_nfs_volumes() {
     let mut text = include_str!("host/nfs.txt").to_owned();
     if netns::script("test -x /usr/sbin/rpc.nfsd && modprobe -a nfsd nfsv4").is_ok() {
         text += include_str!("host/nfs-server.txt");
+    } else if netns::is_isolated() {
+        harness::skipped("the kernel's NFS server is not available");
     }
     run("pods_use_nfs_volumes", &text);
 }

@@ -1,20 +1,19 @@
 //! A whole cluster on one machine, which leaves nothing behind.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 
-use harness::{Containerd, eventually, netns, output, script};
+use harness::{Containerd, DEADLINE, Process, netns, output, script};
 
-/// How long anything may take on a busy machine.
-pub(crate) const LIMIT: Duration = Duration::from_secs(240);
+pub(crate) use harness::{DEADLINE as LIMIT, tail};
+
 /// The image of the test pods.
 pub(crate) const IMAGE: &str = "localhost/busybox:1";
 
 /// A running `pintle up`.
 pub(crate) struct Up {
-    child: Child,
+    process: Process,
     flags: Vec<String>,
     /// The container runtime, unless it is the embedded one.
     containerd: Option<Containerd>,
@@ -25,7 +24,6 @@ impl Drop for Up {
     fn drop(&mut self) {
         // Teardown errors are reported by the test that checks for leftovers.
         let _ = self.down();
-        self.kill();
     }
 }
 
@@ -52,15 +50,12 @@ impl Up {
     }
 
     fn launch(dir: tempfile::TempDir, flags: Vec<String>, containerd: Option<Containerd>) -> Self {
-        let child = spawn(&dir.path().join("data"), &flags, &dir);
-        let mut up = Self {
-            child,
+        Self {
+            process: start(dir.path(), &flags),
             flags,
             containerd,
             dir,
-        };
-        up.await_ready();
-        up
+        }
     }
 
     /// The external container runtime.
@@ -68,41 +63,26 @@ impl Up {
         self.containerd.as_mut().unwrap()
     }
 
-    fn await_ready(&mut self) {
-        let log = self.dir.path().join("log");
-        let printed = || fs::read_to_string(&log).unwrap();
-        let is_ready = || printed().contains(" is ready after ");
-        let is_over = || is_ready() || self.child.try_wait().unwrap().is_some();
-        assert!(eventually(LIMIT, is_over) && is_ready(), "{}", printed());
-    }
-
     /// The server's PID.
     pub(crate) fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.pid().unwrap()
     }
 
     /// Kills the process. Pods keep running.
     pub(crate) fn kill(&mut self) {
-        // It may have exited already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.process.kill();
     }
 
     /// Sends SIGTERM and waits until the process has exited; pods keep running.
     pub(crate) fn terminate(&mut self) {
-        harness::signal(&mut self.child, harness::Signal::TERM).unwrap();
-        assert!(eventually(LIMIT, || self
-            .child
-            .try_wait()
-            .unwrap()
-            .is_some()));
+        self.process.signal(harness::Signal::TERM).unwrap();
+        self.process.wait();
     }
 
     /// Kills the process at once, and starts another.
     pub(crate) fn restart(&mut self) {
         self.kill();
-        self.child = spawn(&self.data_dir(), &self.flags, &self.dir);
-        self.await_ready();
+        self.process = start(self.dir(), &self.flags);
     }
 
     /// Joins a node in its own network namespace. Dropping the result kills it.
@@ -120,7 +100,7 @@ impl Up {
         ))
         .unwrap();
         let data_dir = self.dir.path().join(name);
-        let log = File::create(self.dir.path().join(format!("{name}.log"))).unwrap();
+        let log = self.dir.path().join(format!("{name}.log"));
         // `ip netns exec` would hide the cgroups.
         let enter = |arguments: &[&str]| {
             let mut command = Command::new("nsenter");
@@ -138,24 +118,18 @@ impl Up {
         let server = "--server=https://10.99.0.1:6443";
         let mut joining = enter(&["join", server, &kubeconfig, &node]);
         let is_kubelets = |flag: &&String| flag.starts_with("--kubelet-arg=");
-        let child = joining
-            .args(self.flags.iter().filter(is_kubelets))
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().unwrap())
-            .stderr(log)
-            .spawn()
-            .unwrap();
-        let joined = Joined {
-            child,
+        joining.args(self.flags.iter().filter(is_kubelets));
+        let mut joined = Joined {
+            process: Process::start(&mut joining, log),
             down: enter(&["down", "--purge"]),
         };
+        joined.process.wait_for_line(&[" has joined."]);
         self.run(&format!(
             "$~ kubectl get node {name}\nNAME STATUS ROLES AGE VERSION\n{name} Ready *"
         ));
         let archive = self.dir.path().join("image.tar");
         let mut import = enter(&["image", "import", archive.to_str().unwrap()]);
-        let done = output(&mut import, LIMIT).unwrap();
-        assert!(done.status.success(), "{done:?}");
+        harness::succeed(&mut import, DEADLINE);
         joined
     }
 
@@ -175,7 +149,7 @@ impl Up {
         command
             .args(["get", "--raw", "/api/v1/nodes/one/proxy/configz"])
             .env("KUBECONFIG", self.data_dir().join("admin.kubeconfig"));
-        let printed = output(&mut command, LIMIT).unwrap().stdout;
+        let printed = output(&mut command, DEADLINE).unwrap().stdout;
         let printed: serde_json::Value = serde_json::from_slice(&printed).unwrap();
         let group = printed["kubeletconfig"]["cgroupRoot"].as_str().unwrap();
         let hierarchies = fs::read_dir("/sys/fs/cgroup").unwrap();
@@ -194,10 +168,7 @@ impl Up {
             .args(arguments)
             .arg("--data-dir")
             .arg(self.data_dir());
-        let done = output(&mut command, LIMIT).unwrap();
-        let printed = String::from_utf8_lossy(&done.stderr);
-        assert!(done.status.success(), "{arguments:?}: {printed}");
-        String::from_utf8(done.stdout).unwrap()
+        harness::succeed(&mut command, DEADLINE)
     }
 
     /// Runs a command script with the `kubectl` and `etcdctl` of the target directory. `etcdctl` is configured for the
@@ -233,9 +204,8 @@ impl Up {
             ("ETCDCTL_KEY", &key),
         ];
         environment.extend(more);
-        if let Err(mismatches) = script::run(text, dir, &environment, version) {
-            let log = fs::read_to_string(dir.join("log")).unwrap();
-            panic!("{mismatches}\nthe end of the log:\n{}", tail(&log));
+        if let Err(mismatch) = script::run(text, dir, &environment, version) {
+            panic!("{mismatch}");
         }
     }
 
@@ -248,7 +218,7 @@ impl Up {
         command
             .args(["down", "--purge", "--data-dir"])
             .arg(self.data_dir());
-        let done = output(&mut command, LIMIT).map_err(|error| error.to_string())?;
+        let done = output(&mut command, DEADLINE).map_err(|error| error.to_string())?;
         match done.status.success() {
             true => Ok(String::from_utf8_lossy(&done.stdout).into_owned()),
             false => Err(String::from_utf8_lossy(&done.stderr).into_owned()),
@@ -258,16 +228,15 @@ impl Up {
 
 /// Another machine that has joined.
 pub(crate) struct Joined {
-    child: Child,
+    process: Process,
     down: Command,
 }
 
 impl Drop for Joined {
     fn drop(&mut self) {
         // Kill it as in a power failure, then remove what it left in the shared kernel.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-        let _ = output(&mut self.down, LIMIT);
+        self.process.kill();
+        let _ = output(&mut self.down, DEADLINE);
     }
 }
 
@@ -277,20 +246,12 @@ fn machine() -> tempfile::TempDir {
     tempfile::tempdir().unwrap()
 }
 
-fn spawn(data_dir: &Path, flags: &[String], dir: &tempfile::TempDir) -> Child {
-    let log = File::create(dir.path().join("log")).unwrap();
-    Command::new(harness::binary("pintle").unwrap())
-        .args(["up", "--node-name=one", "--data-dir"])
-        .arg(data_dir)
-        .args(flags)
-        .stdin(Stdio::null())
-        .stdout(log.try_clone().unwrap())
-        .stderr(log)
-        .spawn()
-        .unwrap()
-}
-
-pub(crate) fn tail(log: &str) -> String {
-    let lines: Vec<&str> = log.lines().collect();
-    lines[lines.len().saturating_sub(30)..].join("\n")
+/// Starts `pintle up`, and waits until its node is ready.
+fn start(dir: &Path, flags: &[String]) -> Process {
+    let mut command = Command::new(harness::binary("pintle").unwrap());
+    command.args(["up", "--node-name=one", "--data-dir"]);
+    command.arg(dir.join("data")).args(flags);
+    let mut process = Process::start(&mut command, dir.join("log"));
+    process.wait_for_line(&[" is ready after "]);
+    process
 }

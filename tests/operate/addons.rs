@@ -14,10 +14,9 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use harness::eventually;
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, eventually};
 use serde_json::{Value, json};
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 
 /// Serves the client's address at `/cgi-bin/client`, and the pod's name at `/`.
 const WEB_SERVER: &str = r#"mkdir -p /srv/cgi-bin; hostname > /srv/index.html
@@ -79,7 +78,7 @@ fn await_pods(server: &Machine) {
 fn await_event(server: &Machine, text: &str) {
     let events = || server.kubectl("get events --all-namespaces");
     assert!(
-        eventually(LIMIT, || events().contains(text)),
+        eventually(DEADLINE, || events().contains(text)),
         "no {text:?} in {}",
         events()
     );
@@ -88,7 +87,7 @@ fn await_event(server: &Machine, text: &str) {
 /// The response to a GET from outside the cluster.
 fn fetch(address: SocketAddr, host: &str, path: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
-    stream.set_read_timeout(Some(LIMIT))?;
+    stream.set_read_timeout(Some(DEADLINE))?;
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {host}\r\n\r\n")?;
     let mut response = String::new();
     stream.read_to_string(&mut response)?;
@@ -97,7 +96,7 @@ fn fetch(address: SocketAddr, host: &str, path: &str) -> std::io::Result<String>
 
 #[track_caller]
 fn await_response(address: SocketAddr, host: &str, path: &str, text: &str) {
-    let is_met = eventually(LIMIT, || {
+    let is_met = eventually(DEADLINE, || {
         fetch(address, host, path).is_ok_and(|it| it.contains(text))
     });
     assert!(is_met, "no {text:?} in {:?}", fetch(address, host, path));

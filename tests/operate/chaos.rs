@@ -12,12 +12,12 @@ mod writer;
 
 use std::time::{Duration, Instant};
 
+use harness::machines::Network;
 use harness::{Signal, netns};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-use crate::rig::Network;
 use cluster::{Cluster, SERVERS};
 use pods::Workloads;
 use traffic::Traffic;

@@ -5,10 +5,9 @@ mod laptop;
 use std::fs;
 use std::net::TcpListener;
 
-use harness::{eventually, netns};
+use harness::{netns, wait_until};
 use serde_json::json;
 
-use crate::rig::LIMIT;
 use laptop::{Laptop, web_pod};
 
 const OTHER_CONTEXT: &str = "contexts: [{name: work, context: {cluster: office, user: me}}]";
@@ -46,7 +45,7 @@ fn a_local_cluster_runs_pods_and_leaves_nothing_behind() {
     let lookup = "exec web -- nslookup -type=a kubernetes.default.svc.cluster.local.";
     laptop.await_kubectl(lookup, "10.96.0.1\n");
     let page = || netns::script("timeout 5 busybox wget -Y off -qO- http://127.0.0.1:8080");
-    assert!(eventually(LIMIT, || page().is_ok_and(|it| it.trim() == "web")));
+    wait_until(|| page().is_ok_and(|it| it.trim() == "web"));
     assert_eq!(laptop.cluster("shell dev node-1 -- uname -n"), "node-1\n");
     let listed = laptop.list();
     assert_eq!(listed[0]["status"], "Running");

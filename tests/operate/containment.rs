@@ -2,9 +2,8 @@
 
 use std::fs;
 
-use harness::{eventually, output};
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, eventually, output, wait_until};
 
 fn run(machine: &Machine, name: &str, script: &str, resources: &str) {
     machine.apply(&format!(
@@ -48,7 +47,7 @@ fn pods_and_outsiders_get_only_their_share_of_a_node() {
          awk '/^MemTotal/ {{print $2}}' /proc/meminfo",
         id = id.trim()
     );
-    let read = output(machine.command("sh").args(["-c", &read]), LIMIT).unwrap();
+    let read = output(machine.command("sh").args(["-c", &read]), DEADLINE).unwrap();
     let read = String::from_utf8(read.stdout).unwrap();
     let numbers: Vec<u64> = read.lines().map(|it| it.parse().unwrap()).collect();
     let [limit, total_kib] = numbers[..] else {
@@ -63,14 +62,14 @@ fn pods_and_outsiders_get_only_their_share_of_a_node() {
             .try_kubectl(&lookup)
             .is_ok_and(|it| it.contains("10.96.0.1\n"))
     };
-    assert!(eventually(LIMIT, responds));
+    wait_until(responds);
     let port = "get endpointslices -n kube-system -l kubernetes.io/service-name=kube-dns \
                 -o jsonpath={.items[0].ports[?(@.protocol==\"UDP\")].port}";
     let port = machine.kubectl(&Vec::from_iter(port.split_whitespace()).join(" "));
     for (client, status) in [(&machine, "NOERROR"), (&outsider, "REFUSED")] {
         let mut dig = client.command("dig");
         dig.args(["-p", &port, &format!("@{}", machine.address), name]);
-        let printed = String::from_utf8(output(&mut dig, LIMIT).unwrap().stdout).unwrap();
+        let printed = String::from_utf8(output(&mut dig, DEADLINE).unwrap().stdout).unwrap();
         assert!(printed.contains(&format!("status: {status}")), "{printed}");
     }
 }
@@ -149,10 +148,10 @@ fn a_panic_costs_one_request_queue_item_or_pod_sync() {
     for unit in units {
         let series = format!("pintle_panics_total{{unit=\"{unit}\"}}");
         let is_counted = || machine.kubectl("get --raw /metrics").contains(&series);
-        assert!(eventually(LIMIT, is_counted), "{unit}");
+        assert!(eventually(DEADLINE, is_counted), "{unit}");
         let names_object = |line: &str| line.contains("panic: ") && line.contains(&name(unit));
         let is_logged = || machine.log().lines().any(names_object);
-        assert!(eventually(LIMIT, is_logged), "{unit}: {}", machine.log());
+        assert!(eventually(DEADLINE, is_logged), "{unit}: {}", machine.log());
     }
     machine.kubectl("delete deployment bad-reconcile");
     assert_eq!(machine.kubectl("get --raw /livez"), "ok");

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::rig::{IMAGE, Network};
+use harness::machines::{IMAGE, Network};
 
 #[test]
 fn a_node_keeps_its_name_and_pod_cidr_and_runs_static_pods() {

@@ -2,9 +2,8 @@
 
 use std::fs;
 
-use harness::output;
-
-use crate::rig::{IMAGE, LIMIT, Network};
+use harness::machines::{IMAGE, Network};
+use harness::{DEADLINE, output};
 
 const PAGE: &str = include_str!("../../docs/hardening.md");
 const AUDIT_PAGE: &str = include_str!("../../docs/audit.md");
@@ -54,7 +53,7 @@ fn the_hardened_configuration_starts_and_is_enforced() {
     for (version, code) in [("1.2", "000"), ("1.3", "401")] {
         let mut curl = machine.command("curl");
         curl.args(["-sk", "-o/dev/null", "-w%{http_code}", "--tls-max", version]);
-        let curl = output(curl.arg("https://127.0.0.1:10250/pods"), LIMIT).unwrap();
+        let curl = output(curl.arg("https://127.0.0.1:10250/pods"), DEADLINE).unwrap();
         assert_eq!(String::from_utf8_lossy(&curl.stdout), code);
     }
     let audit = fs::read_to_string(directory.join("pintle-audit.log")).unwrap();

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use harness::output;
+use harness::machines::Network;
+use harness::{DEADLINE, output};
 
-use crate::rig::{LIMIT, Network};
 use crate::snapshots::{FIXTURE, refused};
 
 #[test]
@@ -15,7 +15,7 @@ fn input_that_does_not_fit_together_is_refused_and_creates_nothing() {
     let machine = network.machine("one", 0);
     let dir = machine.directory();
     assert!(
-        output(machine.command("tar").args(["-xf", FIXTURE]), LIMIT)
+        output(machine.command("tar").args(["-xf", FIXTURE]), DEADLINE)
             .unwrap()
             .status
             .success()

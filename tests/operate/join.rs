@@ -1,8 +1,7 @@
 //! `pintle token` and `pintle join`.
 
-use harness::eventually;
-
-use crate::rig::{LIMIT, Machine, Network};
+use harness::machines::{Machine, Network};
+use harness::wait_until;
 
 pub(crate) fn create(server: &Machine, flags: &[&str]) -> String {
     let printed = server.pintle(&[&["token", "create"], flags].concat());
@@ -162,7 +161,7 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
     harness::netns::script(&block).unwrap();
     two.spawn(&["join", "--no-node", "--token", &token]);
     let certificate = two.data_dir().join("pki/admin.crt");
-    assert!(eventually(LIMIT, || certificate.exists()));
+    wait_until(|| certificate.exists());
     two.kill();
     harness::netns::script(&unblock).unwrap();
     let error = two.try_pintle(&["up", "--no-node"]).unwrap_err();
@@ -189,7 +188,7 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
     ]);
     let known = node.data_dir().join("pki/api-servers");
     let read = || std::fs::read_to_string(&known).unwrap();
-    assert!(eventually(LIMIT, || read().contains(&two.url())));
+    wait_until(|| read().contains(&two.url()));
     two.await_kubectl("get nodes -o name", "node/node");
     node.stop();
     let error = node.try_pintle(&["up"]).unwrap_err();

@@ -3,11 +3,11 @@
 use std::fs;
 use std::process::Stdio;
 
-use harness::{eventually, output};
+use harness::machines::{IMAGE, Machine, Network, result};
+use harness::{DEADLINE, output, wait_for_ok, wait_until};
 
 use crate::join::{create, serve};
 use crate::removal::await_rejection;
-use crate::rig::{IMAGE, LIMIT, Machine, Network, result};
 
 const ROTATE: [&str; 3] = ["keys", "rotate", "--grace=0s"];
 const MOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -20,13 +20,7 @@ fn read(machine: &Machine, name: &str) -> String {
 /// Repeats a kubectl command until it succeeds.
 #[track_caller]
 fn await_output(server: &Machine, command: &str) -> String {
-    let mut last = Ok(String::new());
-    let has_succeeded = eventually(LIMIT, || {
-        last = server.try_kubectl(command);
-        last.is_ok()
-    });
-    assert!(has_succeeded, "kubectl {command}: {last:?}");
-    last.unwrap()
+    wait_for_ok(command, || server.try_kubectl(command))
 }
 
 /// A kubectl command that authenticates with a token, and trusts the CA in the server's file `old-ca`.
@@ -84,22 +78,19 @@ fn pods_and_a_node_outlast_an_interrupted_rotation() {
     // The command and the server are killed in the first phase, and the node is away for the next attempt.
     let mut command = one.command(&one.program);
     let mut command = command.args(ROTATE).stdout(Stdio::null()).spawn().unwrap();
-    assert!(eventually(LIMIT, || one
-        .data_dir()
-        .join("pki/rotation.json")
-        .exists()));
+    wait_until(|| one.data_dir().join("pki/rotation.json").exists());
     command.kill().unwrap();
     command.wait().unwrap();
     one.kill();
     node.kill();
     one.respawn();
     one.wait_until_ready();
-    assert!(eventually(LIMIT, || {
+    wait_until(|| {
         let error = one
             .try_pintle(&["keys", "rotate", "--timeout=3s"])
             .unwrap_err();
         error.contains("the node node has not followed")
-    }));
+    });
     let error = one
         .try_pintle(&["token", "create", "--role=server"])
         .unwrap_err();
@@ -113,12 +104,10 @@ fn pods_and_a_node_outlast_an_interrupted_rotation() {
     await_rejection(&one, "--kubeconfig=old-admin get --raw /api");
     old_tokens.iter().for_each(|it| await_rejection(&one, it));
     // A client that still has the old CA verifies the server.
-    assert!(eventually(LIMIT, || tokens(&one)
-        .iter()
-        .all(|it| one.try_kubectl(it).is_ok())));
+    wait_until(|| tokens(&one).iter().all(|it| one.try_kubectl(it).is_ok()));
     let ca = read(&one, "pki/ca.crt");
     assert!(!ca.contains(&old_ca) && ca == read(&node, "pki/ca.crt"));
-    assert!(eventually(LIMIT, || mounted(&one, "node", "ca.crt") == ca));
+    wait_until(|| mounted(&one, "node", "ca.crt") == ca);
     let published = "-n kube-system get configmap extension-apiserver-authentication -o jsonpath={.data.*client-ca-file}";
     for (key, file) in [
         ("", "pki/ca.crt"),
@@ -153,7 +142,7 @@ fn a_rotation_shuts_a_removed_server_out() {
     }
     let removed = output(
         one.command(&one.program).args(["server", "remove", "gone"]),
-        LIMIT,
+        DEADLINE,
     )
     .unwrap();
     assert!(String::from_utf8_lossy(&removed.stderr).contains("`pintle keys rotate`"));
@@ -172,7 +161,7 @@ fn a_rotation_shuts_a_removed_server_out() {
             curl.args(["--cert", &format!("pintle-data/pki/{stem}.crt")]);
             curl.args(["--key", &format!("pintle-data/pki/{stem}.key")]);
             curl.arg(format!("https://{}:{port}/{path}", server.address));
-            let printed = output(&mut curl, LIMIT).unwrap().stdout;
+            let printed = output(&mut curl, DEADLINE).unwrap().stdout;
             !printed.ends_with(b"\n000") && !printed.ends_with(b"\n401")
         })
     };

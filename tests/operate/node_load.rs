@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use harness::eventually;
+use harness::machines::{IMAGE, Machine, Network, result};
+use harness::{DEADLINE, eventually, wait_for, wait_until};
 use serde_json::{Value, json};
 
 use crate::join::{create, serve};
-use crate::rig::{IMAGE, LIMIT, Machine, Network, result};
 
 const AUDIT_POLICY: &str =
     "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [watch]}]}";
@@ -121,12 +121,8 @@ fn joined_and_hollow_nodes_open_the_same_watches_on_one_connection() {
     ]);
     for node in [&joined, &hollow] {
         run_pod(&server, node);
-        let mut open = (Vec::new(), 0);
-        let is_expected = eventually(LIMIT, || {
-            open = (watches(&server, node), connections(node));
-            open.0 == WATCHES && open.1 == 1
-        });
-        assert!(is_expected, "{}: {open:#?}", node.name);
+        let open = || (watches(&server, node), connections(node));
+        wait_for(&node.name, open, |it| it.0 == WATCHES && it.1 == 1);
     }
 
     let as_node = "--as=system:node:joined --as-group=system:nodes";
@@ -177,7 +173,7 @@ fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
             )
         };
         assert!(
-            eventually(LIMIT, || rules().is_ok_and(|it| it.contains(ip))),
+            eventually(DEADLINE, || rules().is_ok_and(|it| it.contains(ip))),
             "{:?}",
             rules()
         );
@@ -194,8 +190,10 @@ fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
     assert_admits_peer_at(&server, "10.244.99.2");
     server.kubectl("get pods --as=system:kube-proxy");
     server.kubectl("annotate node old pintle.io/policy-peers=1");
-    assert!(eventually(LIMIT, || server
-        .try_kubectl("get pods --as=system:kube-proxy")
-        .is_err()));
+    wait_until(|| {
+        server
+            .try_kubectl("get pods --as=system:kube-proxy")
+            .is_err()
+    });
     assert_admits_peer_at(&server, "10.244.99.3");
 }

@@ -18,9 +18,9 @@ mod repair;
 
 use std::time::Instant;
 
+use harness::machines::Network;
 use harness::netns;
 
-use crate::rig::Network;
 use cluster::Cluster;
 use plan::Plan;
 

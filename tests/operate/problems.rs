@@ -4,9 +4,9 @@ mod reported;
 
 use std::fs;
 
-use harness::eventually;
+use harness::machines::{Machine, Network};
+use harness::{DEADLINE, eventually, wait_until};
 
-use crate::rig::{LIMIT, Machine, Network};
 use crate::snapshots::mock;
 use reported::{await_event, await_problem};
 
@@ -67,14 +67,18 @@ fn a_full_store_starts_behind_a_closed_webhook_and_recovers() {
     server.await_kubectl("get --raw /readyz", "ok");
     assert!(!server.log().contains("found invalid file"));
     assert_eq!(kubeconfig_written(), written);
-    assert!(eventually(LIMIT, || server
-        .try_kubectl("get --raw /apis/metrics.k8s.io/v1beta1/nodes")
-        .is_ok()));
+    wait_until(|| {
+        server
+            .try_kubectl("get --raw /apis/metrics.k8s.io/v1beta1/nodes")
+            .is_ok()
+    });
     etcdctl(&server, &["del", "--prefix", "junk"]).unwrap();
     await_problem(&server, "");
-    assert!(eventually(LIMIT, || server
-        .try_kubectl("get clusterrole system:node-dns system:heapster")
-        .is_ok()));
+    wait_until(|| {
+        server
+            .try_kubectl("get clusterrole system:node-dns system:heapster")
+            .is_ok()
+    });
 }
 
 #[test]
@@ -101,7 +105,7 @@ fn failing_backups_show_and_retention_spares_an_earlier_store() {
     fs::write(server.directory().join("keys"), mock::CREDENTIALS).unwrap();
     await_problem(&server, "");
     let objects = || Vec::from_iter(bucket.lock().objects.keys().cloned());
-    assert!(eventually(LIMIT, || !objects().is_empty()));
+    wait_until(|| !objects().is_empty());
 
     // These flags give the new store the IDs of the old one.
     etcdctl(&server, &["snapshot", "save", "store.db"]).unwrap();
@@ -116,7 +120,7 @@ fn failing_backups_show_and_retention_spares_an_earlier_store() {
     let files = Vec::from_iter(files.filter(|it| it.extension().is_some()));
     server.respawn();
     let mut first = None;
-    let is_pruned = eventually(LIMIT, || {
+    let is_pruned = eventually(DEADLINE, || {
         let oldest = objects().into_iter().find(|key| *key > earlier);
         first = first.take().or(oldest.clone());
         oldest != first

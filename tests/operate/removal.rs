@@ -3,10 +3,10 @@
 use std::fs::{self, File};
 use std::process::Stdio;
 
-use harness::eventually;
+use harness::machines::{Machine, Network};
+use harness::{wait_for, wait_until};
 
 use crate::join::{create, revoke, serve};
-use crate::rig::{LIMIT, Machine, Network};
 
 /// Copies a node's present kubeconfigs, and returns a kubectl command with each.
 fn copy_credentials(node: &Machine, copy: &str) -> [String; 2] {
@@ -20,12 +20,8 @@ fn copy_credentials(node: &Machine, copy: &str) -> [String; 2] {
 /// Waits until the server responds with 401 to a kubectl command.
 #[track_caller]
 pub(crate) fn await_rejection(machine: &Machine, command: &str) {
-    let mut last = Ok(String::new());
-    let is_rejected = eventually(LIMIT, || {
-        last = machine.try_kubectl(command);
-        last.as_ref().is_err_and(|it| it.contains("logged in"))
-    });
-    assert!(is_rejected, "kubectl {command}: {last:?}");
+    let error = || machine.try_kubectl(command).err().unwrap_or_default();
+    wait_for(command, error, |it| it.contains("logged in"));
 }
 
 #[test]
@@ -65,13 +61,13 @@ fn a_deleted_node_is_shut_out_until_it_joins_with_a_token() {
         .stdout(File::create(&watched).unwrap());
     let mut watch = watch.spawn().unwrap();
     let read = || fs::read_to_string(&watched).unwrap();
-    assert!(eventually(LIMIT, || read().contains("kube-system")));
+    wait_until(|| read().contains("kube-system"));
 
     revoke(&server, &token);
     server.kubectl("delete node node");
     old.iter().for_each(|it| await_rejection(&node, it));
     server.kubectl("create namespace later");
-    assert!(eventually(LIMIT, || watch.try_wait().unwrap().is_some()));
+    wait_until(|| watch.try_wait().unwrap().is_some());
     watch.wait().unwrap();
     assert!(!read().contains("later"));
     for command in &others {

@@ -5,10 +5,10 @@ mod plane;
 
 use std::fs;
 
-use harness::eventually;
+use harness::machines::Network;
+use harness::{DEADLINE, wait_for, wait_until};
 use serde_json::json;
 
-use crate::rig::{LIMIT, Network};
 use plane::{Plane, SERVER};
 
 const MANAGER: &str = "https://127.0.0.1:10257";
@@ -216,7 +216,7 @@ fn the_kubelet_bootstraps_and_rotates_its_client_certificate(plane: &Plane) {
     );
     fs::write(machine.directory().join(current), &old).unwrap();
     plane.spawn(kubelet);
-    assert!(eventually(LIMIT, || ![&*old, ""].contains(&&*plane.read(current))));
+    wait_until(|| ![&*old, ""].contains(&&*plane.read(current)));
     machine.await_kubectl(whoami, "system:node:a");
     let requesters = machine.kubectl("get csr -o jsonpath={.items[*].spec.username}");
     assert!(
@@ -236,12 +236,10 @@ fn up_exports_the_metrics_of_its_components_on_the_api_server() {
         "\nworkqueue_adds_total{name=\"serviceaccount\"} ",
         "\nscheduler_pending_pods{queue=\"active\"} ",
     ];
-    let mut text = String::new();
-    let is_met = eventually(LIMIT, || {
-        text = machine.kubectl("get --raw /metrics");
+    let metrics = || machine.kubectl("get --raw /metrics");
+    let text = wait_for("the metrics", metrics, |text| {
         expected.iter().all(|sample| text.contains(sample))
     });
-    assert!(is_met, "{text}");
     assert_eq!(text.matches("# TYPE process_open_fds ").count(), 1);
 }
 
@@ -264,7 +262,7 @@ fn image_self_rejects_bad_input_and_writes_nothing() {
             command
                 .env("PATH", directory.path())
                 .current_dir(&directory),
-            LIMIT,
+            DEADLINE,
         )
         .unwrap();
         let error = String::from_utf8(output.stderr).unwrap();
@@ -282,7 +280,7 @@ fn image_self_keeps_the_default_name_of_earlier_releases() {
     let script = "\"$0\" image self --output image.tar; tar -xOf image.tar index.json";
     let mut shell = std::process::Command::new("sh");
     shell.args(["-ec", script]).current_dir(&directory);
-    let output = harness::output(shell.arg(harness::binary("pintle").unwrap()), LIMIT).unwrap();
+    let output = harness::output(shell.arg(harness::binary("pintle").unwrap()), DEADLINE).unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
     let (name, index) = printed.split_once('\n').unwrap();
     assert_eq!(

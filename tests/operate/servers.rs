@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use harness::{eventually, netns};
+use harness::machines::{Machine, Network};
+use harness::{DEADLINE, eventually, netns, wait_until};
 use serde_json::{Value, json};
 
-use crate::rig::{LIMIT, Machine, Network};
 use crate::snapshots::{FIXTURE, refused};
 
 #[test]
@@ -72,7 +72,7 @@ fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
     }
     for machine in [&a, &b, &c] {
         let record = || fs::read_to_string(machine.data_dir().join("pintle.server")).unwrap();
-        assert!(eventually(LIMIT, || record().matches("2379\"").count() == 2));
+        wait_until(|| record().matches("2379\"").count() == 2);
     }
     for machine in [&mut a, &mut b, &mut c] {
         machine.kill();
@@ -81,7 +81,7 @@ fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
     // Alone after a power cut, a server still reports its last log index.
     a.respawn();
     let mut rows = Vec::new();
-    let is_candidate = eventually(LIMIT, || {
+    let is_candidate = eventually(DEADLINE, || {
         rows = listed(&a);
         rows.len() == 3 && rows[0].0 == "candidate"
     });
@@ -152,7 +152,7 @@ fn status_reports_a_running_and_a_stopped_server() {
     one.apply("{apiVersion: v1, kind: Node, metadata: {name: lost}}");
     let report = |machine: &Machine| {
         let mut command = machine.command(&machine.program);
-        let done = harness::output(command.args(["status", "-o", "json"]), LIMIT).unwrap();
+        let done = harness::output(command.args(["status", "-o", "json"]), DEADLINE).unwrap();
         assert_eq!(done.status.code(), Some(1));
         serde_json::from_slice::<Value>(&done.stdout).unwrap()
     };

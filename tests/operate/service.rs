@@ -6,10 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 
-use harness::{eventually, netns, output};
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, netns, output, wait_until};
 use serde_json::Value;
-
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 
 /// Makes this mount namespace a host with systemd and an `/etc` of its own. Returns the directory in which `systemctl`
 /// logs its `calls`, reads its `state`, and fails to restart if `broken` exists.
@@ -52,7 +51,7 @@ fn failures(machine: &Machine, arguments: &[&str]) -> Vec<String> {
     let mut command = machine.command(&machine.program);
     let done = output(
         command.args(["doctor", "-o", "json"]).args(arguments),
-        LIMIT,
+        DEADLINE,
     )
     .unwrap();
     let report: Value = serde_json::from_slice(&done.stdout).unwrap();
@@ -124,7 +123,7 @@ fn pods_outlive_a_restart_and_end_gracefully_at_shutdown() {
     };
     let systemd = fake_systemd(&network);
     let socket = UnixDatagram::bind(systemd.join("notify")).unwrap();
-    socket.set_read_timeout(Some(LIMIT)).unwrap();
+    socket.set_read_timeout(Some(DEADLINE)).unwrap();
     let mut machine = network.machine("one", 0);
     supervise(&mut machine, &systemd);
     let config = "\u{feff}shutdown-grace-period: 20s # comment\r\nkubelet-arg: max-pods=7\r\n";
@@ -166,7 +165,7 @@ fn pods_outlive_a_restart_and_end_gracefully_at_shutdown() {
             .unwrap_or_default()
             .replace('\n', " ")
     };
-    assert!(eventually(LIMIT, || events() == "start "));
+    wait_until(|| events() == "start ");
     fs::write(systemd.join("state"), "running\n").unwrap();
     machine.stop();
     assert_eq!(events(), "start ");
@@ -174,7 +173,7 @@ fn pods_outlive_a_restart_and_end_gracefully_at_shutdown() {
     assert_eq!(events(), "start term ");
 
     machine.respawn();
-    assert!(eventually(LIMIT, || events() == "start term start "));
+    wait_until(|| events() == "start term start ");
     fs::write(systemd.join("state"), "stopping\n").unwrap();
     machine.stop();
     assert_eq!(events(), "start term start hook term ");

@@ -6,10 +6,9 @@ pub(crate) mod mock;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use harness::eventually;
+use harness::machines::{Machine, Network, result};
+use harness::{DEADLINE, eventually, wait_until};
 use serde_json::Value;
-
-use crate::rig::{LIMIT, Machine, Network, result};
 
 pub(crate) const FIXTURE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -118,7 +117,7 @@ fn a_cluster_is_restored_to_before_a_namespace_was_deleted() {
     let mut server = network.machine("one", 0);
     let up = ["up", "--no-node", "--point-in-time-restore"];
     server.start(&up);
-    assert!(eventually(LIMIT, || listing(&server)["restorable"][0].is_object()));
+    wait_until(|| listing(&server)["restorable"][0].is_object());
     server.kubectl("create namespace shop");
     let early = jiff::Timestamp::now().to_string();
     server.kubectl("-n shop create secret generic stock");
@@ -139,7 +138,7 @@ fn a_cluster_is_restored_to_before_a_namespace_was_deleted() {
         "Active"
     );
     server.kubectl("-n shop get secret stock");
-    assert!(eventually(LIMIT, || listing(&server)["restorable"][1].is_object()));
+    wait_until(|| listing(&server)["restorable"][1].is_object());
     assert_eq!(listing(&server)["snapshots"].as_array().unwrap().len(), 2);
 }
 
@@ -177,7 +176,7 @@ fn scheduled_snapshots_are_retried_and_pruned_locally_and_in_s3() {
             .find(|key| key.contains("scheduled") && key != other)
     };
     let mut first = None;
-    let is_replaced = eventually(LIMIT, || {
+    let is_replaced = eventually(DEADLINE, || {
         let found = scheduled();
         first = first.take().or(found.clone());
         found != first
@@ -230,7 +229,7 @@ fn encrypted_snapshots_need_their_key_and_open_with_age() {
     // The newest snapshot is not encrypted when the bucket and the key are added.
     let up = ["up", "--no-node", "--point-in-time-restore"];
     server.start(&up);
-    assert!(eventually(LIMIT, || listing(&server)["snapshots"][0].is_object()));
+    wait_until(|| listing(&server)["snapshots"][0].is_object());
     server.kubectl("create configmap kept");
     server.stop();
     let flags = format!(
@@ -239,7 +238,7 @@ fn encrypted_snapshots_need_their_key_and_open_with_age() {
         public.trim()
     );
     server.start(&[&up[..], &flags.split(' ').collect::<Vec<_>>()].concat());
-    assert!(eventually(LIMIT, || !bucket.lock().objects.is_empty()));
+    wait_until(|| !bucket.lock().objects.is_empty());
     let file = path("manual");
     server.pintle(&["snapshot", "save", &file]);
     assert_eq!(listing(&server)["snapshots"].as_array().unwrap().len(), 4);

@@ -14,8 +14,8 @@ pub(crate) use client::{Client, Response};
 pub(crate) use mock::Mock;
 pub(crate) use server::{ApiServer, Environment, is_real};
 
-/// Polls a condition, and panics if it does not hold within a minute.
+/// Polls a condition, and panics if it does not hold by the deadline.
 pub(crate) async fn until(what: &str, condition: impl AsyncFnMut() -> bool) {
-    let held = harness::eventually_async(std::time::Duration::from_secs(60), condition).await;
+    let held = harness::eventually_async(harness::DEADLINE, condition).await;
     assert!(held, "timed out waiting until {what}");
 }

@@ -1,10 +1,9 @@
 //! The controllers against Pintle's store and API server, which run as separate processes.
 //!
-//! Needs the binary: `cargo build -p pintle`.
+//! Needs the binaries: `cargo build`.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,73 +14,21 @@ use controllers::resource_quota::ResourceQuotas;
 use controllers::root_ca::RootCa;
 use controllers::service_account::ServiceAccounts;
 use controllers::ttl_after_finished::TtlAfterFinished;
-use harness::{Options, Server, eventually_async};
+use harness::{DEADLINE, eventually_async, wait_for_async};
 use kube::{Client, Config};
 use reconcile::election::Election;
 use reconcile::{Controller, call, supervise};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-/// A generous timeout for every wait.
-const TIMEOUT: Duration = Duration::from_secs(120);
-
-/// An API server with its store; both are stopped on drop.
-struct Cluster {
-    api: Child,
-    url: String,
-    _certificates: tempfile::TempDir,
-    _store: Server,
-}
-
-impl Cluster {
-    fn start() -> Self {
-        let binary = harness::binary("pintle").unwrap();
-        let certificates = tempfile::tempdir().unwrap();
-        // The binary chooses its role by its file name.
-        let etcd = certificates.path().join("etcd");
-        std::os::unix::fs::symlink(&binary, &etcd).unwrap();
-        let store = Server::start_with(Options::new(etcd)).unwrap();
-        let port = harness::free_port().unwrap();
-        let tokens = certificates.path().join("tokens.csv");
-        std::fs::write(&tokens, "admin,admin,1\n").unwrap();
-        let api = Command::new(binary)
-            .arg("kube-apiserver")
-            .arg(format!("--etcd-servers={}", store.client_url()))
-            .arg(format!("--secure-port={port}"))
-            .arg("--bind-address=127.0.0.1")
-            .arg(format!("--token-auth-file={}", tokens.display()))
-            .arg(format!("--cert-dir={}", certificates.path().display()))
-            .arg("--authorization-mode=AlwaysAllow")
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        Self {
-            api,
-            url: format!("https://127.0.0.1:{port}"),
-            _certificates: certificates,
-            _store: store,
-        }
-    }
-
-    async fn client(&self) -> Client {
-        let mut config = Config::new(self.url.parse().unwrap());
-        config.accept_invalid_certs = true;
-        config.auth_info.token = Some("admin".to_owned().into());
-        let client = Client::try_from(config).unwrap();
-        let ready = eventually_async(TIMEOUT, async || {
-            call::get(&client, "/api/v1/namespaces").await.is_ok()
-        });
-        assert!(ready.await, "the server is not ready");
-        client
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        let _ = self.api.kill();
-        let _ = self.api.wait();
-    }
+/// The administrator's client, once the server responds.
+async fn connect(server: &harness::ApiServer) -> Client {
+    let mut config = Config::new(server.url().parse().unwrap());
+    config.accept_invalid_certs = true;
+    config.auth_info.token = Some("admin".to_owned().into());
+    let client = Client::try_from(config).unwrap();
+    wait_for(&client, "/api/v1/namespaces", |_| true).await;
+    client
 }
 
 async fn create(client: &Client, path: &str, object: Value) -> Value {
@@ -89,21 +36,17 @@ async fn create(client: &Client, path: &str, object: Value) -> Value {
 }
 
 async fn wait_for(client: &Client, path: &str, predicate: impl Fn(&Value) -> bool) {
-    let found = eventually_async(TIMEOUT, async || {
-        call::get(client, path)
-            .await
-            .is_ok_and(|object| predicate(&object))
-    });
-    assert!(found.await, "{path}: {:?}", call::get(client, path).await);
+    let get = async || call::get(client, path).await;
+    let found = wait_for_async(path, get, |found| found.as_ref().is_ok_and(&predicate));
+    found.await.unwrap();
 }
 
 async fn wait_for_deletion(client: &Client, path: &str) {
-    let gone = eventually_async(TIMEOUT, async || {
-        call::get(client, path)
-            .await
-            .is_err_and(|error| error.is_not_found())
+    let get = async || call::get(client, path).await;
+    let gone = wait_for_async(path, get, |found| {
+        found.as_ref().is_err_and(|error| error.is_not_found())
     });
-    assert!(gone.await, "{path}: {:?}", call::get(client, path).await);
+    gone.await.unwrap_err();
 }
 
 fn namespace(name: &str) -> Value {
@@ -129,8 +72,9 @@ async fn delete(client: &Client, path: &str, propagation: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn controllers_reconcile_against_a_real_server() {
-    let cluster = Cluster::start();
-    let client = cluster.client().await;
+    let directory = tempfile::tempdir().unwrap();
+    let server = harness::ApiServer::standalone(directory.path(), &[]);
+    let client = connect(&server).await;
     create(&client, "/api/v1/namespaces", namespace("early")).await;
     let stop = CancellationToken::new();
     let controllers: Vec<Arc<dyn Controller>> = vec![
@@ -158,7 +102,7 @@ async fn controllers_reconcile_against_a_real_server() {
     finished_jobs(&client).await;
     namespaces(&client).await;
     stop.cancel();
-    tokio::time::timeout(TIMEOUT, running)
+    tokio::time::timeout(DEADLINE, running)
         .await
         .unwrap()
         .unwrap();
@@ -413,7 +357,7 @@ async fn elections(client: &Client) {
     })
     .await;
     // On a slow machine, the leader's renewals can outlast the retries of one edit.
-    let taken = eventually_async(TIMEOUT, async || {
+    let taken = eventually_async(DEADLINE, async || {
         let edit = call::edit(client, lease, |lease| {
             lease["spec"]["holderIdentity"] = json!("three");
             Ok(true)

@@ -4,102 +4,47 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
-use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 
 use futures::StreamExt as _;
-use harness::eventually_async;
+use harness::{ControlPlane, DEADLINE, Process, eventually_async, wait_for_async};
 use kube::Client;
 use reconcile::{call, process};
 use serde_json::{Value, json};
 
-/// A generous timeout for every wait.
-const TIMEOUT: Duration = Duration::from_secs(120);
-
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
-/// A process that ends with the test.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts a cluster without nodes; its scheduler is part of it.
+async fn start() -> (ControlPlane, Client) {
+    let cluster = ControlPlane::start(&[
+        "--node-monitor-grace-period=10m",
+        "--disable=gateway-api,local-storage",
+    ]);
+    let client = process::client(Some(&cluster.kubeconfig()), None)
+        .await
+        .unwrap();
+    // Pods cannot be created before the default ServiceAccount exists.
+    let account = "/api/v1/namespaces/default/serviceaccounts/default";
+    wait_for(&client, account, |_| true).await;
+    (cluster, client)
 }
 
-fn start(arguments: &[String]) -> Running {
-    let binary = harness::binary("pintle").unwrap();
-    let command = Command::new(binary)
-        .args(arguments)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn();
-    Running(command.unwrap())
-}
-
-/// A cluster without nodes; its scheduler is part of it.
-struct Cluster {
-    directory: tempfile::TempDir,
-    _up: Running,
-}
-
-impl Cluster {
-    async fn start() -> (Self, Client) {
-        let directory = tempfile::tempdir().unwrap();
-        let data = directory.path().join("data");
-        let (store, api) = (harness::free_port().unwrap(), harness::free_port().unwrap());
-        let up = start(&[
-            "up".to_owned(),
-            "--no-node".to_owned(),
-            "--node-monitor-grace-period=10m".to_owned(),
-            "--disable=gateway-api,local-storage".to_owned(),
-            format!("--data-dir={}", data.display()),
-            format!("--api-port={api}"),
-            format!("--store-port={store}"),
-        ]);
-        let kubeconfig = data.join("admin.kubeconfig");
-        assert!(
-            harness::eventually(TIMEOUT, || kubeconfig.exists()),
-            "the cluster is not up"
-        );
-        let client = process::client(Some(&kubeconfig), None).await.unwrap();
-        // Pods cannot be created before the default ServiceAccount exists.
-        let account = "/api/v1/namespaces/default/serviceaccounts/default";
-        wait_for(&client, account, |_| true).await;
-        let cluster = Self { directory, _up: up };
-        (cluster, client)
-    }
-
-    fn kubeconfig(&self) -> PathBuf {
-        self.directory.path().join("data").join("admin.kubeconfig")
-    }
-
-    fn hollow_nodes(&self, count: u32) -> Running {
-        start(&[
-            "hollow-nodes".to_owned(),
-            format!("--count={count}"),
-            "--zones=3".to_owned(),
-            format!("--kubeconfig={}", self.kubeconfig().display()),
-        ])
-    }
+fn hollow_nodes(cluster: &ControlPlane, count: u32) -> Process {
+    let mut command = Command::new(harness::binary("pintle").unwrap());
+    command.args(["hollow-nodes", "--zones=3", &format!("--count={count}")]);
+    command.arg("--kubeconfig").arg(cluster.kubeconfig());
+    Process::start(&mut command, cluster.dir().join("hollow-nodes.log"))
 }
 
 async fn wait_for(client: &Client, path: &str, what: impl Fn(&Value) -> bool) -> Value {
-    let found = eventually_async(TIMEOUT, async || {
-        call::get(client, path)
-            .await
-            .is_ok_and(|object| what(&object))
-    });
-    assert!(found.await, "{path}: {:?}", call::get(client, path).await);
-    call::get(client, path).await.unwrap()
+    let get = async || call::get(client, path).await;
+    let found = wait_for_async(path, get, |found| found.as_ref().is_ok_and(&what));
+    found.await.unwrap()
 }
 
 /// Waits for `count` nodes and removes their taints, as the node lifecycle controller would.
 async fn untaint_nodes(client: &Client, count: usize) {
-    let all_registered = eventually_async(TIMEOUT, async || {
+    let all_registered = eventually_async(DEADLINE, async || {
         call::list(client, "/api/v1/nodes")
             .await
             .is_ok_and(|nodes| nodes.len() == count)
@@ -134,7 +79,7 @@ fn condition<'a>(pod: &'a Value, kind: &str) -> &'a Value {
 }
 
 async fn has_event(client: &Client, name: &str, reason: &str, note: &str) {
-    let reported = eventually_async(TIMEOUT, async || {
+    let reported = eventually_async(DEADLINE, async || {
         let events = call::list(client, "/apis/events.k8s.io/v1/namespaces/default/events").await;
         events.unwrap_or_default().iter().any(|event| {
             event["regarding"]["name"] == name && event["reason"] == reason && event["note"] == note
@@ -145,7 +90,7 @@ async fn has_event(client: &Client, name: &str, reason: &str, note: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pods_are_bound_or_marked_unschedulable() {
-    let (cluster, client) = Cluster::start().await;
+    let (cluster, client) = start().await;
     call::create(&client, PODS, &pod("first", "7", json!({})))
         .await
         .unwrap();
@@ -158,7 +103,7 @@ async fn pods_are_bound_or_marked_unschedulable() {
     assert_eq!(reported["reason"], "Unschedulable");
     assert_eq!(reported["message"], "no nodes available to schedule pods");
     // Once a node registers, the pod is bound, runs and gets an IP.
-    let _nodes = cluster.hollow_nodes(1);
+    let _nodes = hollow_nodes(&cluster, 1);
     untaint_nodes(&client, 1).await;
     let running = wait_for(&client, &path("first"), |pod| {
         pod["status"]["phase"] == "Running"
@@ -287,8 +232,8 @@ async fn preemption(client: &Client) {
 /// 300 identical pods on 100 identical nodes. Each pod is large enough to change the scores, so every node gets three.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_pods_are_spread_evenly() {
-    let (cluster, client) = Cluster::start().await;
-    let _nodes = cluster.hollow_nodes(100);
+    let (cluster, client) = start().await;
+    let _nodes = hollow_nodes(&cluster, 100);
     untaint_nodes(&client, 100).await;
     // Once the scheduler uses the node that was untainted last, it knows of all.
     let last = call::list(&client, "/api/v1/nodes")

@@ -5,10 +5,9 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use dns::Dns;
-use harness::{Kubernetes, eventually_async, netns};
+use harness::{Kubernetes, netns, wait_for_async};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use proxy::Proxy;
@@ -16,8 +15,6 @@ use reconcile::{Controller, call, supervise};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-/// A generous timeout for every wait.
-const TIMEOUT: Duration = Duration::from_secs(120);
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 
@@ -148,12 +145,8 @@ async fn objects(client: &Client) {
 
 /// A response that is too large for UDP is fetched over TCP.
 async fn large() {
-    let mut lines = String::new();
-    let is_complete = eventually_async(TIMEOUT, async || {
-        lines = dig("+short many.default.svc.cluster.local").await;
-        lines.lines().count() == 200
-    });
-    assert!(is_complete.await, "{lines}");
+    let many = async || dig("+short many.default.svc.cluster.local").await;
+    wait_for_async("200 addresses", many, |it| it.lines().count() == 200).await;
     let cut = dig("+noall +comments +ignore many.default.svc.cluster.local").await;
     assert!(cut.contains("flags: qr aa tc"), "{cut}");
 }
@@ -177,10 +170,6 @@ async fn dig(question: &str) -> String {
 
 /// Waits until a query returns this result.
 async fn assert_resolves(question: &str, expected: &str) {
-    let mut last = String::new();
-    let fine = eventually_async(TIMEOUT, async || {
-        last = dig(&format!("+short +tries=1 +timeout=2 {question}")).await;
-        last.trim() == expected
-    });
-    assert!(fine.await, "{question}: {last}");
+    let ask = async || dig(&format!("+short +tries=1 +timeout=2 {question}")).await;
+    wait_for_async(question, ask, |it| it.trim() == expected).await;
 }

@@ -5,11 +5,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use harness::{Containerd, Kubernetes, netns, script};
+use harness::{Containerd, Kubernetes, Process, netns, script};
 
 #[test]
 fn a_pod_runs_logs_and_is_deleted() {
@@ -34,17 +34,14 @@ fn a_pod_runs_logs_and_is_deleted() {
         .each_ref()
         .map(|(name, value)| (*name, &**value));
     let result = script::run(include_str!("containers.txt"), directory, &environment, "");
-    kubelet.kill().unwrap();
-    kubelet.wait().unwrap();
+    kubelet.kill();
     let cgroup_root = format!(
         "/sys/fs/cgroup -depth -type d -path '*{}*'",
         cgroup_root(directory)
     );
-    netns::script(&format!("find {cgroup_root} -exec rmdir {{}} +")).unwrap();
-    if let Err(differences) = result {
-        let log = fs::read_to_string(directory.join("kubelet.log")).unwrap();
-        panic!("{differences}\nthe log:\n{log}");
-    }
+    let removed = netns::script(&format!("find {cgroup_root} -exec rmdir {{}} +"));
+    result.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+    removed.unwrap();
 }
 
 /// The kubelet's `cgroupRoot`.
@@ -53,15 +50,15 @@ fn cgroup_root(directory: &Path) -> String {
 }
 
 /// Starts the kubelet with standard Kubernetes flags.
-fn kubelet(directory: &Path, kubeconfig: &Path, endpoint: &str) -> std::process::Child {
+fn kubelet(directory: &Path, kubeconfig: &Path, endpoint: &str) -> Process {
     let flag = |name: &str, path: &Path| format!("--{name}={}", path.display());
     let config = directory.join("kubelet.yaml");
     let logs = directory.join("logs").display().to_string();
     let root = cgroup_root(directory);
     let text = format!("kind: KubeletConfiguration\npodLogsDir: {logs}\ncgroupRoot: {root}\n");
     fs::write(&config, text).unwrap();
-    let log = File::create(directory.join("kubelet.log")).unwrap();
-    Command::new(env!("CARGO_BIN_EXE_kubelet"))
+    let mut command = Command::new(harness::binary("kubelet").unwrap());
+    command
         // The disk that tests run on may be nearly full.
         .args(["--hostname-override=n1", "--node-ip=127.0.0.1"])
         .args(["-v=3", "--eviction-hard="])
@@ -72,10 +69,6 @@ fn kubelet(directory: &Path, kubeconfig: &Path, endpoint: &str) -> std::process:
         ))
         .arg(flag("root-dir", &directory.join("kubelet")))
         .arg(flag("config", &config))
-        .arg(format!("--container-runtime-endpoint={endpoint}"))
-        .stdin(Stdio::null())
-        .stdout(log.try_clone().unwrap())
-        .stderr(log)
-        .spawn()
-        .unwrap()
+        .arg(format!("--container-runtime-endpoint={endpoint}"));
+    Process::start(&mut command, directory.join("kubelet.log"))
 }

@@ -1,6 +1,6 @@
 //! Tests the kubelet against Pintle's API server and a fake CRI runtime.
 //!
-//! Needs the binary: `cargo build -p pintle`.
+//! Needs the binaries: `cargo build`.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
@@ -30,6 +30,7 @@ mod runtime;
 mod volumes;
 
 use cluster::Cluster;
+use harness::{DEADLINE, wait_until};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,7 +121,7 @@ async fn a_pod_runs_restarts_and_is_deleted() {
     cluster.until_gone().await;
     // As in Kubernetes, the pod is deleted once its containers have stopped, and they are removed afterwards.
     assert!(cluster.runtime.is_stopped());
-    let is_removed = harness::eventually(cluster::TIMEOUT, || cluster.runtime.is_empty());
+    let is_removed = harness::eventually(DEADLINE, || cluster.runtime.is_empty());
     assert!(is_removed);
 }
 
@@ -138,7 +139,7 @@ async fn a_pod_stays_ready_while_its_image_is_replaced() {
     cluster.until(cluster::POD, restarted).await;
     // The watch may time out before it has sent every state.
     let mut states = Vec::new();
-    let is_complete = harness::eventually_async(cluster::TIMEOUT, async || {
+    let is_complete = harness::eventually_async(DEADLINE, async || {
         states = cluster.pods_since(version.as_str().unwrap()).await;
         states.iter().any(restarted)
     });
@@ -159,7 +160,7 @@ async fn a_force_deleted_pod_is_still_stopped() {
     cluster.until_phase("Running").await;
     cluster.delete(&json!({ "gracePeriodSeconds": 0 })).await;
     cluster.until_gone().await;
-    let ended = harness::eventually(cluster::TIMEOUT, || cluster.runtime.is_empty());
+    let ended = harness::eventually(DEADLINE, || cluster.runtime.is_empty());
     assert!(ended);
 }
 
@@ -171,9 +172,7 @@ async fn a_removed_pod_frees_its_resources_immediately() {
     // The runtime blocks on the first pod until the second is created.
     let held = cluster.runtime.block_calls().await;
     cluster.create(&spec).await;
-    assert!(harness::eventually(cluster::TIMEOUT, || {
-        cluster.runtime.sandbox_requests() == 1
-    }));
+    wait_until(|| cluster.runtime.sandbox_requests() == 1);
     cluster.delete(&json!({ "gracePeriodSeconds": 0 })).await;
     cluster.until_gone().await;
     cluster.create(&spec).await;
@@ -189,14 +188,12 @@ async fn a_pod_deleted_during_sandbox_creation_leaks_nothing() {
     let held = cluster.runtime.block_calls().await;
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1" }] });
     cluster.create(&spec).await;
-    assert!(harness::eventually(cluster::TIMEOUT, || {
-        cluster.runtime.sandbox_requests() == 1
-    }));
+    wait_until(|| cluster.runtime.sandbox_requests() == 1);
     cluster.delete(&json!({ "gracePeriodSeconds": 0 })).await;
     cluster.until_gone().await;
     drop(held);
-    let is_created = harness::eventually(cluster::TIMEOUT, || cluster.runtime.created() == 1);
-    let is_ended = harness::eventually(cluster::TIMEOUT, || cluster.runtime.is_empty());
+    let is_created = harness::eventually(DEADLINE, || cluster.runtime.created() == 1);
+    let is_ended = harness::eventually(DEADLINE, || cluster.runtime.is_empty());
     assert!(is_created && is_ended);
 }
 
@@ -267,7 +264,7 @@ async fn a_missing_config_map_is_waited_for() {
     cluster
         .put("/api/v1/namespaces/default/configmaps/settings", &map)
         .await;
-    let changed = harness::eventually(cluster::TIMEOUT, || {
+    let changed = harness::eventually(DEADLINE, || {
         std::fs::read_to_string(&file).is_ok_and(|text| text == "blue")
     });
     assert!(changed);

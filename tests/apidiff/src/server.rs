@@ -1,8 +1,8 @@
 //! Starts an API server on an etcd of its own. Both servers get the same flags and fixtures.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail, ensure};
@@ -28,23 +28,12 @@ const FLAGS: [&str; 12] = [
     "--cert-dir=.",
 ];
 
-/// How long a start may take on a busy machine.
-const START_LIMIT: Duration = Duration::from_secs(300);
-
 /// A running API server. Dropping it kills both processes and removes their files.
 pub(crate) struct Server {
     pub(crate) client: Client,
-    child: Child,
+    process: harness::Process,
     _etcd: harness::Server,
-    directory: tempfile::TempDir,
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // These fail only if the process has exited.
-        drop(self.child.kill());
-        drop(self.child.wait());
-    }
+    _directory: tempfile::TempDir,
 }
 
 impl Server {
@@ -59,10 +48,11 @@ impl Server {
         let pki = pki::ensure(directory.path(), &names, SystemTime::now())?;
         let tokens = format!("{ADMIN},admin,admin,system:masters\n{GUEST},guest,guest\n");
         fs::write(directory.path().join("tokens.csv"), tokens)?;
-        let log = File::create(directory.path().join("log"))?;
         let port = harness::free_port()?;
         let client = Client::new(port, &pki.ca.cert_pem)?;
-        let child = Command::new(std::path::absolute(binary)?)
+        ensure!(binary.is_file(), "failed to find {}", binary.display());
+        let mut command = Command::new(std::path::absolute(binary)?);
+        command
             .args(binary.ends_with("pintle").then_some("kube-apiserver"))
             .args(FLAGS)
             .arg(format!("--secure-port={port}"))
@@ -72,17 +62,12 @@ impl Server {
                 "--tls-private-key-file={}",
                 pki.api_server.key.display()
             ))
-            .current_dir(directory.path())
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .with_context(|| format!("start {}", binary.display()))?;
+            .current_dir(directory.path());
         let mut server = Self {
             client,
-            child,
+            process: harness::Process::start(&mut command, directory.path().join("log")),
             _etcd: etcd,
-            directory,
+            _directory: directory,
         };
         server.wait_for("/readyz").await?;
         server.install_fixtures().await?;
@@ -92,13 +77,10 @@ impl Server {
 
     /// Fails with the end of the log if the process has exited.
     pub(crate) fn check_running(&mut self) -> anyhow::Result<()> {
-        if let Some(status) = self.child.try_wait()? {
-            let log = fs::read_to_string(self.directory.path().join("log"))?;
-            let lines: Vec<&str> = log.lines().collect();
-            bail!(
-                "the API server exited ({status}):\n{}",
-                lines[lines.len().saturating_sub(20)..].join("\n")
-            );
+        if !self.process.is_running() {
+            let status = self.process.wait();
+            let log = harness::tail(&self.process.log());
+            bail!("the API server exited ({status}):\n{log}");
         }
         Ok(())
     }
@@ -113,7 +95,7 @@ impl Server {
             }
             self.check_running()?;
             ensure!(
-                start.elapsed() < START_LIMIT,
+                start.elapsed() < harness::DEADLINE,
                 "GET {path} keeps failing: {response}"
             );
             tokio::time::sleep(Duration::from_millis(200)).await;

@@ -6,7 +6,9 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::Command;
 
-use crate::wrapped::{TIMEOUT, Wrapped};
+use harness::DEADLINE;
+
+use crate::wrapped::Wrapped;
 
 #[test]
 fn the_soft_limit_is_raised_and_reaching_the_hard_one_is_logged_and_passes() {
@@ -37,7 +39,7 @@ fn readiness_is_sent_to_a_path_or_an_abstract_socket() {
         (format!("@{path}"), SocketAddr::from_abstract_name(&path)),
     ] {
         let socket = UnixDatagram::bind_addr(&address.unwrap()).unwrap();
-        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        socket.set_read_timeout(Some(DEADLINE)).unwrap();
         let mut env = Command::new("env");
         env.arg(format!("NOTIFY_SOCKET={name}"));
         let (data, log) = (dir.path().join("data"), dir.path().join("log"));

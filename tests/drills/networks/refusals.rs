@@ -1,9 +1,9 @@
 //! Network settings that `pintle up` refuses, with the cause.
 
-use harness::eventually;
+use harness::machines::Machine;
+use harness::{DEADLINE, eventually};
 
 use super::site::Site;
-use crate::rig::{LIMIT, Machine};
 
 /// Makes the program unusable in the test's mount namespace.
 const HIDE_WIREGUARD_GO: &str = "mount --bind /dev/null $(command -v wireguard-go)";
@@ -60,7 +60,9 @@ fn bad_settings_are_refused_and_leave_nothing_behind() {
 /// What happened instead, unless `pintle up` with these flags fails and names the cause.
 fn missed_refusal(machine: &mut Machine, flags: &str, cause: &str) -> Option<String> {
     machine.spawn(&Vec::from_iter(["up"].into_iter().chain(flags.split(' '))));
-    let is_over = eventually(LIMIT, || !machine.is_running() || machine.has_been_ready());
+    let is_over = eventually(DEADLINE, || {
+        !machine.is_running() || machine.has_been_ready()
+    });
     if is_over && !machine.is_running() && !machine.wait() && machine.log().contains(cause) {
         return None;
     }

@@ -3,10 +3,9 @@
 use std::panic::Location;
 use std::time::{Duration, Instant};
 
+use harness::machines::{IMAGE, Machine, Network};
 use harness::{eventually, netns};
 use serde_json::{Value, json};
-
-use crate::rig::{IMAGE, Machine, Network};
 
 /// The content of every page.
 pub(super) const PAYLOAD: &str = "confidential-pod-payload";

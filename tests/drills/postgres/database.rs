@@ -2,9 +2,8 @@
 
 use std::process::Command;
 
-use harness::{eventually, output};
-
-use crate::rig::{LIMIT, Machine, result};
+use harness::machines::{Machine, result};
+use harness::{DEADLINE, eventually, output};
 
 const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/examples/postgres.yaml");
 /// The rows of one insert.
@@ -39,7 +38,7 @@ impl Database {
         server.kubectl(&format!("create namespace {}", self.namespace));
         let mut apply = self.kubectl(server);
         apply.args(["apply", "--validate=false", "-f", MANIFEST]);
-        result(output(&mut apply, LIMIT).unwrap()).unwrap();
+        result(output(&mut apply, DEADLINE).unwrap()).unwrap();
     }
 
     /// Its claim, as `pintle volume` takes it.
@@ -80,12 +79,12 @@ impl Database {
     pub(super) fn query(&self, server: &Machine, sql: &str) -> Result<String, String> {
         let mut exec = self.kubectl(server);
         exec.args(["exec", "db-0", "-c", "postgres", "--", "psql", "-Atc", sql]);
-        result(output(&mut exec, LIMIT).unwrap())
+        result(output(&mut exec, DEADLINE).unwrap())
     }
 
     fn await_result(&self, server: &Machine, sql: &str, expected: &str) {
         let mut last = Err(String::new());
-        let responds = eventually(LIMIT, || {
+        let responds = eventually(DEADLINE, || {
             last = self.query(server, sql);
             last.is_ok()
         });

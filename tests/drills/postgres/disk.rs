@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use harness::machines::Network;
 use harness::netns;
-
-use crate::rig::Network;
 
 /// Dropping it unmounts it, which frees its loop device. Create it before the machine that uses it.
 pub(super) struct Disk {

@@ -4,14 +4,13 @@ use std::io::{BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use harness::{Cluster, Server};
+use harness::{Cluster, DEADLINE, Server};
 use prost::Message;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::lease_client::LeaseClient;
 use proto::etcdserverpb::watch_request::RequestUnion;
 
 use super::{lead_by_first, options};
-use crate::client::TIMEOUT;
 use crate::{SERIAL, load};
 
 const DATA: u8 = 0;
@@ -63,7 +62,7 @@ impl Burst {
     /// Sends everything, and returns the first `count` responses on `stream`.
     fn exchange<T: Message + Default>(self, endpoint: &str, stream: u32, count: usize) -> Vec<T> {
         let mut socket = TcpStream::connect(endpoint).unwrap();
-        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        socket.set_read_timeout(Some(DEADLINE)).unwrap();
         let mut reader = BufReader::new(socket.try_clone().unwrap());
         // A closed connection shows in what is read.
         let writing = std::thread::spawn(move || drop(socket.write_all(&self.0)));

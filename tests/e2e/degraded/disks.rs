@@ -4,13 +4,13 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use harness::{Cluster, Signal, eventually};
+use harness::{Cluster, Signal, wait_until};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::lease_client::LeaseClient;
 
 use super::{lead_by_first, options, warns};
-use crate::client::{self, TIMEOUT};
+use crate::client;
 use crate::secure::Running;
 use crate::{SERIAL, load};
 
@@ -62,7 +62,7 @@ async fn a_leader_with_a_stalled_disk_gives_up_its_renewals_and_clients() {
     })
     .await;
     let texts = ["closing client listeners", "stalled"];
-    assert!(eventually(TIMEOUT, || warns(&cluster.log(0), &texts)));
+    wait_until(|| warns(&cluster.log(0), &texts));
     harness::signal(&mut strace.0, Signal::TERM).unwrap();
     put_eventually(&cluster, 0).await;
 }
@@ -86,9 +86,9 @@ exec unshare --mount sh -c 'mount -t tmpfs -o size=110m,mode=700 tmpfs "${{2#*=}
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
     options.binary = script;
     let mut cluster = Cluster::start(options).unwrap();
-    assert!(eventually(TIMEOUT, || !accepts_clients(&cluster, 2)));
+    wait_until(|| !accepts_clients(&cluster, 2));
     let texts = ["closing client listeners", "no space left"];
-    assert!(eventually(TIMEOUT, || warns(&cluster.log(2), &texts)));
+    wait_until(|| warns(&cluster.log(2), &texts));
     put_eventually(&cluster, 1).await;
 
     cluster.kill(0);
@@ -103,7 +103,7 @@ exec unshare --mount sh -c 'mount -t tmpfs -o size=110m,mode=700 tmpfs "${{2#*=}
     assert_eq!(client::eventually("a read", read).await.get_ref().count, 1);
 
     cluster.launch(&[0]).unwrap();
-    assert!(eventually(TIMEOUT, || !accepts_clients(&cluster, 2)));
+    wait_until(|| !accepts_clients(&cluster, 2));
     let mut grow = Command::new("nsenter");
     grow.arg(format!("--target={}", cluster.pid(2).unwrap()));
     grow.args(["--mount", "mount", "-o", "remount,size=400m"]);

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
-use harness::{Cluster, eventually, peers};
+use harness::{Cluster, DEADLINE, eventually, peers, wait_until};
 
 use super::{lead_by_first, options, warns};
-use crate::client::{self, TIMEOUT};
+use crate::client;
 use crate::member::{Member, cluster, url};
 use crate::secure::{Running, certificates};
 use crate::{SERIAL, load};
 
 fn eventually_warns(member: &Member, texts: &[&str]) {
-    let found = eventually(TIMEOUT, || warns(&member.log(), texts));
+    let found = eventually(DEADLINE, || warns(&member.log(), texts));
     assert!(found, "{texts:?} is not in\n{}", member.log());
 }
 
@@ -26,7 +26,7 @@ fn a_member_without_a_quorum_is_alive_but_not_ready() {
         let response = harness::get(metrics.trim_start_matches("http://"), path);
         response.map_or(0, |(code, _)| code)
     };
-    assert!(eventually(TIMEOUT, || code("/livez") == 200));
+    wait_until(|| code("/livez") == 200);
     let paths = [
         "/health?serializable=true",
         "/metrics",
@@ -36,7 +36,7 @@ fn a_member_without_a_quorum_is_alive_but_not_ready() {
     assert_eq!(paths.map(code), [200, 200, 503, 503]);
     eventually_warns(&a, &[&peers[1], "refused"]);
     let _b = Member::start(dir.path(), "b", &peers[1], &[&initial]);
-    assert!(eventually(TIMEOUT, || code("/readyz") == 200));
+    wait_until(|| code("/readyz") == 200);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_peer_that_is_etcd_is_named() {
         .arg(format!("--initial-cluster=b={}", peers[1]));
     let _etcd = Running(etcd.spawn().unwrap());
     let address = client.trim_start_matches("http://");
-    assert!(eventually(TIMEOUT, || harness::get(address, "/version").is_ok()));
+    wait_until(|| harness::get(address, "/version").is_ok());
     let initial = format!("--initial-cluster={}", cluster(&["a", "b"], &peers));
     for state in ["existing", "new"] {
         let state = format!("--initial-cluster-state={state}");

@@ -6,9 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use harness::{Cluster, ClusterOptions, eventually, peers};
-
-use crate::client::TIMEOUT;
+use harness::{Cluster, ClusterOptions, DEADLINE, eventually, peers};
 
 /// How long one command may take; etcdctl itself gives up after 5 s.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
@@ -111,7 +109,7 @@ impl Side {
                 self.steps.push(step);
                 return;
             }
-            assert!(start.elapsed() < TIMEOUT, "{step}");
+            assert!(start.elapsed() < DEADLINE, "{step}");
         }
     }
 
@@ -127,14 +125,14 @@ impl Side {
                 return;
             }
             may_be_applied |= step.contains(&UNKNOWN);
-            assert!(start.elapsed() < TIMEOUT, "{step}");
+            assert!(start.elapsed() < DEADLINE, "{step}");
         }
     }
 
     /// Makes `member` the leader.
     pub(crate) fn make_leader(&mut self, member: usize) {
         let target = self.ids[&format!("{{m{member}}}")].clone();
-        let leads = eventually(TIMEOUT, || {
+        let leads = eventually(DEADLINE, || {
             let moved = self.execute(&["move-leader".to_owned(), target.clone()]);
             moved.2.contains("already the leader") || moved.0 == Some(0)
         });
@@ -144,7 +142,7 @@ impl Side {
     /// Waits until all members have applied the whole log and their storage version is current. A new member's lags for
     /// a while.
     pub(crate) fn settle(&self) {
-        let settled = eventually(TIMEOUT, || {
+        let settled = eventually(DEADLINE, || {
             let (_, stdout, _) = self.execute(&words("endpoint status --cluster -w json"));
             let statuses: Vec<serde_json::Value> =
                 serde_json::from_str(&stdout).unwrap_or_default();
@@ -179,7 +177,7 @@ impl Side {
 
     /// Waits for a member's process to exit.
     pub(crate) fn await_exit(&mut self, member: usize) {
-        let ended = eventually(TIMEOUT, || !self.cluster.is_running(member));
+        let ended = eventually(DEADLINE, || !self.cluster.is_running(member));
         assert!(ended, "member {member} was removed, but runs");
         self.kill(member);
     }

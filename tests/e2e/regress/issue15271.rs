@@ -1,6 +1,6 @@
 //! #15271: a watch repeated events after its partitioned member had caught up by a Raft snapshot.
 
-use harness::Held;
+use harness::{DEADLINE, Held};
 
 use super::watch_stream::WatchStream;
 use super::writers::Writers;
@@ -38,7 +38,7 @@ async fn issue_15271_a_watch_does_not_go_back_over_a_snapshot() {
     client::healthy(&cluster, &all).await;
     let has_snapshot = || snapshots_received(&cluster, lagging) > 0;
     assert!(
-        harness::eventually(client::TIMEOUT, has_snapshot),
+        harness::eventually(DEADLINE, has_snapshot),
         "there was no snapshot"
     );
     let newest = revision(&channels[leader]).await;

@@ -1,7 +1,7 @@
 //! #20221: a watch from a future revision on a lagging member got earlier events, when the member caught up by a Raft
 //! snapshot that skipped past the watch's start.
 
-use harness::Held;
+use harness::{DEADLINE, Held};
 
 use super::watch_stream::WatchStream;
 use super::writers::Writers;
@@ -51,7 +51,7 @@ async fn issue_20221_a_future_watch_gets_no_earlier_events() {
     }
     let has_snapshot = || snapshots_received(&cluster, lagging) > 0;
     assert!(
-        harness::eventually(client::TIMEOUT, has_snapshot),
+        harness::eventually(DEADLINE, has_snapshot),
         "there was no snapshot"
     );
     assert!(watch_stream.events[starts.len() - 1].is_empty());

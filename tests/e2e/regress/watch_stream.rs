@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use harness::DEADLINE;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::watch_client::WatchClient;
 use proto::etcdserverpb::watch_request::RequestUnion;
@@ -15,7 +16,6 @@ use tonic::Streaming;
 use tonic::transport::Channel;
 
 use super::writers::PREFIX;
-use crate::client::TIMEOUT;
 
 /// The capacity of the request queue, for creates and some progress requests.
 const REQUESTS: usize = 64;
@@ -109,7 +109,7 @@ impl WatchStream {
 
     /// Reads one response and checks the invariants.
     pub(super) async fn next(&mut self) -> pb::WatchResponse {
-        let message = tokio::time::timeout(TIMEOUT, self.responses.message()).await;
+        let message = tokio::time::timeout(DEADLINE, self.responses.message()).await;
         let message = message.unwrap_or_else(|_| panic!("timed out, {}", self.describe()));
         let response = message.unwrap().expect("the stream is open");
         let revision = response.header.as_ref().unwrap().revision;

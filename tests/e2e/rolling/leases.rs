@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use harness::DEADLINE;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::lease_client::LeaseClient;
 use tokio::task::JoinSet;
@@ -89,7 +90,7 @@ fn share(member: usize) -> std::ops::RangeInclusive<i64> {
 
 async fn grant(channel: Channel, id: i64) {
     let mut lease = LeaseClient::new(channel);
-    let deadline = tokio::time::Instant::now() + client::TIMEOUT;
+    let deadline = tokio::time::Instant::now() + DEADLINE;
     while let Err(status) = lease
         .lease_grant(pb::LeaseGrantRequest { id, ttl: TTL })
         .await

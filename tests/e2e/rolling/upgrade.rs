@@ -4,7 +4,8 @@
 //! between the versions both ways, and each version sends the other a Raft snapshot. [`Traffic`] judges writes, reads
 //! and watches; [`Leases`] judges renewals.
 //!
-//! `PINTLE_RELEASED_BINARY` names the release's `pintle` or `etcd`. Without it, this build stands in for the release.
+//! `PINTLE_RELEASED_BINARY` names the release's `pintle` or `etcd`. The restart test takes the same steps with this
+//! build alone, so it cannot find an incompatibility.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -29,10 +30,22 @@ const LOG_ENTRIES: u64 = 40;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_of_the_last_release_are_upgraded_without_loss() {
+    if let Some(released) = harness::released_binary() {
+        println!("{}", replace_members(&released).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_of_this_build_are_restarted_without_loss() {
+    let this = harness::binary("etcd").unwrap();
+    println!("{}", replace_members(&this).await);
+}
+
+/// Replaces three members of `old` with this build, and returns the summary of the load.
+async fn replace_members(old: &Path) -> String {
     let _serial = SERIAL.lock().await;
     let new = harness::binary("etcd").unwrap();
-    let old = std::env::var_os("PINTLE_RELEASED_BINARY").map_or(new.clone(), PathBuf::from);
-    let mut upgrade = Upgrade::start(&old).await;
+    let mut upgrade = Upgrade::start(old).await;
 
     // One new member.
     upgrade.restart(0, &new).await;
@@ -44,11 +57,11 @@ async fn members_of_the_last_release_are_upgraded_without_loss() {
     upgrade.restart(1, &new).await;
     upgrade.lead(2).await;
     upgrade.lead(1).await;
-    upgrade.catch_up_by_snapshot(2, &old, 1).await;
+    upgrade.catch_up_by_snapshot(2, old, 1).await;
 
     upgrade.restart(2, &new).await;
     upgrade.lead(2).await;
-    println!("{}", upgrade.end().await);
+    upgrade.end().await
 }
 
 /// A cluster under load whose members can run different binaries.

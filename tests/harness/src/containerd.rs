@@ -4,13 +4,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use crate::process::Process;
-use crate::{Error, eventually, image, netns, output};
+use crate::{DEADLINE, Error, image, netns, output};
 
-/// A timeout that allows for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(180);
 /// The CNI configuration from the manual. The kubelet supplies the pod CIDR.
 const NETWORK: &str = include_str!("../../../docs/containerd/pods.conflist");
 /// The sandbox image.
@@ -27,7 +24,7 @@ impl Containerd {
     /// Starts containerd within [`netns::isolate`]. It creates `dir` and keeps all state there.
     ///
     /// # Errors
-    /// [`Error::NotReady`] with the end of its log.
+    /// [`Error::Exited`] or [`Error::NotReady`] with the end of its log.
     pub fn start(dir: &Path) -> Result<Self, Error> {
         // The shims' sockets and the CNI plugins' state have fixed paths.
         netns::script(
@@ -60,14 +57,9 @@ impl Containerd {
         let mut command = Command::new("containerd");
         command.arg("-c").arg(self.dir.join("config.toml"));
         self.process.launch(&mut command)?;
-        if eventually(TIMEOUT, || self.ctr(&["version"]).is_ok()) {
-            return Ok(());
-        }
-        Err(Error::NotReady {
-            command: "containerd".to_owned(),
-            limit: TIMEOUT,
-            log: self.process.log(),
-        })
+        let socket = self.socket();
+        self.process
+            .await_log(DEADLINE, |_| ctr(&socket, &["version"]).is_ok())
     }
 
     /// Kills containerd. Containers keep running.
@@ -95,21 +87,24 @@ impl Containerd {
     /// # Errors
     /// [`Error::Script`] with the output of `ctr`.
     pub fn ctr(&self, arguments: &[&str]) -> Result<String, Error> {
-        let mut command = Command::new("ctr");
-        command.arg("--address").arg(self.socket());
-        command.args(["--namespace", "k8s.io"]).args(arguments);
-        let done = output(&mut command, TIMEOUT)?;
-        match done.status.success() {
-            true => Ok(String::from_utf8_lossy(&done.stdout).into_owned()),
-            false => Err(Error::Script {
-                output: String::from_utf8_lossy(&done.stderr).into_owned(),
-            }),
-        }
+        ctr(&self.socket(), arguments)
     }
 
     fn socket(&self) -> PathBuf {
         self.dir.join("containerd.sock")
     }
+}
+
+fn ctr(socket: &Path, arguments: &[&str]) -> Result<String, Error> {
+    let mut command = Command::new("ctr");
+    command.arg("--address").arg(socket);
+    command.args(["--namespace", "k8s.io"]).args(arguments);
+    let done = output(&mut command, DEADLINE)?;
+    if done.status.success() {
+        return Ok(String::from_utf8_lossy(&done.stdout).into_owned());
+    }
+    let output = String::from_utf8_lossy(&done.stderr).into_owned();
+    Err(Error::Script { output })
 }
 
 /// Keeps all state in `dir`, and disables features that fail inside a container.

@@ -102,3 +102,13 @@ impl Error {
         }
     }
 }
+
+/// Returns the value, or fails the test. Unlike `unwrap`, it keeps the lines of a log apart.
+#[track_caller]
+pub(crate) fn or_fail<T>(result: Result<T, Error>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(ref error @ Error::Io { ref source, .. }) => panic!("{error}: {source}"),
+        Err(error) => panic!("{error}"),
+    }
+}

@@ -2,12 +2,8 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
-use crate::{Error, output};
-
-/// A generous timeout.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{DEADLINE, Error, output};
 
 /// Builds the root file system, the layer and the archive in the working directory. Its arguments are the image name
 /// and the command as JSON.
@@ -55,7 +51,7 @@ pub fn write_web_server(dir: &Path, name: &str, page: &str) -> Result<PathBuf, E
 pub(crate) fn run(script: &str, dir: &Path, arguments: &[&str]) -> Result<(), Error> {
     let mut shell = Command::new("sh");
     shell.args(["-ec", script, "sh"]).args(arguments);
-    let done = output(shell.current_dir(dir), TIMEOUT)?;
+    let done = output(shell.current_dir(dir), DEADLINE)?;
     match done.status.success() {
         true => Ok(()),
         false => Err(Error::Script {

@@ -4,13 +4,13 @@
 use std::fs::File;
 use std::os::fd::AsFd;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use crate::{Error, output};
+use crate::{Error, command, termination};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_netns::*;
@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(900);
 /// `test` in such a process and returns false, and the caller must return.
 ///
 /// # Errors
-/// [`Error::Network`] with the output of the isolated test, if it fails.
+/// [`Error::Network`] with the stdout of the isolated test, if it fails. Its stderr is that of this process.
 pub fn isolate(test: &str) -> Result<bool, Error> {
     if is_isolated() {
         return Ok(true);
@@ -49,6 +49,8 @@ pub fn is_isolated() -> bool {
 /// # Errors
 /// [`Error::Io`] if the program cannot be found.
 pub fn reexec() -> Result<Command, Error> {
+    // This process must outlive the isolated one, which cleans up.
+    termination::defer();
     let program =
         std::env::current_exe().map_err(Error::io("find the running program", "/proc/self/exe"))?;
     let mut command = Command::new("unshare");
@@ -125,7 +127,11 @@ pub fn private_node_paths() -> Result<(), Error> {
 /// # Errors
 /// [`Error::Network`] if one fails.
 pub fn script(lines: &str) -> Result<String, Error> {
-    stdout_of(Command::new("sh").args(["-ec", lines]))
+    stdout_of(
+        Command::new("sh")
+            .args(["-ec", lines])
+            .stderr(Stdio::piped()),
+    )
 }
 
 /// Runs `work` on a thread in a network namespace created by `ip netns add`.
@@ -146,7 +152,7 @@ pub fn within<T: Send + 'static>(
 }
 
 fn stdout_of(command: &mut Command) -> Result<String, Error> {
-    let output = output(command, TIMEOUT)?;
+    let output = command::run(command, TIMEOUT)?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() {
         return Ok(text);

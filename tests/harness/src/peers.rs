@@ -3,7 +3,6 @@
 //! `cargo xtask peers` builds them into `target/peers/bin`; the environment variable
 //! `PINTLE_PEERS_DIR` names another directory.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use crate::{Error, target_dir};
@@ -70,10 +69,7 @@ pub fn kubectls() -> Result<Vec<PathBuf>, Error> {
         .filter(|name| !found.iter().any(|path| path.ends_with(name)))
         .collect();
     if !missing.is_empty() {
-        // Not `eprintln!`, whose output is hidden for a test that passes.
-        let missing = missing.join(", ");
-        writeln!(std::io::stderr(), "SKIPPED, not installed: {missing}")
-            .map_err(Error::io("write to", "stderr"))?;
+        crate::skipped(&format!("not installed: {}", missing.join(", ")));
     }
     Ok(found)
 }

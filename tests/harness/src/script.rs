@@ -13,6 +13,8 @@
 //! >>>
 //! ```
 //!
+//! A retried command must change nothing while it does not match. To wait for a refusal, retry a dry run.
+//!
 //! Runs of spaces compare as one, since column widths depend on their content. One output line is ignored: kubectl's
 //! warning that it has cancelled its own watch, which no server causes or can prevent.
 
@@ -20,10 +22,11 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::eventually;
+use crate::wait::poll;
+use crate::{DEADLINE, Error, output, termination};
 
-/// How long a `$~` command is retried.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(180);
+/// The timeout of one command, which may hold several waits of its own.
+const COMMAND_TIMEOUT: Duration = DEADLINE.saturating_mul(2);
 
 /// What client-go's reflector logs when `kubectl wait` has seen its condition and cancels its own watch, if the reader of
 /// the stream notices that before the reflector does. A watch that the server breaks has another error in this place.
@@ -116,12 +119,12 @@ fn lines_match(expected: &[String], found: &[String]) -> bool {
     found.first().is_some_and(|line| line_matches(first, line)) && lines_match(rest, &found[1..])
 }
 
-/// Runs a script and reports every step whose result does not match.
+/// Runs a script up to the first step that times out or whose result does not match.
 ///
 /// `version` is kubectl's, `1.27` for example. Returns how many commands there were.
 ///
 /// # Errors
-/// The mismatches.
+/// That step, with what it printed.
 pub fn run(
     script: &str,
     dir: &Path,
@@ -129,40 +132,32 @@ pub fn run(
     version: &str,
 ) -> Result<usize, String> {
     let steps = parse(script);
-    let mut mismatches = String::new();
     let supported = |step: &&Step| step.except.as_deref() != Some(version);
     for step in steps.iter().filter(supported) {
         for (name, text) in &step.files {
             std::fs::write(dir.join(name), text).map_err(|error| error.to_string())?;
         }
-        let mut ended = execute(step, dir, environment)?;
-        if step.retry && !step.is_met(&ended) {
-            // A failure of the last attempt is reported below.
-            let _ = eventually(RETRY_TIMEOUT, || match execute(step, dir, environment) {
-                Ok(retry) => {
-                    ended = retry;
-                    step.is_met(&ended)
-                }
-                Err(_) => false,
-            });
-        }
+        let limit = if step.retry { DEADLINE } else { Duration::ZERO };
+        let mut last = Ok(Default::default());
+        // A terminated test gets a mismatch instead of a panic, so that it can run a script to clean up.
+        poll(limit, || {
+            last = execute(step, dir, environment);
+            termination::is_pending() || last.as_ref().map_or(true, |ended| step.is_met(ended))
+        });
+        let ended = last.map_err(|error| format!("line {}: {error}", step.line))?;
         if !step.is_met(&ended) {
             let (found, code) = ended;
-            mismatches += &format!(
+            return Err(format!(
                 "line {}: {}\nexpected ({}):\n{}\nfound ({code}):\n{}\n\n",
                 step.line,
                 step.command,
                 step.code,
                 step.expected.join("\n"),
                 found.join("\n"),
-            );
+            ));
         }
     }
-    if mismatches.is_empty() {
-        Ok(steps.len())
-    } else {
-        Err(mismatches)
-    }
+    Ok(steps.len())
 }
 
 impl Step {
@@ -177,14 +172,14 @@ fn execute(
     step: &Step,
     dir: &Path,
     environment: &[(&str, &str)],
-) -> Result<(Vec<String>, i32), String> {
-    let output = Command::new("sh")
+) -> Result<(Vec<String>, i32), Error> {
+    let mut shell = Command::new("sh");
+    shell
         .arg("-c")
         .arg(format!("{} 2>&1", step.command))
         .current_dir(dir)
-        .envs(environment.iter().copied())
-        .output()
-        .map_err(|error| error.to_string())?;
+        .envs(environment.iter().copied());
+    let output = output(&mut shell, COMMAND_TIMEOUT)?;
     let found = printed(&String::from_utf8_lossy(&output.stdout));
     Ok((found, output.status.code().unwrap_or(-1)))
 }
@@ -237,4 +232,14 @@ fn wildcards_match_anything() {
             "{expected} {found}"
         );
     }
+}
+
+#[test]
+fn a_script_stops_at_its_first_mismatch() {
+    let dir = tempfile::tempdir().unwrap();
+    let script = "$~ echo >> tries; wc -l < tries\n3\n$ echo >> once; echo a\nb\n$ touch later";
+    let mismatch = run(script, dir.path(), &[], "").unwrap_err();
+    assert!(mismatch.starts_with("line 3: "), "{mismatch}");
+    assert_eq!(std::fs::read(dir.path().join("once")).unwrap(), b"\n");
+    assert!(!dir.path().join("later").exists());
 }

@@ -63,12 +63,12 @@ impl Options {
 #[derive(Debug)]
 pub struct Server {
     options: Options,
+    process: Process,
     /// Removed on drop; `None` if the caller supplied the directory.
     _temp: Option<TempDir>,
     dir: PathBuf,
     client: Reserved,
     peer: Reserved,
-    process: Process,
 }
 
 impl Server {

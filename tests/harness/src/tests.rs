@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::{Error, Options, Server, eventually, get, output, tool};
+use crate::{DEADLINE, Error, Options, Process, Server, eventually, get, output, tool, wait_until};
 
 /// Deadlines for a shell that never exits. The second applies if the shell was killed before its first command.
 const LIMITS: [Duration; 2] = [Duration::from_millis(300), Duration::from_secs(20)];
@@ -160,4 +160,44 @@ fn a_missing_tool_error_has_the_install_hint() {
         error.to_string(),
         "`no-such-tool` is not installed: install the moon"
     );
+}
+
+#[test]
+fn a_command_that_times_out_is_killed_with_its_children() {
+    let child = LIMITS.into_iter().find_map(|limit| {
+        let mut shell = Command::new("sh");
+        match output(shell.args(["-c", "sleep 1000 & echo $!; wait"]), limit) {
+            Err(Error::Deadline { output, .. }) => output.trim().parse::<u32>().ok(),
+            other => panic!("{other:?}"),
+        }
+    });
+    // A zombie has no executable either.
+    wait_until(|| fs::read_link(format!("/proc/{}/exe", child.unwrap())).is_err());
+}
+
+#[test]
+#[should_panic(expected = "exited before it was ready")]
+fn waiting_for_a_line_fails_when_the_process_exits() {
+    let dir = TempDir::new().unwrap();
+    Process::start(&mut Command::new("false"), dir.path().join("log")).wait_for_line(&["ready"]);
+}
+
+#[test]
+fn a_terminated_test_prints_its_logs_and_leaves_no_process() {
+    const INSIDE: &str = "PINTLE_TEST_TERMINATED";
+    if std::env::var_os(INSIDE).is_some() {
+        let dir = TempDir::new().unwrap();
+        let server = script(&dir, "echo server $$; kill $PPID; exec sleep 1000");
+        let _server = Process::start(&mut Command::new(server), dir.path().join("log"));
+        wait_until(|| false);
+    }
+    let mut test = Command::new(std::env::current_exe().unwrap());
+    test.args(["a_terminated_test_prints", "--nocapture"]);
+    let done = output(test.env(INSIDE, "1").env("NEXTEST", "1"), DEADLINE).unwrap();
+    let printed = String::from_utf8(done.stderr).unwrap();
+    assert!(printed.contains("the test was terminated"), "{printed}");
+    let pid = printed
+        .lines()
+        .find_map(|line| line.strip_prefix("server "));
+    assert!(!process_runs(pid.unwrap().parse().unwrap()));
 }

@@ -1,5 +1,7 @@
 //! Privilege escalation: users can neither exceed their permissions nor grant more.
 
+use harness::wait_until;
+
 use super::*;
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/work";
@@ -160,7 +162,7 @@ fn impersonation_is_limited_to_the_granted_identities() {
         .client(Some(&fixture.clients.client("joe", &[])));
     let send_request = |headers: &[&str]| joe.send("GET", "/api", headers, b"");
     let may = || send_request(&["Impersonate-User: jane"]).code == 200;
-    assert!(harness::eventually(crate::LIMIT, may));
+    wait_until(may);
     let refused = |what: &str, group: &str, resource: &str| {
         format!(
             "{what} is forbidden: User \"joe\" cannot impersonate resource \"{resource}\" in API group \"{group}\" at the cluster scope"

@@ -1,5 +1,7 @@
 //! The Node authorizer and NodeRestriction: a node can access only its own objects.
 
+use harness::wait_until;
+
 use super::*;
 
 const DENIAL_PREFIX: &str = "User \"system:node:n1\" cannot";
@@ -41,7 +43,7 @@ fn two_nodes() -> (Fixture, Client, [Value; 2]) {
     let own = fixture.cluster.client(Some(&own));
     // Wait until the Node authorizer has seen the pods.
     let is_known = || own.get("/api/v1/namespaces/work/secrets/first").code == 200;
-    assert!(harness::eventually(crate::LIMIT, is_known));
+    wait_until(is_known);
     (fixture, own, pods)
 }
 

@@ -1,5 +1,7 @@
 //! Invalid tokens.
 
+use harness::wait_until;
+
 use super::*;
 use crate::identities::{claims, header, key, seconds, signed, signed_by_secret, unsigned};
 
@@ -130,7 +132,7 @@ fn bound_tokens_expire_with_their_object() {
     let now = json!({"gracePeriodSeconds": 0});
     // As in Kubernetes, authentication reads from a cache that lags the store briefly.
     let ends = |client: &Client| {
-        assert!(harness::eventually(crate::LIMIT, || client.get(OWN).code == 401));
+        wait_until(|| client.get(OWN).code == 401);
         unauthorized(&client.get(OWN));
     };
     allowed(&admin.json("DELETE", "/api/v1/namespaces/work/pods/one", &now));

@@ -1,7 +1,6 @@
 //! The served resources, with a sample object of each kind.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use api::schema::{Gvk, builtin};
 use api::wire;
@@ -158,11 +157,9 @@ fn plain(value: &mut Value) {
 
 /// The sample objects in Kubernetes' Go module, one per kind.
 fn samples() -> PathBuf {
-    let mut command = Command::new(harness::tool("go", "install Go 1.26 or newer").unwrap());
-    command
-        .args(["mod", "download", "-json", "k8s.io/api@v0.37.2"])
-        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("xtask/kinds"));
-    let output = harness::output(&mut command, crate::LIMIT).unwrap();
-    let received: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let mut command = harness::build::go_command("xtask/kinds");
+    command.args(["mod", "download", "-json", "k8s.io/api@v0.37.2"]);
+    let printed = harness::succeed(&mut command, harness::build::TIMEOUT);
+    let received: Value = serde_json::from_str(&printed).unwrap();
     Path::new(received["Dir"].as_str().unwrap()).join("testdata/HEAD")
 }

@@ -1,5 +1,7 @@
 //! HTTP/2 abuse.
 
+use harness::wait_until;
+
 use super::*;
 
 /// The HTTP/2 connection preface, with empty settings.
@@ -108,7 +110,6 @@ fn frame_floods_close_the_connection() {
     let chunks = (0..5000_u32).map(|number| frame(HEADERS, END_HEADERS, 2 * number + 1, &post));
     let _ = send(&mut wire, chunks);
     fixture.serves("streams");
-    assert!(eventually(LIMIT, || fixture.cluster.memory()
-        < fixture.before + GROWTH_MAX));
+    wait_until(|| fixture.cluster.memory() < fixture.before + GROWTH_MAX);
     fixture.finish("floods");
 }

@@ -21,9 +21,6 @@ fn an_unread_list_buffers_only_one_chunk() {
         wire.write(&request).unwrap();
         assert_eq!(wire.reply("POST").unwrap().code, 201);
     }
-    // A list waits only a few seconds for the watch cache.
-    let first = format!("{MAPS}?limit=1");
-    assert!(eventually(LIMIT, || fixture.admin.get(&first).code == 200));
     let with = fixture.cluster.memory();
     let mut held = Vec::new();
     for _ in 0..100 {

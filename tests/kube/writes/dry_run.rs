@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use harness::wait_until;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
@@ -45,7 +46,7 @@ impl Prober<'_> {
             items(&api_services.value()["items"]).count() >= versions.count()
                 && PUBLISHED.iter().all(|path| session.get(path).code == 200)
         };
-        assert!(harness::eventually(crate::LIMIT, is_idle));
+        wait_until(is_idle);
         self.revision = self.store.revision();
     }
 

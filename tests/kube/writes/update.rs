@@ -4,6 +4,7 @@
 //! later. Two rows were not measured: PodCertificateRequest is from upstream's source, and `csinodes/status`, which
 //! 1.34 lacks, follows its resource as all other status subresources do.
 
+use harness::wait_until;
 use serde_json::json;
 
 use super::{Session, named};
@@ -116,7 +117,7 @@ fn create_on_update_needs_permission_to_create() {
     admin.make(&format!("{rbac}/rolebindings"), &binding);
     let jane = admin.with("Impersonate-User: jane");
     let is_bound = || jane.get(&format!("{LEASES}/present")).code == 200;
-    assert!(harness::eventually(crate::LIMIT, is_bound));
+    wait_until(is_bound);
     let reply = jane.json("PUT", &format!("{LEASES}/absent"), &named("absent"));
     assert_eq!(reply.code, 403);
     assert!(

@@ -6,7 +6,7 @@ use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
-use harness::{Signal, netns};
+use harness::{DEADLINE, Signal, netns, wait_until};
 use rustix::process::{Pid, kill_process};
 
 use super::*;
@@ -16,7 +16,7 @@ const NAMES: [&str; 2] = ["pintle-dns", "pintle-gateway"];
 /// A server with an Ingress for `shop.example`.
 fn shop(network: &Network) -> Machine {
     let server = server(network);
-    assert!(eventually(LIMIT, || processes(NAMES[0]).len() == 1));
+    wait_until(|| processes(NAMES[0]).len() == 1);
     assert!(processes(NAMES[1]).is_empty(), "an unused gateway runs");
     apply(
         &server,
@@ -48,7 +48,7 @@ fn status(pid: i32, field: &str) -> String {
 #[track_caller]
 fn await_successors(before: &[Vec<i32>; 2]) {
     let is_new = |(now, before): (&Vec<i32>, &Vec<i32>)| now.len() == 1 && now != before;
-    let is_met = eventually(LIMIT, || {
+    let is_met = eventually(DEADLINE, || {
         NAMES.map(processes).iter().zip(before).all(is_new)
     });
     assert!(is_met, "{before:?} became {:?}", NAMES.map(processes));
@@ -63,7 +63,7 @@ fn look_up(service: &str) -> Result<(), String> {
     }
     query.extend([0, 1, 0, 1]);
     let (socket, mut response) = (UdpSocket::bind("0.0.0.0:0").unwrap(), [0; 512]);
-    socket.set_read_timeout(Some(LIMIT / 4)).unwrap();
+    socket.set_read_timeout(Some(DEADLINE / 4)).unwrap();
     let sent = socket
         .connect("10.96.0.10:53")
         .and_then(|()| socket.send(&query));
@@ -81,7 +81,7 @@ fn fetch_again(address: SocketAddr, kept: &mut Option<TcpStream>) -> std::io::Re
     let mut stream = kept
         .take()
         .map_or_else(|| TcpStream::connect(address), Ok)?;
-    stream.set_read_timeout(Some(LIMIT / 4))?;
+    stream.set_read_timeout(Some(DEADLINE / 4))?;
     stream.write_all(b"GET / HTTP/1.1\r\nHost: shop.example\r\n\r\n")?;
     let (mut response, mut byte) = (String::new(), [0]);
     while !response.ends_with("\r\n\r\nweb\n") {
@@ -140,7 +140,7 @@ fn ten_restarts_and_a_replaced_binary_lose_no_request_and_no_lookup() {
     let await_traffic = || {
         for count in &counts {
             let before = count.load(Relaxed);
-            assert!(eventually(LIMIT, || count.load(Relaxed) > before + 5));
+            wait_until(|| count.load(Relaxed) > before + 5);
         }
     };
     // Both daemons follow the server that runs.
@@ -155,7 +155,7 @@ fn ten_restarts_and_a_replaced_binary_lose_no_request_and_no_lookup() {
         await_response(http, name, "/", "web");
         let is_known = || {
             enter(&namespace);
-            eventually(LIMIT, || look_up(name).is_ok())
+            eventually(DEADLINE, || look_up(name).is_ok())
         };
         assert!(std::thread::scope(|scope| scope
             .spawn(is_known)
@@ -282,8 +282,8 @@ fn the_daemons_have_no_rights_and_log_through_the_server() {
     _ = client.read_to_end(&mut Vec::new());
     server.start(&["up", "--log-level=debug", "--disable=ingress"]);
     let line = "DEBUG gateway::proxy: failed to serve connection";
-    assert!(eventually(LIMIT, || server.log().contains(line)));
-    assert!(eventually(LIMIT, || processes(NAMES[1]).is_empty()));
+    wait_until(|| server.log().contains(line));
+    wait_until(|| processes(NAMES[1]).is_empty());
     assert!(fetch(http, "shop.example", "/").is_err());
 }
 
@@ -309,7 +309,7 @@ fn a_port_keeps_its_owner_while_nothing_runs() {
     );
     let address = "get service other -o jsonpath={.status.loadBalancer.ingress[*].ip}";
     let reboot = |server: &mut Machine| {
-        server.cut_power().unwrap();
+        crate::power::cut(server).unwrap();
         server.start(&["up"]);
     };
     reboot(&mut server);

@@ -1,5 +1,7 @@
 use std::fs;
 
+use harness::{DEADLINE, wait_until};
+
 use super::*;
 
 #[test]
@@ -46,7 +48,7 @@ fn manifests_and_images_are_taken_from_their_directories_and_dns_from_its_config
         "broken.tar",
     ] {
         let is_logged = || server.log().contains(expected);
-        assert!(eventually(LIMIT, is_logged), "{expected}");
+        assert!(eventually(DEADLINE, is_logged), "{expected}");
     }
 
     let resolves = |text: &str| {
@@ -58,7 +60,7 @@ fn manifests_and_images_are_taken_from_their_directories_and_dns_from_its_config
         fs::write(manifests.join("dns.json"), map.to_string()).unwrap();
     };
     configure("192.0.2.7 nas.example");
-    assert!(eventually(LIMIT, || resolves("192.0.2.7")));
+    wait_until(|| resolves("192.0.2.7"));
     configure("nas.example");
     await_event(&server, "is not an IP address");
     assert!(resolves("192.0.2.7"));

@@ -1,5 +1,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use harness::{DEADLINE, wait_until};
+
 use super::*;
 
 #[test]
@@ -79,7 +81,7 @@ fn no_request_fails_during_a_rolling_update_and_route_changes() {
         await_response(http, "route.example", "/", "web-");
         server.kubectl("rollout status deployment web");
         // The grace period is cut short once the gateway has dropped the old pods.
-        assert!(eventually(LIMIT, || (0..20).all(|_| reaches_new_pod())));
+        wait_until(|| (0..20).all(|_| reaches_new_pod()));
         server.kubectl(&format!(
             "delete pods {old_pods} --now --ignore-not-found --wait=false"
         ));
@@ -112,7 +114,7 @@ fn no_request_fails_during_a_rolling_update_and_route_changes() {
 
     server.kubectl("delete ingress,gateway --all");
     assert!(
-        eventually(LIMIT, || fetch(http, "", "/").is_err()),
+        eventually(DEADLINE, || fetch(http, "", "/").is_err()),
         "the port stays open"
     );
 }
@@ -158,11 +160,9 @@ fn an_ingress_written_for_ingress_nginx_is_served_logged_and_counted() {
     await_response(http, "circle.example", "/", " 508 ");
     await_event(&server, "localhost is a loopback");
     let logged = r#""route":"Ingress/default/web""#;
-    assert!(eventually(LIMIT, || server.log().contains(logged)));
+    wait_until(|| server.log().contains(logged));
     let counted = r#"pintle_gateway_requests_total{kind="Ingress",namespace="default",name="web",code="401"}"#;
-    assert!(eventually(LIMIT, || server
-        .kubectl("get --raw /metrics")
-        .contains(counted)));
+    wait_until(|| server.kubectl("get --raw /metrics").contains(counted));
 
     server.kubectl(r#"patch ingress older -n guest --type=json -p [{"op":"replace","path":"/spec/rules/0/host","value":"shop.example"}]"#);
     server.await_kubectl(

@@ -1,5 +1,7 @@
 use std::net::UdpSocket;
 
+use harness::wait_until;
+
 use super::*;
 
 fn balancer(name: &str, port: u16) -> Value {
@@ -58,18 +60,14 @@ fn services_get_the_addresses_of_the_nodes_whose_ports_are_free() {
     server.await_kubectl(&addresses("local"), &node.address.to_string());
     await_response(at(&node, 81), "", "/cgi-bin/client", "10.99.1.254");
     server.await_kubectl(&addresses("restricted"), &both);
-    assert!(eventually(LIMIT, || TcpStream::connect_timeout(
-        &at(&node, 82),
-        Duration::from_secs(1)
-    )
-    .is_err()));
+    wait_until(|| TcpStream::connect_timeout(&at(&node, 82), Duration::from_secs(1)).is_err());
     server.await_kubectl(&addresses("udp"), &both);
     let is_forwarded = || {
         let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
         socket.send_to(b"ping", at(&server, 80)).unwrap();
         endpoint.recv(&mut [0; 16]).is_ok()
     };
-    assert!(eventually(LIMIT, is_forwarded));
+    wait_until(is_forwarded);
 
     await_event(&server, "Port TCP/6443 is unavailable on node server");
     server.await_kubectl(&addresses("api"), &node.address.to_string());

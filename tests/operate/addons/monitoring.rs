@@ -4,6 +4,8 @@
 use std::collections::HashSet;
 use std::ops::RangeInclusive;
 
+use harness::{DEADLINE, wait_until};
+
 use super::*;
 
 const KUBELET: &str = "/api/v1/nodes/node/proxy/metrics";
@@ -15,7 +17,7 @@ const YEAR: f64 = 365.0 * 86400.0;
 #[track_caller]
 fn await_values(server: &Machine, path: &str, expected: &[(&str, RangeInclusive<f64>)]) -> String {
     let (mut page, mut missing) = (String::new(), Vec::new());
-    let is_met = eventually(LIMIT, || {
+    let is_met = eventually(DEADLINE, || {
         page = server
             .try_kubectl(&format!("get --raw {path}"))
             .unwrap_or_else(|error| error);
@@ -89,7 +91,7 @@ fn every_component_has_its_metrics_and_logs_json() {
             .try_kubectl("exec idle -- nslookup -type=a busy.default.svc.cluster.local")
             .is_ok()
     };
-    assert!(eventually(LIMIT, is_resolved));
+    wait_until(is_resolved);
     server
         .try_kubectl("exec idle -- nslookup -type=srv none.default.svc.cluster.local")
         .unwrap_err();
@@ -104,9 +106,11 @@ fn every_component_has_its_metrics_and_logs_json() {
         KUBELET,
         &[("volume_manager_total_volumes projected actual", exactly(1))],
     );
-    assert!(eventually(LIMIT, || !server
-        .kubectl(&format!("get --raw {KUBELET}/probes"))
-        .contains("busy")));
+    wait_until(|| {
+        !server
+            .kubectl(&format!("get --raw {KUBELET}/probes"))
+            .contains("busy")
+    });
     for machine in [&mut node, &mut server] {
         machine.stop();
         // The log also has stdout, whose greeting stays text.
@@ -131,8 +135,8 @@ fn the_single_roles_log_json_up_to_their_last_error() {
     ] {
         let run = |flag: &str| {
             let mut command = std::process::Command::new(harness::binary("pintle").unwrap());
-            crate::rig::result(
-                harness::output(command.args(role.split(' ')).arg(flag), LIMIT).unwrap(),
+            harness::machines::result(
+                harness::output(command.args(role.split(' ')).arg(flag), DEADLINE).unwrap(),
             )
             .unwrap_err()
         };
@@ -228,7 +232,7 @@ fn check_access(server: &Machine, node: &Machine) {
         let mut curl = server.command("curl");
         curl.args(["-sk", "-o/dev/null", "-w%{http_code}", &url]);
         assert_eq!(
-            harness::output(&mut curl, LIMIT).unwrap().stdout,
+            harness::output(&mut curl, DEADLINE).unwrap().stdout,
             status.as_bytes(),
             "{url}"
         );

@@ -1,3 +1,5 @@
+use harness::{DEADLINE, wait_until};
+
 use super::*;
 
 fn policy(name: &str, app: &str, mut spec: Value) -> Value {
@@ -30,7 +32,7 @@ fn policies_hold_across_nodes_through_services_and_from_a_pods_first_packet() {
     };
     let expect = |from: &str, to: &str, is_open: bool| {
         assert!(
-            eventually(LIMIT, || reaches(from, to) == is_open),
+            eventually(DEADLINE, || reaches(from, to) == is_open),
             "{from} to {to}: expected {is_open}"
         );
     };
@@ -67,7 +69,7 @@ fn policies_hold_across_nodes_through_services_and_from_a_pods_first_packet() {
     );
     server.await_kubectl("logs eager", "closed");
     let lookup = "exec eager -- nslookup db.default.svc.cluster.local";
-    assert!(eventually(LIMIT, || server.try_kubectl(lookup).is_ok()));
+    wait_until(|| server.try_kubectl(lookup).is_ok());
     let range = json!({"to": [{"ipBlock": {"cidr": "0.0.0.0/0", "except": ["192.0.2.0/24"]}}], "ports": [{"port": 8000, "endPort": 8080}]});
     apply(
         &server,

@@ -1,9 +1,9 @@
 //! Joined nodes follow their servers' `--disable` for the essential add-ons.
 
-use harness::eventually;
+use harness::machines::{Network, result};
+use harness::{DEADLINE, eventually};
 
 use super::join;
-use crate::rig::{LIMIT, Network, result};
 
 #[test]
 fn a_node_runs_kube_proxy_only_while_its_servers_do() {
@@ -22,7 +22,7 @@ fn a_node_runs_kube_proxy_only_while_its_servers_do() {
 
     server.stop();
     server.start(&["up"]);
-    assert!(eventually(LIMIT, has_rules), "{}", node.log());
+    assert!(eventually(DEADLINE, has_rules), "{}", node.log());
     server.await_kubectl(
         "get nodes -l node-role.kubernetes.io/control-plane -o name",
         "node/server",

@@ -1,3 +1,5 @@
+use harness::DEADLINE;
+
 use super::*;
 
 fn claim(size: &str) -> Value {
@@ -60,7 +62,7 @@ fn assert_refused(machine: &Machine, arguments: &str, advice: &str) {
 fn await_status(machine: &Machine, volume: &str, status: &str) -> String {
     let list = || volume_command(machine, "list -o json").unwrap();
     let mut found = None;
-    let is_met = eventually(LIMIT, || {
+    let is_met = eventually(DEADLINE, || {
         let mut rows = serde_json::from_str::<Vec<Value>>(&list())
             .unwrap()
             .into_iter();
@@ -142,7 +144,7 @@ fn only_an_image_holds_its_limit(server: &Machine, node: &mut Machine) {
             r#"kubelet_volume_stats_used_bytes{{namespace="default",persistentvolumeclaim="{claim}"}} {first_digit}"#
         );
         assert!(
-            eventually(LIMIT, || metrics().contains(&series)),
+            eventually(DEADLINE, || metrics().contains(&series)),
             "{}",
             metrics()
         );

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use harness::eventually;
+use harness::machines::Machine;
+use harness::{DEADLINE, eventually};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use reconcile::{Error, call};
 use serde_json::Value;
 use tokio::runtime::Runtime;
-
-use crate::rig::{LIMIT, Machine};
 
 /// The pause between two requests that wait for a condition.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -45,8 +44,9 @@ impl Api {
         request: impl AsyncFn(&Client) -> Result<T, Error>,
     ) -> T {
         let mut last = None;
-        let succeeded = eventually(LIMIT, || {
-            let attempt = async { call::within(LIMIT / 4, request(&self.clients[server])).await };
+        let succeeded = eventually(DEADLINE, || {
+            let attempt =
+                async { call::within(DEADLINE / 4, request(&self.clients[server])).await };
             let succeeded = last.insert(self.runtime.block_on(attempt)).is_ok();
             if !succeeded {
                 std::thread::sleep(POLL_INTERVAL);
@@ -74,7 +74,7 @@ impl Api {
     /// Waits until an object or a list meets a condition, and returns it.
     pub(super) fn wait_for(&self, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
         let mut last = Value::Null;
-        let is_met = eventually(LIMIT, || {
+        let is_met = eventually(DEADLINE, || {
             last = self.get(path);
             condition(&last) || {
                 std::thread::sleep(POLL_INTERVAL);

@@ -1,11 +1,11 @@
 //! The five machines, joined by tokens.
 
-use harness::eventually;
+use harness::machines::{Machine, Network};
+use harness::{DEADLINE, eventually};
 use reconcile::call::array;
 use serde_json::Value;
 
 use super::api::Api;
-use crate::rig::{LIMIT, Machine, Network};
 
 /// The names and subnets of the machines, servers first.
 const MACHINES: [(&str, u8); 5] = [
@@ -58,7 +58,7 @@ impl Cluster {
     /// The index of the Raft leader, once the two other servers follow it.
     pub(super) fn leader(&self) -> usize {
         let (mut listed, mut leader) = (Ok(String::new()), None);
-        let is_settled = eventually(LIMIT, || {
+        let is_settled = eventually(DEADLINE, || {
             listed = self.machines[0].try_pintle(&["server", "list", "-o", "json"]);
             let text = listed.as_deref().unwrap_or_default();
             let servers: Vec<Value> = serde_json::from_str(text).unwrap_or_default();

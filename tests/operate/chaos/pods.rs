@@ -4,12 +4,12 @@
 use std::fs;
 use std::path::PathBuf;
 
+use harness::machines::IMAGE;
 use reconcile::call::{self, array, text};
 use serde_json::{Value, json};
 
 use super::api::Api;
 use super::cluster::{Cluster, SERVERS};
-use crate::rig::IMAGE;
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const SERVICES: &str = "/api/v1/namespaces/default/services";

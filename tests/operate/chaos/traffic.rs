@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use harness::{eventually, uninterrupted};
+use harness::{DEADLINE, eventually, uninterrupted};
 use parking_lot::Mutex;
 use reconcile::call::{self, Propagation};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
@@ -22,7 +22,6 @@ use serde_json::json;
 use super::api::Api;
 use super::cluster::SERVERS;
 use super::pods::Workloads;
-use crate::rig::LIMIT;
 
 const DNS: (Ipv4Addr, u16) = (Ipv4Addr::new(10, 96, 0, 10), 53);
 const KUBERNETES: (Ipv4Addr, u16) = (Ipv4Addr::new(10, 96, 0, 1), 443);
@@ -73,7 +72,7 @@ impl Traffic {
             let client = Client {
                 name: name.clone(),
                 services,
-                timeout: if is_long { LONG_FORM_TIMEOUT } else { LIMIT },
+                timeout: if is_long { LONG_FORM_TIMEOUT } else { DEADLINE },
                 state: Arc::default(),
             };
             client.state.lock().is_exempt = true;
@@ -107,7 +106,7 @@ impl Traffic {
         });
         api.create(SLICES, &slice);
         let (mut held, mut machines) = (Vec::new(), std::collections::BTreeSet::new());
-        let is_known_to_all = eventually(LIMIT, || {
+        let is_known_to_all = eventually(DEADLINE, || {
             while let Ok((stream, peer)) = silent.accept() {
                 held.push(stream);
                 machines.insert(peer.ip());
@@ -145,7 +144,7 @@ impl Traffic {
             state.missing = if Some(index) == offline { 0 } else { STREAK };
         }
         for client in &self.clients {
-            let is_steady = eventually(LIMIT, || client.lock().missing == 0);
+            let is_steady = eventually(DEADLINE, || client.lock().missing == 0);
             assert!(is_steady, "{}", client.lock().last_error);
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 use kube::Client;
 use parking_lot::Mutex;
 use reconcile::call::{self, text};
@@ -13,7 +13,6 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
 use super::api::Api;
-use crate::rig::LIMIT;
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 /// The time between two writes. A write does not wait for earlier ones, to which a failed server may never respond.
@@ -45,7 +44,7 @@ impl Writer {
     /// Waits for a write that was sent after `since`, to `server` or to any, and returns the time to its response.
     pub(super) fn await_write(&self, since: Instant, server: Option<usize>) -> Duration {
         let mut first = None;
-        let has_resumed = eventually(LIMIT, || {
+        let has_resumed = eventually(DEADLINE, || {
             let writes = self.writes.lock();
             let recent = writes.iter().rev().take_while(|it| it.acknowledged > since);
             let sent =

@@ -6,10 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use harness::{eventually, netns, output};
+use harness::machines::{IMAGE, result};
+use harness::{DEADLINE, netns, output, wait_for};
 use serde_json::{Value, json};
-
-use crate::rig::{IMAGE, LIMIT, result};
 
 /// Dropping it deletes its clusters, whose cgroups would outlive the test's namespaces.
 pub(crate) struct Laptop {
@@ -17,7 +16,7 @@ pub(crate) struct Laptop {
 }
 
 impl Laptop {
-    /// Reruns the calling test in namespaces of its own, as [`crate::rig::Network::isolated`] does. Only its single
+    /// Reruns the calling test in namespaces of its own, as [`harness::machines::Network::isolated`] does. Only its single
     /// commands have a time limit.
     pub(crate) fn isolated() -> Option<Self> {
         if !netns::is_isolated() {
@@ -64,7 +63,7 @@ impl Laptop {
 
     /// Its stdout, or its stderr if it fails.
     pub(crate) fn try_cluster(&self, arguments: &str) -> Result<String, String> {
-        result(output(&mut self.cluster_command(arguments), LIMIT * 2).unwrap())
+        result(output(&mut self.cluster_command(arguments), DEADLINE * 2).unwrap())
     }
 
     pub(crate) fn cluster(&self, arguments: &str) -> String {
@@ -85,7 +84,7 @@ impl Laptop {
 
     pub(crate) fn try_kubectl(&self, arguments: &str) -> Result<String, String> {
         let mut command = self.command(harness::peers::kubectl().unwrap());
-        result(output(command.args(arguments.split(' ')), LIMIT).unwrap())
+        result(output(command.args(arguments.split(' ')), DEADLINE).unwrap())
     }
 
     pub(crate) fn kubectl(&self, arguments: &str) -> String {
@@ -95,12 +94,12 @@ impl Laptop {
 
     /// Repeats a kubectl command until its output has `expected` in it.
     pub(crate) fn await_kubectl(&self, arguments: &str, expected: &str) {
-        let mut last = Err(String::new());
-        let is_met = eventually(LIMIT, || {
-            last = self.try_kubectl(arguments);
-            last.as_ref().is_ok_and(|text| text.contains(expected))
-        });
-        assert!(is_met, "kubectl {arguments}: {last:?}, not {expected:?}");
+        let what = format!("kubectl {arguments} to print {expected:?}");
+        let run = || self.try_kubectl(arguments);
+        wait_for(&what, run, |it| {
+            it.as_ref().is_ok_and(|text| text.contains(expected))
+        })
+        .unwrap();
     }
 
     /// Applies an object in the current context.

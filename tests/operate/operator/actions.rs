@@ -3,13 +3,12 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 
 use super::cluster::{Cluster, joining, role};
 use super::disks::Disk;
 use super::plan::{Action, Command, Manner, NAMES, SERVERS, Start, Step, Undo};
 use super::repair::quoted_commands;
-use crate::rig::LIMIT;
 
 /// The last bytes of the machines' addresses. There are few, so that one machine gets another's former address.
 const ADDRESSES: u8 = 6;
@@ -196,7 +195,7 @@ impl Cluster {
             }
         }
         // From here on, the deletion no longer excuses anything.
-        let is_back = eventually(LIMIT, || self.rows_missing_on_disk(index).is_empty());
+        let is_back = eventually(DEADLINE, || self.rows_missing_on_disk(index).is_empty());
         assert!(is_back, "{volume} has not come back from the trash");
     }
 }

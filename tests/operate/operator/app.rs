@@ -7,10 +7,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use harness::machines::IMAGE;
 use serde_json::{Value, json};
 
 use super::plan::NAMES;
-use crate::rig::IMAGE;
 
 const FIRST_PORT: u16 = 30_000;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);

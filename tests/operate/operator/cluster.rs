@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use harness::eventually;
+use harness::machines::Network;
+use harness::{DEADLINE, eventually};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use reconcile::{Error, call};
@@ -15,7 +16,6 @@ use super::disks::Disk;
 use super::features::Features;
 use super::host::Host;
 use super::plan::SERVERS;
-use crate::rig::{LIMIT, Network};
 
 pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -85,7 +85,7 @@ impl Cluster {
         (0..self.apps.len()).for_each(|index| self.apply_app(index, 0));
         for (app, host) in self.apps.iter_mut().zip(&self.hosts) {
             let has_synced = || app.append(host.machine.address) == Response::Synced;
-            assert!(eventually(LIMIT, has_synced), "{} is silent", app.name);
+            assert!(eventually(DEADLINE, has_synced), "{} is silent", app.name);
             assert!(app.take_empty_start());
         }
     }

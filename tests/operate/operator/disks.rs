@@ -4,9 +4,8 @@
 use std::fs;
 use std::path::PathBuf;
 
+use harness::machines::Machine;
 use harness::netns;
-
-use crate::rig::Machine;
 
 /// Only what is written takes memory.
 const SIZE: &str = "4g";

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use harness::eventually;
+use harness::machines::{IMAGE, Machine, Network};
+use harness::{DEADLINE, eventually};
 use kube::Client;
 use reconcile::call::{self, array, text};
 use serde_json::Value;
 
 use super::cluster::Cluster;
 use super::plan::{NAMES, SERVERS};
-use crate::rig::{IMAGE, LIMIT, Machine, Network};
 
 const VARIABLE: &str = "PINTLE_OPERATOR_FEATURES";
 const FEATURES: [&str; 4] = ["dual", "wireguard", "tunnel", "claims"];
@@ -191,7 +191,7 @@ impl Cluster {
 
     fn await_ok(&self, what: &str, mut attempt: impl FnMut() -> Result<(), String>) {
         let mut last = String::new();
-        let holds = eventually(LIMIT, || attempt().map_err(|error| last = error).is_ok());
+        let holds = eventually(DEADLINE, || attempt().map_err(|error| last = error).is_ok());
         assert!(holds, "{what}: {last}\n{}", self.describe(0));
     }
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use harness::{Signal, eventually};
+use harness::machines::Machine;
+use harness::{DEADLINE, Signal, eventually};
 use serde_json::Value;
 
 use super::disks::{Disk, Disks};
-use crate::rig::{LIMIT, Machine};
 
 /// Scheduled snapshots that a server keeps.
 pub(super) const RETENTION: usize = 2;
@@ -114,7 +114,7 @@ impl Host {
 
     /// Cuts the power, and boots without starting `pintle`.
     pub(super) fn power_cycle(&mut self, absent: Option<Disk>) {
-        self.machine.cut_power().unwrap();
+        crate::power::cut(&mut self.machine).unwrap();
         self.disks.attach_all_but(absent);
         self.snapshots_at_boot = self.list_snapshots();
     }
@@ -155,7 +155,7 @@ impl Host {
     /// The report of `pintle status`, if it exits with 0, or else its problems.
     pub(super) fn status(&self) -> Result<Value, Vec<String>> {
         let mut command = self.machine.command(&self.machine.program);
-        let done = harness::output(command.args(["status", "-o", "json"]), LIMIT).unwrap();
+        let done = harness::output(command.args(["status", "-o", "json"]), DEADLINE).unwrap();
         let Ok(report) = serde_json::from_slice::<Value>(&done.stdout) else {
             return Err(vec![String::from_utf8_lossy(&done.stderr).into_owned()]);
         };
@@ -182,7 +182,7 @@ impl Host {
 impl Drop for Host {
     fn drop(&mut self) {
         // A purge would depend on the state that the steps have left.
-        if let Err(error) = self.machine.cut_power() {
+        if let Err(error) = crate::power::cut(&mut self.machine) {
             println!("failed to turn off {}: {error}", self.machine.name);
         }
         if let Err(error) = sys::mount::unmount_below(self.machine.directory()) {

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use harness::eventually;
+use harness::{DEADLINE, eventually};
 use kube::Client;
 use reconcile::call;
 
@@ -12,7 +12,6 @@ use super::cluster::{CONFIG_MAPS, Cluster};
 use super::disks::Disk;
 use super::host::{Host, RETENTION};
 use super::plan::{NAMES, SERVERS};
-use crate::rig::LIMIT;
 
 const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -44,7 +43,7 @@ impl Cluster {
         grep.args(["-rhoazE", "--exclude-dir=.trash", r"row-[a-z0-9]+-[0-9]+\."]);
         grep.env("LC_ALL", "C");
         let volumes = self.hosts[index].disks.files(Disk::Volumes);
-        let found = harness::output(grep.arg(volumes), LIMIT).unwrap().stdout;
+        let found = harness::output(grep.arg(volumes), DEADLINE).unwrap().stdout;
         self.apps[index].missing_from(&String::from_utf8_lossy(&found))
     }
 
@@ -77,7 +76,7 @@ impl Cluster {
         };
         let apps = &mut self.apps[if index < SERVERS { 0 } else { SERVERS }..];
         let (host, mut silent) = (&self.hosts[index], Vec::from_iter(apps));
-        let holds = eventually(LIMIT, || {
+        let holds = eventually(DEADLINE, || {
             silent.retain_mut(|app| app.append(host.machine.address) == Response::None);
             silent.is_empty() || host.status().is_err() || {
                 std::thread::sleep(STATUS_INTERVAL);

@@ -1,16 +1,15 @@
 //! Waits for a server's problems to be reported.
 
-use harness::eventually;
+use harness::machines::Machine;
+use harness::{DEADLINE, eventually};
 use serde_json::Value;
-
-use crate::rig::{LIMIT, Machine};
 
 /// Waits until `pintle status` lists a problem with this text, or none if the text is empty.
 pub(super) fn await_problem(machine: &Machine, expected: &str) {
     let mut problems = Value::Null;
-    let is_listed = eventually(LIMIT, || {
+    let is_listed = eventually(DEADLINE, || {
         let mut command = machine.command(&machine.program);
-        let done = harness::output(command.args(["status", "-o", "json"]), LIMIT).unwrap();
+        let done = harness::output(command.args(["status", "-o", "json"]), DEADLINE).unwrap();
         problems = serde_json::from_slice::<Value>(&done.stdout).unwrap()["problems"].take();
         done.status.success() == expected.is_empty() && problems.to_string().contains(expected)
     });

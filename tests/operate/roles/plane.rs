@@ -1,13 +1,11 @@
 //! A store and an API server as separate processes on one machine, beside which tests start further roles.
 
 use std::cell::RefCell;
-use std::fs::{self, File};
-use std::process::{Child, Stdio};
+use std::fs;
 use std::time::{Duration, SystemTime};
 
-use harness::{eventually, output};
-
-use crate::rig::{LIMIT, Machine, Network};
+use harness::machines::{Machine, Network};
+use harness::{DEADLINE, Process, output, wait_for, wait_for_ok};
 
 pub(super) const SERVER: &str = "https://127.0.0.1:6443";
 /// The age of the certificates, which are valid for a year: the kubelet's is due for renewal.
@@ -15,9 +13,9 @@ const AGE: Duration = Duration::from_secs(340 * 24 * 60 * 60);
 
 /// The processes of a machine. Its directory has `pki`, and a kubeconfig `NAME.conf` for each component.
 pub(super) struct Plane {
+    running: RefCell<Vec<(String, Process)>>,
     pub(super) machine: Machine,
     pub(super) pki: pki::Pki,
-    running: RefCell<Vec<(String, Child)>>,
 }
 
 impl Plane {
@@ -63,32 +61,29 @@ impl Plane {
              --service-account-signing-key-file=pki/sa.key --enable-bootstrap-token-auth \
              --disable-admission-plugins=ServiceAccount",
         );
-        plane.machine.await_kubectl("get --raw /readyz", "ok");
+        wait_for_ok("the API server", || {
+            for (_, process) in plane.running.borrow_mut().iter_mut() {
+                process.assert_running();
+            }
+            plane.machine.try_kubectl("get --raw /readyz")
+        });
         plane
     }
 
     /// Starts a role; the words of `line` are separated by spaces.
     pub(super) fn spawn(&self, line: &str) {
         let role = line.split(' ').next().unwrap();
-        let log = File::create(self.machine.directory().join(format!("{role}.log"))).unwrap();
+        let log = self.machine.directory().join(format!("{role}.log"));
         let mut command = self.machine.command(&self.machine.program);
-        command
-            .args(line.split_whitespace())
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log);
-        self.running
-            .borrow_mut()
-            .push((role.to_owned(), command.spawn().unwrap()));
+        let process = Process::start(command.args(line.split_whitespace()), log);
+        self.running.borrow_mut().push((role.to_owned(), process));
     }
 
     /// Kills the oldest process of a role.
     pub(super) fn kill(&self, role: &str) {
         let mut running = self.running.borrow_mut();
         let at = running.iter().position(|(name, _)| name == role).unwrap();
-        let (_, mut child) = running.remove(at);
-        child.kill().unwrap();
-        child.wait().unwrap();
+        running.remove(at);
     }
 
     /// A file of the machine's directory; empty if it is missing.
@@ -105,38 +100,15 @@ impl Plane {
         code: u16,
         texts: &[&str],
     ) -> String {
-        let mut last = String::new();
-        let is_met = eventually(LIMIT, || {
+        let fetch = || {
             let mut curl = self.machine.command("curl");
-            curl.args([
-                "--silent",
-                "--insecure",
-                "--write-out",
-                "\n%{http_code}",
-                url,
-            ])
-            .args(options);
-            last = String::from_utf8(output(&mut curl, LIMIT).unwrap().stdout).unwrap();
-            last.ends_with(&format!("\n{code}")) && texts.iter().all(|text| last.contains(text))
-        });
-        let missing: Vec<_> = texts.iter().filter(|text| !last.contains(*text)).collect();
-        assert!(
-            is_met,
-            "{url} {options:?}: expected {code} and {missing:?} in\n{last}"
-        );
-        last
-    }
-}
-
-impl Drop for Plane {
-    fn drop(&mut self) {
-        for (role, mut child) in self.running.take() {
-            // It may have exited.
-            let _ = child.kill();
-            let _ = child.wait();
-            if std::thread::panicking() {
-                println!("== {role}\n{}", self.read(&format!("{role}.log")));
-            }
-        }
+            curl.args(["--silent", "--insecure", "--write-out", "\n%{http_code}"]);
+            let done = output(curl.arg(url).args(options), DEADLINE).unwrap();
+            String::from_utf8(done.stdout).unwrap()
+        };
+        let what = format!("{code} and {texts:?} from {url} {options:?}");
+        wait_for(&what, fetch, |body| {
+            body.ends_with(&format!("\n{code}")) && texts.iter().all(|text| body.contains(text))
+        })
     }
 }

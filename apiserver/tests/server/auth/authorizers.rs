@@ -244,10 +244,7 @@ async fn a_node_may_read_the_secrets_of_a_pod_as_soon_as_it_can_see_the_pod() {
             },
         });
         admin.post(&pods, &pod).await.ok();
-        // A read gives up on a busy watch cache after 3 s.
-        let path = format!("{pods}/{name}");
-        let is_visible = async || admin.get(&path).await.code == 200;
-        crate::support::until("the pod is visible", is_visible).await;
+        admin.get(&format!("{pods}/{name}")).await.ok();
         assert_eq!(get_as("n", &name).await, 404);
         assert_eq!(get_as("other", &name).await, 403);
     };

@@ -1,8 +1,8 @@
 //! The API server under test, with its etcd and its files.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::SystemTime;
@@ -41,7 +41,7 @@ pub(crate) struct ApiServer {
 
 enum Process {
     Thread(watch::Sender<bool>, Option<JoinHandle<Result<(), String>>>),
-    Child(Child),
+    Child(harness::Process),
 }
 
 impl ApiServer {
@@ -109,10 +109,8 @@ impl Environment {
                 let port = harness::free_port().unwrap();
                 arguments.push(format!("--secure-port={port}"));
                 let mut command = Command::new(program);
-                command
-                    .args(arguments)
-                    .stderr(File::create(self.path("log")).unwrap());
-                (Process::Child(command.spawn().unwrap()), port)
+                let child = harness::Process::start(command.args(arguments), self.path("log"));
+                (Process::Child(child), port)
             }
             None => start_thread(arguments).await?,
         };
@@ -122,7 +120,7 @@ impl Environment {
         let mut has_exited = false;
         until("the API server is ready", async || {
             if let Process::Child(child) = &mut process {
-                has_exited = child.try_wait().unwrap().is_some();
+                has_exited = !child.is_running();
             }
             let succeeds = async |path: &str| {
                 let response = client.request(Method::GET, path).send().await;
@@ -215,7 +213,7 @@ impl Drop for Process {
                 stop.send_replace(true);
                 drop(thread.take().map(JoinHandle::join));
             }
-            Self::Child(child) => drop(child.kill().and_then(|()| child.wait())),
+            Self::Child(child) => child.kill(),
         }
     }
 }

@@ -4,11 +4,10 @@
 
 use std::time::{Duration, Instant};
 
+use harness::DEADLINE;
 use kube::Client;
 use reconcile::{Error, call};
 use serde_json::json;
-
-use crate::cluster::TIMEOUT;
 
 /// The interval at which pods are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -21,7 +20,7 @@ pub(crate) async fn run(client: Client, nodes: &[&str]) {
         let object = json!({"apiVersion": "v1", "kind": "Node", "metadata": {
             "name": node, "labels": {"kubernetes.io/os": "linux", "topology.kubernetes.io/zone": format!("z-{node}")}}});
         // `eventually_async` would borrow in a way that a spawned task must not.
-        let registered = tokio::time::timeout(TIMEOUT, async {
+        let registered = tokio::time::timeout(DEADLINE, async {
             while call::create(&client, "/api/v1/nodes", &object)
                 .await
                 .is_err()

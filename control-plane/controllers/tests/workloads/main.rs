@@ -4,10 +4,6 @@
 //! Needs the binary: `cargo build -p pintle`, and kubectl on the path. `roles` needs root.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
-#![allow(
-    clippy::print_stdout,
-    reason = "the log of a server is for people to read"
-)]
 
 mod budgets;
 mod claims;
@@ -36,7 +32,7 @@ async fn workloads_are_reconciled() {
     tokens::follow_their_accounts(&cluster).await;
     scenarios(&cluster).await;
     // A controller that panics is restarted, so only the log shows it.
-    assert!(!cluster.processes.log("up").contains("panicked"));
+    assert!(!cluster.plane.as_ref().unwrap().log().contains("panicked"));
 }
 
 async fn scenarios(cluster: &Cluster) {

@@ -2,16 +2,17 @@
 //!
 //! `PINTLE_KUBE_APISERVER=/path/to/kube-apiserver` runs the test against that program instead of ours.
 
+use std::collections::HashMap;
 use std::path::Path;
 use std::process::Command;
 use std::time::SystemTime;
 
-use harness::{eventually_async, netns};
+use harness::{DEADLINE, Process, eventually_async, netns};
 use kube::config::Kubeconfig;
 use reconcile::call;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Processes, TIMEOUT};
+use crate::cluster::{Cluster, connect};
 
 /// A stalled disk must not cost a role its leadership, which would end it.
 const LONG_LEASE: [&str; 2] = [
@@ -31,14 +32,15 @@ async fn no_request_of_a_separate_role_is_forbidden() {
         return;
     }
     netns::machine().unwrap();
-    let (processes, _store) = start().await;
-    let cluster = Cluster::attach(processes).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (processes, _store) = start(directory.path()).await;
+    let cluster = Cluster::attach(directory.path().join("admin.kubeconfig")).await;
     tokio::join!(namespace(&cluster), crate::scenarios(&cluster));
     orphans(&cluster).await;
     autoscaler(&cluster).await;
 
     let forbidden = |name: &str| -> Vec<String> {
-        let log = cluster.processes.log(name);
+        let log = processes[name].log();
         let lines = log.lines().filter(|line| line.contains("forbidden"));
         let lines = lines.filter(|line| !NOT_RBAC.iter().any(|text| line.contains(text)));
         lines.map(str::to_owned).collect()
@@ -51,12 +53,10 @@ async fn no_request_of_a_separate_role_is_forbidden() {
         let is_warning = |line: &String| line.contains("WARN") && line.contains("failed to");
         forbidden("impostor").iter().any(is_warning)
     };
-    assert!(eventually_async(TIMEOUT, warns).await);
+    assert!(eventually_async(DEADLINE, warns).await);
 }
 
-async fn start() -> (Processes, harness::Server) {
-    let mut processes = Processes::new();
-    let data = processes.directory().join("data");
+async fn start(data: &Path) -> (HashMap<&'static str, Process>, harness::Server) {
     let names = pki::Names {
         node: "test".to_owned(),
         host: "test".to_owned(),
@@ -113,16 +113,21 @@ async fn start() -> (Processes, harness::Server) {
             "service-account-signing-key-file",
             &pki.service_account.private,
         ));
-    processes.spawn("kube-apiserver", &mut api);
+    let mut api = Process::start(&mut api, data.join("kube-apiserver"));
     kubeconfig("admin", &pki.admin, None);
     // Until then the bootstrap roles may be missing.
-    let admin = processes.admin().await;
+    let admin = connect(&data.join("admin.kubeconfig")).await;
     let is_ready = async || {
+        api.assert_running();
         let request = http::Request::get("/readyz").body(Vec::new()).unwrap();
         admin.request_text(request).await.is_ok()
     };
-    assert!(eventually_async(TIMEOUT, is_ready).await);
+    assert!(eventually_async(DEADLINE, is_ready).await);
 
+    let mut processes = HashMap::from([("kube-apiserver", api)]);
+    let mut spawn = |name: &'static str, command: &mut Command| {
+        processes.insert(name, Process::start(command, data.join(name)));
+    };
     // At this verbosity every error response is logged, also one that a controller ignores.
     let mut manager = role("kube-controller-manager");
     manager
@@ -137,9 +142,9 @@ async fn start() -> (Processes, harness::Server) {
         .arg(file("root-ca-file", &pki.ca.cert))
         .arg(file("cluster-signing-cert-file", &pki.ca.cert))
         .arg(file("cluster-signing-key-file", &pki.ca.key));
-    processes.spawn("kube-controller-manager", &mut manager);
+    spawn("kube-controller-manager", &mut manager);
     let scheduler = kubeconfig("scheduler", &pki.scheduler, None);
-    processes.spawn(
+    spawn(
         "kube-scheduler",
         role("kube-scheduler")
             .args([scheduler.as_str(), "--v=3"])
@@ -147,8 +152,8 @@ async fn start() -> (Processes, harness::Server) {
     );
     let proxy = kubeconfig("proxy", &pki.admin, Some("system:kube-proxy"));
     let flags = [proxy.as_str(), "--v=3", "--hostname-override=a"];
-    processes.spawn("kube-proxy", role("kube-proxy").args(flags));
-    processes.spawn(
+    spawn("kube-proxy", role("kube-proxy").args(flags));
+    spawn(
         "impostor",
         role("kube-scheduler").args([proxy.as_str(), "--v=3"]),
     );

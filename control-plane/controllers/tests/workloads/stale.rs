@@ -7,7 +7,7 @@ use controllers::shared_informers::SharedInformers;
 use controllers::stateful_set::StatefulSets;
 use controllers::volume_binder::VolumeBinder;
 use controllers::volume_protection::ClaimProtection;
-use harness::eventually_async;
+use harness::{DEADLINE, eventually_async};
 use http::{Method, Request, Response};
 use kube::Client;
 use kube::client::Body;
@@ -15,8 +15,6 @@ use parking_lot::Mutex;
 use reconcile::Controller;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
-
-use crate::cluster::TIMEOUT;
 
 const CLAIM: &str = "/api/v1/namespaces/n/persistentvolumeclaims/data-s-0";
 const VOLUME: &str = "/api/v1/persistentvolumes/v";
@@ -70,7 +68,7 @@ async fn writes(
             .filter(|it| it.1 == live_path)
             .count()
     };
-    let has_decided = eventually_async(TIMEOUT, async || reads() >= 2 || !written().is_empty());
+    let has_decided = eventually_async(DEADLINE, async || reads() >= 2 || !written().is_empty());
     tokio::select! {
         ended = controller.run(Client::new(service, "n"), CancellationToken::new()) => panic!("{ended:?}"),
         has_decided = has_decided => assert!(has_decided, "{:?}", requests.lock()),

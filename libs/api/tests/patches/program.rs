@@ -1,23 +1,13 @@
 //! Builds and runs the program that makes the cases.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
 
 use serde::de::DeserializeOwned;
 
-/// The program, built once per run of the tests.
-static BINARY: LazyLock<PathBuf> = LazyLock::new(|| {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/interop/go/patches");
-    let binary = Path::new(env!("CARGO_TARGET_TMPDIR")).join("patches");
-    let mut go = Command::new("go");
-    go.current_dir(source)
-        .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
-        .arg(&binary)
-        .arg(".");
-    output(&mut go);
-    binary
-});
+/// The program, built once per process.
+static BINARY: LazyLock<PathBuf> = LazyLock::new(|| harness::build::go("tests/interop/go/patches"));
 
 /// Generates `count` cases of one category, or `PINTLE_PATCH_CASES`.
 pub(crate) fn cases<T: DeserializeOwned>(sort: &str, count: usize) -> Vec<T> {
@@ -45,7 +35,7 @@ pub(crate) fn cases<T: DeserializeOwned>(sort: &str, count: usize) -> Vec<T> {
 fn output(command: &mut Command) -> Vec<u8> {
     let done = command
         .output()
-        .unwrap_or_else(|error| panic!("{command:?}: {error}; install Go 1.26 or newer"));
+        .unwrap_or_else(|error| panic!("{command:?}: {error}"));
     let errors = String::from_utf8_lossy(&done.stderr);
     assert!(done.status.success(), "{command:?} failed:\n{errors}");
     done.stdout

@@ -1,25 +1,17 @@
 //! Builds and runs the program that makes the cases.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
 
 use serde::de::DeserializeOwned;
 
-/// The program, built once per run of the tests.
+/// The program, built once per process.
 static BINARY: LazyLock<PathBuf> = LazyLock::new(|| {
     if let Some(binary) = std::env::var_os("PINTLE_VALIDATION_PROGRAM") {
         return binary.into();
     }
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/interop/go/validation");
-    let binary = Path::new(env!("CARGO_TARGET_TMPDIR")).join("validation");
-    let mut go = Command::new("go");
-    go.current_dir(source)
-        .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
-        .arg(&binary)
-        .arg(".");
-    output(&mut go);
-    binary
+    harness::build::go("tests/interop/go/validation")
 });
 
 /// Generates the given number of cases per kind, or `PINTLE_VALIDATION_CASES`.
@@ -54,7 +46,7 @@ pub(crate) fn types() -> String {
 fn output(command: &mut Command) -> Vec<u8> {
     let done = command
         .output()
-        .unwrap_or_else(|error| panic!("{command:?}: {error}; install Go 1.26 or newer"));
+        .unwrap_or_else(|error| panic!("{command:?}: {error}"));
     let errors = String::from_utf8_lossy(&done.stderr);
     assert!(done.status.success(), "{command:?} failed:\n{errors}");
     done.stdout

@@ -7,21 +7,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value as Json;
 
-static BINARY: LazyLock<PathBuf> = LazyLock::new(|| {
-    let binary = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cel");
-    let mut go = Command::new("go");
-    go.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/interop/go/cel"));
-    let built = go
-        .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
-        .arg(&binary)
-        .arg(".")
-        .status();
-    assert!(
-        built.expect("start go").success(),
-        "failed to build the oracle"
-    );
-    binary
-});
+static BINARY: LazyLock<PathBuf> = LazyLock::new(|| harness::build::go("tests/interop/go/cel"));
 
 /// For each request, the distinct outcomes in Kubernetes.
 pub(crate) fn ask(requests: &[Json]) -> Vec<Vec<String>> {

@@ -21,7 +21,7 @@ type Variable = (String, Vec<&'static str>, Option<String>);
 #[test]
 fn conformance_tests_pass() {
     let Some(directory) = std::env::var_os("PINTLE_CEL_SPEC") else {
-        return say("SKIPPED: set PINTLE_CEL_SPEC to cel-spec's tests/simple/testdata\n");
+        return harness::skipped("PINTLE_CEL_SPEC is not set to cel-spec's tests/simple/testdata");
     };
     let paths = std::fs::read_dir(directory)
         .expect("list the tests")

@@ -8,11 +8,11 @@ mod runtime;
 
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
+use harness::{ControlPlane, DEADLINE};
 use http_body_util::{BodyExt as _, Empty};
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -26,9 +26,6 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
-
-/// A generous timeout for every wait.
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A pod source with a single pod.
 struct SinglePod(Arc<Pod>);
@@ -48,8 +45,7 @@ impl Pods for SinglePod {
 
 /// A single-node cluster, which stops when dropped.
 struct Cluster {
-    up: Child,
-    directory: tempfile::TempDir,
+    plane: ControlPlane,
     client: Client,
     stop: CancellationToken,
     /// The kubelet's address.
@@ -60,38 +56,17 @@ struct Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         self.stop.cancel();
-        let _ = self.up.kill();
-        let _ = self.up.wait();
     }
 }
 
 async fn start() -> Cluster {
-    let directory = tempfile::tempdir().unwrap();
-    let data = directory.path().join("data");
-    let up = Command::new(harness::binary("pintle").unwrap())
-        .args([
-            "up",
-            "--no-node",
-            "--api-port=0",
-            "--store-port=0",
-            "--data-dir",
-        ])
-        .arg(&data)
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    let path = data.join("admin.kubeconfig");
-    assert!(
-        harness::eventually(TIMEOUT, || path.exists()),
-        "the cluster does not come up"
-    );
-    let config = Kubeconfig::read_from(&path).unwrap();
+    let plane = ControlPlane::start(&["--disable=gateway-api"]);
+    let config = Kubeconfig::read_from(plane.kubeconfig()).unwrap();
     let config = Config::from_custom_kubeconfig(config, &KubeConfigOptions::default()).await;
     let client = Client::try_from(config.unwrap()).unwrap();
     let account = "/api/v1/namespaces/default/serviceaccounts/default";
     let exists = async || call::get(&client, account).await.is_ok();
-    assert!(harness::eventually_async(TIMEOUT, exists).await);
+    assert!(harness::eventually_async(DEADLINE, exists).await);
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let health = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -114,7 +89,7 @@ async fn start() -> Cluster {
     let pod = call::get(&client, &format!("{pods}/web")).await.unwrap();
     let pod: Pod = serde_json::from_value(pod).unwrap();
 
-    let pki = data.join("pki");
+    let pki = plane.data_dir().join("pki");
     let settings = Settings {
         node: "n".to_owned(),
         listener,
@@ -126,13 +101,13 @@ async fn start() -> Cluster {
         },
         client_authorities: std::fs::read_to_string(pki.join("ca.crt")).unwrap(),
         anonymous: false,
-        pod_logs: directory.path().to_owned(),
-        system_logs: directory.path().to_owned(),
-        root: directory.path().to_owned(),
+        pod_logs: plane.dir().to_owned(),
+        system_logs: plane.dir().to_owned(),
+        root: plane.dir().to_owned(),
         config: json!({"kind": "KubeletConfiguration"}),
     };
     let uid = pod.metadata.uid.clone().unwrap();
-    let channel = runtime::start(directory.path().join("c.log"), uid).await;
+    let channel = runtime::start(plane.dir().join("c.log"), uid).await;
     let stop = CancellationToken::new();
     let serving = serve(
         settings,
@@ -143,8 +118,7 @@ async fn start() -> Cluster {
     );
     tokio::spawn(async move { serving.await.unwrap() });
     Cluster {
-        up,
-        directory,
+        plane,
         client,
         stop,
         kubelet: address.to_string(),
@@ -163,7 +137,7 @@ async fn patch(client: &Client, path: &str, change: serde_json::Value) {
 impl Cluster {
     fn kubectl(&self) -> Command {
         let mut command = Command::new(harness::peers::kubectl().unwrap());
-        let config = self.directory.path().join("data/admin.kubeconfig");
+        let config = self.plane.kubeconfig();
         command.arg("--kubeconfig").arg(config);
         command
     }
@@ -214,7 +188,7 @@ fn log(path: &Path, text: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_reaches_containers_through_the_kubelet() {
     let cluster = start().await;
-    let directory = cluster.directory.path();
+    let directory = cluster.plane.dir();
     let path = directory.join("c.log");
     log(&path, "hello");
 
@@ -360,7 +334,7 @@ async fn endpoints_require_authorization() {
         let reviewed = call::create(&cluster.client, reviews, &review).await;
         reviewed.unwrap()["status"]["allowed"] == true
     };
-    assert!(harness::eventually_async(TIMEOUT, is_allowed).await);
+    assert!(harness::eventually_async(DEADLINE, is_allowed).await);
     let (metrics, other) = (token("metrics").await, token("other").await);
     let get = async |path: &str, token: &str| {
         let settings = tls::Settings::default();

@@ -5,13 +5,14 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use harness::wait_until;
 use jiff::{SignedDuration, Timestamp};
 use rcgen::{
     CertificateParams, CertificateSigningRequestParams, Issuer, KeyPair, PublicKeyData as _,
 };
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, POD, TIMEOUT};
+use crate::cluster::{Cluster, POD};
 
 const BUNDLES: &str = "/apis/certificates.k8s.io/v1/clustertrustbundles";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests";
@@ -46,7 +47,7 @@ async fn delete_pod(cluster: &Cluster) {
     let config = cluster.runtime.config("a");
     cluster.delete(&json!({})).await;
     let is_gone = || !Path::new(&config.mounts[0].host_path).exists();
-    assert!(harness::eventually(TIMEOUT, is_gone));
+    wait_until(is_gone);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,7 +66,7 @@ async fn a_trust_bundle_is_projected_and_updated() {
     cluster
         .patch(&format!("{BUNDLES}/roots"), &bundle(&second))
         .await;
-    assert!(harness::eventually(TIMEOUT, || read(&cluster, "ca.pem") == second));
+    wait_until(|| read(&cluster, "ca.pem") == second);
     delete_pod(&cluster).await;
 }
 
@@ -129,7 +130,7 @@ async fn issue(cluster: &Cluster) {
 
     cluster.until_phase("Running").await;
     let has_chain = || read(cluster, "bundle.pem").ends_with(&chain);
-    assert!(harness::eventually(TIMEOUT, has_chain));
+    wait_until(has_chain);
     let bundle = read(cluster, "bundle.pem");
     let key = KeyPair::from_pem(bundle.strip_suffix(&chain).unwrap()).unwrap();
     assert_eq!(key.der_bytes(), stub.public_key.der_bytes());

@@ -1,9 +1,6 @@
 //! A test cluster: a store, an API server, a fake runtime and an in-process kubelet.
 
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
-
-use harness::{Options, Server, eventually_async};
+use harness::wait_for_async;
 use kube::{Client, Config};
 use reconcile::call;
 use serde_json::{Value, json};
@@ -11,27 +8,22 @@ use tokio_util::sync::CancellationToken;
 
 use crate::runtime::Runtime;
 
-/// A generous timeout for every wait.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 /// The API path of the test pod.
 pub(crate) const POD: &str = "/api/v1/namespaces/default/pods/web";
 
 pub(crate) struct Cluster {
-    api: Child,
+    _api: harness::ApiServer,
     pub(crate) client: Client,
     pub(crate) runtime: Runtime,
     config: kubelet::Config,
     stop: CancellationToken,
     kubelet: tokio::task::JoinHandle<()>,
     _directory: tempfile::TempDir,
-    _store: Server,
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
         self.stop.cancel();
-        let _ = self.api.kill();
-        let _ = self.api.wait();
     }
 }
 
@@ -43,39 +35,17 @@ impl Cluster {
 
     /// The same with these flags for the kubelet, separated by spaces.
     pub(crate) async fn with_flags(flags: &str) -> Self {
-        let binary = harness::binary("pintle").unwrap();
         let directory = tempfile::tempdir().unwrap();
-        // The binary selects its role by the name it is invoked with.
-        let etcd = directory.path().join("etcd");
-        std::os::unix::fs::symlink(&binary, &etcd).unwrap();
-        let store = Server::start_with(Options::new(etcd)).unwrap();
-        let port = harness::free_port().unwrap();
-        let tokens = directory.path().join("tokens.csv");
-        std::fs::write(&tokens, "admin,admin,1\n").unwrap();
         let key = directory.path().join("sa.key");
         std::fs::write(&key, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
-        let api = Command::new(binary)
-            .arg("kube-apiserver")
-            .arg(format!("--etcd-servers={}", store.client_url()))
-            .arg(format!("--secure-port={port}"))
-            .arg("--bind-address=127.0.0.1")
-            .arg(format!("--token-auth-file={}", tokens.display()))
-            .arg(format!("--cert-dir={}", directory.path().display()))
-            .arg(format!("--service-account-key-file={}", key.display()))
-            .arg(format!(
-                "--service-account-signing-key-file={}",
-                key.display()
-            ))
-            .args([
-                "--service-account-issuer=https://test",
-                "--authorization-mode=AlwaysAllow",
-                "--disable-admission-plugins=ServiceAccount",
-            ])
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let mut config = Config::new(format!("https://127.0.0.1:{port}").parse().unwrap());
+        let api_flags = [
+            "--service-account-issuer=https://test",
+            &format!("--service-account-key-file={}", key.display()),
+            &format!("--service-account-signing-key-file={}", key.display()),
+            "--disable-admission-plugins=ServiceAccount",
+        ];
+        let api = harness::ApiServer::standalone(directory.path(), &api_flags);
+        let mut config = Config::new(api.url().parse().unwrap());
         config.accept_invalid_certs = true;
         config.auth_info.token = Some("admin".to_owned().into());
         let client = Client::try_from(config).unwrap();
@@ -95,14 +65,13 @@ impl Cluster {
         settings.node_ips = vec!["192.0.2.1".parse().unwrap()];
         let (stop, kubelet) = launch(&config, &client);
         let cluster = Self {
-            api,
+            _api: api,
             client,
             runtime,
             config,
             stop,
             kubelet,
             _directory: directory,
-            _store: store,
         };
         cluster.until("/api/v1/namespaces/default", |_| true).await;
         cluster
@@ -159,19 +128,9 @@ impl Cluster {
 
     /// Waits until an object exists and satisfies the predicate.
     pub(crate) async fn until(&self, path: &str, predicate: impl Fn(&Value) -> bool) -> Value {
-        let last = std::sync::Mutex::new(Value::Null);
-        let right = eventually_async(TIMEOUT, async || {
-            let Ok(object) = call::get(&self.client, path).await else {
-                return false;
-            };
-            let right = predicate(&object);
-            *last.lock().unwrap() = object;
-            right
-        });
-        let right = right.await;
-        let last = last.into_inner().unwrap();
-        assert!(right, "{path}: {last:#}");
-        last
+        let get = async || call::get(&self.client, path).await;
+        let found = wait_for_async(path, get, |found| found.as_ref().is_ok_and(&predicate));
+        found.await.unwrap()
     }
 
     /// The states of the pods since a resource version.
@@ -197,11 +156,11 @@ impl Cluster {
     }
 
     pub(crate) async fn until_gone(&self) {
-        let gone = eventually_async(TIMEOUT, async || {
-            let found = call::get(&self.client, POD).await;
-            found.is_err_and(|error| error.is_not_found())
+        let get = async || call::get(&self.client, POD).await;
+        let gone = wait_for_async(POD, get, |found| {
+            found.as_ref().is_err_and(|error| error.is_not_found())
         });
-        assert!(gone.await);
+        gone.await.unwrap_err();
     }
 }
 

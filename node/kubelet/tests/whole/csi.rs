@@ -7,11 +7,12 @@ use std::path::Path;
 use csiapi::v1::node_service_capability::rpc::Type;
 use csiapi::v1::volume_capability::access_mode::Mode;
 use csiapi::v1::volume_capability::{AccessType, MountVolume};
+use harness::wait_until;
 use reconcile::call;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::cluster::{Cluster, POD, TIMEOUT};
+use crate::cluster::{Cluster, POD};
 use crate::csi_driver::{Driver, NAME};
 
 const DEFAULT: &str = "/api/v1/namespaces/default";
@@ -248,7 +249,7 @@ async fn a_restarted_kubelet_releases_the_block_volume_of_a_deleted_pod() {
     cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
     cluster.start_kubelet();
     let directory = cluster.root_dir().join("pods").join(uid);
-    assert!(harness::eventually(TIMEOUT, || !directory.exists()));
+    wait_until(|| !directory.exists());
     assert_eq!(
         driver.state().calls,
         ["stage", "publish", "unpublish", "unstage"]
@@ -359,6 +360,6 @@ async fn a_broken_driver_fails_only_its_own_pods() {
     driver.state().lies = false;
     // A shorter grace period wakes the worker before its retry.
     cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
-    assert!(harness::eventually(TIMEOUT, || !target.exists()));
+    wait_until(|| !target.exists());
     assert!(driver.data.join("file").exists());
 }

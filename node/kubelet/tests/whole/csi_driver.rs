@@ -14,11 +14,10 @@ use csiapi::v1::node_server::{Node, NodeServer};
 use csiapi::v1::node_service_capability::{Rpc, rpc::Type};
 use csiapi::v1::volume_capability::AccessType;
 use csiapi::v1::{self as csi, NodePublishVolumeRequest, NodeStageVolumeRequest};
+use harness::DEADLINE;
 use tokio::net::UnixListener;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::{Request, Response, Status};
-
-use crate::cluster::TIMEOUT;
 
 pub(crate) const NAME: &str = "csi.example";
 
@@ -80,7 +79,7 @@ impl Driver {
     }
 
     pub(crate) fn until(&self, predicate: impl Fn(&State) -> bool) {
-        let predicate = harness::eventually(TIMEOUT, || predicate(&self.state()));
+        let predicate = harness::eventually(DEADLINE, || predicate(&self.state()));
         assert!(predicate, "{:?}", self.state().calls);
     }
 

@@ -1,9 +1,10 @@
 //! Probes, restarts and termination when something goes wrong.
 
+use harness::{DEADLINE, wait_until};
 use serde_json::{Value, json};
 use tonic::Status;
 
-use crate::cluster::{Cluster, POD, TIMEOUT};
+use crate::cluster::{Cluster, POD};
 
 fn probe(command: &str) -> Value {
     json!({"exec": {"command": [command]}, "periodSeconds": 1, "failureThreshold": 1})
@@ -43,7 +44,7 @@ fn wait_for_calls(cluster: &Cluster, call: &str, count: usize) {
             >= count
     };
     assert!(
-        harness::eventually(TIMEOUT, is_reached),
+        harness::eventually(DEADLINE, is_reached),
         "{:?}",
         cluster.runtime.calls()
     );
@@ -112,10 +113,7 @@ async fn a_new_image_restarts_a_container_whatever_its_policy_and_old_logs_are_r
         cluster.patch(POD, &json!({"spec": pod["spec"]})).await;
         cluster.until(POD, runs("a", restarts)).await;
     }
-    assert!(harness::eventually(TIMEOUT, || files
-        .each_ref()
-        .map(|it| it.exists())
-        == [false, false, true]));
+    wait_until(|| files.each_ref().map(|it| it.exists()) == [false, false, true]);
     assert!(!std::fs::exists(message).unwrap());
 }
 

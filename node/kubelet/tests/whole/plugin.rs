@@ -7,13 +7,12 @@ use std::sync::{Arc, Mutex};
 use deviceplugin::device_plugin_server::{DevicePlugin, DevicePluginServer};
 use deviceplugin::registration_client::RegistrationClient;
 use deviceplugin::*;
+use harness::DEADLINE;
 use tokio::net::UnixListener;
 use tokio::sync::watch;
 use tokio_stream::wrappers::{UnixListenerStream, WatchStream};
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{Request, Response, Status};
-
-use crate::cluster::TIMEOUT;
 
 pub(crate) const RESOURCE: &str = "example.test/gpu";
 
@@ -54,7 +53,7 @@ impl Plugin {
         let socket = self.directory.join(KUBELET_SOCKET);
         let address = format!("unix://{}", socket.display());
         let connect = async || RegistrationClient::connect(address.clone()).await;
-        assert!(harness::eventually_async(TIMEOUT, async || connect().await.is_ok()).await);
+        assert!(harness::eventually_async(DEADLINE, async || connect().await.is_ok()).await);
         let listener = UnixListener::bind(self.directory.join(endpoint)).unwrap();
         let serving = tonic::transport::Server::builder()
             .add_service(DevicePluginServer::new(self.clone()))

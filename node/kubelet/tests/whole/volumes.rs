@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use harness::wait_until;
 use reconcile::call;
 use serde_json::json;
 
-use crate::cluster::{Cluster, POD, TIMEOUT};
+use crate::cluster::{Cluster, POD};
 use crate::lifecycle::runs;
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
@@ -43,7 +44,7 @@ async fn a_deleted_config_map_stops_neither_restarts_nor_other_volumes() {
     let read = |index: usize| {
         std::fs::read_to_string(Path::new(&mounts[index].host_path).join("key")).unwrap_or_default()
     };
-    assert!(harness::eventually(TIMEOUT, || read(1) == "new"));
+    wait_until(|| read(1) == "new");
     for restarts in 1..=2 {
         cluster.runtime.exit("a", 1);
         cluster.until(POD, runs("a", restarts)).await;

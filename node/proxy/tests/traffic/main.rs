@@ -10,9 +10,8 @@ mod objects;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use harness::{Kubernetes, eventually, netns};
+use harness::{DEADLINE, Kubernetes, eventually, netns, wait_until};
 use kube::Client;
 use proxy::Proxy;
 use reconcile::supervise;
@@ -22,8 +21,6 @@ use tokio_util::sync::CancellationToken;
 use network::{datagram, fetch};
 use objects::{endpoints, service};
 
-/// A generous timeout for every wait.
-const LIMIT: Duration = Duration::from_secs(120);
 const OUTSIDE: &str = "outside";
 
 #[test]
@@ -80,7 +77,7 @@ impl Objects<'_> {
 /// Waits until a connection gets this response.
 fn assert_response(from: &str, target: &str, wanted: &str) {
     let mut last = String::new();
-    let fine = eventually(LIMIT, || {
+    let fine = eventually(DEADLINE, || {
         last = fetch(from, target);
         last == wanted
     });
@@ -106,7 +103,7 @@ fn cluster_ip(objects: &Objects) {
     assert_response("", "10.96.0.20:80", "p2 saw 10.244.0.1");
     objects.endpoints("web", &["p1", "p2"]);
     let mut seen = BTreeSet::new();
-    let both = eventually(LIMIT, || {
+    let both = eventually(DEADLINE, || {
         seen.insert(fetch("", "10.96.0.20:80"));
         seen.len() == 2
     });
@@ -180,7 +177,7 @@ fn balancer(objects: &Objects) {
     );
     let health = || harness::get("192.0.2.2:30999", "/healthz");
     let has_status = |status| health().is_ok_and(|it| it.0 == status);
-    assert!(eventually(LIMIT, || has_status(200)));
+    wait_until(|| has_status(200));
     let (_, body) = health().unwrap();
     let body: serde_json::Value = serde_json::from_str(&body).unwrap();
     let wanted = json!({
@@ -189,7 +186,7 @@ fn balancer(objects: &Objects) {
     });
     assert_eq!(body, wanted);
     objects.endpoints("balanced", &[]);
-    assert!(eventually(LIMIT, || has_status(503)));
+    wait_until(|| has_status(503));
 }
 
 fn affinity(objects: &Objects) {
@@ -201,7 +198,7 @@ fn affinity(objects: &Objects) {
     objects.service("sticky", &spec);
     objects.endpoints("sticky", &["p1", "p2"]);
     let first = || fetch("", "10.96.0.25:80")[..2].to_owned();
-    assert!(eventually(LIMIT, || first().starts_with('p')));
+    wait_until(|| first().starts_with('p'));
     let kept = first();
     for _ in 0..20 {
         assert_eq!(first(), kept);
@@ -209,11 +206,11 @@ fn affinity(objects: &Objects) {
     // When its endpoint is removed the client gets another, and keeps that when the first returns.
     let other = if kept == "p1" { "p2" } else { "p1" };
     objects.endpoints("sticky", &[other]);
-    assert!(eventually(LIMIT, || first() == other));
+    wait_until(|| first() == other);
     objects.endpoints("sticky", &["p1", "p2"]);
     let rules = || netns::script("nft list ruleset").unwrap();
     let both = |rules: &str| rules.matches("endpoint-default/sticky/tcp/80/").count() >= 6;
-    assert!(eventually(LIMIT, || both(&rules())), "{}", rules());
+    assert!(eventually(DEADLINE, || both(&rules())), "{}", rules());
     for _ in 0..20 {
         assert_eq!(first(), other);
     }
@@ -225,14 +222,14 @@ fn datagrams(objects: &Objects) {
     objects.endpoints("names", &["p1"]);
     // A client that keeps its source port reaches the new endpoint.
     let socket = network::datagrams("p1");
-    assert!(eventually(LIMIT, || datagram(&socket, "10.96.0.26:53") == "p1"));
+    wait_until(|| datagram(&socket, "10.96.0.26:53") == "p1");
     objects.endpoints("names", &["p2"]);
-    assert!(eventually(LIMIT, || datagram(&socket, "10.96.0.26:53") == "p2"));
+    wait_until(|| datagram(&socket, "10.96.0.26:53") == "p2");
 }
 
 /// The rules are restored after `nft flush ruleset`.
 fn restored_after_flush() {
     netns::script("nft flush ruleset").unwrap();
     let back = || fetch("p2", "10.96.0.22:80") == "connection refused";
-    assert!(eventually(LIMIT, back));
+    wait_until(back);
 }

@@ -1,12 +1,10 @@
 //! Writes the test's Services and EndpointSlices to the API server.
 
-use harness::Kubernetes;
+use harness::{DEADLINE, Kubernetes};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use reconcile::call;
 use serde_json::{Value, json};
-
-use crate::LIMIT;
 
 /// An administrator's client, once the server is ready.
 pub(crate) async fn client(server: &Kubernetes) -> Client {
@@ -16,7 +14,7 @@ pub(crate) async fn client(server: &Kubernetes) -> Client {
         .await
         .unwrap();
     let client = Client::try_from(config).unwrap();
-    let ready = harness::eventually_async(LIMIT, async || {
+    let ready = harness::eventually_async(DEADLINE, async || {
         call::get(&client, "/api/v1/namespaces/default")
             .await
             .is_ok()

@@ -87,6 +87,9 @@ async fn without_a_device_controller_only_the_nodes_in_dev_work() {
     // On a host with only cgroup v2 the controller cannot be taken away, and the filter applies.
     let script = "[ ! -e /sys/fs/cgroup/devices ] || umount /sys/fs/cgroup/devices";
     let has_v1 = std::path::Path::new("/sys/fs/cgroup/devices").exists();
+    if !has_v1 {
+        harness::skipped("no cgroup v1 device controller to take away");
+    }
     let mut node = Node::start_with(script, |_| {}).await;
     let config = node.pod_config("fallback");
     let pod = node.pod(config).await;

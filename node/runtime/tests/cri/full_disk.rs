@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use harness::wait_until;
 use proto::cri::*;
 use rustix::mount::{MountFlags, MountPropagationFlags};
 
-use crate::node::{IMAGE, Node, TIMEOUT, shell};
+use crate::node::{IMAGE, Node, shell};
 
 /// A node whose root directory is a small tmpfs, in a mount namespace of the test's thread.
 async fn small_node() -> Node {
@@ -37,10 +38,7 @@ async fn starts_and_exits_on_a_full_disk_are_reported_and_recorded_later() {
     let script = "echo first; until [ -e /dev/go ]; do sleep 0.01; done; seq 5000; exit 5";
     let exits = node.run(&pod, shell(script)).await;
     let log = node.status(&exits).await.log_path;
-    assert!(harness::eventually(TIMEOUT, || fs::metadata(&log)
-        .unwrap()
-        .len()
-        > 0));
+    wait_until(|| fs::metadata(&log).unwrap().len() > 0);
     let late = node.create(&pod, shell("exec sleep 1000")).await;
     let mut broken = shell("");
     broken.command = vec!["missing".to_owned()];
@@ -66,11 +64,9 @@ async fn starts_and_exits_on_a_full_disk_are_reported_and_recorded_later() {
     fs::remove_file(node.path("root/fill")).unwrap();
     let expected = [(&exits, 5), (&late, 137), (&broken, 128)];
     let is_recorded = |id: &str| node.path(&format!("root/containers/{id}/ended")).exists();
-    assert!(harness::eventually(TIMEOUT, || expected
-        .iter()
-        .all(|(id, _)| is_recorded(id))));
+    wait_until(|| expected.iter().all(|(id, _)| is_recorded(id)));
     let addresses = || fs::read_to_string(node.path("root/network/addresses.json")).unwrap();
-    assert!(harness::eventually(TIMEOUT, || !addresses().contains(&pod)));
+    wait_until(|| !addresses().contains(&pod));
     node.restart().await;
     for (id, code) in expected {
         assert_eq!(node.status(id).await.exit_code, code);
@@ -95,6 +91,6 @@ async fn an_image_can_be_removed_from_a_full_disk() {
             .unwrap()
             .count()
     };
-    assert!(harness::eventually(TIMEOUT, || layers() == 0));
+    wait_until(|| layers() == 0);
     node.end().await;
 }

@@ -2,9 +2,10 @@
 
 use std::fs;
 
+use harness::wait_until;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::node::{Node, TIMEOUT};
+use crate::node::Node;
 
 fn read(pid: i32, file: &str) -> String {
     fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default()
@@ -51,7 +52,7 @@ async fn shims_share_the_launchers_pages_but_not_the_servers_layout() {
         node.cri.stop_pod_sandbox(request).await.unwrap();
     }
     let are_reaped = || shims.iter().all(|shim| read(*shim, "stat").is_empty());
-    assert!(harness::eventually(TIMEOUT, are_reaped));
+    wait_until(are_reaped);
     node.end().await;
 }
 
@@ -61,11 +62,11 @@ async fn a_dead_launcher_is_replaced_and_none_outlives_the_server() {
     let first = node.pod(node.pod_config("first")).await;
     let launcher = children(&node, "launcher")[0];
     kill_process(Pid::from_raw(launcher).unwrap(), Signal::KILL).unwrap();
-    assert!(harness::eventually(TIMEOUT, || read(launcher, "stat").is_empty()));
+    wait_until(|| read(launcher, "stat").is_empty());
     let second = node.pod(node.pod_config("second")).await;
     let launcher = children(&node, "launcher")[0];
     node.restart().await;
-    assert!(harness::eventually(TIMEOUT, || read(launcher, "cmdline").is_empty()));
+    wait_until(|| read(launcher, "cmdline").is_empty());
     for pod in [first, second] {
         assert_eq!(node.script(&pod, "echo alive").await.1, "alive\n");
     }

@@ -2,9 +2,10 @@
 
 use std::time::Instant;
 
+use harness::DEADLINE;
 use proto::cri::*;
 
-use crate::node::{Node, TIMEOUT, shell, strings};
+use crate::node::{Node, shell, strings};
 
 #[tokio::test]
 async fn a_container_runs_and_leaves_its_log_and_exit_code() {
@@ -143,7 +144,7 @@ async fn each_state_change_emits_an_event() {
     node.cri.remove_container(request).await.unwrap();
     let mut kinds = Vec::new();
     while kinds.len() < 4 {
-        let event = tokio::time::timeout(TIMEOUT, events.message()).await;
+        let event = tokio::time::timeout(DEADLINE, events.message()).await;
         let event = event.unwrap().unwrap().unwrap();
         assert_eq!(event.pod_sandbox_status.as_ref().unwrap().id, pod);
         if event.container_id == id {

@@ -98,6 +98,7 @@ async fn a_cgroup_v2_setting_is_applied_or_refused() {
     if std::path::Path::new("/sys/fs/cgroup/cgroup.controllers").exists() {
         assert_eq!(node.output(&pod, with("memory.oom.group")).await.1, "1\n");
     } else {
+        harness::skipped("no cgroup v2 to apply a unified setting to");
         refused.push("memory.oom.group");
     }
     for key in refused {

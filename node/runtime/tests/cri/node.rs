@@ -6,13 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use harness::{DEADLINE, wait_for_async};
 use proto::cri::image_service_client::ImageServiceClient;
 use proto::cri::runtime_service_client::RuntimeServiceClient;
 use proto::cri::*;
 use tonic::transport::Channel;
-
-/// A timeout that suffices on a busy machine.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) struct Node {
     server: Option<Child>,
@@ -183,13 +181,8 @@ impl Node {
 
     /// Waits until a container has exited.
     pub(crate) async fn ended(&mut self, id: &str) -> ContainerStatus {
-        let mut status = ContainerStatus::default();
-        let has_ended = harness::eventually_async(TIMEOUT, async || {
-            status = self.status(id).await;
-            status.state() == ContainerState::ContainerExited
-        });
-        assert!(has_ended.await, "container {id} does not exit");
-        status
+        let has_exited = |it: &ContainerStatus| it.state() == ContainerState::ContainerExited;
+        wait_for_async(id, async || self.status(id).await, has_exited).await
     }
 
     /// Runs a shell script in a container of its own, and returns exit code and log.
@@ -294,7 +287,7 @@ fn serve(directory: &Path, group: &str, prelude: &str) -> Child {
         ])
         .env("DIR", directory)
         .env("GROUP", group)
-        .arg(env!("CARGO_BIN_EXE_pintle-runtime"))
+        .arg(harness::binary("pintle-runtime").unwrap())
         .arg("--listen")
         .arg(directory.join("cri.sock"))
         .arg("--root")
@@ -315,7 +308,7 @@ async fn connect(directory: &Path) -> (RuntimeServiceClient<Channel>, ImageServi
     let address = format!("unix://{}", directory.join("cri.sock").display());
     let endpoint = tonic::transport::Endpoint::from_shared(address).unwrap();
     let mut clients = None;
-    let responds = harness::eventually_async(TIMEOUT, async || {
+    let responds = harness::eventually_async(DEADLINE, async || {
         let Ok(channel) = endpoint.connect().await else {
             return false;
         };

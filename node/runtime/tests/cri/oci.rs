@@ -3,12 +3,13 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
+use harness::{DEADLINE, wait_until};
 use proto::cri::security_profile::ProfileType;
 use proto::cri::*;
 use streams::server::{End, Wanted};
 use tokio::io::AsyncWriteExt as _;
 
-use crate::node::{IMAGE, Node, TIMEOUT, messages, secured, shell, strings};
+use crate::node::{IMAGE, Node, messages, secured, shell, strings};
 use crate::streams::{attach, command, read};
 
 macro_rules! with_each_runtime {
@@ -61,7 +62,7 @@ async fn wait_for_log(node: &mut Node, id: &str, text: &str) {
     let log = node.status(id).await.log_path;
     let read = || fs::read_to_string(&log).unwrap();
     assert!(
-        harness::eventually(TIMEOUT, || read().contains(text)),
+        harness::eventually(DEADLINE, || read().contains(text)),
         "{}",
         read()
     );
@@ -91,7 +92,7 @@ async fn containers_share_a_pod_and_outlive_the_server(handler: &str) {
     from_node.args(["--net", "--target", &node.pid().to_string()]);
     from_node.args(["busybox", "nc", "10.99.0.2", "80"]);
     let is_served = || from_node.output().unwrap().stdout == b"page\n";
-    assert!(harness::eventually(TIMEOUT, is_served));
+    wait_until(is_served);
 
     let mut missing = shell("");
     missing.command = strings(&["no-such-program"]);
@@ -188,8 +189,9 @@ async fn exec_and_attach_have_streams(handler: &str) {
         .await
         .unwrap_err();
     assert_eq!(error.code(), tonic::Code::DeadlineExceeded);
-    let is_killed =
-        harness::eventually_async(TIMEOUT, async || node.exec(&id, "pidof sleep").await.0 == 1);
+    let is_killed = harness::eventually_async(DEADLINE, async || {
+        node.exec(&id, "pidof sleep").await.0 == 1
+    });
     assert!(is_killed.await);
 
     let mut run = attach(&mut node, &id).await;
@@ -453,6 +455,6 @@ async fn gvisor_leaves_the_hosts_addresses_alone_and_dies_with_its_shim() {
     let shim = rustix::process::Pid::from_raw(node.shims()[0]).unwrap();
     rustix::process::kill_process(shim, rustix::process::Signal::KILL).unwrap();
     node.ended(&id).await;
-    assert!(harness::eventually(TIMEOUT, || !has_sandbox()));
+    wait_until(|| !has_sandbox());
     node.end().await;
 }

@@ -7,9 +7,10 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 
+use harness::DEADLINE;
 use proto::cri::*;
 
-use crate::node::{Node, TIMEOUT, secured, shell, strings};
+use crate::node::{Node, secured, shell, strings};
 use crate::rootfs::bind;
 
 fn variable(key: &str, value: &str) -> KeyValue {
@@ -68,12 +69,12 @@ async fn a_container_cannot_change_the_runtimes_binary() {
 #[test]
 fn init_is_not_dumpable() {
     let (socket, theirs) = UnixStream::pair().unwrap();
-    let mut init = std::process::Command::new(env!("CARGO_BIN_EXE_pintle-runtime"));
+    let mut init = std::process::Command::new(harness::binary("pintle-runtime").unwrap());
     init.args([runtime::shim::ROLE, "init"]).gid(4242);
     let mut init = init.stdin(OwnedFd::from(theirs)).spawn().unwrap();
     // The files of a process that is not dumpable belong to root.
     let file = format!("/proc/{}/environ", init.id());
-    let is_protected = harness::eventually(TIMEOUT, || fs::metadata(&file).unwrap().gid() == 0);
+    let is_protected = harness::eventually(DEADLINE, || fs::metadata(&file).unwrap().gid() == 0);
     drop(socket);
     assert!(init.wait().unwrap().success() && is_protected);
 }

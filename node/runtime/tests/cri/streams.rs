@@ -1,11 +1,12 @@
 //! Tests of exec, attach and port-forward through CRI's streaming URLs.
 
+use harness::DEADLINE;
 use proto::cri::*;
 use streams::client::Command;
 use streams::server::{End, Size, Wanted};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::node::{Node, TIMEOUT, shell, strings};
+use crate::node::{Node, shell, strings};
 
 pub(crate) async fn command(node: &Node, url: &str, wanted: Wanted) -> Command {
     let url: http::Uri = url.parse().unwrap();
@@ -141,7 +142,7 @@ async fn a_late_first_attach_misses_no_output() {
     let script = "echo early; echo wrong >&2; read x; echo late";
     let id = waiting(&mut node, "late", script).await;
     let log = node.status(&id).await.log_path;
-    let is_logged = harness::eventually_async(TIMEOUT, async || {
+    let is_logged = harness::eventually_async(DEADLINE, async || {
         let log = std::fs::read_to_string(&log).unwrap();
         log.contains("early") && log.contains("wrong")
     });
@@ -165,7 +166,7 @@ async fn the_end_of_input_detaches_a_client_if_the_containers_stdin_stays_open()
         let mut stdin = run.stdin.take().unwrap();
         stdin.write_all(line.as_bytes()).await.unwrap();
         drop(stdin);
-        let end = tokio::time::timeout(TIMEOUT, run.ending.wait()).await;
+        let end = tokio::time::timeout(DEADLINE, run.ending.wait()).await;
         assert_eq!(end.unwrap(), End::Exited(0));
     }
     let log = std::fs::read_to_string(node.ended(&id).await.log_path).unwrap();
