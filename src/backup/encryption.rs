@@ -111,7 +111,7 @@ pub(crate) fn read<'a>(
         source,
     })?;
     let decryptor = Decryptor::new_buffered(BufReader::new(input)).map_err(damaged)?;
-    match decryptor.decrypt(keys.iter().map(AsRef::as_ref)) {
+    match decryptor.decrypt(keys.iter().map(|key| key.as_ref() as &dyn age::Identity)) {
         Ok(stream) => Ok(Box::new(stream)),
         Err(DecryptError::NoMatchingKeys) => Err(Error::WrongIdentity(path.to_owned())),
         Err(error) => Err(damaged(error)),

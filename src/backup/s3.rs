@@ -6,6 +6,7 @@ mod flags;
 mod mock;
 mod multipart;
 mod request;
+mod responses;
 #[cfg(test)]
 mod tests;
 
@@ -15,7 +16,6 @@ use anyhow::Context;
 use backon::{ExponentialBuilder, Retryable as _};
 use bytes::Bytes;
 use reqwest::Response;
-use rusty_s3::actions::ListObjectsV2;
 use rusty_s3::{Bucket, Credentials, S3Action};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -71,18 +71,16 @@ impl S3 {
                 .fetch(action, Bytes::new())
                 .await
                 .with_context(failed)?;
-            let page = ListObjectsV2::parse_response(&body).ok();
+            let page = responses::listing(&body);
             let page = page.filter(|_| body.contains(LISTING));
             let page = page
                 .context("the response is no S3 listing")
                 .with_context(failed)?;
-            found.extend(page.contents.iter().filter_map(|object| {
-                let name = Name::parse(object.key.strip_prefix(&self.prefix)?)?;
-                Some((name, object.size))
+            found.extend(page.objects.iter().filter_map(|(key, size)| {
+                let name = Name::parse(key.strip_prefix(&self.prefix)?)?;
+                Some((name, *size))
             }));
-            token = page
-                .next_continuation_token
-                .filter(|token| !token.is_empty());
+            token = page.next;
             if token.is_none() {
                 return Ok(found);
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use bytes::Bytes;
 use indicatif::ProgressBar;
-use rusty_s3::actions::{AbortMultipartUpload, CreateMultipartUpload};
+use rusty_s3::actions::AbortMultipartUpload;
 use rusty_s3::{Bucket, S3Action as _};
 use tokio::fs::File;
 
@@ -32,10 +32,8 @@ impl S3 {
         let (bucket, credentials) = (self.bucket().await?, Some(&self.credentials));
         let count = u16::try_from(file.metadata().await?.len().div_ceil(part_bytes))?;
         let action = bucket.create_multipart_upload(credentials, key);
-        let created =
-            CreateMultipartUpload::parse_response(self.fetch(action, Bytes::new()).await?);
-        let created = created.context("the response has no upload ID")?;
-        let id = created.upload_id();
+        let created = self.fetch(action, Bytes::new()).await?;
+        let id = &super::responses::upload_id(&created).context("the response has no upload ID")?;
         let abort = bucket.abort_multipart_upload(credentials, key, id);
         let mut guard = AbortOnDrop(self, Some(abort.clone()));
         let parts = async {
