@@ -4,6 +4,7 @@
 //! store ─ one watch of /registry/ ─▶ reflector ─┬─▶ bucket (a resource): objects by key, a ring of events
 //!                                               └─▶ revision: all changes up to here have been applied
 //! get, list  ─▶ read the store's revision ─▶ wait until the cache reaches it ─▶ the objects of a bucket
+//!                                            └─ too late ─▶ the store
 //! watch      ─▶ a cursor into the ring of a bucket; a slow watcher costs a cursor, not a queue
 //! ```
 //!
@@ -13,6 +14,7 @@
 
 mod backfill;
 mod bucket;
+mod consistent;
 mod corrupt;
 pub(crate) mod custom_shapes;
 mod delta;
@@ -40,6 +42,7 @@ use tokio::sync::watch;
 
 pub(crate) use bucket::FieldValue;
 pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, MAX_BATCH_BYTES, Snapshot};
+pub(crate) use consistent::{Consistent, Wait};
 pub(crate) use delta::Decompressor;
 pub use entry::{Entry, set_revision};
 pub use fresh::NotFresh;
@@ -68,6 +71,8 @@ pub struct Cache {
     revision: watch::Sender<i64>,
     /// The revision of the last list. No events are known from before it.
     listed: AtomicI64,
+    /// The highest revision that a read has waited for in vain.
+    overdue: AtomicI64,
     fresh: fresh::Fresh,
     leases: Leases,
     /// The TTL of Events, in seconds.
@@ -94,6 +99,7 @@ impl Cache {
             buckets: RwLock::default(),
             revision: watch::Sender::new(0),
             listed: AtomicI64::new(0),
+            overdue: AtomicI64::new(0),
             fresh: fresh::Fresh::default(),
             leases: Leases::default(),
             event_ttl,
@@ -154,12 +160,17 @@ impl Cache {
             .clone()
     }
 
-    /// Sets the shape of a resource's objects, and rebuilds those already cached.
+    /// Sets the shape of a resource's objects, and rebuilds those already cached. If it had a shape before, its watches
+    /// end: their clients hold objects of that shape, and would write them back.
     pub fn set_shape(&self, resource_prefix: &str, shape: ObjectShape) {
         let bucket = self.bucket(resource_prefix);
         containment::fatal(|| {
-            self.shapes
-                .set(resource_prefix, shape, |shape| bucket.reshape(shape))
+            self.shapes.set(resource_prefix, shape, |shape, is_change| {
+                bucket.reshape(shape);
+                if is_change {
+                    bucket.end_watches(self.revision());
+                }
+            });
         });
     }
 
@@ -227,6 +238,6 @@ impl Cache {
     /// # Errors
     /// The wait timed out after a few seconds, so the revision is taken to be in the future.
     pub async fn reach(&self, revision: i64) -> Result<(), NotFresh> {
-        fresh::reach(self, revision).await
+        fresh::reach(self, revision, fresh::BLOCK_TIMEOUT).await
     }
 }

@@ -80,7 +80,7 @@ where
     let Request { info, query, parts } = request;
     check_method(&info.subresource, &parts.method)?;
     query::check(query, &info.subresource, &info.name)?;
-    cache.catch_up().await?;
+    location::refresh(cache, info).await?;
     let location = Location::of(cache, kubelets, info, query)?;
     match (&*info.subresource, location) {
         // A pod without a node has no log yet.

@@ -172,7 +172,9 @@ async fn role(server: &Server, wanted: &Value) -> Result<(), Status> {
         }
         Some(Change::Update(desired)) => server.replace_own(resource, desired).await,
         Some(Change::Recreate(desired)) => {
-            server.delete_own(resource, namespace, name).await?;
+            server
+                .delete_examined(resource, &existing.unwrap_or_default())
+                .await?;
             server.create_own(resource, desired).await.map(|_| ())
         }
     }

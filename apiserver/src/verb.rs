@@ -15,6 +15,7 @@ pub mod deletion;
 mod disruption;
 mod eviction;
 pub mod frames;
+mod freshness;
 pub mod get;
 pub mod list;
 pub mod managed_fields;

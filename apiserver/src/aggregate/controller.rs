@@ -70,7 +70,7 @@ pub(super) async fn run_controller(server: &Arc<Server>) {
         steps.extend(leftovers.map(|object| Step::Delete(object::name(object).to_owned())));
         let mut is_done = true;
         for step in steps {
-            is_done &= is_taken(take(server, step).await, &failures);
+            is_done &= is_taken(take(server, step, &objects).await, &failures);
         }
         is_start &= !is_done;
         for object in &objects {
@@ -125,7 +125,7 @@ fn is_taken(written: Result<()>, failures: &FailureLog) -> bool {
     failed.is_none()
 }
 
-async fn take(server: &Server, step: Step) -> Result<()> {
+async fn take(server: &Server, step: Step, objects: &[Value]) -> Result<()> {
     match step {
         Step::Create(object) => {
             let created = server.create_own(APISERVICES, object).await;
@@ -135,7 +135,10 @@ async fn take(server: &Server, step: Step) -> Result<()> {
             let change = |found: &mut Value| found["spec"] = spec.clone();
             server.change_own(APISERVICES, "", &name, "", change).await
         }
-        Step::Delete(name) => server.delete_own(APISERVICES, "", &name).await,
+        Step::Delete(name) => match objects.iter().find(|it| object::name(it) == name) {
+            Some(examined) => server.delete_examined(APISERVICES, examined).await,
+            None => Ok(()),
+        },
     }
 }
 

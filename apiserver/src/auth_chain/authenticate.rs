@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use api::validate::tree::text;
 use credentials::{Jwt, bootstrap};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
@@ -18,7 +19,7 @@ use crate::authn::config::{AnonymousConfig, Configuration};
 use crate::authn::oidc::{ALGORITHMS, Oidc};
 use crate::authn::webhook::TokenWebhook;
 use crate::authn::{ANONYMOUS, Anonymous, Authenticated, User, bearer, known, websocket_token};
-use crate::cache::Cache;
+use crate::cache::{Cache, Wait};
 use crate::config_file::{ConfigError, ConfigFile};
 use crate::fault::{Result, Status};
 use crate::flags::Flags;
@@ -159,6 +160,33 @@ impl TokenAuthenticators {
             .unwrap_or_default()
     }
 
+    /// Brings the objects that a token names up to date. Its claims are not verified here.
+    async fn refresh(&self, token: &str) -> Result<()> {
+        let view = self.cache.latest(Wait::Short).await?;
+        if let Some(name) = self.bootstrap_secret(token) {
+            let key = format!("{}/{name}", bootstrap::NAMESPACE);
+            return Ok(view.load("secrets", &key).await?);
+        }
+        let Some(Jwt { claims, .. }) = Jwt::parse(token) else {
+            return Ok(());
+        };
+        let bound = &claims["kubernetes.io"];
+        let legacy = |claim: &str| &claims[format!("kubernetes.io/serviceaccount/{claim}")];
+        let namespace = bound["namespace"].as_str();
+        let namespace = namespace.unwrap_or(text(legacy("namespace")));
+        for (resource, name) in [
+            ("serviceaccounts", &bound["serviceaccount"]["name"]),
+            ("serviceaccounts", legacy("service-account.name")),
+            ("secrets", &bound["secret"]["name"]),
+            ("secrets", legacy("secret.name")),
+            ("pods", &bound["pod"]["name"]),
+        ] {
+            let key = format!("{namespace}/{}", text(name));
+            view.load(resource, &key).await?;
+        }
+        Ok(view.load("minions", text(&bound["node"]["name"])).await?)
+    }
+
     fn bootstrap_secret(&self, token: &str) -> Option<String> {
         self.accepts_bootstrap
             .then(|| bootstrap::secret_name(token))
@@ -270,11 +298,11 @@ impl AuthChain {
             found.is_none() && more.bootstrap_secret(token).is_some()
         });
         if may_be_new {
-            // Filling the cache of a large cluster takes longer than `catch_up` waits.
+            // The tokens of a whole cluster must not each be looked up in the store at a start.
             more.cache.filled().await;
         }
         // The Secret, or the object that the token is bound to, may be newer than the cache.
-        if may_be_new && more.cache.catch_up().await.is_ok() {
+        if may_be_new && more.refresh(token).await.is_ok() {
             outcome = self.local_token(token, audiences, warnings);
         }
         if let Some(oidc) = more

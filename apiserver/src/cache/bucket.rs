@@ -1,5 +1,6 @@
 //! The watch cache of one resource: its current objects and a ring buffer of recent events.
 
+mod ahead;
 mod block;
 mod cursor;
 mod digests;
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::object::Recent;
-use super::{Decompressor, Entry, Object, ObjectShape};
+use super::{Entry, Object, ObjectShape};
 pub use cursor::Cursor;
 pub use event::{Event, EventKind};
 use index::FieldIndex;
@@ -58,6 +59,7 @@ pub struct Bucket {
 #[derive(Debug, Default)]
 struct State {
     objects: Objects,
+    ahead: ahead::Ahead,
     ring: Ring,
     /// The revision of the last event that left the ring, or of the last list: a watch cannot
     /// begin before it.
@@ -136,6 +138,7 @@ impl Bucket {
         let mut state = self.state.lock();
         let is_first = state.floor == 0 && state.objects.is_empty();
         state.floor = revision;
+        state.ahead.clear();
         (state.index, state.epoch) = (None, None);
         if is_first {
             state.objects = by_key(objects);
@@ -197,9 +200,20 @@ impl Bucket {
         let mut state = self.state.lock();
         (state.index, state.epoch) = (None, None);
         state.paged.clear();
-        let mut decompressor = Decompressor::default();
-        let entries = state.objects.values().map(|it| it.entry(&mut decompressor));
-        state.objects = by_key(entries.map(|entry| entry.with_shape(shape).into()));
+        state.ahead.clear();
+        state.objects = by_key(state.objects.values().map(|it| it.with_shape(shape)));
+    }
+
+    /// Expires all cursors and drops the recent events, so that every watcher lists again. The cache has reached
+    /// `revision`.
+    pub(super) fn end_watches(&self, revision: i64) {
+        let mut state = self.state.lock();
+        state.routes.expire();
+        state.routes = Routes::default();
+        state.ring = Ring::starting_at(state.ring.end() + 1);
+        state.floor = state.floor.max(state.last).max(revision);
+        drop(state);
+        self.notify_watchers();
     }
 
     /// Applies a write.
@@ -297,7 +311,7 @@ impl Bucket {
 
     /// As [`Bucket::get`], without unpacking.
     pub(crate) fn object(&self, key: &str) -> Option<Object> {
-        self.state.lock().objects.get(key).cloned()
+        self.state.lock().newest(key).cloned()
     }
 
     /// The number of objects.
@@ -363,6 +377,7 @@ impl State {
     fn push(&mut self, event: Event) {
         let (at, event) = (event.at, Arc::new(event));
         self.last = event.revision;
+        self.overtake(&event.object.key, event.revision);
         if let Some(index) = &mut self.index {
             index.update(event.before.as_deref(), event.after());
         }

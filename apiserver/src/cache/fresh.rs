@@ -14,7 +14,7 @@ use super::Cache;
 use crate::storage::{ProgressRequester, StoreError};
 
 /// How long a read waits for a revision to be reached (Kubernetes' `blockTimeout`).
-const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the cache waits for a revision before it requests a progress notification. Changes arrive unprompted; only
 /// revisions that touched no key of the cache need one.
 const PROGRESS_REQUEST_DELAY: Duration = Duration::from_millis(1);
@@ -57,7 +57,7 @@ impl Fresh {
 
 pub(super) async fn catch_up(cache: &Cache) -> Result<i64, StoreError> {
     let revision = store_revision(cache).await?;
-    match reach(cache, revision).await {
+    match reach(cache, revision, BLOCK_TIMEOUT).await {
         Ok(()) => Ok(revision),
         Err(error) => Err(StoreError::Unavailable(format!(
             "timed out waiting for the watch cache: at revision {}, need {}",
@@ -67,7 +67,7 @@ pub(super) async fn catch_up(cache: &Cache) -> Result<i64, StoreError> {
 }
 
 /// The store's revision at some moment within this call.
-async fn store_revision(cache: &Cache) -> Result<i64, StoreError> {
+pub(super) async fn store_revision(cache: &Cache) -> Result<i64, StoreError> {
     let (shared, is_first) = {
         let mut next = cache.fresh.next.lock();
         match &*next {
@@ -119,25 +119,25 @@ fn close_to_joiners(cache: &Cache, shared: &Shared) {
     }
 }
 
-pub(super) async fn reach(cache: &Cache, revision: i64) -> Result<(), NotFresh> {
+pub(super) async fn reach(cache: &Cache, revision: i64, limit: Duration) -> Result<(), NotFresh> {
     let mut progress = cache.progress();
     if *progress.borrow_and_update() >= revision {
         return Ok(());
     }
-    let end = Instant::now() + BLOCK_TIMEOUT;
+    let end = Instant::now() + limit;
     let mut until = Instant::now() + PROGRESS_REQUEST_DELAY;
     loop {
         let waited = timeout_at(until.min(end), progress.wait_for(|now| *now >= revision)).await;
         if waited.is_ok() {
             return Ok(());
         }
+        cache.fresh.request_progress();
         if Instant::now() >= end {
             return Err(NotFresh {
                 asked: revision,
                 current: cache.revision(),
             });
         }
-        cache.fresh.request_progress();
         until = Instant::now() + PROGRESS_REQUEST_INTERVAL;
     }
 }

@@ -111,6 +111,13 @@ pub(super) fn decode_one(
         }
     }
     let shape = shapes.of(resource_prefix, object.as_ref().ok());
+    let object = match object {
+        Ok(tree) if shape.shapes.is_some() => {
+            let object = Object::shaped(rest, stored.revision, stored.lease, tree, &shape);
+            return Some((resource_prefix.to_owned(), object));
+        }
+        other => other,
+    };
     let input = object
         .as_ref()
         .ok()

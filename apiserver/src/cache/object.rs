@@ -3,6 +3,7 @@
 
 mod packed;
 mod recent;
+mod shaped;
 #[cfg(test)]
 mod tests;
 
@@ -21,12 +22,14 @@ pub(super) use recent::{PackInput, Recent};
 pub(crate) enum Object {
     /// Is never packed.
     Plain(Arc<Entry>),
+    /// Is never packed either, and differs from what is stored.
+    Shaped(Arc<shaped::Shaped>),
     /// Will be packed, unless it is overwritten first.
     Recent(Arc<Recent>),
     Packed(Arc<Packed>),
 }
 
-/// An [`Object`], for readers that treat both uncompressed variants alike.
+/// An [`Object`], for readers that treat all uncompressed variants alike.
 pub(crate) enum View<'a> {
     Entry(&'a Arc<Entry>),
     Packed(&'a Arc<Packed>),
@@ -49,6 +52,7 @@ impl Object {
     pub(crate) fn view(&self) -> View<'_> {
         match self {
             Self::Plain(entry) => View::Entry(entry),
+            Self::Shaped(shaped) => View::Entry(&shaped.served),
             Self::Recent(recent) => View::Entry(&recent.entry),
             Self::Packed(packed) => View::Packed(packed),
         }
@@ -58,6 +62,7 @@ impl Object {
     pub(crate) fn as_plain(&self) -> Option<&Arc<Entry>> {
         match self {
             Self::Plain(entry) => Some(entry),
+            Self::Shaped(shaped) => Some(&shaped.served),
             _ => None,
         }
     }
@@ -147,7 +152,7 @@ impl Object {
     /// The length of the protobuf message, if that is cached.
     pub(crate) fn protobuf_len(&self) -> Option<usize> {
         match self {
-            Self::Plain(_) => None,
+            Self::Plain(_) | Self::Shaped(_) => None,
             Self::Recent(recent) => recent.protobuf.as_ref().map(Vec::len),
             Self::Packed(packed) => packed.protobuf.as_ref().map(|it| it.len),
         }
@@ -160,7 +165,7 @@ impl Object {
         out: &mut Vec<u8>,
     ) -> Option<()> {
         match self {
-            Self::Plain(_) => return None,
+            Self::Plain(_) | Self::Shaped(_) => return None,
             Self::Recent(recent) => out.extend_from_slice(recent.protobuf.as_ref()?),
             Self::Packed(packed) => decompressor.append(packed.protobuf.as_ref()?, out),
         }
@@ -170,7 +175,7 @@ impl Object {
     /// The `Table` row, if that is cached.
     pub(crate) fn row(&self) -> Option<&PodRow> {
         match self {
-            Self::Plain(_) => None,
+            Self::Plain(_) | Self::Shaped(_) => None,
             Self::Recent(recent) => recent.row.as_ref(),
             Self::Packed(packed) => packed.row.as_ref(),
         }

@@ -174,6 +174,8 @@ async fn fill(
     } = listing;
     // Set before the buckets are enumerated, so that any bucket created later starts at this revision.
     cache.listed.store(revision, Ordering::SeqCst);
+    // A restored store may never reach the revisions of its former history.
+    cache.overdue.store(0, Ordering::Relaxed);
     let known: Vec<Box<str>> = cache.buckets.read().keys().cloned().collect();
     for resource_prefix in known {
         found.entry(resource_prefix.into()).or_default();
@@ -184,10 +186,7 @@ async fn fill(
         if shape.shapes.is_some() {
             // The CRD's schemas may have been set between two pages.
             for object in &mut entries {
-                *object = object
-                    .entry(&mut Decompressor::default())
-                    .with_shape(&shape)
-                    .into();
+                *object = object.with_shape(&shape);
             }
         }
         let bucket = cache.bucket(&resource_prefix);

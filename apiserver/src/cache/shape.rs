@@ -58,15 +58,15 @@ impl ShapeTable {
         }
     }
 
-    /// Sets a resource's shape. `then` rebuilds the objects already cached.
+    /// Sets a resource's shape. `then` rebuilds the objects already cached, and is told whether a shape was set before.
     pub(super) fn set(
         &self,
         resource_prefix: &str,
         shape: ObjectShape,
-        then: impl FnOnce(&ObjectShape),
+        then: impl FnOnce(&ObjectShape, bool),
     ) {
         let mut set = self.set.write();
-        then(&shape);
+        then(&shape, set.contains_key(resource_prefix));
         set.insert(resource_prefix.into(), shape);
     }
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::dial::{Kubelets, authority};
 use super::{container, query};
-use crate::cache::Cache;
+use crate::cache::{Cache, Wait};
 use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
@@ -109,6 +109,29 @@ impl Location {
             _ => "https",
         }
     }
+}
+
+/// Brings the objects that [`Location::of`] reads up to date.
+pub(super) async fn refresh(cache: &Cache, info: &Info) -> Result<()> {
+    let view = cache.latest(Wait::Short).await?;
+    let (Some(_), Some((_, name, _))) = (view.uncached, split(&info.name)) else {
+        return Ok(());
+    };
+    let key = format!("{}/{name}", info.namespace);
+    match &*info.resource {
+        "nodes" => view.load("minions", name).await?,
+        "services" => {
+            view.load("services/specs", &key).await?;
+            view.load("services/endpoints", &key).await?;
+        }
+        _ => {
+            view.load("pods", &key).await?;
+            let pod = find(cache, "pods", "pods", &info.namespace, name)?;
+            let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
+            view.load("minions", node).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Gets an object from the watch cache.

@@ -32,6 +32,7 @@ struct Reconciled {
 
 /// The served resources built from a CRD.
 struct BuiltResources {
+    uid: Box<str>,
     /// The spec as JSON, which is far smaller than its tree.
     spec: Box<str>,
     names: Value,
@@ -155,11 +156,14 @@ fn serve(server: &Server, state: &mut State, reconciled: &[Reconciled]) {
     for Reconciled { definition, .. } in reconciled {
         let name = object::name(definition).to_owned();
         let before = state.built.remove(&name);
-        let one = match before.filter(|before| before.fits(definition)) {
-            Some(before) => before,
-            None => {
+        let before = before.filter(|before| before.has_spec_of(definition));
+        let one = match before {
+            Some(before) if before.has_status_of(definition) => before,
+            before => {
                 is_same = false;
-                BuiltResources::of(server, definition)
+                // A new status alone must not end watches: they report the deletions of a terminating CRD's objects.
+                let has_shape = before.is_some_and(|before| !before.endpoints.is_empty());
+                BuiltResources::of(server, definition, has_shape)
             }
         };
         built.insert(name, one);
@@ -174,14 +178,15 @@ fn serve(server: &Server, state: &mut State, reconciled: &[Reconciled]) {
 }
 
 impl BuiltResources {
-    /// Builds the served resources of a CRD, and sets the shape of its objects in the cache.
-    fn of(server: &Server, definition: &Arc<Value>) -> Self {
-        let endpoints = endpoints(server, definition).unwrap_or_else(|error| {
+    /// Builds the served resources of a CRD, and sets the shape of its objects in the cache unless it `has_shape`.
+    fn of(server: &Server, definition: &Arc<Value>, has_shape: bool) -> Self {
+        let endpoints = endpoints(server, definition, has_shape).unwrap_or_else(|error| {
             let name = object::name(definition);
             tracing::warn!(name, %error, "failed to serve CRD");
             Vec::new()
         });
         Self {
+            uid: object::text(definition, "uid").into(),
             spec: definition["spec"].to_string().into(),
             names: definition["status"]["acceptedNames"].clone(),
             conditions: conditions(definition),
@@ -189,11 +194,13 @@ impl BuiltResources {
         }
     }
 
-    /// Returns whether this is still up to date with the CRD.
-    fn fits(&self, definition: &Value) -> bool {
+    fn has_spec_of(&self, definition: &Value) -> bool {
         let spec = definition["spec"].to_string();
-        *self.spec == spec
-            && self.names == definition["status"]["acceptedNames"]
+        *self.uid == *object::text(definition, "uid") && *self.spec == spec
+    }
+
+    fn has_status_of(&self, definition: &Value) -> bool {
+        self.names == definition["status"]["acceptedNames"]
             && self.conditions == conditions(definition)
     }
 }
@@ -210,6 +217,7 @@ fn conditions(definition: &Value) -> Vec<(Value, Value)> {
 fn endpoints(
     server: &Server,
     definition: &Arc<Value>,
+    has_shape: bool,
 ) -> std::result::Result<Vec<Arc<ServedResource>>, crd::SchemaError> {
     let resources = api::resources::custom(definition);
     let Some(first) = resources.first() else {
@@ -223,7 +231,9 @@ fn endpoints(
         shapes: Some(shapes.clone()),
     };
     let prefix = format!("{}/{}", first.group, first.plural);
-    server.cache.set_shape(&prefix, shape);
+    if !has_shape {
+        server.cache.set_shape(&prefix, shape);
+    }
     let outline = Arc::new(without_schemas(definition));
     let built = resources.into_iter().map(|resource| {
         let custom = Custom::lazy(definition, &outline, &resource.version, &shapes)?;

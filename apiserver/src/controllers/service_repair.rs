@@ -100,11 +100,8 @@ async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
                 address = address.name(),
                 "releasing leaked ClusterIP that no Service uses"
             );
-            let gone = server.delete_own(ADDRESSES, "", address.name());
-            match gone.await {
-                Err(status) if status.code != 404 => return Err(status),
-                _ => {}
-            }
+            let address = address.tree().map_err(crate::fault::Status::internal)?;
+            server.delete_examined(ADDRESSES, &address).await?;
         } else {
             lost.insert(address.name().to_owned());
         }

@@ -8,7 +8,7 @@ use super::Options;
 const RULES: &[Rule] = &[
     no_effect("storage-media-type", "built-in kinds are stored as protobuf, custom resources as JSON").unless("application/vnd.kubernetes.protobuf"),
     no_effect("profiling", "/debug/pprof is not served").unless("false"),
-    no_effect("watch-cache", "reads are always served from the watch cache").unless("true"),
+    no_effect("watch-cache", "the watch cache is always on").unless("true"),
     accepted("watch-cache-sizes", "the watch cache holds every resource"),
     accepted("storage-backend", "the store is reached by the etcd v3 API").unless("etcd3"),
     accepted("etcd-count-metric-poll-period etcd-db-metric-poll-interval", "objects are counted at each scrape"),

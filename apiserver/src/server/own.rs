@@ -176,4 +176,18 @@ impl Server {
             .await
             .map(|_| ())
     }
+
+    /// Deletes the object that the caller has examined, and no later one of the same name. One that is gone is no error.
+    pub(crate) async fn delete_examined(&self, resource: Gvr<'_>, object: &Value) -> Result<()> {
+        let name = object::name(object);
+        let ctx = self.own(resource, object::namespace(object), name)?;
+        let options = Options {
+            uid: Some(object::text(object, "uid").to_owned()),
+            ..Options::default()
+        };
+        match delete::remove(&self.cache, &ctx, &ctx.rest(), name, &options).await {
+            Err(status) if !matches!(status.code, 404 | 409) => Err(status),
+            _ => Ok(()),
+        }
+    }
 }

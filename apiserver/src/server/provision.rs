@@ -4,6 +4,7 @@ use api::status::Reason;
 use serde_json::json;
 
 use super::{Gvr, Server};
+use crate::cache::Wait;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 
@@ -35,7 +36,10 @@ impl Server {
                 error,
             )),
             // The other plugins look the namespace up in the cache.
-            _ => Ok(self.cache.catch_up().await.map(drop)?),
+            _ => {
+                let view = self.cache.latest(Wait::Short).await?;
+                Ok(view.load("namespaces", namespace).await?)
+            }
         }
     }
 }

@@ -27,12 +27,26 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The HTTP/2 flow-control window of a stream from the store.
 const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
+const WATCH_PATH: &str = "/etcdserverpb.Watch/Watch";
 
 /// Returns a transport to the first reachable server, which fails over to the next when its connection is lost.
+/// Watches have a connection of their own, so that no response queues behind their events.
 ///
 /// # Errors
 /// A URL is invalid.
 pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route, Lost> {
+    let watches = channel(servers, tls.clone())?;
+    let others = channel(servers, tls)?;
+    let service = tower::service_fn(move |request: http::Request<tonic::body::Body>| {
+        let is_watch = request.uri().path() == WATCH_PATH;
+        let channel = if is_watch { &watches } else { &others };
+        channel.clone().oneshot(request)
+    });
+    let service = service.map_err(|error| Lost(error_chain(&error)));
+    Ok(BoxCloneSyncService::new(service))
+}
+
+fn channel(servers: &[String], tls: Option<tls::Client>) -> Result<Channel, Lost> {
     let targets: Vec<Target> = servers.iter().map(|server| Target::parse(server)).collect();
     let first = servers
         .first()
@@ -70,7 +84,7 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
             Err(last)
         }
     });
-    Ok(of_channel(endpoint.connect_with_connector_lazy(connector)))
+    Ok(endpoint.connect_with_connector_lazy(connector))
 }
 
 /// Opens a connection for gRPC. etcd selects the protocol by ALPN, so TLS must offer HTTP/2.
@@ -87,10 +101,6 @@ async fn connect(target: &Target, tls: Option<&tls::Client>) -> Result<Stream, S
         Ok(stream) => Ok(Box::pin(stream)),
         Err(why) => Err(format!("authentication handshake failed: {why}")),
     }
-}
-
-fn of_channel(channel: Channel) -> Route {
-    BoxCloneSyncService::new(channel.map_err(|error| Lost(error_chain(&error))))
 }
 
 /// Formats an error with its chain of causes.

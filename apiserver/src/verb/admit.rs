@@ -6,6 +6,7 @@
 mod connect;
 mod dynamic;
 pub(super) mod lookup;
+mod refresh;
 
 use std::pin::Pin;
 
@@ -13,6 +14,7 @@ use serde_json::Value;
 
 pub(crate) use self::connect::connect;
 use self::lookup::CacheLookup;
+pub(super) use self::refresh::{refresh, refresh_for_access_check};
 use super::deletion::Options;
 use super::store::{self, Change};
 use crate::admission::dynamic::Scope;
@@ -20,7 +22,7 @@ use crate::admission::quota::{self, Charge};
 use crate::admission::{Lookup, Notes, Operation, PermissionCheck, Request};
 use crate::annotations;
 use crate::authz::{Attributes, Decision};
-use crate::cache::Cache;
+use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 
@@ -53,7 +55,7 @@ impl<'a> Admission<'a> {
     /// Binds the whole chain to a request and its operation.
     ///
     /// Policies and webhooks do not see the server's own writes, so none can keep it from starting. Where one may see
-    /// an existing object, the watch cache catches up first: a call cannot be taken back if that object was stale.
+    /// an existing object, that is refreshed first: a call cannot be taken back if it was stale.
     ///
     /// # Errors
     /// The store is unreachable.
@@ -80,7 +82,12 @@ impl<'a> Admission<'a> {
         };
         admission.is_dynamic = ctx.shared.admission.dynamic().apply(cache, scope);
         if admission.is_dynamic && (operation != Operation::Create || ctx.part.is_some()) {
-            cache.catch_up().await?;
+            let view = cache.latest(Wait::Short).await?;
+            view.load(&ctx.endpoint.folder, &ctx.rest()).await?;
+            view.load("namespaces", &ctx.info.namespace).await?;
+        }
+        if cache.is_lagging() && operation == Operation::Create {
+            Box::pin(refresh(cache, ctx, &Value::Null, Wait::Short)).await?;
         }
         Ok(admission)
     }
@@ -116,8 +123,8 @@ impl<'a> Admission<'a> {
         let name = crate::object::name(object).to_owned();
         if self.admit_as(&name, object, None).is_err() {
             // The cache may be stale: the namespace may have been created just now.
-            self.cache.catch_up().await?;
             *object = original()?;
+            Box::pin(refresh(self.cache, self.ctx, object, Wait::Long)).await?;
             self.admit_as(&name, object, None)?;
         }
         if self.is_dynamic {
@@ -260,7 +267,7 @@ impl<'a> Admission<'a> {
             return Ok(());
         }
         // The cache may be stale.
-        self.cache.catch_up().await?;
+        Box::pin(refresh(self.cache, self.ctx, object, Wait::Long)).await?;
         self.admit_built_in(object)
     }
 
@@ -370,11 +377,12 @@ impl<'a> Admission<'a> {
         });
         let written = written.await?;
         if !is_same {
-            // The cached quota is stale. Wait for the stored version before retrying.
+            // The cached quota is stale. Get the stored version before retrying.
             let revision = crate::object::text(&written.object, "resourceVersion")
                 .parse()
                 .unwrap_or(0);
-            self.cache.reach(revision).await?;
+            let view = self.cache.not_older_than(revision, Wait::Short).await;
+            view.load(&ctx.endpoint.folder, &relative_key).await?;
         }
         Ok(is_same)
     }

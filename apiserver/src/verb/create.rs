@@ -5,7 +5,7 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use super::admit::Admission;
+use super::admit::{Admission, refresh_for_access_check};
 use super::decode::{self, Expected};
 use super::{allocation, managed_fields, owner_references, store, strategy, unenforced};
 use crate::admission::Operation;
@@ -166,6 +166,7 @@ async fn create_named(
     mut object: Value,
     labels: Labels,
 ) -> Result<Value> {
+    refresh_for_access_check(cache, ctx, &object).await?;
     let reserved = allocation::reserve(cache, ctx, &mut object, &Value::Null).await?;
     let outcome = async {
         // Admission may have changed either set of labels.

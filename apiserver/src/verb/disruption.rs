@@ -16,7 +16,7 @@ use crate::kind::condition;
 use crate::object;
 use crate::request_context::RequestContext;
 
-const RESOURCE: &str = "poddisruptionbudgets";
+pub(super) const RESOURCE: &str = "poddisruptionbudgets";
 /// Seconds after which a client should retry while the controller has not seen the budget's spec.
 const RETRY_AFTER: u32 = 10;
 const NOT_NOW: &str = "does not allow evicting pods currently";
@@ -73,7 +73,7 @@ pub(super) async fn charge(cache: &Cache, ctx: &RequestContext, pod: &Value) -> 
 
 /// The name of the budget that selects a pod.
 fn selecting(cache: &Cache, ctx: &RequestContext, pod: &Value) -> Result<Option<String>> {
-    let budgets = cache.snapshot(RESOURCE);
+    let budgets = cache.bucket(RESOURCE).newest();
     let labels = &pod["metadata"]["labels"];
     let mut names = Vec::new();
     for entry in budgets.from(&format!("{}/", ctx.info.namespace), "") {

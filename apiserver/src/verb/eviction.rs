@@ -12,7 +12,7 @@ use super::deletion::Options;
 use super::store::{self, Change};
 use super::{bind, create, delete, disruption, unsafe_delete, write_options};
 use crate::admission::Operation;
-use crate::cache::Cache;
+use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
 use crate::kind::{condition, pod};
 use crate::object;
@@ -55,7 +55,10 @@ pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     let mut tries = 1;
     loop {
         // The pod's state and the set of budgets decide, so neither may be stale.
-        cache.catch_up().await?;
+        let view = cache.latest(Wait::Short).await?;
+        view.load(&ctx.endpoint.folder, &ctx.rest()).await?;
+        view.load_all(disruption::RESOURCE, &ctx.info.namespace)
+            .await?;
         let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
         let found = store::of_entry(ctx, &entry.ok_or_else(|| ctx.not_found())?)?;
         let mut options = options.clone()?;

@@ -1,11 +1,11 @@
-//! The GET verb: reads one object from the watch cache.
+//! The GET verb: reads one object.
 
 use http::Response;
 
-use super::convert;
-use super::list::{freshen, is_cached_upstream};
+use super::list::is_cached_upstream;
 use super::options::{get_version, stored_version};
-use crate::cache::Cache;
+use super::{convert, freshness};
+use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::response;
@@ -26,13 +26,13 @@ pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> 
     } else {
         stored_version(&ctx.query)
     };
-    freshen(cache, version?).await?;
-    let bucket = cache.bucket(&ctx.endpoint.folder);
-    let object = bucket.object(&ctx.rest()).ok_or_else(|| ctx.not_found())?;
+    let view = freshness::view(cache, version?, Wait::Short).await?;
+    let object = view.get(&ctx.endpoint.folder, &ctx.rest()).await?;
+    let object = object.ok_or_else(|| ctx.not_found())?;
     if let Some(response) = response::from_message(ctx, &object) {
         return Ok(response);
     }
-    let entry = bucket.unpack(&object);
+    let entry = cache.bucket(&ctx.endpoint.folder).unpack(&object);
     let entry = convert::entry(cache, ctx, entry).await?;
     response::entry(ctx, &entry)
 }

@@ -1,4 +1,5 @@
-//! The LIST verb, with selectors and pagination: served from the watch cache, or from etcd for a past revision.
+//! The LIST verb, with selectors and pagination: served from the watch cache, or from etcd for a revision that the
+//! cache does not hold.
 
 mod past;
 mod token;
@@ -8,8 +9,8 @@ use http::Response;
 
 use self::past::past;
 use self::token::Token;
-use super::convert;
 use super::options::{ListOptions, Version};
+use super::{convert, freshness};
 use crate::cache::{Cache, Entry, FieldValue, Object, Snapshot, View};
 use crate::custom::Converter;
 use crate::fault::{Result, Status};
@@ -206,9 +207,16 @@ pub async fn freshen(cache: &Cache, version: Version) -> Result<()> {
     Ok(())
 }
 
-/// [`freshen`] for a list. Where Kubernetes reads etcd directly, it does not suggest retrying a future version.
-async fn freshen_for(cache: &Cache, version: Version, is_direct: bool) -> Result<()> {
-    freshen(cache, version).await.map_err(|mut status| {
+/// [`freshness::uncached`] for a list. Where Kubernetes reads etcd directly, it does not suggest retrying a future
+/// version.
+async fn uncached(
+    cache: &Cache,
+    ctx: &RequestContext,
+    version: Version,
+    is_direct: bool,
+) -> Result<Option<i64>> {
+    let revision = freshness::uncached(cache, ctx, version).await;
+    revision.map_err(|mut status| {
         if let Some(details) = status
             .details
             .as_mut()
@@ -250,7 +258,7 @@ pub(crate) async fn respond(cache: &Cache, ctx: &RequestContext) -> Result<Respo
     response::page(ctx, page)
 }
 
-async fn read_page(
+pub(super) async fn read_page(
     cache: &Cache,
     ctx: &RequestContext,
     options: &ListOptions,
@@ -324,16 +332,17 @@ async fn stored(
     match (&token, options.version) {
         (None, Version::Exact(revision)) => {
             let is_direct = selector.only(ctx.endpoint.namespaced).is_some();
-            freshen_for(
-                cache,
-                options.version,
-                is_direct || !is_cached_upstream(ctx),
-            )
-            .await?;
+            // The store is read in any case, so only a future revision is waited for.
+            if revision > cache.revision() && revision > cache.store_revision().await? {
+                let is_direct = is_direct || !is_cached_upstream(ctx);
+                uncached(cache, ctx, options.version, is_direct).await?;
+            }
             past(cache, ctx, options, selector, revision, "").await
         }
         (None, version) => {
-            freshen_for(cache, version, !is_cached_upstream(ctx)).await?;
+            if let Some(revision) = uncached(cache, ctx, version, !is_cached_upstream(ctx)).await? {
+                return past(cache, ctx, options, selector, revision, "").await;
+            }
             // A full page has a continue token whenever further keys exist, which the index does not show.
             if let Some(node) = selector.node(ctx)
                 && let of_node = cache.snapshot_where(resource_prefix, &node)
@@ -344,7 +353,10 @@ async fn stored(
             Ok(page(cache.snapshot(resource_prefix), ""))
         }
         (Some(token), _) if token.rv < 0 => {
-            freshen(cache, Version::Latest).await?;
+            if let Some(revision) = freshness::uncached(cache, ctx, Version::Latest).await? {
+                let start = format!("{}{}", selector.prefix, token.start);
+                return past(cache, ctx, options, selector, revision, &start).await;
+            }
             Ok(page(cache.snapshot(resource_prefix), &token.start))
         }
         (Some(token), _) => {

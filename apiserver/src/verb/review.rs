@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use super::admit::Admission;
+use super::admit::{Admission, refresh};
 use super::create::{clear_system_fields, match_namespace};
 use super::decode::{self, Expected};
 use super::managed_fields;
@@ -16,7 +16,7 @@ use crate::admission::Operation;
 use crate::authz::chain::wait;
 use crate::authz::review::access::{AccessReview, Subject};
 use crate::authz::review::{self, FieldError, ReviewError};
-use crate::cache::Cache;
+use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::request_context::RequestContext;
@@ -173,7 +173,7 @@ pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     let issued = match issue() {
         Err(RequestError::NotFound { .. }) => {
             // The cache may be stale.
-            cache.catch_up().await?;
+            Box::pin(refresh(cache, ctx, &requested, Wait::Short)).await?;
             issue()
         }
         issued => issued,

@@ -13,12 +13,11 @@ use serde_json::{Value, json};
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
-use super::list::freshen;
 use super::options::get_version;
 use super::store::{self, Found};
 use super::update::{self, Edit};
-use super::{baseline, convert, patch, strategy};
-use crate::cache::Cache;
+use super::{baseline, convert, freshness, patch, strategy};
+use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::serve::Body;
@@ -103,9 +102,10 @@ pub(super) async fn admit(
 }
 
 async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
-    freshen(cache, get_version(&ctx.query)?).await?;
-    let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
-    let entry = entry.ok_or_else(|| ctx.not_found())?;
+    let view = freshness::view(cache, get_version(&ctx.query)?, Wait::Short).await?;
+    let object = view.get(&ctx.endpoint.folder, &ctx.rest()).await?;
+    let object = object.ok_or_else(|| ctx.not_found())?;
+    let entry = cache.bucket(&ctx.endpoint.folder).unpack(&object);
     let found = store::of_entry(ctx, &convert::entry(cache, ctx, entry).await?)?;
     if let Some(paths) = ctx
         .endpoint

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::admit::Admission;
+use super::admit::{Admission, refresh};
 use super::patch::{self, PatchType};
 use super::{allocation, convert};
 use crate::admission::Operation;
-use crate::cache::{Cache, Entry, set_revision};
+use crate::cache::{Cache, Entry, Wait, set_revision};
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::request_context::RequestContext;
@@ -275,7 +275,9 @@ impl<'a> Attempts<'a> {
             needs_migration: false,
             left: TRIES,
         };
-        if let Some(entry) = cache.bucket(&ctx.endpoint.folder).get(relative_key) {
+        if cache.is_lagging() {
+            Box::pin(attempts.read()).await?;
+        } else if let Some(entry) = cache.bucket(&ctx.endpoint.folder).get(relative_key) {
             let mut object = entry.tree().map_err(Status::internal)?;
             if ctx.endpoint.custom.is_some() {
                 object["apiVersion"] = (*entry.version).into();
@@ -384,7 +386,7 @@ impl<'a> Attempts<'a> {
         }
         if error.code == 403 {
             // Other objects that admission read may be stale, too.
-            self.cache.catch_up().await?;
+            Box::pin(refresh(self.cache, self.ctx, &Value::Null, Wait::Long)).await?;
         }
         self.read().await.map(|()| None)
     }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use super::admit::Admission;
+use super::admit::{Admission, refresh_for_access_check};
 use super::apply::Configuration;
 use super::decode::Expected;
 use super::patch::Document;
@@ -217,6 +217,7 @@ async fn admit(
     }
     owner_references::deduplicate_admitted(ctx, &mut new);
     strategy::check_replaces(ctx, &mut new, &old.object)?;
+    refresh_for_access_check(cache, ctx, &new).await?;
     *reserved = allocation::reserve(cache, ctx, &mut new, &old.object).await?;
     strategy::before_update(Some(cache), ctx, &mut new, &old.object)?;
     admission.check(&new, Some(&old.object)).await?;

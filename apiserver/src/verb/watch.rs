@@ -17,7 +17,8 @@ use tokio::time::Instant;
 use self::pacing::Pacer;
 use self::resume::Resumable;
 use super::convert::{self, EventConverter};
-use super::list::{Selector, freshen};
+use super::freshness;
+use super::list::{Selector, read_page};
 use super::options::{ListOptions, Version};
 use crate::cache::{
     Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, MAX_BATCH_BYTES, Object,
@@ -151,12 +152,31 @@ pub async fn watch<F: Framer>(
         (None, Version::Latest | Version::Any) => true,
         (None, _) => false,
     };
+    let has_initial_end = options.initial == Some(true) && options.bookmarks;
     let mut initial = VecDeque::new();
     let mut initial_end = None;
     let mut too_old = None;
     let mut resumable = None;
-    let mut cursor = if wants_initial {
-        freshen(cache, options.version).await?;
+    let uncached = match options.version {
+        Version::NotOlder(_) | Version::Exact(_) if !wants_initial => None,
+        version => freshness::uncached(cache, ctx, version).await?,
+    };
+    let mut cursor = if let Some(revision) = uncached.filter(|_| wants_initial) {
+        cache.filled().await;
+        let revision = revision.max(cache.revision());
+        let cursor = bucket.follow(revision);
+        let cursor = cursor.map_err(|expired| Status::expired(expired.to_string()))?;
+        let whole = ListOptions {
+            version: Version::Exact(revision),
+            limit: 0,
+            next: String::new(),
+            ..options.clone()
+        };
+        let page = Box::pin(read_page(cache, ctx, &whole, &selector)).await?;
+        initial.extend(page.items);
+        initial_end = has_initial_end.then_some(revision);
+        cursor
+    } else if wants_initial {
         let (snapshot, prefix) = selector.candidates(cache, ctx);
         let all = snapshot.range(&prefix, "");
         if let Some(converter) = convert::converter(ctx) {
@@ -166,17 +186,12 @@ pub async fn watch<F: Framer>(
         } else {
             initial.extend(all.filter(|it| selector.matches_object(it)).cloned());
         }
-        if options.initial == Some(true) && options.bookmarks {
-            initial_end = Some(snapshot.revision);
-        }
+        initial_end = has_initial_end.then_some(snapshot.revision);
         bucket.follow_on(&snapshot)
     } else {
         let from = match options.version {
             Version::NotOlder(revision) | Version::Exact(revision) => revision,
-            Version::Latest | Version::Any => {
-                freshen(cache, options.version).await?;
-                cache.revision()
-            }
+            Version::Latest | Version::Any => uncached.unwrap_or_else(|| cache.revision()),
         };
         cache.filled().await;
         if let Some(request) = resume::Request::parse(ctx)? {

@@ -12,7 +12,7 @@ use super::{GROUP, Scope};
 use crate::admission::request::Operation;
 use crate::auth_chain::AuthChain;
 use crate::authn::User;
-use crate::cache::{Cache, Entry};
+use crate::cache::{Cache, Entry, Wait};
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::registry::{Served, ServedResource};
@@ -189,7 +189,8 @@ impl Attributes<'_> {
         if let Some(found) = namespaces.get(self.namespace) {
             return Ok(found);
         }
-        self.cache.catch_up().await?;
+        let view = self.cache.latest(Wait::Short).await?;
+        view.load("namespaces", self.namespace).await?;
         let found = namespaces.get(self.namespace);
         found.ok_or_else(|| Status::not_found("", "namespaces", self.namespace))
     }

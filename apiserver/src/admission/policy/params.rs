@@ -8,7 +8,7 @@ use api::validate::tree::text;
 use serde_json::Value;
 
 use crate::admission::dynamic::Attributes;
-use crate::cache::{Cache, Entry};
+use crate::cache::{Cache, Entry, Wait};
 use crate::custom::Custom;
 use crate::registry::{Served, ServedResource};
 
@@ -87,11 +87,12 @@ impl ParamRef {
         let mut entries = self.entries(request.cache, source, namespace)?;
         // The object may have been created a moment ago.
         if entries.is_empty() && !self.name.is_empty() {
-            request
-                .cache
-                .catch_up()
-                .await
-                .map_err(|it| it.to_string())?;
+            let key = source.rest(namespace, &self.name);
+            let loading = async {
+                let view = request.cache.latest(Wait::Short).await?;
+                view.load(&source.folder, &key).await
+            };
+            loading.await.map_err(|it| it.to_string())?;
             entries = self.entries(request.cache, source, namespace)?;
         }
         if entries.is_empty() && self.is_required {

@@ -6,10 +6,11 @@ use std::time::Duration;
 use api::crd::{self, FINALIZER, Termination};
 use api::status::Reason;
 use jiff::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::custom::{GROUP, PLURAL};
-use crate::fault::Result;
+use crate::cache::{Cache, Wait};
+use crate::custom::{GROUP, PLURAL, STORAGE_PREFIX};
+use crate::fault::{Result, Status};
 use crate::object;
 use crate::object::time;
 use crate::server::{Gvr, Server};
@@ -51,11 +52,8 @@ async fn finish(server: &Server, definition: &Value) -> Result<()> {
         server
             .change_own(definitions, "", name, "status", at)
             .await?;
-        empty(
-            server,
-            Gvr::new(&version.group, &version.version, &version.plural),
-        )
-        .await?;
+        let resource = Gvr::new(&version.group, &version.version, &version.plural);
+        empty(server, resource, definition).await?;
     }
     // Others may still hold the CRD, and their users see this condition.
     if object::finalizers(definition).any(|it| it != FINALIZER) {
@@ -74,25 +72,23 @@ async fn finish(server: &Server, definition: &Value) -> Result<()> {
     server.change_own(definitions, "", name, "", release).await
 }
 
-/// Deletes all objects of a resource, and waits until they are gone.
-async fn empty(server: &Server, resource: Gvr<'_>) -> Result<()> {
+/// Deletes all objects of a CRD, and waits until they are gone.
+async fn empty(server: &Server, resource: Gvr<'_>, definition: &Value) -> Result<()> {
     let cache = &server.cache;
     let prefix = format!("{}/{}", resource.group, resource.plural);
     loop {
         cache.catch_up().await?;
         let snapshot = cache.snapshot(&prefix);
+        check_still_due(cache, definition).await?;
         if snapshot.is_empty() {
             return Ok(());
         }
         let mut cursor = cache.bucket(&prefix).follow_on(&snapshot);
         for entry in snapshot.from("", "") {
-            if entry.tree().is_ok_and(|tree| object::is_deleting(&tree)) {
-                continue;
-            }
-            let gone = server.delete_own(resource, entry.namespace(), entry.name());
-            match gone.await {
-                Err(status) if status.code != 404 => return Err(status),
-                _ => {}
+            let object = entry.tree().map_err(Status::internal)?;
+            if !object::is_deleting(&object) {
+                check_still_due(cache, definition).await?;
+                server.delete_examined(resource, &object).await?;
             }
         }
         tokio::select! {
@@ -100,4 +96,20 @@ async fn empty(server: &Server, resource: Gvr<'_>) -> Result<()> {
             () = tokio::time::sleep(RETRY_INTERVAL) => {}
         }
     }
+}
+
+/// Fails with NotFound once the CRD is gone, replaced or without its finalizer. Objects that were listed before a
+/// successful check belong to this CRD, and not to a later one of the same name.
+async fn check_still_due(cache: &Cache, definition: &Value) -> Result<()> {
+    let name = object::name(definition);
+    let view = cache.latest(Wait::Short).await?;
+    let found = view.get(STORAGE_PREFIX, name).await?;
+    let entry = found.map(|it| cache.bucket(STORAGE_PREFIX).unpack(&it));
+    let metadata = entry.as_ref().and_then(|it| it.metadata_json());
+    let metadata = metadata.and_then(|it| serde_json::from_str::<Value>(it).ok());
+    let current = json!({"metadata": metadata});
+    if is_due(&current) && object::text(&current, "uid") == object::text(definition, "uid") {
+        return Ok(());
+    }
+    Err(Status::not_found(GROUP, PLURAL, name))
 }

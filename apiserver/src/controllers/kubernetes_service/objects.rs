@@ -123,7 +123,7 @@ impl<'a> Objects<'a> {
         let address = self.get(ADDRESSES, ip).unwrap_or_default();
         let parent = &address["spec"]["parentRef"];
         if parent["namespace"] == NAMESPACE && parent["name"] == NAME {
-            self.server.delete_own(ADDRESSES, "", ip).await?;
+            self.server.delete_examined(ADDRESSES, &address).await?;
         }
         Ok(())
     }
@@ -170,10 +170,10 @@ impl<'a> Objects<'a> {
         found: Option<Value>,
         is_usable: impl Fn(&Value) -> bool,
     ) -> Result<Option<Value>> {
-        if found.as_ref().is_none_or(is_usable) {
+        let Some(unusable) = found.as_ref().filter(|it| !is_usable(it)) else {
             return Ok(found);
-        }
-        self.server.delete_own(resource, NAMESPACE, NAME).await?;
+        };
+        self.server.delete_examined(resource, unusable).await?;
         Ok(None)
     }
 

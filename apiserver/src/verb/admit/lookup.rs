@@ -31,7 +31,10 @@ impl CacheLookup<'_> {
         namespace: &str,
         decode: impl Fn(&Arc<Entry>) -> Option<T>,
     ) -> Vec<T> {
-        let snapshot = self.0.snapshot(&keys::resource_prefix(group, resource));
+        let snapshot = self
+            .0
+            .bucket(&keys::resource_prefix(group, resource))
+            .newest();
         let prefix = match namespace {
             "" => String::new(),
             _ => format!("{namespace}/"),

@@ -1,5 +1,5 @@
-//! LIST at a past revision. The keys come from etcd; an object that has not changed since is shared with the cache,
-//! and only the others are read, in small batches and under the list memory budget.
+//! LIST at a revision that the cache has passed or not yet reached. The keys come from etcd; an object that is the same
+//! in the cache is shared, and only the others are read, in small batches and under the list memory budget.
 
 use std::sync::Arc;
 
@@ -31,12 +31,11 @@ pub(super) async fn past(
     start: &str,
 ) -> Result<Page> {
     let prefix = format!("{}{}/", cache.prefix(), ctx.endpoint.folder);
-    let end = after_prefix(format!("{prefix}{}", selector.prefix).as_bytes());
-    let start = if start.is_empty() {
-        &selector.prefix
-    } else {
-        start
-    };
+    // The selector of one object needs only the keys that begin with its name.
+    let only = selector.only(ctx.endpoint.namespaced);
+    let scope = only.as_ref().unwrap_or(&selector.prefix);
+    let end = after_prefix(format!("{prefix}{scope}").as_bytes());
+    let start = if start.is_empty() { scope } else { start };
     let mut from = format!("{prefix}{start}").into_bytes();
     let current = cache.snapshot(&ctx.endpoint.folder);
     let mut changed = Changed {

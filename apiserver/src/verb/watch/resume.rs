@@ -81,9 +81,15 @@ impl Resumable {
         request: Request,
         revision: i64,
     ) -> Result<(Self, Cursor)> {
-        // The client may come from a server whose cache is further ahead.
-        if revision > cache.revision() && revision > cache.catch_up().await? {
+        // The client may come from a server whose cache is further ahead, or from a list that read the store.
+        if revision > cache.revision() && revision > cache.store_revision().await? {
             return Err(other_history(revision));
+        }
+        // Until the cache is there, it has no event for this client, and cannot compute a digest.
+        while cache.reach(revision).await.is_err() {
+            if revision > cache.store_revision().await? {
+                return Err(other_history(revision));
+            }
         }
         let (mut start, mut missed) = (revision, VecDeque::new());
         if matches!(request, Request::Token { .. }) {

@@ -1,0 +1,78 @@
+//! Brings the objects that admission looks up for a request up to date, also while the watch cache lags.
+
+use api::validate::tree::text;
+use serde_json::Value;
+
+use crate::cache::{Cache, Wait};
+use crate::fault::Result;
+use crate::kind;
+use crate::request_context::RequestContext;
+
+/// Refreshes the request's namespace with its limits, and the objects that `body` refers to. `body` may be null.
+pub(in crate::verb) async fn refresh(
+    cache: &Cache,
+    ctx: &RequestContext,
+    body: &Value,
+    wait: Wait,
+) -> Result<()> {
+    let view = cache.latest(wait).await?;
+    if view.uncached.is_none() {
+        return Ok(());
+    }
+    let namespace = &ctx.info.namespace;
+    // The limits come first, so that no request finds a new namespace without them.
+    view.load_all("resourcequotas", namespace).await?;
+    view.load_all("limitranges", namespace).await?;
+    view.load("namespaces", namespace).await?;
+    if ctx.part.is_some() {
+        view.load(&ctx.endpoint.folder, &ctx.rest()).await?;
+    }
+    for (resource_prefix, key) in references(ctx, &body["spec"]) {
+        view.load(resource_prefix, &key).await?;
+    }
+    Ok(())
+}
+
+/// Refreshes what the kind's `check_access` reads. A stale object must neither grant access nor deny it.
+pub(in crate::verb) async fn refresh_for_access_check(
+    cache: &Cache,
+    ctx: &RequestContext,
+    object: &Value,
+) -> Result<()> {
+    if kind::of(&ctx.endpoint).check_access.is_none() {
+        return Ok(());
+    }
+    Box::pin(refresh(cache, ctx, object, Wait::Short)).await
+}
+
+/// The resource prefixes and keys of the objects that a spec names.
+fn references(ctx: &RequestContext, spec: &Value) -> Vec<(&'static str, String)> {
+    let namespaced = |name: &str| format!("{}/{name}", ctx.info.namespace);
+    let named = |field: &str| text(&spec[field]).to_owned();
+    match (&*ctx.endpoint.folder, &*ctx.info.subresource) {
+        ("pods", "") => {
+            let account = spec["serviceAccountName"].as_str().unwrap_or("default");
+            vec![
+                ("serviceaccounts", namespaced(account)),
+                ("priorityclasses", named("priorityClassName")),
+                ("runtimeclasses", named("runtimeClassName")),
+            ]
+        }
+        ("serviceaccounts", "token") => {
+            let name = text(&spec["boundObjectRef"]["name"]);
+            match text(&spec["boundObjectRef"]["kind"]) {
+                "Pod" => vec![("pods", namespaced(name))],
+                "Secret" => vec![("secrets", namespaced(name))],
+                "Node" => vec![("minions", name.to_owned())],
+                _ => Vec::new(),
+            }
+        }
+        ("validatingadmissionpolicybindings", _) => {
+            vec![("validatingadmissionpolicies", named("policyName"))]
+        }
+        ("mutatingadmissionpolicybindings", _) => {
+            vec![("mutatingadmissionpolicies", named("policyName"))]
+        }
+        _ => Vec::new(),
+    }
+}

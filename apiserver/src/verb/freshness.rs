@@ -1,0 +1,43 @@
+//! Maps the resource version of a read to a view that is recent enough.
+
+use super::options::Version;
+use crate::cache::{Cache, Consistent, Wait};
+use crate::fault::Result;
+use crate::request_context::RequestContext;
+
+/// Lists of larger resources wait longer for the cache, so that they do not add to the load that makes it lag.
+const FEW_OBJECTS: usize = 1000;
+
+/// Returns a view for this version. It fails if the store is unreachable, or the version stays in the future.
+pub(super) async fn view(cache: &Cache, version: Version, wait: Wait) -> Result<Consistent<'_>> {
+    let revision = match version {
+        Version::Latest => return Ok(cache.latest(wait).await?),
+        Version::Any => {
+            cache.filled().await;
+            0
+        }
+        Version::NotOlder(revision) | Version::Exact(revision) => revision,
+    };
+    if revision <= cache.revision() {
+        return Ok(cache.not_older_than(revision, wait).await);
+    }
+    let current = cache.store_revision().await?;
+    if revision > current {
+        cache.reach(revision).await?;
+    }
+    let mut view = cache.not_older_than(revision, wait).await;
+    // The requested revision may be compacted.
+    view.uncached = view.uncached.map(|_| current.max(revision));
+    Ok(view)
+}
+
+/// Like [`view`], for a collection. Returns the revision at which to read the store if the cache lags.
+pub(super) async fn uncached(
+    cache: &Cache,
+    ctx: &RequestContext,
+    version: Version,
+) -> Result<Option<i64>> {
+    let is_small = cache.is_filled() && cache.bucket(&ctx.endpoint.folder).len() <= FEW_OBJECTS;
+    let wait = if is_small { Wait::Short } else { Wait::Long };
+    Ok(view(cache, version, wait).await?.uncached)
+}

@@ -1,0 +1,91 @@
+//! Custom resources survive the rollback and the reinstallation of their CRD.
+
+use http::Method;
+use serde_json::{Value, json};
+
+use crate::support::{ApiServer, Client, until};
+
+const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kilns.example.com";
+const KILNS: &str = "/apis/example.com/v1/kilns";
+
+fn crd(properties: &Value) -> Value {
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": properties}});
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "kilns.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Cluster", "names": {"plural": "kilns", "kind": "Kiln"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+        },
+    })
+}
+
+fn kiln(metadata: &Value) -> Value {
+    json!({"apiVersion": "example.com/v1", "kind": "Kiln", "metadata": metadata, "fuel": "wood"})
+}
+
+/// Changes the schema, and waits until the kiln `a` shows its default.
+async fn redefine(client: &Client, mut properties: Value, heat: u32) {
+    properties["heat"] = json!({"type": "integer", "default": heat});
+    client.patch(CRD, "merge", &crd(&properties)).await.ok();
+    until("the current default is read", async || {
+        client.get(&format!("{KILNS}/a")).await.json["heat"] == heat
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_of_the_schema_erases_nothing_and_ends_watches() {
+    let server = ApiServer::start(&[]).await;
+    let client = &server.client;
+    let with_fuel = json!({"fuel": {"type": "string"}});
+    client.create_crd(&crd(&with_fuel)).await;
+    client.post(KILNS, &kiln(&json!({"name": "a"}))).await.ok();
+    redefine(client, json!({}), 900).await;
+    let watch = client.request(Method::GET, &format!("{KILNS}?watch=true"));
+    let watch = watch.timeout(harness::DEADLINE).send().await.unwrap();
+
+    redefine(client, with_fuel, 1200).await;
+    let label = json!({"metadata": {"labels": {"site": "north"}}});
+    let written = client
+        .patch(&format!("{KILNS}/a"), "merge", &label)
+        .await
+        .ok();
+    assert_eq!(written["fuel"], "wood");
+    assert_eq!(written["heat"], 1200);
+    // Its client holds the pruned object, and must list again.
+    watch.text().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_cleanup_of_a_crd_spares_the_objects_of_its_successor() {
+    let server = ApiServer::start(&[]).await;
+    let client = &server.client;
+    let definition = crd(&json!({}));
+    client.create_crd(&definition).await;
+    let held = json!({"name": "held", "finalizers": ["example.com/absent"]});
+    client.post(KILNS, &kiln(&held)).await.ok();
+    client.delete(CRD).await.ok();
+    until("the cleanup has begun", async || {
+        let held = client.get(&format!("{KILNS}/held")).await;
+        held.json["metadata"]["deletionTimestamp"].is_string()
+    })
+    .await;
+    let release = json!({"metadata": {"finalizers": []}});
+    client.patch(CRD, "merge", &release).await.ok();
+    until("the CRD is gone", async || {
+        client.get(KILNS).await.code == 404
+    })
+    .await;
+
+    client.create_crd(&definition).await;
+    for number in 0..50 {
+        let metadata = json!({"name": format!("new-{number}")});
+        client.post(KILNS, &kiln(&metadata)).await.ok();
+    }
+    let new = client
+        .get(&format!("{KILNS}?fieldSelector=metadata.name!=held"))
+        .await
+        .ok();
+    assert_eq!(new["items"].as_array().unwrap().len(), 50);
+}
