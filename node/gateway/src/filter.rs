@@ -102,7 +102,11 @@ impl PathChange {
             Self::Full(path) => path.clone(),
             Self::Prefix(prefix) => {
                 let rest = uri.path().get(matched..).unwrap_or_default();
-                format!("{}{rest}", prefix.trim_end_matches('/'))
+                let prefix = prefix.trim_end_matches('/');
+                match rest.strip_prefix("%2f").or(rest.strip_prefix("%2F")) {
+                    Some(rest) => format!("{prefix}/{rest}"),
+                    None => format!("{prefix}{rest}"),
+                }
             }
         };
         with_query(if path.is_empty() { "/" } else { &path }, uri)
@@ -115,7 +119,7 @@ fn rewrite(
     template: &Template,
     request: &Parts,
 ) -> Result<PathAndQuery, InvalidTarget> {
-    let decoded = path::decoded(request.uri.path());
+    let decoded = path::decoded(&path::normal(request.uri.path()));
     let target = template.url(request, regex.captures(&decoded).as_ref());
     let (new_path, query) = target.split_once('?').unwrap_or((&target, ""));
     // `/files(.*)` to `/public/$1` must not turn `/files../private` into a way out.

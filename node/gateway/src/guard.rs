@@ -1,6 +1,6 @@
 //! Guards, which keep the requests of a protected Ingress from reaching its Service by another route.
 //!
-//! A protected rule's own entry in the table catches only the requests that spell its path as it does, on its own port
+//! A protected rule's own entry in the table catches only the requests that have its normal path, on its own port
 //! and listener. A guard also catches those that the backend, or the controller that the Ingress was written for, would
 //! read as that path. It errs towards refusing, and so applies only to routes to the same Service.
 
@@ -87,7 +87,9 @@ impl Guard {
             let is_narrower = rank(found.rule, found.path) > self.rank
                 && match found.path {
                     PathMatch::Pattern(_, regex) => matches(regex, path),
-                    other => path.starts_with(&canonical(other.text())),
+                    other => path
+                        .strip_prefix(&canonical(other.text()))
+                        .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
                 };
             found.host_rank > host_rank || (found.host_rank == host_rank && is_narrower)
         };

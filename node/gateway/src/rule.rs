@@ -11,6 +11,7 @@ use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 
 use crate::filter::Filters;
+use crate::path::normal;
 use crate::plain::{self, Plain};
 
 /// Where ACME's HTTP-01 challenges are (RFC 8555, 8.3).
@@ -111,7 +112,11 @@ impl Default for PathMatch {
 
 impl PathMatch {
     pub(crate) fn prefix(path: &str) -> Self {
-        Self::Prefix(path.trim_end_matches('/').into())
+        Self::Prefix(normal(path).trim_end_matches('/').into())
+    }
+
+    pub(crate) fn exact(path: &str) -> Self {
+        Self::Exact(normal(path).into())
     }
 
     /// The table's sort and search key: the match types in order of precedence.
@@ -174,7 +179,7 @@ impl Match {
     }
 
     /// Checks all but an exact path or a prefix, by which the table has found it.
-    pub(crate) fn accepts(&self, request: &Parts) -> bool {
+    pub(crate) fn accepts(&self, normal_path: &str, request: &Parts) -> bool {
         let has_header = |(name, pattern): &(HeaderName, Pattern)| {
             let mut values = request.headers.get_all(name).into_iter();
             values.any(|value| pattern.matches(value.as_bytes()))
@@ -187,7 +192,7 @@ impl Match {
                 .is_some_and(|it| pattern.matches(it.1.as_bytes()))
         };
         let has_path = match &self.path {
-            PathMatch::Regex(regex) => regex.is_match(request.uri.path().as_bytes()),
+            PathMatch::Regex(regex) => regex.is_match(normal_path.as_bytes()),
             _ => true,
         };
         has_path

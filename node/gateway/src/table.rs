@@ -92,7 +92,13 @@ impl Table {
         host: &str,
         request: &Parts,
     ) -> Result<(&'a Arc<Action>, usize), StatusCode> {
-        let (entry, host_rank) = find(listener, host, request).ok_or(StatusCode::NOT_FOUND)?;
+        let normal = path::normal(request.uri.path());
+        // Backends differ in where such a path leads.
+        if path::has_parent_segment(normal.as_bytes()) {
+            return Err(StatusCode::BAD_REQUEST);
+        }
+        let (entry, host_rank) =
+            find(listener, host, &normal, request).ok_or(StatusCode::NOT_FOUND)?;
         let found = Found {
             rule: &entry.action.rule,
             path: &entry.condition().path,
@@ -101,18 +107,17 @@ impl Table {
         let path = request.uri.path();
         let is_guarded = self.guards.get(&port).is_some_and(|guards| {
             guards.matching(host).any(|(pattern, guards)| {
-                path::readings(path).iter().any(|path| {
-                    guards
-                        .iter()
-                        .any(|it| it.refuses(pattern.rank, path, &found))
-                })
+                let canonical = path::canonical(path);
+                guards
+                    .iter()
+                    .any(|it| it.refuses(pattern.rank, &canonical, &found))
             })
         });
         if entry.action.is_refused || is_guarded {
             return Err(StatusCode::FORBIDDEN);
         }
         let matched = match found.path {
-            PathMatch::Prefix(prefix) => prefix.len(),
+            PathMatch::Prefix(prefix) => path::spelled_length(path, prefix),
             _ => path.len(),
         };
         Ok((&entry.action, matched))
@@ -130,7 +135,8 @@ impl Table {
         let listener = self.ports.get(&port)?.listeners.best(host)?;
         let (action, matched) = self.route(port, listener, host, request).ok()?;
         let (_, entries) = listener.matching(host).next()?;
-        let is_exact = find(listener, host, request)?.1 == host.len() && !host.is_empty();
+        let normal = path::normal(request.uri.path());
+        let is_exact = find(listener, host, &normal, request)?.1 == host.len() && !host.is_empty();
         let is_shared = is_exact
             && entries
                 .iter()
@@ -170,9 +176,13 @@ impl Table {
     }
 }
 
-/// The entry for a request, and the rank of its host pattern.
-fn find<'a>(listener: &'a Listener, host: &str, request: &Parts) -> Option<(&'a Entry, usize)> {
-    let path = request.uri.path();
+/// The entry for a request with this normal path, and the rank of its host pattern.
+fn find<'a>(
+    listener: &'a Listener,
+    host: &str,
+    path: &str,
+    request: &Parts,
+) -> Option<(&'a Entry, usize)> {
     listener.matching(host).find_map(|(pattern, entries)| {
         let shorter = path.rmatch_indices('/').map(|it| (2, &path[..it.0]));
         let entry = [(0, path), (1, ""), (2, path)]
@@ -185,7 +195,7 @@ fn find<'a>(listener: &'a Listener, host: &str, request: &Parts) -> Option<(&'a 
                     .take_while(|it| it.condition().path.key() == key);
                 same.find(|it| {
                     (pattern.labels <= 1 || !it.action.rule.is_single_label)
-                        && it.condition().accepts(request)
+                        && it.condition().accepts(path, request)
                 })
             });
         let has_patterns = matches!(entries.last()?.condition().path, PathMatch::Pattern(..))
@@ -204,7 +214,6 @@ fn find_pattern<'a>(entries: &'a [Entry], path: &str, found: Option<&Entry>) -> 
         Some(_) => return None,
         None => 0,
     };
-    // Backends differ in where such a path leads.
-    let path = Some(path::decoded(path)).filter(|it| !path::has_parent_segment(it))?;
+    let path = path::decoded(path);
     entries.iter().find(|it| matches!(&it.condition().path, PathMatch::Pattern(text, regex) if text.len() > length && regex.is_match(&path)))
 }

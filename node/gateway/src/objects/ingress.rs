@@ -117,7 +117,8 @@ pub(crate) fn parse(mut object: networking::Ingress) -> Object<Ingress> {
         owner,
         regexes: Regexes::default(),
     };
-    let (mut hosts, mut first) = (BTreeSet::from([String::new()]), None);
+    let mut hosts = BTreeSet::new();
+    let mut first = None;
     for by_host in spec.rules.into_iter().flatten() {
         let host = by_host.host.unwrap_or_default();
         parser.ingress.sites.entry(host.clone()).or_default();
@@ -126,6 +127,10 @@ pub(crate) fn parse(mut object: networking::Ingress) -> Object<Ingress> {
         }
         first.get_or_insert_with(|| host.clone());
         hosts.insert(host);
+    }
+    // As in ingress-nginx, the default backend serves other hosts only if the Ingress has no rules.
+    if hosts.is_empty() {
+        hosts.insert(String::new());
     }
     for host in &hosts {
         parser.add_host_rules(host, spec.default_backend.as_ref());
@@ -168,7 +173,7 @@ impl Parser {
         let routing = &self.ingress.options.routing;
         let target = routing.rewrite.as_ref().filter(|it| it.as_str() != text);
         let literal = match is_exact {
-            true => PathMatch::Exact(text.into()),
+            true => PathMatch::exact(text),
             false => PathMatch::prefix(text),
         };
         if !(routing.uses_regex || target.is_some()) || text.starts_with(ACME_PATH) {

@@ -176,7 +176,7 @@ fn http_path(path: &Value, regexes: &Regexes) -> Result<PathMatch, String> {
     let value = text(path, "/value");
     match text(path, "/type") {
         "" | "PathPrefix" => Ok(PathMatch::prefix(value)),
-        "Exact" => Ok(PathMatch::Exact(value.into())),
+        "Exact" => Ok(PathMatch::exact(value)),
         "RegularExpression" => Ok(PathMatch::Regex(regexes.compile(value)?)),
         other => Err(format!("path type {other} is not supported")),
     }

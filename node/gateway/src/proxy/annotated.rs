@@ -137,7 +137,7 @@ impl Call<'_> {
         let Some((status, location)) = root.map(|it| (StatusCode::FOUND, it)).or(other) else {
             return Ok(());
         };
-        let decoded = path::decoded(request.uri.path());
+        let decoded = path::decoded(&path::normal(request.uri.path()));
         let captures = match self.path() {
             PathMatch::Pattern(_, regex) => regex.captures(&decoded),
             _ => None,
