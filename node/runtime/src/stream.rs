@@ -43,6 +43,11 @@ impl Stream {
         }
     }
 
+    /// Like [`Stream::read`], but fails instead of waiting.
+    pub(crate) fn read_now(&self, buffer: &mut [u8]) -> io::Result<usize> {
+        Ok(rustix::io::read(self.0.get_ref(), buffer)?)
+    }
+
     pub(crate) async fn write_all(&self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             let mut ready = self.0.writable().await?;
@@ -52,6 +57,11 @@ impl Stream {
                 Err(_would_block) => {}
             }
         }
+        Ok(())
+    }
+
+    pub(crate) fn set_pipe_size(&self, bytes: usize) -> io::Result<()> {
+        rustix::pipe::fcntl_setpipe_size(self.0.get_ref(), bytes)?;
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,8 @@ use rustix::pipe::{PipeFlags, pipe_with};
 use streams::server::{End, Forwards, Session, Sizes};
 use streams::{Reader, Writer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 use super::{Error, Runtime, shim};
 use crate::message::{Done, Ended, Request, Started};
@@ -18,6 +21,8 @@ use crate::stream::{Size, Stream};
 
 /// How long an attached client that has ended its input still gets output, so that it sees the response.
 const ATTACH_LINGER: Duration = Duration::from_millis(500);
+/// The most that a program without privileges can leave in its pipe.
+const MAX_PIPE_BYTES: usize = 1 << 20;
 
 /// The server's and the container's ends of the stdio pipes.
 #[derive(Default)]
@@ -76,31 +81,40 @@ impl Runtime {
             Some((Err(text), _)) => return Err(Error::failed(text)),
             None => return Err(Error::failed("shim closed the connection")),
         };
-        let writing = if let Some(master) = descriptors.pop() {
-            let master = Arc::new(Stream::new(master)?);
-            let input = tokio::spawn(terminal(stdin, sizes, master.clone()));
-            let output = tokio::spawn(async move { output(Some(&master), stdout).await });
-            (input, vec![output])
-        } else {
-            let Pipes {
-                input,
-                output: out,
-                errors,
-                ..
-            } = pipes;
-            let input = tokio::spawn(self::input(stdin, input));
-            let out = tokio::spawn(async move { output(out.as_ref(), stdout).await });
-            let errors = tokio::spawn(async move { output(errors.as_ref(), stderr).await });
-            (input, vec![out, errors])
+        let master = descriptors
+            .pop()
+            .map(Stream::new)
+            .transpose()?
+            .map(Arc::new);
+        let reading = match &master {
+            Some(master) => tokio::spawn(terminal(stdin, sizes, master.clone())),
+            None => tokio::spawn(input(stdin, pipes.input)),
         };
-        let (reading, writing) = writing;
-        let ended = channel.receive::<Ended>().await?;
-        for one in writing {
-            // Background processes may keep the output open indefinitely.
-            let _ = tokio::time::timeout(super::exec::DRAIN_MAX, one).await;
-        }
+        let overdue = CancellationToken::new();
+        let mut writing = pin!(async {
+            tokio::join!(
+                output(
+                    master.as_deref().or(pipes.output.as_ref()),
+                    stdout,
+                    &overdue
+                ),
+                output(pipes.errors.as_ref(), stderr, &overdue)
+            )
+        });
+        let mut exited = pin!(channel.receive::<Ended>());
+        let ended = tokio::select! {
+            _ = &mut writing => exited.await,
+            ended = &mut exited => {
+                // Background processes may keep the output open indefinitely.
+                if timeout(super::exec::DRAIN_MAX, &mut writing).await.is_err() {
+                    overdue.cancel();
+                    writing.await;
+                }
+                ended
+            }
+        };
         reading.abort();
-        match ended {
+        match ended? {
             Some((Ended(code), _)) => Ok(code),
             None => Err(Error::failed("shim closed the connection")),
         }
@@ -176,9 +190,10 @@ impl Runtime {
             }
         };
         let output_task = async {
+            let never = CancellationToken::new();
             tokio::join!(
-                output(pipes.output.as_ref(), stdout),
-                output(pipes.errors.as_ref(), stderr)
+                output(pipes.output.as_ref(), stdout, &never),
+                output(pipes.errors.as_ref(), stderr, &never)
             )
         };
         tokio::select! {
@@ -296,10 +311,20 @@ async fn copy(stdin: Option<Reader>, to: &Stream) {
 }
 
 /// Copies a program's output to a client. Unwanted output is still drained, so that the program does not block.
-async fn output(program: Option<&Stream>, mut client: Option<Writer>) {
+/// Once it is `overdue`, it delivers what the program has already written, however slow the client is, and ends.
+async fn output(program: Option<&Stream>, mut client: Option<Writer>, overdue: &CancellationToken) {
     let Some(program) = program else { return };
     let mut buffer = vec![0; 32 << 10];
-    while let Ok(length @ 1..) = program.read(&mut buffer).await {
+    let mut overdue_bytes = 0;
+    while overdue_bytes < MAX_PIPE_BYTES {
+        let read = match overdue.run_until_cancelled(program.read(&mut buffer)).await {
+            Some(read) => read,
+            None => program.read_now(&mut buffer),
+        };
+        let Ok(length @ 1..) = read else { return };
+        if overdue.is_cancelled() {
+            overdue_bytes += length;
+        }
         if let Some(writer) = &mut client
             && writer.write_all(&buffer[..length]).await.is_err()
         {

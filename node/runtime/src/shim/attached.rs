@@ -2,15 +2,16 @@
 //!
 //! `kubectl run -i` attaches after the container has started, when a fast program has already written all its output.
 //! A container with `stdinOnce` expects a client, so its early output is buffered for the first one.
+//!
+//! As with containerd, a client that does not read holds the program up, so that it loses no output.
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::time::Duration;
 
 use crate::stream::Stream;
 
-/// How long output is held up by a client that does not read.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Pipe sizes that hold whatever an exited program has left in its own pipe. Without root only the second is allowed.
+const FINAL_PIPE_BYTES: [usize; 2] = [4 << 20, 1 << 20];
 
 /// The limit on buffered early output, in bytes. If a program exceeds it, the whole buffer is discarded.
 const MAX_BACKLOG_BYTES: usize = 32 << 10;
@@ -35,15 +36,14 @@ pub(super) struct AttachedClients {
 }
 
 impl Listener {
-    /// Writes output to this client; returns whether it is still reading.
+    /// Writes output to this client; returns whether it is still attached.
     async fn deliver(&self, bytes: &[u8], name: &str) -> bool {
         let stream = match name {
             "stdout" => &self.output,
             _ => &self.errors,
         };
         let Some(stream) = stream else { return true };
-        let written = tokio::time::timeout(WRITE_TIMEOUT, stream.write_all(bytes)).await;
-        matches!(written, Ok(Ok(())))
+        stream.write_all(bytes).await.is_ok()
     }
 }
 
@@ -78,6 +78,22 @@ impl AttachedClients {
         }
         if let Some(listeners) = &mut *self.listeners.borrow_mut() {
             listeners.push(Rc::new(one));
+        }
+    }
+
+    /// Makes room for the rest of an exited program's output in the clients' pipes. A slow client then delays neither
+    /// the log nor the exit, and can read on after this shim has ended.
+    pub(super) fn make_room(&self) {
+        for one in self.listeners.borrow().iter().flatten() {
+            for stream in one.output.iter().chain(&one.errors) {
+                let [large, small] = FINAL_PIPE_BYTES;
+                let grown = stream.set_pipe_size(large);
+                if let Err(error) = grown.or_else(|_| stream.set_pipe_size(small)) {
+                    super::log_error(&format!(
+                        "failed to grow the pipe of an attached client: {error}"
+                    ));
+                }
+            }
         }
     }
 

@@ -201,6 +201,7 @@ async fn finish(
         out_of_memory |= oci.is_out_of_memory(code);
         oci.delete(shim, &live.id).await;
     }
+    live.attached.make_room();
     let drained = async { while pumps.join_next().await.is_some() {} };
     let _ = tokio::time::timeout(DRAIN_MAX, drained).await;
     let end = End {

@@ -55,3 +55,19 @@ async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
     attached.join(one).await;
     assert_eq!(all(reader), "");
 }
+
+#[tokio::test]
+async fn a_client_that_pauses_beyond_the_exit_gets_all_output() {
+    let attached = AttachedClients::new(false);
+    let (one, reader) = listener();
+    attached.join(one).await;
+    let output = "x".repeat(200 << 10);
+    let mut writing = std::pin::pin!(attached.broadcast(output.as_bytes(), "stdout"));
+    tokio::time::pause();
+    let pause = std::time::Duration::from_secs(3600);
+    assert!(tokio::time::timeout(pause, &mut writing).await.is_err());
+    attached.make_room();
+    writing.await;
+    attached.end();
+    assert_eq!(all(reader).len(), output.len());
+}
