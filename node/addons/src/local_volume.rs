@@ -18,6 +18,7 @@ mod missing_class;
 mod objects;
 mod provisioner;
 mod record;
+mod sweeper;
 #[cfg(test)]
 mod tests;
 mod trash;

@@ -1,7 +1,6 @@
 //! The agent of one node: runs a [worker](super::worker) for each volume, reports on them, and empties the trash.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,13 +10,14 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume};
 use kube::{Api, Client};
 use parking_lot::Mutex;
-use reconcile::{Controller, Error, FailureLog, informer, run::until};
+use reconcile::{Controller, Error, informer, run::until};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::error::VolumeError;
 use super::objects::Volume;
 use super::record::{ReclaimPolicy, Record};
+use super::sweeper::Sweeper;
 use super::volumes::Volumes;
 use super::worker::{AgentSettings, RESYNC_INTERVAL, Shared, Status};
 use super::{ANNOTATION, LABEL, Report, State};
@@ -41,6 +41,7 @@ pub struct VolumeAgent {
     node: String,
     annotations: NodeAnnotations,
     shared: Shared,
+    sweeper: Sweeper,
     /// Only if no settings say what is mounted.
     users: Option<Users>,
 }
@@ -80,6 +81,7 @@ impl VolumeAgent {
             statuses: watch::Sender::default(),
         };
         Self {
+            sweeper: Sweeper::new(node.clone(), shared.clone()),
             node,
             annotations,
             shared,
@@ -138,14 +140,7 @@ impl VolumeAgent {
 
     /// Purges the oldest volume of the trash if that is on the file system of `path`. Returns whether it has.
     pub async fn reclaim(&self, path: &Path) -> bool {
-        let (trash, path) = (self.shared.volumes.trash(), path.to_owned());
-        blocking(move || {
-            let device = |path: &Path| path.metadata().map(|it| it.dev()).ok();
-            let entries = trash.list().unwrap_or_default();
-            device(&trash.0) == device(&path)
-                && entries.iter().any(|it| trash.purge_early(it).is_ok())
-        })
-        .await
+        self.sweeper.reclaim(path).await
     }
 
     /// Waits until the PV records that the volume exists. Data written earlier could be replaced by an empty volume.
@@ -249,22 +244,6 @@ impl VolumeAgent {
         }
         warnings.finish();
     }
-
-    /// Runs also while the API server is unreachable, which a full disk may be the cause of.
-    async fn empty_trash(&self) -> Result<(), Error> {
-        let failures = FailureLog::default();
-        loop {
-            let volumes = &self.shared.volumes;
-            if !tokio::fs::try_exists(volumes.path()).await.unwrap_or(true) {
-                let mut statuses = self.shared.statuses.subscribe();
-                drop(statuses.wait_for(|all| !all.is_empty()).await);
-            }
-            let (trash, retention) = (volumes.trash(), self.shared.settings.trash_retention);
-            let swept = blocking(move || trash.sweep(retention, Timestamp::now())).await;
-            failures.track("empty the trash of", volumes.path().display(), &swept);
-            tokio::time::sleep(RESYNC_INTERVAL).await;
-        }
-    }
 }
 
 #[async_trait]
@@ -275,7 +254,9 @@ impl Controller for VolumeAgent {
 
     /// `client` must be allowed to list and watch PersistentVolumes, and to create Events.
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let both = async { tokio::try_join!(self.reconcile(client), self.empty_trash()).map(drop) };
+        let both = async {
+            tokio::try_join!(self.reconcile(client.clone()), self.sweeper.run(client)).map(drop)
+        };
         until(&stop, both).await
     }
 }

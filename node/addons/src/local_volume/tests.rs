@@ -242,7 +242,7 @@ fn an_image_is_allocated_and_takes_writes_on_a_full_disk() {
 fn the_trash_is_emptied_by_age_and_oldest_first_on_a_full_disk() {
     on_small_disk(|agent| {
         let trash = agent.volumes.trash();
-        let sweep = |now| trash.sweep(DAY, now).unwrap();
+        let sweep = |now| trash.sweep(DAY, now, Some(&[])).unwrap();
         for (name, time) in [
             ("old", "20200101T000000.000Z"),
             ("b", "20200102T120000.000Z"),
@@ -258,6 +258,11 @@ fn the_trash_is_emptied_by_age_and_oldest_first_on_a_full_disk() {
             .stage(&pv("c", VolumeType::Directory, bound).record)
             .unwrap();
         let now = "2020-01-03T00:00:00Z".parse().unwrap();
+        // Nothing expires before the PVs are known, or while one of them needs it.
+        for awaited in [None, Some(&["old".to_owned()][..])] {
+            trash.sweep(DAY, now, awaited).unwrap();
+            assert_eq!(trashed(agent), ["old", "b", "a"]);
+        }
         sweep(now);
         assert_eq!(trashed(agent), ["b", "a"]);
         let leftover = Disk::clone(&staged);

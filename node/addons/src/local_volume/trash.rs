@@ -40,6 +40,11 @@ pub struct Trashed {
 }
 
 impl Trashed {
+    fn is_expired(&self, retention: Duration, now: Timestamp) -> bool {
+        let age = Duration::try_from(now.duration_since(self.time));
+        age.is_ok_and(|it| it >= retention)
+    }
+
     fn of(disk: Disk) -> Option<Self> {
         let (name, suffix) = disk.name().split_once('@')?;
         let time = DateTime::strptime(TIME_FORMAT, suffix.trim_end_matches(REPLACED)).ok()?;
@@ -109,17 +114,40 @@ impl Trash {
         }
     }
 
-    /// Purges leftovers, volumes older than `retention`, and the oldest others while the disk is nearly full.
-    pub(super) fn sweep(&self, retention: Duration, now: Timestamp) -> Result<(), VolumeError> {
+    /// Whether a sweep would purge a volume, if no PV needs it.
+    pub(super) fn is_due(&self, retention: Duration, now: Timestamp) -> bool {
+        let entries = self.list().unwrap_or_default();
+        let oldest = entries.first();
+        oldest.is_some_and(|it| it.is_expired(retention, now) || self.is_nearly_full())
+    }
+
+    /// Its volumes, oldest first, without those that would return under one of the `awaited` names.
+    pub(super) fn purgeable(&self, awaited: &[String]) -> Result<Vec<Trashed>, VolumeError> {
+        let mut entries = self.list()?;
+        for name in awaited {
+            if let Some(needed) = self.find(name)? {
+                entries.retain(|it| it.disk.name() != needed.disk.name());
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Purges leftovers, volumes older than `retention`, and the oldest others while the disk is nearly full. It keeps
+    /// the `awaited` ones. While those are unknown, no volume expires.
+    pub(super) fn sweep(
+        &self,
+        retention: Duration,
+        now: Timestamp,
+        awaited: Option<&[String]>,
+    ) -> Result<(), VolumeError> {
         let mut results = Vec::new();
         for disk in subdirectories(&self.0)? {
             if disk.name().starts_with('.') {
                 results.push(disk.try_lock().and_then(Locked::remove));
             }
         }
-        for entry in self.list()? {
-            let age = Duration::try_from(now.duration_since(entry.time));
-            if age.is_ok_and(|it| it >= retention) {
+        for entry in self.purgeable(awaited.unwrap_or_default())? {
+            if awaited.is_some() && entry.is_expired(retention, now) {
                 results.push(self.purge(&entry));
             } else if self.is_nearly_full() {
                 results.push(self.purge_early(&entry));
