@@ -5,7 +5,7 @@ use std::io::Read as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, WaitOptions, kill_process};
@@ -25,9 +25,6 @@ pub(super) const JOIN_KUBECONFIG: &str = "join.kubeconfig";
 pub(super) const START_FAILED: &str = "the node failed to start";
 const NOTIFY_SOCKET: &str = "/run/node/notify";
 const RESTART_DELAY: Duration = Duration::from_secs(2);
-/// A start that fails later than this, as by a timeout on a busy machine, is repeated. A wrong flag fails sooner.
-const SLOW_FAILURE: Duration = Duration::from_secs(5);
-const START_ATTEMPTS: u32 = 3;
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Runs until SIGTERM, or until Pintle has failed to get ready.
@@ -42,8 +39,8 @@ pub(super) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     isolate(cluster, node)?;
     let notifications = UnixDatagram::bind(NOTIFY_SOCKET)?;
     tokio::spawn(mark_ready(notifications));
-    for attempt in 1.. {
-        let (began, mut command) = (Instant::now(), pintle(cluster));
+    loop {
+        let mut command = pintle(cluster);
         command
             .args(arguments(&cluster.spec, node))
             .args(&cluster.spec.arguments);
@@ -57,8 +54,7 @@ pub(super) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
                 break;
             }
         }
-        let may_repeat = attempt < START_ATTEMPTS && began.elapsed() > SLOW_FAILURE;
-        if !Path::new(READY).exists() && !may_repeat {
+        if !Path::new(READY).exists() {
             bail!(START_FAILED);
         }
         tokio::select! {

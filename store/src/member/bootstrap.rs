@@ -21,6 +21,8 @@ use crate::{peer, wal};
 const NEW_TIMEOUT: Duration = Duration::from_secs(1);
 /// The per-peer timeout for joining an existing cluster. Both values are etcd's.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+const JOIN_RETRIES: usize = 5;
+const JOIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The request ID of a command without a waiter.
 const NO_REQUEST_ID: u64 = 0;
@@ -66,6 +68,25 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
                 members: joined.founders.iter().map(pb::Member::from).collect(),
             })
         }
+    }
+}
+
+/// Repeats a query to which no peer has responded a few times, as long as it `may_retry`.
+pub(super) fn until_response(
+    mut query: impl FnMut(&mut dyn FnMut(Remote) -> ControlFlow<()>),
+    may_retry: impl Fn() -> bool,
+    responded: &mut dyn FnMut(Remote) -> ControlFlow<()>,
+) {
+    for retries in 0.. {
+        let mut has_response = false;
+        query(&mut |remote| {
+            has_response = true;
+            responded(remote)
+        });
+        if has_response || retries == JOIN_RETRIES || !may_retry() {
+            return;
+        }
+        std::thread::sleep(JOIN_RETRY_DELAY);
     }
 }
 

@@ -94,12 +94,22 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         dialer = dialer.bound_to(&config.initial_advertise_peer_urls).await;
     }
     let query_dialer = dialer.clone();
+    // etcd exits if no peer responds. A server that embeds the store would leave a half-joined member behind.
+    let is_patient =
+        routes.is_some() && config.initial_cluster_state == crate::config::ClusterState::Existing;
+    let stopping = stop.clone();
     let opened = tokio::task::spawn_blocking(move || {
         open(
             &opening,
             Arc::new(Real::new()),
             &|urls, timeout, responded| {
-                bootstrap::query_peer(&runtime, &query_dialer, urls, timeout, responded);
+                bootstrap::until_response(
+                    |responded| {
+                        bootstrap::query_peer(&runtime, &query_dialer, urls, timeout, responded)
+                    },
+                    || is_patient && !*stopping.borrow(),
+                    responded,
+                );
             },
         )
     })

@@ -239,3 +239,18 @@ fn a_removed_member_cannot_force_a_new_cluster() {
     let (state, _, all) = force_and_apply(1, &log, 1);
     assert_eq!((ids(&state), all.len()), (vec![1], 3));
 }
+
+#[test]
+fn a_query_is_repeated_only_until_a_peer_responds() {
+    for (may_retry, expected) in [(true, 2), (false, 1)] {
+        let mut queries = 0;
+        let query = |responded: &mut dyn FnMut(Remote) -> ControlFlow<()>| {
+            queries += 1;
+            if queries == 2 {
+                let _ = responded(Remote::default());
+            }
+        };
+        until_response(query, || may_retry, &mut |_| ControlFlow::Continue(()));
+        assert_eq!(queries, expected);
+    }
+}
