@@ -12,6 +12,7 @@ pub(crate) mod file;
 pub(crate) mod history;
 pub(crate) mod install;
 pub(crate) mod name;
+mod policy;
 mod s3;
 pub(crate) mod save;
 mod schedule;

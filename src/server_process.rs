@@ -87,7 +87,9 @@ impl UpFlags {
         };
         addons::settle(&self.data_dir)?;
         encryption::settle(&self.data_dir)?;
-        self.server.snapshots.record(&self.data_dir)?;
+        self.server
+            .snapshots
+            .record(&self.data_dir, self.server.safe_mode)?;
         metrics::export_certificates(&self.data_dir);
         let runtimes = Runtimes::start()?;
         self.node.warn_unused(self.server.no_node);

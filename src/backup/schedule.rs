@@ -19,9 +19,9 @@ use reconcile::metrics::{self, NO_LABELS};
 use tokio::sync::watch;
 
 use super::directory::{self, Local};
-use super::encryption::Recipients;
 use super::history::{ARCHIVE, Archive};
 use super::name::{self, Kind, Name, store_id};
+use super::policy::PolicyFlags;
 use super::s3::{S3, Unavailable};
 use super::save::{self, Destination};
 use super::target::Target;
@@ -31,6 +31,7 @@ use ledger::Ledger;
 
 /// The longest time between two rounds. Timers stand still while the machine is suspended, and the archive grows.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
+const DEFAULT_RETENTION: usize = 5;
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 /// When the archive has grown by this much, a snapshot is taken early, so that retention bounds the archive's size.
 const ARCHIVE_BYTES_PER_SNAPSHOT: u64 = 1 << 30;
@@ -60,22 +61,20 @@ pub(crate) struct ScheduleFlags {
     /// Time between scheduled snapshots; 0 turns them off
     #[arg(long, default_value = "12h", value_parser = gocompat::duration::parse_non_negative)]
     snapshot_interval: Duration,
-    /// Number of this server's scheduled snapshots to keep, locally and in S3
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
-    snapshot_retention: u16,
     /// Archive every write, so that `pintle snapshot restore --to` can restore any time since the oldest scheduled
     /// snapshot; writes everything to disk twice
     #[arg(long)]
     point_in_time_restore: bool,
     #[command(flatten)]
-    recipients: Recipients,
-    #[command(flatten)]
-    target: Target,
+    policy: PolicyFlags,
 }
 
 /// The state between rounds.
 struct Schedule<'a> {
     flags: &'a ScheduleFlags,
+    /// The recorded settings, which the first round reads.
+    target: Target,
+    retention: usize,
     data_dir: &'a Path,
     store: Route,
     /// The Raft index up to which the archive is known to have no gap since the newest snapshot.
@@ -98,7 +97,7 @@ impl ScheduleFlags {
             !(is_off && self.point_in_time_restore),
             "--point-in-time-restore needs scheduled snapshots: omit --snapshot-interval 0"
         );
-        match self.target.s3() {
+        match self.policy.target.s3() {
             Err(error) if error.is::<Unavailable>() => {
                 tracing::warn!(
                     error = format!("{error:#}"),
@@ -110,9 +109,9 @@ impl ScheduleFlags {
         }
     }
 
-    /// Records where snapshots are kept, for `pintle snapshot`.
-    pub(crate) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
-        self.target.record(data_dir, &self.recipients.keys)
+    /// Records the settings for [`ScheduleFlags::run`], for later starts and for `pintle snapshot`.
+    pub(crate) fn record(&self, data_dir: &Path, is_safe_mode: bool) -> anyhow::Result<()> {
+        self.policy.record(data_dir, is_safe_mode)
     }
 
     /// The store's `--archive-dir`, if it is to have one.
@@ -125,18 +124,22 @@ impl ScheduleFlags {
         &self,
         data_dir: &Path,
         store: Route,
+        is_safe_mode: bool,
         condition: watch::Sender<Condition>,
     ) -> Infallible {
         INTERVAL
             .with_label_values(NO_LABELS)
             .set(self.snapshot_interval.as_secs_f64());
-        if self.snapshot_interval.is_zero() {
+        // Snapshots of a cluster under repair must not displace those from before its fault.
+        if self.snapshot_interval.is_zero() || is_safe_mode {
             condition.send_replace(Condition::Healthy);
             return std::future::pending().await;
         }
         let failures = FAILURES.with_label_values(NO_LABELS);
         let mut schedule = Schedule {
             flags: self,
+            target: Target::default(),
+            retention: DEFAULT_RETENTION,
             data_dir,
             store,
             archived: 0,
@@ -170,7 +173,11 @@ impl ScheduleFlags {
 impl Schedule<'_> {
     /// Does what is due, and returns the time until the next snapshot. The first round opens the ledger.
     async fn round(&mut self, ledger: &mut Option<Ledger>) -> anyhow::Result<Duration> {
-        let dir = self.flags.target.dir(self.data_dir);
+        let is_first = ledger.is_none();
+        if is_first {
+            self.target = Target::recorded(self.data_dir)?;
+        }
+        let dir = self.target.dir(self.data_dir);
         let status = save::status(self.store.clone()).await?;
         let member = store_id(status.header.unwrap_or_default().member_id);
         let cluster = name::cluster_of(self.data_dir)?.unwrap_or_default();
@@ -184,6 +191,11 @@ impl Schedule<'_> {
             None => ledger.insert(Ledger::open(self.data_dir, &own, status.raft_index)?),
         };
         own.retain(|it| ledger.contains(&it.manifest.name()));
+        if is_first {
+            // Releases up to 0.1.2 recorded no retention, so only the snapshots themselves show it.
+            let implied = own.len().max(DEFAULT_RETENTION);
+            self.retention = self.target.retention.map_or(implied, usize::from);
+        }
         // Snapshots from the future, after the clock was set back, must not delay the next one.
         let mut newest = own
             .iter()
@@ -197,12 +209,12 @@ impl Schedule<'_> {
             || self.archive_needs_snapshot(current).await?
         {
             let (store, to) = (self.store.clone(), Destination::Directory(dir));
-            let (keys, hidden) = (self.flags.recipients.keys.clone(), Progress::hidden());
+            let (keys, hidden) = (self.target.recipients.clone(), Progress::hidden());
             let saved =
                 save::save(self.data_dir, store, Kind::Scheduled, to, keys, &hidden).await?;
             tracing::info!(path = %saved.path.display(), "saved a snapshot");
             note_success("local", saved.manifest.created);
-            ledger.add(saved.manifest.name(), self.flags.snapshot_retention.into());
+            ledger.add(saved.manifest.name(), self.retention);
             newest = Some(own.len());
             own.push(saved);
         }
@@ -223,13 +235,11 @@ impl Schedule<'_> {
         if self.has_reached_s3 && self.uploaded == name {
             return Ok(());
         }
-        let Some(s3) = self.flags.target.s3()? else {
+        let Some(s3) = self.target.s3()? else {
             return Ok(());
         };
         match newest {
-            Some(newest) => {
-                upload(&s3, newest, ledger, self.flags.snapshot_retention.into()).await?
-            }
+            Some(newest) => upload(&s3, newest, ledger, self.retention).await?,
             None => drop(s3.list().await?),
         }
         (self.has_reached_s3, self.uploaded) = (true, name);
@@ -250,7 +260,7 @@ impl Schedule<'_> {
 
     /// Whether the newest snapshot is from before the recipients were set or changed, and so must not be uploaded.
     fn has_other_recipients(&self, newest: Option<&Local>) -> anyhow::Result<bool> {
-        let keys = &self.flags.recipients.keys;
+        let keys = &self.target.recipients;
         match newest {
             Some(newest) if !keys.is_empty() => Ok(directory::recipients(&newest.path)? != *keys),
             _ => Ok(false),
@@ -280,10 +290,7 @@ impl Schedule<'_> {
 
     fn prune(&self, newest: &Local, own: &[Local]) -> anyhow::Result<()> {
         let names = own.iter().map(|it| it.manifest.name()).collect();
-        let expired = newest
-            .manifest
-            .name()
-            .expired(names, self.flags.snapshot_retention.into());
+        let expired = newest.manifest.name().expired(names, self.retention);
         let is_expired = |it: &&Local| expired.contains(&it.manifest.name());
         let (expired, kept): (Vec<&Local>, Vec<&Local>) = own.iter().partition(is_expired);
         for Local { path, .. } in expired {

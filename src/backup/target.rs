@@ -18,13 +18,17 @@ use crate::data_dir::SNAPSHOT_TARGET;
 pub(crate) struct Target {
     /// Directory for snapshots [default: `snapshots` in the data directory]
     #[arg(long)]
-    snapshot_dir: Option<PathBuf>,
+    pub(super) snapshot_dir: Option<PathBuf>,
     #[command(flatten)]
-    s3: S3Flags,
+    pub(super) s3: S3Flags,
     /// The age public keys that the server encrypts to.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) recipients: Vec<String>,
+    /// How many scheduled snapshots the server keeps, if it was told.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) retention: Option<u16>,
 }
 
 impl Target {
@@ -39,11 +43,10 @@ impl Target {
     }
 
     /// Records a server's flags, with absolute paths.
-    pub(super) fn record(&self, data_dir: &Path, recipients: &[String]) -> anyhow::Result<()> {
+    pub(super) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
         let path = data_dir.join(SNAPSHOT_TARGET);
         let write = || {
             let mut own = self.clone();
-            own.recipients = recipients.to_vec();
             let paths = own.s3.paths().into_iter().chain([&mut own.snapshot_dir]);
             for path in paths.flatten() {
                 *path = std::path::absolute(&*path)?;
@@ -63,6 +66,7 @@ impl Target {
             snapshot_dir: self.snapshot_dir.clone().or(recorded.snapshot_dir),
             s3: self.s3.clone().or(recorded.s3),
             recipients: recorded.recipients,
+            retention: recorded.retention,
         })
     }
 

@@ -64,10 +64,12 @@ impl UpFlags {
         let (api_ready, is_api_ready) = oneshot::channel::<Ready>();
         let (backup_sender, backup) = watch::channel(Condition::Unknown);
         let data_dir = &self.data_dir;
-        let backing_up = self
-            .server
-            .snapshots
-            .run(data_dir, store.clone(), backup_sender);
+        let backing_up = self.server.snapshots.run(
+            data_dir,
+            store.clone(),
+            self.server.safe_mode,
+            backup_sender,
+        );
         let monitoring = async move {
             let Ok(api) = is_api_ready.await else {
                 return std::future::pending().await;

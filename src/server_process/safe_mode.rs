@@ -1,6 +1,7 @@
 //! `pintle up --safe-mode`: only the store and the API server run, so that an object that crashes another component can
 //! be deleted. It is suggested after repeated crashes.
 
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -48,7 +49,7 @@ impl CrashCount {
             tracing::warn!(
                 "the last {crashes} starts crashed or were killed within ten minutes: if an object is the cause, run {} \
                  and delete it",
-                data_dir::command("up --safe-mode", data_dir)
+                advice(std::env::args_os().skip(1), data_dir)
             );
         }
         // A full disk must not stop the start.
@@ -65,5 +66,43 @@ impl Drop for CrashCount {
     fn drop(&mut self) {
         // It is missing if it could not be written.
         let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// The command for safe mode, with the flags of this start except its join token.
+fn advice(arguments: impl Iterator<Item = OsString>, data_dir: &Path) -> String {
+    let arguments = arguments.map(|it| it.to_string_lossy().into_owned());
+    let mut arguments = arguments.peekable();
+    let command = arguments.next_if(|it| !it.starts_with('-'));
+    let mut words = vec![
+        command.unwrap_or_else(|| "up".to_owned()),
+        "--safe-mode".to_owned(),
+    ];
+    while let Some(argument) = arguments.next() {
+        let name = argument.split('=').next().unwrap_or_default();
+        if !["--token", "--data-dir"].contains(&name) {
+            words.push(data_dir::quoted(&argument));
+        } else if name == argument {
+            arguments.next();
+        }
+    }
+    data_dir::command(&words.join(" "), data_dir)
+}
+
+#[test]
+fn the_advice_has_the_flags_in_use_but_no_token() {
+    for (given, flags) in [
+        (&[][..], "up --safe-mode"),
+        (
+            &["up", "--data-dir=d", "--snapshot-dir", "a b"],
+            "up --safe-mode --snapshot-dir 'a b'",
+        ),
+        (
+            &["join", "--token", "secret", "--no-node"],
+            "join --safe-mode --no-node",
+        ),
+    ] {
+        let advice = advice(given.iter().map(OsString::from), Path::new("d"));
+        assert_eq!(advice, format!("`pintle {flags} --data-dir d`"));
     }
 }

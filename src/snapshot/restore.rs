@@ -89,7 +89,7 @@ impl Restore {
         let start = format!("pintle up --data-dir {}", data_dir.display());
         writeln!(
             out,
-            "\nStart the server with its service, or with `{start}`."
+            "\nStart the server with its service, or with `{start}`. Add its usual flags, which no snapshot holds."
         )?;
         if has_others || database.description().members.len() > 1 {
             writeln!(
