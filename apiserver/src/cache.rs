@@ -22,6 +22,7 @@ mod deprecated;
 pub(crate) mod encodings;
 mod entry;
 mod fresh;
+mod guards;
 mod history;
 mod listing;
 mod object;
@@ -73,6 +74,7 @@ pub struct Cache {
     listed: AtomicI64,
     /// The highest revision that a read has waited for in vain.
     overdue: AtomicI64,
+    missed: guards::Slot,
     fresh: fresh::Fresh,
     leases: Leases,
     /// The TTL of Events, in seconds.
@@ -100,6 +102,7 @@ impl Cache {
             revision: watch::Sender::new(0),
             listed: AtomicI64::new(0),
             overdue: AtomicI64::new(0),
+            missed: guards::Slot::default(),
             fresh: fresh::Fresh::default(),
             leases: Leases::default(),
             event_ttl,

@@ -50,8 +50,8 @@ use crate::serve::{Body, Handler, Peer};
 use crate::shared::Shared;
 use crate::verb::frames::Frames;
 use crate::verb::{
-    admit, bind, component_status, create, delete, get, list, patch, review, scale, update,
-    watch as watching, write_options,
+    admit, bind, component_status, create, delete, get, list, outdated, patch, review, scale,
+    update, watch as watching, write_options,
 };
 use crate::{audit, chain, connect, documents, extension_api, metrics, revocation};
 use decoding::DecodeLimit;
@@ -360,6 +360,7 @@ impl Server {
             }
             let (headers, shared) = (http::HeaderMap::new(), self.shared.clone());
             let mut ctx = request_context(info, query, user, endpoint, headers, shared)?;
+            Box::pin(outdated::check_proxied(&self.cache, &ctx)).await?;
             if ctx.info.subresource != "log" {
                 let admitted = Box::pin(admit::connect(&self.cache, &ctx)).await;
                 warnings.append(ctx.warnings.get_mut());

@@ -20,6 +20,7 @@ pub mod get;
 pub mod list;
 pub mod managed_fields;
 pub mod options;
+pub(crate) mod outdated;
 mod owner_references;
 pub mod patch;
 mod replacement;

@@ -36,7 +36,7 @@ type Outcome = std::result::Result<Option<Authenticated>, String>;
 
 /// The token authenticators beyond [`crate::authn::Authenticators`].
 pub(super) struct TokenAuthenticators {
-    cache: Arc<Cache>,
+    pub(super) cache: Arc<Cache>,
     /// `--service-account-lookup`.
     looks_up_legacy: bool,
     accepts_bootstrap: bool,
@@ -231,15 +231,21 @@ impl AuthChain {
         path: &str,
         warnings: &mut Vec<String>,
     ) -> Result<User> {
-        let outcome = self.authenticate(peer, headers, path);
-        if outcome.as_ref().is_ok_and(|user| user.name != ANONYMOUS) {
-            return outcome;
-        }
         let header = headers
             .get(AUTHORIZATION)
             .and_then(|value| value.to_str().ok());
         let subprotocol = websocket_token(headers).ok().flatten();
         let tokens = [header.and_then(bearer), subprotocol.as_deref()];
+        if self.tokens.cache.is_lagging() {
+            // The objects behind a token may have been deleted.
+            for token in tokens.into_iter().flatten() {
+                Box::pin(self.tokens.refresh(token)).await?;
+            }
+        }
+        let outcome = self.authenticate(peer, headers, path);
+        if outcome.as_ref().is_ok_and(|user| user.name != ANONYMOUS) {
+            return outcome;
+        }
         for token in tokens.into_iter().flatten() {
             // Boxed, so that the future of every request does not grow by that of a webhook call.
             match Box::pin(self.authenticate_token(token, &self.authenticators.audiences, warnings))

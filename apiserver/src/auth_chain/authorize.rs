@@ -175,6 +175,15 @@ impl AuthChain {
                 Box::pin(sync.done()).await;
             }
         }
+        let cache = &self.tokens.cache;
+        if cache.is_lagging() {
+            // The client may have read the pod or binding that entitles it from the store.
+            let verdict = self.decide_now(attributes, labels).await;
+            if verdict.decision.is_allowed() {
+                return verdict;
+            }
+            drop(Box::pin(cache.catch_up()).await);
+        }
         let progress = node_of(attributes.user).and(self.authorizers.pod_progress.get());
         let backlog = progress.and_then(Progress::backlog);
         let verdict = self.decide_now(attributes, labels).await;

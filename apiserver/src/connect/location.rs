@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use api::validate::tree::items;
 use rand::Rng as _;
 use serde_json::Value;
 
@@ -123,6 +124,21 @@ pub(super) async fn refresh(cache: &Cache, info: &Info) -> Result<()> {
         "services" => {
             view.load("services/specs", &key).await?;
             view.load("services/endpoints", &key).await?;
+            let endpoints = find(
+                cache,
+                "services/endpoints",
+                "endpoints",
+                &info.namespace,
+                name,
+            );
+            let endpoints = endpoints.unwrap_or_default();
+            let subsets = items(&endpoints["subsets"]).iter();
+            let addresses: Vec<&Value> = subsets.flat_map(|it| items(&it["addresses"])).collect();
+            for address in addresses {
+                let pod = address["targetRef"]["name"].as_str().unwrap_or_default();
+                view.load("pods", &format!("{}/{pod}", info.namespace))
+                    .await?;
+            }
         }
         _ => {
             view.load("pods", &key).await?;

@@ -33,6 +33,7 @@ struct Reconciled {
 /// The served resources built from a CRD.
 struct BuiltResources {
     uid: Box<str>,
+    generation: Value,
     /// The spec as JSON, which is far smaller than its tree.
     spec: Box<str>,
     names: Value,
@@ -187,6 +188,7 @@ impl BuiltResources {
         });
         Self {
             uid: object::text(definition, "uid").into(),
+            generation: definition["metadata"]["generation"].clone(),
             spec: definition["spec"].to_string().into(),
             names: definition["status"]["acceptedNames"].clone(),
             conditions: conditions(definition),
@@ -196,7 +198,9 @@ impl BuiltResources {
 
     fn has_spec_of(&self, definition: &Value) -> bool {
         let spec = definition["spec"].to_string();
-        *self.uid == *object::text(definition, "uid") && *self.spec == spec
+        *self.uid == *object::text(definition, "uid")
+            && self.generation == definition["metadata"]["generation"]
+            && *self.spec == spec
     }
 
     fn has_status_of(&self, definition: &Value) -> bool {

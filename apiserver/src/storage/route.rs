@@ -30,23 +30,12 @@ const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
 const WATCH_PATH: &str = "/etcdserverpb.Watch/Watch";
 
 /// Returns a transport to the first reachable server, which fails over to the next when its connection is lost.
-/// Watches have a connection of their own, so that no response queues behind their events.
+/// Each watch has a connection of its own, so that no response queues behind its events. It goes to the server of the
+/// other requests, and ends when that loses its leader.
 ///
 /// # Errors
 /// A URL is invalid.
 pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route, Lost> {
-    let watches = channel(servers, tls.clone())?;
-    let others = channel(servers, tls)?;
-    let service = tower::service_fn(move |request: http::Request<tonic::body::Body>| {
-        let is_watch = request.uri().path() == WATCH_PATH;
-        let channel = if is_watch { &watches } else { &others };
-        channel.clone().oneshot(request)
-    });
-    let service = service.map_err(|error| Lost(error_chain(&error)));
-    Ok(BoxCloneSyncService::new(service))
-}
-
-fn channel(servers: &[String], tls: Option<tls::Client>) -> Result<Channel, Lost> {
     let targets: Vec<Target> = servers.iter().map(|server| Target::parse(server)).collect();
     let first = servers
         .first()
@@ -66,8 +55,37 @@ fn channel(servers: &[String], tls: Option<tls::Client>) -> Result<Channel, Lost
         .keep_alive_timeout(PING_TIMEOUT)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW);
+    // The service is cloned for each request.
+    let endpoint = Arc::new(endpoint);
     let next = Arc::new(AtomicUsize::new(0));
     let targets = Arc::new(targets);
+    let shared = channel(&endpoint, targets.clone(), tls.clone(), next.clone());
+    let service = tower::service_fn(move |mut request: http::Request<tonic::body::Body>| {
+        if request.uri().path() != WATCH_PATH {
+            return shared.clone().oneshot(request);
+        }
+        let required = http::HeaderValue::from_static("true");
+        request.headers_mut().insert("hasleader", required);
+        let current = next.load(Ordering::Relaxed).saturating_sub(1);
+        channel(
+            &endpoint,
+            targets.clone(),
+            tls.clone(),
+            Arc::new(current.into()),
+        )
+        .oneshot(request)
+    });
+    let service = service.map_err(|error| Lost(error_chain(&error)));
+    Ok(BoxCloneSyncService::new(service))
+}
+
+/// A channel that dials the targets in turn, beginning with the `next`.
+fn channel(
+    endpoint: &Endpoint,
+    targets: Arc<Vec<Target>>,
+    tls: Option<tls::Client>,
+    next: Arc<AtomicUsize>,
+) -> Channel {
     let connector = tower::service_fn(move |_: http::Uri| {
         let (next, targets, tls) = (next.clone(), targets.clone(), tls.clone());
         async move {
@@ -84,7 +102,7 @@ fn channel(servers: &[String], tls: Option<tls::Client>) -> Result<Channel, Lost
             Err(last)
         }
     });
-    Ok(endpoint.connect_with_connector_lazy(connector))
+    endpoint.connect_with_connector_lazy(connector)
 }
 
 /// Opens a connection for gRPC. etcd selects the protocol by ALPN, so TLS must offer HTTP/2.

@@ -84,10 +84,10 @@ impl<'a> Admission<'a> {
         if admission.is_dynamic && (operation != Operation::Create || ctx.part.is_some()) {
             let view = cache.latest(Wait::Short).await?;
             view.load(&ctx.endpoint.folder, &ctx.rest()).await?;
-            view.load("namespaces", &ctx.info.namespace).await?;
         }
-        if cache.is_lagging() && operation == Operation::Create {
-            Box::pin(refresh(cache, ctx, &Value::Null, Wait::Short)).await?;
+        if cache.is_lagging() {
+            Box::pin(refresh::behind_lag(cache, ctx)).await?;
+            admission.is_dynamic = ctx.shared.admission.dynamic().apply(cache, scope);
         }
         Ok(admission)
     }

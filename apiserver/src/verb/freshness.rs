@@ -1,6 +1,7 @@
 //! Maps the resource version of a read to a view that is recent enough.
 
 use super::options::Version;
+use super::outdated;
 use crate::cache::{Cache, Consistent, Wait};
 use crate::fault::Result;
 use crate::request_context::RequestContext;
@@ -9,7 +10,26 @@ use crate::request_context::RequestContext;
 const FEW_OBJECTS: usize = 1000;
 
 /// Returns a view for this version. It fails if the store is unreachable, or the version stays in the future.
-pub(super) async fn view(cache: &Cache, version: Version, wait: Wait) -> Result<Consistent<'_>> {
+pub(super) async fn view<'a>(
+    cache: &'a Cache,
+    ctx: &RequestContext,
+    version: Version,
+    wait: Wait,
+) -> Result<Consistent<'a>> {
+    let view = reach(cache, version, wait).await?;
+    if view.uncached.is_some() {
+        Box::pin(check_rules(cache, ctx)).await?;
+    }
+    Ok(view)
+}
+
+/// Checks that the store may be read in place of the cache.
+pub(super) async fn check_rules(cache: &Cache, ctx: &RequestContext) -> Result<()> {
+    outdated::check_permissions(cache, ctx).await?;
+    outdated::check_schema(cache, ctx).await
+}
+
+async fn reach(cache: &Cache, version: Version, wait: Wait) -> Result<Consistent<'_>> {
     let revision = match version {
         Version::Latest => return Ok(cache.latest(wait).await?),
         Version::Any => {
@@ -31,7 +51,8 @@ pub(super) async fn view(cache: &Cache, version: Version, wait: Wait) -> Result<
     Ok(view)
 }
 
-/// Like [`view`], for a collection. Returns the revision at which to read the store if the cache lags.
+/// Like [`view`], for a collection. Returns the revision at which to read the store if the cache lags. The reader
+/// must [check the rules](check_rules).
 pub(super) async fn uncached(
     cache: &Cache,
     ctx: &RequestContext,
@@ -39,5 +60,5 @@ pub(super) async fn uncached(
 ) -> Result<Option<i64>> {
     let is_small = cache.is_filled() && cache.bucket(&ctx.endpoint.folder).len() <= FEW_OBJECTS;
     let wait = if is_small { Wait::Short } else { Wait::Long };
-    Ok(view(cache, version, wait).await?.uncached)
+    Ok(reach(cache, version, wait).await?.uncached)
 }

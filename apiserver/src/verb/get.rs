@@ -26,7 +26,7 @@ pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> 
     } else {
         stored_version(&ctx.query)
     };
-    let view = freshness::view(cache, version?, Wait::Short).await?;
+    let view = freshness::view(cache, ctx, version?, Wait::Short).await?;
     let object = view.get(&ctx.endpoint.folder, &ctx.rest()).await?;
     let object = object.ok_or_else(|| ctx.not_found())?;
     if let Some(response) = response::from_message(ctx, &object) {

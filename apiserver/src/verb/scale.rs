@@ -102,7 +102,7 @@ pub(super) async fn admit(
 }
 
 async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
-    let view = freshness::view(cache, get_version(&ctx.query)?, Wait::Short).await?;
+    let view = freshness::view(cache, ctx, get_version(&ctx.query)?, Wait::Short).await?;
     let object = view.get(&ctx.endpoint.folder, &ctx.rest()).await?;
     let object = object.ok_or_else(|| ctx.not_found())?;
     let entry = cache.bucket(&ctx.endpoint.folder).unpack(&object);

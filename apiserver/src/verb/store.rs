@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::admit::{Admission, refresh};
 use super::patch::{self, PatchType};
-use super::{allocation, convert};
+use super::{allocation, convert, outdated};
 use crate::admission::Operation;
 use crate::cache::{Cache, Entry, Wait, set_revision};
 use crate::fault::{Result, Status};
@@ -404,7 +404,11 @@ impl<'a> Attempts<'a> {
         let endpoint = &self.ctx.endpoint;
         let object = encoding::decode_stored(&endpoint.folder, &stored);
         let mut object = object.map_err(Status::internal)?;
+        let verbatim = endpoint.custom.as_ref().map(|_| object.clone());
         endpoint.shape(&mut object);
+        if verbatim.is_some_and(|verbatim| verbatim != object) {
+            Box::pin(outdated::check_schema(self.cache, self.ctx)).await?;
+        }
         set_revision(&mut object, stored.revision);
         self.set(object, stored.revision, stored.lease).await
     }

@@ -5,10 +5,11 @@ use serde_json::{Value, json};
 
 use crate::support::{ApiServer, Client, until};
 
-const CRD: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kilns.example.com";
-const KILNS: &str = "/apis/example.com/v1/kilns";
+pub(crate) const CRD: &str =
+    "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kilns.example.com";
+pub(crate) const KILNS: &str = "/apis/example.com/v1/kilns";
 
-fn crd(properties: &Value) -> Value {
+pub(crate) fn crd(properties: &Value) -> Value {
     let schema = json!({"openAPIV3Schema": {"type": "object", "properties": properties}});
     json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -20,7 +21,7 @@ fn crd(properties: &Value) -> Value {
     })
 }
 
-fn kiln(metadata: &Value) -> Value {
+pub(crate) fn kiln(metadata: &Value) -> Value {
     json!({"apiVersion": "example.com/v1", "kind": "Kiln", "metadata": metadata, "fuel": "wood"})
 }
 

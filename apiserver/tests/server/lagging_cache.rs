@@ -6,6 +6,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
+use crate::crd_changes::{CRD, KILNS, crd, kiln};
 use crate::support::{ApiServer, Client, Environment, until};
 
 /// A connection stalls when etcd sends this on it.
@@ -41,6 +42,12 @@ async fn relay(
 
 /// A server with a stalled watch, and a namespace that was created after the stall.
 async fn stalled() -> (ApiServer, tokio_util::sync::DropGuard) {
+    stalled_after(async |_| {}).await
+}
+
+async fn stalled_after(
+    prepare: impl AsyncFnOnce(&Client),
+) -> (ApiServer, tokio_util::sync::DropGuard) {
     let environment = Environment::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let flag = format!("--etcd-servers=http://{}", listener.local_addr().unwrap());
@@ -54,6 +61,7 @@ async fn stalled() -> (ApiServer, tokio_util::sync::DropGuard) {
     });
     let server = environment.start(&[&flag]).await.unwrap();
     let client = &server.client;
+    prepare(client).await;
     let marked = json!({"metadata": {"name": "a"}, "data": {"a": MARKER.repeat(2)}});
     client
         .post("/api/v1/namespaces/default/configmaps", &marked)
@@ -113,7 +121,7 @@ async fn reads_go_to_the_store_and_watches_continue_from_there() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_pod_gets_its_limits_its_token_and_its_budget() {
-    let (server, stall) = stalled().await;
+    let (server, _stall) = stalled().await;
     let client = &server.client;
     create(client, "serviceaccounts", &named("default")).await;
     let mut range = named("a");
@@ -156,7 +164,6 @@ async fn a_new_pod_gets_its_limits_its_token_and_its_budget() {
     client.delete(&format!("{budgets}/a")).await.ok();
     create(client, "pods/a/eviction", &eviction).await;
 
-    drop(stall);
     until("the deleted pod's token is refused", async || {
         as_pod.get("/api").await.code == 401
     })
@@ -176,4 +183,54 @@ async fn admin_access_follows_the_current_label() {
         claim["spec"] = json!({"devices": {"requests": [request]}});
         assert_eq!(client.post(claims, &claim).await.code, code);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_binding_gives_no_access_to_the_store() {
+    let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
+    let mut binding = named("bob");
+    binding["roleRef"] = json!({"kind": "ClusterRole", "name": "cluster-admin"});
+    binding["subjects"] = json!([{"kind": "User", "name": "bob"}]);
+    let (server, _stall) = stalled_after(async |client| {
+        client.post(bindings, &binding).await.ok();
+        let bob = client.with_token("bob");
+        until("bob may read", async || bob.get(bindings).await.code == 200).await;
+    })
+    .await;
+    let bob = server.client.with_token("bob");
+    bob.get(NAMESPACE).await.ok();
+    server.client.delete(&format!("{bindings}/bob")).await.ok();
+    until("bob is refused", async || {
+        bob.get(NAMESPACE).await.code != 200
+    })
+    .await;
+    for path in ["secrets", "secrets?watch=true", "pods/a/log", "pods/a/exec"] {
+        let code = bob.get(&format!("{NAMESPACE}/{path}")).await.code;
+        assert!(matches!(code, 403 | 503), "{path}: {code}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outdated_schema_prunes_no_newer_object() {
+    let (server, _stall) =
+        stalled_after(async |client| client.create_crd(&crd(&json!({}))).await).await;
+    let with_fuel = crd(&json!({"fuel": {"type": "string"}}));
+    server.client.patch(CRD, "merge", &with_fuel).await.ok();
+    let other = server.environment.start(&[]).await.unwrap();
+    other
+        .client
+        .post(KILNS, &kiln(&json!({"name": "a"})))
+        .await
+        .ok();
+    let path = format!("{KILNS}/a");
+    let label = json!({"metadata": {"labels": {"site": "north"}}});
+    for response in [
+        server.client.get(&path).await,
+        server.client.get(KILNS).await,
+        server.client.patch(&path, "merge", &label).await,
+    ] {
+        let is_retried = response.code == 503 && response.header("retry-after") == "1";
+        assert!(is_retried || response.text.contains("wood"), "{response:?}");
+    }
+    assert_eq!(other.client.get(&path).await.ok()["fuel"], "wood");
 }

@@ -7,6 +7,7 @@ use crate::cache::{Cache, Wait};
 use crate::fault::Result;
 use crate::kind;
 use crate::request_context::RequestContext;
+use crate::verb::outdated;
 
 /// Refreshes the request's namespace with its limits, and the objects that `body` refers to. `body` may be null.
 pub(in crate::verb) async fn refresh(
@@ -31,6 +32,17 @@ pub(in crate::verb) async fn refresh(
         view.load(resource_prefix, &key).await?;
     }
     Ok(())
+}
+
+/// Prepares admission while the cache is known to lag.
+pub(super) async fn behind_lag(cache: &Cache, ctx: &RequestContext) -> Result<()> {
+    outdated::check_permissions(cache, ctx).await?;
+    // Leader election and nodes' heartbeats must outlast the lag.
+    if ctx.endpoint.folder == "leases" && ctx.info.verb == "update" {
+        return Ok(());
+    }
+    outdated::await_admission_rules(cache).await?;
+    refresh(cache, ctx, &Value::Null, Wait::Short).await
 }
 
 /// Refreshes what the kind's `check_access` reads. A stale object must neither grant access nor deny it.

@@ -14,6 +14,7 @@ use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::storage::keys::after_prefix;
 use crate::storage::{Stored, encoding};
+use crate::verb::freshness::check_rules;
 use crate::verb::options::ListOptions;
 
 /// Keys that are read from the store at once.
@@ -30,6 +31,9 @@ pub(super) async fn past(
     revision: i64,
     start: &str,
 ) -> Result<Page> {
+    if revision > cache.revision() {
+        Box::pin(check_rules(cache, ctx)).await?;
+    }
     let prefix = format!("{}{}/", cache.prefix(), ctx.endpoint.folder);
     // The selector of one object needs only the keys that begin with its name.
     let only = selector.only(ctx.endpoint.namespaced);

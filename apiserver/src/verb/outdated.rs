@@ -1,0 +1,63 @@
+//! Keeps a request that bypasses a lagging watch cache from being handled under outdated rules.
+
+use std::time::Duration;
+
+use crate::cache::{Cache, Wait};
+use crate::custom::STORAGE_PREFIX;
+use crate::fault::{Result, Status};
+use crate::request_context::RequestContext;
+use crate::storage::encoding;
+
+const RETRY_AFTER_SECONDS: u32 = 1;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Fails if the user may have lost the permission by which the request was authorized.
+pub(super) async fn check_permissions(cache: &Cache, ctx: &RequestContext) -> Result<()> {
+    let is_privileged =
+        ctx.is_loopback() || ctx.user.groups.iter().any(|it| it == "system:masters");
+    if !is_privileged && cache.missed_rules().await?.revocation {
+        return Err(not_yet_applied("a change of RBAC"));
+    }
+    Ok(())
+}
+
+/// Finds out whether the cache lags, and then [checks the permissions](check_permissions) of a proxied request.
+pub(crate) async fn check_proxied(cache: &Cache, ctx: &RequestContext) -> Result<()> {
+    if cache.latest(Wait::Short).await?.uncached.is_some() {
+        check_permissions(cache, ctx).await?;
+    }
+    Ok(())
+}
+
+/// Waits until the cache has all webhooks and policies.
+pub(super) async fn await_admission_rules(cache: &Cache) -> Result<()> {
+    while cache.missed_rules().await?.admission_rule {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Fails if the request's CRD has changed: its former schema would prune the fields of newer objects.
+pub(super) async fn check_schema(cache: &Cache, ctx: &RequestContext) -> Result<()> {
+    let Some(custom) = &ctx.endpoint.custom else {
+        return Ok(());
+    };
+    let name = format!("{}.{}", ctx.endpoint.plural, ctx.endpoint.group);
+    let key = format!("{}{STORAGE_PREFIX}/{name}", cache.prefix());
+    let (stored, _) = cache.store().get(key.as_bytes()).await?;
+    let stored = stored.ok_or_else(Status::no_such_resource)?;
+    let current = encoding::decode_stored(STORAGE_PREFIX, &stored).map_err(Status::internal)?;
+    let served = &custom.definition["metadata"];
+    if ["uid", "generation"]
+        .iter()
+        .any(|it| current["metadata"][it] != served[it])
+    {
+        return Err(not_yet_applied(&format!("a change of the CRD {name}")));
+    }
+    Ok(())
+}
+
+fn not_yet_applied(change: &str) -> Status {
+    Status::unavailable(format!("this server has yet to apply {change}"))
+        .retry_after(RETRY_AFTER_SECONDS)
+}
