@@ -59,6 +59,12 @@ pub(crate) fn has_parent_segment(path: &[u8]) -> bool {
         .any(|it| it == b".." || it.starts_with(b"..;"))
 }
 
+/// The canonical form, and the same for a backend that takes an encoded slash as part of a name.
+pub(crate) fn readings(path: &str) -> [String; 2] {
+    let unsplit = path.replace("%2f", "%252f").replace("%2F", "%252f");
+    [canonical(path), canonical(&unsplit)]
+}
+
 /// As the most lenient backend reads it: decoded, in lower case, and without empty segments, dot segments and path
 /// parameters.
 pub(crate) fn canonical(path: &str) -> String {

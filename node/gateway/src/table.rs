@@ -107,10 +107,11 @@ impl Table {
         let path = request.uri.path();
         let is_guarded = self.guards.get(&port).is_some_and(|guards| {
             guards.matching(host).any(|(pattern, guards)| {
-                let canonical = path::canonical(path);
-                guards
-                    .iter()
-                    .any(|it| it.refuses(pattern.rank, &canonical, &found))
+                path::readings(path).iter().any(|path| {
+                    guards
+                        .iter()
+                        .any(|it| it.refuses(pattern.rank, path, &found))
+                })
             })
         });
         if entry.action.is_refused || is_guarded {

@@ -37,6 +37,17 @@ pub(super) fn normalize(request: &mut Parts) -> Option<()> {
             .ok()?
             .into();
     }
+    // A backend that parses the target as a URL would take what follows `//` or `/\` for a host.
+    let path = request.uri.path();
+    let relative = path.trim_start_matches('/');
+    if relative.starts_with('\\') {
+        return None;
+    }
+    if path.starts_with("//") {
+        request.uri = with_query(&format!("/{relative}"), &request.uri)
+            .ok()?
+            .into();
+    }
     Some(())
 }
 
