@@ -48,6 +48,11 @@ impl Stream {
         Ok(rustix::io::read(self.0.get_ref(), buffer)?)
     }
 
+    /// Writes what fits without waiting, and returns its length.
+    pub(crate) fn write_now(&self, bytes: &[u8]) -> io::Result<usize> {
+        Ok(rustix::io::write(self.0.get_ref(), bytes)?)
+    }
+
     pub(crate) async fn write_all(&self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             let mut ready = self.0.writable().await?;

@@ -7,13 +7,19 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
 
 use crate::stream::Stream;
 
 /// Pipe sizes that hold whatever an exited program has left in its own pipe. Without root only the second is allowed.
 const FINAL_PIPE_BYTES: [usize; 2] = [4 << 20, 1 << 20];
 
-/// The limit on buffered early output, in bytes. If a program exceeds it, the whole buffer is discarded.
+/// How long a program that has filled the buffer waits for the first client. Then the whole buffer is discarded.
+const FIRST_CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The limit on buffered early output, in bytes. It fits into a new pipe.
 const MAX_BACKLOG_BYTES: usize = 32 << 10;
 
 /// The output streams of one attached client.
@@ -33,6 +39,8 @@ pub(super) struct AttachedClients {
     listeners: RefCell<Option<Vec<Rc<Listener>>>>,
     /// Output that no client has received; `None` if it is not buffered, or no longer.
     backlog: RefCell<Option<Chunks>>,
+    /// Cancelled once a client has attached, or the program has exited.
+    first_client: CancellationToken,
 }
 
 impl Listener {
@@ -53,12 +61,16 @@ impl AttachedClients {
         Self {
             listeners: RefCell::new(Some(Vec::new())),
             backlog: RefCell::new(is_expected.then(Vec::new)),
+            first_client: CancellationToken::new(),
         }
     }
 
     /// Sends output to all attached clients.
     pub(super) async fn broadcast(&self, bytes: &[u8], name: &'static str) {
-        self.keep(bytes, name);
+        if self.overflows_backlog(bytes, name) {
+            let _ = tokio::time::timeout(FIRST_CLIENT_TIMEOUT, self.first_client.cancelled()).await;
+            self.backlog.take();
+        }
         let listeners = self.listeners.borrow().clone();
         for one in listeners.into_iter().flatten() {
             if !one.deliver(bytes, name).await
@@ -70,12 +82,17 @@ impl AttachedClients {
     }
 
     /// Adds a client, which first receives the buffered output.
-    pub(super) async fn join(&self, one: Listener) {
-        while let Some(chunks) = self.take_backlog() {
-            for (name, bytes) in chunks {
-                one.deliver(&bytes, name).await;
+    pub(super) fn join(&self, one: Listener) {
+        let backlog = self.backlog.take().unwrap_or_default();
+        for (name, stream) in [("stdout", &one.output), ("stderr", &one.errors)] {
+            let chunks = backlog.iter().filter(|(of, _)| *of == name);
+            let bytes: Vec<u8> = chunks.flat_map(|(_, bytes)| bytes).copied().collect();
+            if let Some(stream) = stream {
+                // The client may have left already.
+                let _ = stream.write_now(&bytes);
             }
         }
+        self.first_client.cancel();
         if let Some(listeners) = &mut *self.listeners.borrow_mut() {
             listeners.push(Rc::new(one));
         }
@@ -84,6 +101,7 @@ impl AttachedClients {
     /// Makes room for the rest of an exited program's output in the clients' pipes. A slow client then delays neither
     /// the log nor the exit, and can read on after this shim has ended.
     pub(super) fn make_room(&self) {
+        self.first_client.cancel();
         for one in self.listeners.borrow().iter().flatten() {
             for stream in one.output.iter().chain(&one.errors) {
                 let [large, small] = FINAL_PIPE_BYTES;
@@ -102,25 +120,18 @@ impl AttachedClients {
         self.listeners.take();
     }
 
-    fn keep(&self, bytes: &[u8], name: &'static str) {
+    /// Adds output to the backlog, if there is one. Returns true if it does not fit.
+    fn overflows_backlog(&self, bytes: &[u8], name: &'static str) -> bool {
         let mut backlog = self.backlog.borrow_mut();
-        let Some(chunks) = &mut *backlog else { return };
+        let Some(chunks) = &mut *backlog else {
+            return false;
+        };
         let kept: usize = chunks.iter().map(|(_, bytes)| bytes.len()).sum();
-        match kept + bytes.len() <= MAX_BACKLOG_BYTES {
-            true => chunks.push((name, bytes.to_vec())),
-            false => *backlog = None,
+        let overflows = kept + bytes.len() > MAX_BACKLOG_BYTES;
+        if !overflows {
+            chunks.push((name, bytes.to_vec()));
         }
-    }
-
-    /// Takes the buffered output. Buffering stops once the backlog is empty.
-    fn take_backlog(&self) -> Option<Chunks> {
-        let mut backlog = self.backlog.borrow_mut();
-        let chunks = std::mem::take(backlog.as_mut()?);
-        if chunks.is_empty() {
-            *backlog = None;
-            return None;
-        }
-        Some(chunks)
+        overflows
     }
 }
 

@@ -127,7 +127,7 @@ pub(super) async fn attach(
         output: streams.next(),
         errors: streams.next(),
     };
-    live.attached.join(listener).await;
+    live.attached.join(listener);
     connection.send(&Done::Ok(()), &[]).await?;
     let Some(input) = input else { return Ok(()) };
     let Some(program) = live.input.borrow().clone() else {

@@ -27,9 +27,9 @@ async fn only_the_first_client_gets_the_backlog() {
         attached.broadcast(b"x ", "stderr").await;
         attached.broadcast(b"b ", "stdout").await;
         let (one, first) = listener();
-        attached.join(one).await;
+        attached.join(one);
         let (one, second) = listener();
-        attached.join(one).await;
+        attached.join(one);
         attached.broadcast(b"c", "stdout").await;
         attached.end();
         assert_eq!(
@@ -39,7 +39,7 @@ async fn only_the_first_client_gets_the_backlog() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
     let attached = AttachedClients::new(true);
     attached.broadcast(b"begin", "stdout").await;
@@ -47,12 +47,12 @@ async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
         .broadcast(&[b'x'; MAX_BACKLOG_BYTES], "stdout")
         .await;
     let (one, reader) = listener();
-    attached.join(one).await;
+    attached.join(one);
     attached.broadcast(b"end", "stdout").await;
     attached.end();
     assert_eq!(all(reader), "end");
     let (one, reader) = listener();
-    attached.join(one).await;
+    attached.join(one);
     assert_eq!(all(reader), "");
 }
 
@@ -60,7 +60,7 @@ async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
 async fn a_client_that_pauses_beyond_the_exit_gets_all_output() {
     let attached = AttachedClients::new(false);
     let (one, reader) = listener();
-    attached.join(one).await;
+    attached.join(one);
     let output = "x".repeat(200 << 10);
     let mut writing = std::pin::pin!(attached.broadcast(output.as_bytes(), "stdout"));
     tokio::time::pause();
@@ -70,4 +70,18 @@ async fn a_client_that_pauses_beyond_the_exit_gets_all_output() {
     writing.await;
     attached.end();
     assert_eq!(all(reader).len(), output.len());
+}
+
+#[tokio::test]
+async fn a_program_that_fills_the_backlog_waits_for_its_client() {
+    let attached = AttachedClients::new(true);
+    attached
+        .broadcast(&[b'x'; MAX_BACKLOG_BYTES], "stdout")
+        .await;
+    let (one, reader) = listener();
+    tokio::join!(attached.broadcast(b"end", "stdout"), async {
+        attached.join(one)
+    });
+    attached.end();
+    assert_eq!(all(reader), "x".repeat(MAX_BACKLOG_BYTES) + "end");
 }
