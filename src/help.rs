@@ -37,7 +37,7 @@ const FLAGS: [(&str, &str); 7] = [
     ("Node", "node-name node-monitor-grace-period default-toleration-seconds pod-manifest-path shutdown-grace-period volume-*"),
     ("Images", "container-runtime-endpoint default-runtime runtime-handler registry-config-dir images-dir"),
     ("Add-ons", "disable enable manifests-dir"),
-    ("Backup", "snapshot-* point-in-time-restore s3-*"),
+    ("Backup", "snapshot-* no-snapshot-* point-in-time-restore s3-*"),
     ("Flags of the roles", "etcd-arg kube-* kubelet-arg"),
 ];
 

@@ -1,5 +1,5 @@
-//! The backup settings that last from one start to the next: retention, recipients and the bucket. An omitted flag
-//! neither deletes snapshots nor stops protecting them.
+//! The backup settings that last from one start to the next: directory, retention, recipients and bucket. An omitted
+//! flag neither deletes snapshots nor stops protecting them.
 
 #[cfg(test)]
 mod tests;
@@ -31,8 +31,8 @@ pub(super) struct PolicyFlags {
 }
 
 impl PolicyFlags {
-    /// Applies the flags to the data directory's record. Safe mode also keeps the recorded directory.
-    pub(super) fn record(&self, data_dir: &Path, is_safe_mode: bool) -> anyhow::Result<()> {
+    /// Applies the flags to the data directory's record.
+    pub(super) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
         let recorded = Target::recorded(data_dir).context(
             "the backup settings are unknown: delete their file, and start with all --snapshot and --s3 flags",
         )?;
@@ -51,9 +51,7 @@ impl PolicyFlags {
             tracing::info!("uploading snapshots as before; --no-snapshot-upload stops that");
             target.s3 = recorded.s3;
         }
-        if is_safe_mode {
-            target.snapshot_dir = target.snapshot_dir.or(recorded.snapshot_dir);
-        }
+        target.snapshot_dir = target.snapshot_dir.or(recorded.snapshot_dir);
         target.record(data_dir)
     }
 }

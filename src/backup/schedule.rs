@@ -111,7 +111,16 @@ impl ScheduleFlags {
 
     /// Records the settings for [`ScheduleFlags::run`], for later starts and for `pintle snapshot`.
     pub(crate) fn record(&self, data_dir: &Path, is_safe_mode: bool) -> anyhow::Result<()> {
-        self.policy.record(data_dir, is_safe_mode)
+        match self.policy.record(data_dir) {
+            Err(error) if is_safe_mode => {
+                tracing::warn!(
+                    error = format!("{error:#}"),
+                    "failed to record the backup settings"
+                );
+                Ok(())
+            }
+            recorded => recorded,
+        }
     }
 
     /// The store's `--archive-dir`, if it is to have one.

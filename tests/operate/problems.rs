@@ -97,12 +97,19 @@ fn failing_backups_show_and_retention_spares_an_earlier_store() {
         &endpoint,
     ];
     server.start(&[&UP[..], &flags].concat());
-    await_problem(&server, "the scheduled backup failed: failed to read keys");
+    let keys = server.directory().join("keys");
+    await_problem(
+        &server,
+        &format!(
+            "the scheduled backup failed: failed to read {}",
+            keys.display()
+        ),
+    );
     await_event(&server, "BackupFailed");
     let metrics = server.kubectl("get --raw /metrics");
     assert!(metrics.contains("\npintle_server_problem{reason=\"BackupFailed\"} 1\n"));
     assert!(metrics.contains("\npintle_snapshot_failures_total "));
-    fs::write(server.directory().join("keys"), mock::CREDENTIALS).unwrap();
+    fs::write(keys, mock::CREDENTIALS).unwrap();
     await_problem(&server, "");
     let objects = || Vec::from_iter(bucket.lock().objects.keys().cloned());
     wait_until(|| !objects().is_empty());

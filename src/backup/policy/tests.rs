@@ -7,7 +7,7 @@ fn start(data_dir: &Path, flags: &str) -> Target {
     let command = PolicyFlags::augment_args(clap::Command::new("up").no_binary_name(true));
     let matches = command.try_get_matches_from(flags.split_whitespace());
     let flags = PolicyFlags::from_arg_matches(&matches.unwrap()).unwrap();
-    flags.record(data_dir, false).unwrap();
+    flags.record(data_dir).unwrap();
     Target::recorded(data_dir).unwrap()
 }
 
@@ -31,4 +31,11 @@ fn settings_last_until_a_flag_changes_them() {
         ..Target::default()
     };
     assert_eq!(start(dir.path(), ""), plain);
+}
+
+#[test]
+fn the_directory_lasts_with_the_bucket_whose_retention_it_implies() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = start(dir.path(), "--snapshot-dir /elsewhere --s3-bucket kept");
+    assert_eq!(start(dir.path(), ""), first);
 }

@@ -71,19 +71,20 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
     }
 }
 
-/// Repeats a query to which no peer has responded a few times, as long as it `may_retry`.
+/// Repeats a query a few times until a response is accepted, as long as it `may_retry`.
 pub(super) fn until_response(
     mut query: impl FnMut(&mut dyn FnMut(Remote) -> ControlFlow<()>),
     may_retry: impl Fn() -> bool,
     responded: &mut dyn FnMut(Remote) -> ControlFlow<()>,
 ) {
     for retries in 0.. {
-        let mut has_response = false;
+        let mut is_accepted = false;
         query(&mut |remote| {
-            has_response = true;
-            responded(remote)
+            let flow = responded(remote);
+            is_accepted = flow.is_break();
+            flow
         });
-        if has_response || retries == JOIN_RETRIES || !may_retry() {
+        if is_accepted || retries == JOIN_RETRIES || !may_retry() {
             return;
         }
         std::thread::sleep(JOIN_RETRY_DELAY);

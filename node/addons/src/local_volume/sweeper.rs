@@ -17,7 +17,8 @@ use super::worker::{RESYNC_INTERVAL, Shared};
 use crate::blocking;
 
 /// A full disk may be why the API server is unreachable, so it is relieved without a response after this time.
-const API_TIMEOUT: Duration = Duration::from_secs(10);
+const API_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Sweeper {
     node: String,
@@ -98,9 +99,15 @@ impl Sweeper {
         let mut client = self.client.subscribe();
         let client = client.wait_for(Option::is_some).await.ok()?.clone()?;
         let selector = ListParams::default().labels(LABEL);
-        let listed = Api::<PersistentVolume>::all(client).list(&selector).await;
-        self.failures
-            .track("list the PersistentVolumes of", &self.node, &listed);
-        Some(listed.ok()?.into_iter().filter_map(Volume::of).collect())
+        let api = Api::<PersistentVolume>::all(client);
+        loop {
+            let listed = api.list(&selector).await;
+            self.failures
+                .track("list the PersistentVolumes of", &self.node, &listed);
+            if let Ok(listed) = listed {
+                return Some(listed.into_iter().filter_map(Volume::of).collect());
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
     }
 }

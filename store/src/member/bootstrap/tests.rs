@@ -250,7 +250,7 @@ fn a_query_is_repeated_only_until_a_peer_responds() {
                 let _ = responded(Remote::default());
             }
         };
-        until_response(query, || may_retry, &mut |_| ControlFlow::Continue(()));
+        until_response(query, || may_retry, &mut |_| ControlFlow::Break(()));
         assert_eq!(queries, expected);
     }
 }
