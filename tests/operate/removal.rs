@@ -73,7 +73,8 @@ fn a_deleted_node_is_shut_out_until_it_joins_with_a_token() {
     for command in &others {
         other.kubectl(command);
     }
-    node.stop();
+    // A node that is deleted within moments of its start has exited by itself.
+    node.kill();
     let error = node.try_pintle(&["join"]).unwrap_err();
     assert!(error.contains("rejects this node's certificate"), "{error}");
     let error = node.try_pintle(&["join", "--token", &token]).unwrap_err();

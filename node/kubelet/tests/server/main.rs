@@ -276,7 +276,11 @@ async fn endpoints_require_authorization() {
     assert_eq!(page("/healthz").await, "ok");
     assert!(page("/pods").await.contains("\"name\":\"web\""));
     assert!(page("/configz").await.contains("KubeletConfiguration"));
-    assert!(page("/logs/").await.contains("<a href=\"data/\">data/</a>"));
+    assert!(
+        page("/logs/")
+            .await
+            .contains("<a href=\"pintle-data/\">pintle-data/</a>")
+    );
     let summary: serde_json::Value = serde_json::from_str(&page("/stats/summary").await).unwrap();
     assert!(
         summary["node"]["memory"]["workingSetBytes"]
