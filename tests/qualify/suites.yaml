@@ -76,9 +76,14 @@ suites:
     setup: package
     sources: [code, pages]
     shards:
-      - {name: 1, minutes: 10, run: cargo xtask ci --long --partition 1/3}
-      - {name: 2, minutes: 10, run: cargo xtask ci --long --partition 2/3}
-      - {name: 3, minutes: 10, run: cargo xtask ci --long --partition 3/3}
+      - {name: 1, minutes: 5, run: cargo xtask ci --long --partition 1/2}
+      - {name: 2, minutes: 5, run: cargo xtask ci --long --partition 2/2}
+
+  - name: quick
+    needs: [cc]
+    sources: [code, docs/examples]
+    shards:
+      - {minutes: 3, run: cargo xtask quick}
 
   - name: conformance
     needs: [root, go]

@@ -1,46 +1,154 @@
-//! `cargo xtask ci`: the gate. It builds everything, then runs the tests and the linters side by side.
+//! `cargo xtask ci`: the gate.
 //!
 //! ```text
-//! format ─▶ Rust programs and tests ─┬▶ test binaries, two at a time
-//!           etcd and kubectl (Go) ───┴▶ linters, at the lowest priority ─▶ generated files
+//! format ─▶ tools ─┬▶ build (Rust) ─┬▶ elections ─▶ tests
+//!                  └▶ peers (Go) ───┴▶ clippy ─▶ doctests ─▶ scripts ─▶ guards, at the lowest priority
 //! ```
 //!
-//! Many tests wait for timeouts, and the linters use the CPU time that this leaves.
+//! Tests that depend on elections mostly wait, and run before the heavy ones. The linters use the CPU time that they
+//! leave. Each step is a process of its own, so that its CPU time can be recorded.
+
+mod nextest;
+mod times;
 
 use std::panic::resume_unwind;
 use std::path::Path;
-use std::thread::{self, ScopedJoinHandle};
+use std::process::Command;
+use std::thread;
 use std::time::Instant;
 
-use crate::{codegen, lint, peers, say, test_binaries};
+use anyhow::{Context as _, ensure};
+use clap::ValueEnum;
 
-/// Runs all checks and tests.
-pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
-    let start = Instant::now();
-    let reached = |stage: &str| say(&format!("== {stage} after {} s", start.elapsed().as_secs()));
-    lint::format(workspace)?;
-    peers::install_packages()?;
-    let binaries = thread::scope(|scope| {
-        let peers = scope.spawn(|| peers::build_programs(workspace));
-        let binaries = test_binaries::build(workspace);
-        join(peers).and(binaries)
-    })?;
-    reached("built")?;
-    thread::scope(|scope| {
-        let lints = scope.spawn(|| {
-            lint::run(workspace)?;
-            codegen::run(workspace, true)?;
-            reached("linted")
-        });
-        let tests = test_binaries::run(workspace, binaries).and_then(|()| reached("tested"));
-        match (join(lints), tests) {
-            (Err(lints), Err(tests)) => Err(anyhow::anyhow!("{lints:#}\n{tests:#}")),
-            (lints, tests) => lints.and(tests),
-        }
-    })?;
-    reached("passed")
+use self::nextest::Selection;
+use crate::partition::Partition;
+use crate::{
+    cargo, codegen, lint, needs, peers, promises, run_visibly, say, structure, test_binaries,
+};
+
+/// The options of `cargo xtask ci`.
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Run the tests that are too long for the gate instead, and no linters
+    #[arg(long)]
+    long: bool,
+    /// Run only one part of the long tests
+    #[arg(long, value_name = "K/N", requires = "long")]
+    partition: Option<Partition>,
+    /// Run only this step; the earlier ones must have run
+    #[arg(long, conflicts_with = "long")]
+    step: Option<Step>,
 }
 
-fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
-    thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+#[derive(Clone, Copy, ValueEnum)]
+enum Step {
+    Format,
+    Tools,
+    Build,
+    Peers,
+    Elections,
+    Tests,
+    Clippy,
+    Doctests,
+    Scripts,
+    Guards,
+}
+
+const LINTERS: [Step; 4] = [Step::Clippy, Step::Doctests, Step::Scripts, Step::Guards];
+
+/// Runs all checks and tests, and prints where the time went.
+pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
+    if let Some(step) = options.step {
+        return step.run(workspace);
+    }
+    needs::require("the gate", &["root", "cc", "make", "git", "go", "python3"])
+        .context("failed to start; `cargo xtask quick` needs only a C compiler")?;
+    let start = Instant::now();
+    times::clear(workspace)?;
+    let outcome = run_steps(workspace, options);
+    say(&times::report(workspace))?;
+    outcome?;
+    say(&format!("== passed after {} s", start.elapsed().as_secs()))
+}
+
+fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
+    side_by_side(workspace, &[Step::Format], &[Step::Tools], 0)?;
+    side_by_side(workspace, &[Step::Build], &[Step::Peers], 0)?;
+    if options.long {
+        return nextest::run(workspace, Selection::Long, options.partition);
+    }
+    side_by_side(workspace, &[Step::Elections, Step::Tests], &LINTERS, 19)
+}
+
+/// Runs two sequences of steps, the second with a niceness. Steps run also after one has failed.
+fn side_by_side(
+    workspace: &Path,
+    first: &[Step],
+    second: &[Step],
+    niceness: u8,
+) -> anyhow::Result<()> {
+    let failures = |steps: &[Step], niceness| -> Vec<String> {
+        let errors = steps
+            .iter()
+            .filter_map(|step| step.spawn(workspace, niceness).err());
+        errors.map(|error| format!("{error:#}")).collect()
+    };
+    let all = thread::scope(|scope| {
+        let beside = scope.spawn(|| failures(second, niceness));
+        let mut all = failures(first, 0);
+        all.extend(beside.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        all
+    });
+    ensure!(all.is_empty(), "{}", all.join("\n"));
+    Ok(())
+}
+
+impl Step {
+    /// Runs the step in a child process, and records its times.
+    fn spawn(self, workspace: &Path, niceness: u8) -> anyhow::Result<()> {
+        let value = self.to_possible_value().expect("no step is hidden");
+        let name = value.get_name();
+        // The build may replace this program's file, and then `current_exe` names a deleted one.
+        let xtask = std::env::args_os()
+            .next()
+            .context("failed to find this program")?;
+        let status = Command::new(workspace.join(".config/timed.sh"))
+            .args(["nice", "-n", &niceness.to_string()])
+            .arg(xtask)
+            .args(["ci", "--step", name])
+            .env("PINTLE_TIMED", name)
+            .env("PINTLE_TIMES", workspace.join(times::STEPS))
+            .status()
+            .with_context(|| format!("failed to start the step {name}"))?;
+        ensure!(status.success(), "`cargo xtask ci --step {name}` failed");
+        Ok(())
+    }
+
+    fn run(self, workspace: &Path) -> anyhow::Result<()> {
+        match self {
+            Self::Format => lint::format(workspace),
+            Self::Tools => {
+                peers::install_packages()?;
+                nextest::install(workspace).map(drop)
+            }
+            Self::Build => {
+                let mut build = cargo();
+                build.args(test_binaries::programs());
+                build.args(["--tests", "--example", "flags"]);
+                run_visibly(build.current_dir(workspace))?;
+                nextest::list_binaries(workspace)
+            }
+            Self::Peers => peers::build_for_gate(workspace),
+            Self::Elections => nextest::run(workspace, Selection::Elections, None),
+            Self::Tests => nextest::run(workspace, Selection::Others, None),
+            Self::Clippy => lint::clippy(workspace),
+            Self::Doctests => lint::doctests(workspace),
+            Self::Scripts => lint::changed_scripts(workspace),
+            Self::Guards => {
+                structure::check(workspace)?;
+                codegen::run(workspace, true)?;
+                promises::check(workspace)
+            }
+        }
+    }
 }

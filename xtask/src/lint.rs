@@ -8,7 +8,8 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use crate::{at_low_priority, cargo, run_quietly, run_visibly};
+use crate::releases::RELEASES;
+use crate::{cargo, run_quietly, run_visibly};
 
 /// `--all-targets` leaves out the test targets that are not part of the gate; `--test *` adds them.
 const CLIPPY: [&str; 5] = ["clippy", "--workspace", "--all-targets", "--test", "*"];
@@ -19,19 +20,36 @@ pub(crate) fn format(workspace: &Path) -> anyhow::Result<()> {
     run_visibly(cargo().args(arguments).current_dir(workspace))
 }
 
-/// Runs all linters and the doctests, at low priority. Their output is shown only if they fail.
+/// Runs all linters and the doctests. Their output is shown only if they fail.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
-    let run = |command: &mut Command| {
-        run_quietly(&mut at_low_priority(command.current_dir(workspace))).map(drop)
-    };
-    run(cargo().args(CLIPPY).args(["--", "-D", "warnings"]))?;
+    clippy(workspace)?;
     let mut doc = cargo();
     doc.args(["doc", "--workspace", "--no-deps"]);
     reuse_clippy_metadata(&mut doc)?;
-    run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    run_quietly(
+        doc.env("RUSTDOCFLAGS", "-D warnings")
+            .current_dir(workspace),
+    )?;
+    doctests(workspace)?;
+    scripts::run(workspace, None)
+}
+
+pub(crate) fn clippy(workspace: &Path) -> anyhow::Result<()> {
+    let mut clippy = cargo();
+    clippy.args(CLIPPY).args(["--", "-D", "warnings"]);
+    run_quietly(clippy.current_dir(workspace)).map(drop)
+}
+
+pub(crate) fn doctests(workspace: &Path) -> anyhow::Result<()> {
     // `--doc` ignores `doctest = false`, and would build the fuzz targets.
-    run(cargo().args(["test", "--workspace", "--doc", "--exclude", "fuzz"]))?;
-    scripts::run(workspace)
+    let arguments = ["test", "--workspace", "--doc", "--exclude", "fuzz"];
+    run_quietly(cargo().args(arguments).current_dir(workspace)).map(drop)
+}
+
+/// Lints the files that are not Rust. `go vet` compiles much of Kubernetes, so it skips the modules that are as they
+/// were in the last release.
+pub(crate) fn changed_scripts(workspace: &Path) -> anyhow::Result<()> {
+    scripts::run(workspace, RELEASES.last().map(|release| release.commit))
 }
 
 /// Applies clippy's suggestions, and formats.

@@ -12,7 +12,6 @@ mod conda;
 mod conformance;
 mod critest;
 mod expected;
-mod failures;
 mod fuzz;
 mod guest;
 mod images;
@@ -21,6 +20,7 @@ mod isolation;
 mod kinds;
 mod lint;
 mod local_cluster;
+mod needs;
 mod netns;
 mod package;
 mod partition;
@@ -28,6 +28,7 @@ mod peers;
 mod process;
 mod promises;
 mod qualify;
+mod quick;
 mod releases;
 mod results;
 mod source;
@@ -43,13 +44,15 @@ use std::process::Command;
 
 use clap::Parser;
 
-use command::{at_low_priority, run_quietly, run_visibly};
+use command::{run_quietly, run_visibly};
 
 /// Development tasks of Pintle.
 #[derive(Parser)]
 enum Task {
     /// Run the gate: install what it needs, then build, lint and test
-    Ci,
+    Ci(ci::Options),
+    /// Run the tests that need neither root, Go nor Debian packages
+    Quick,
     /// Run a test suite that is too slow for the gate
     Test {
         #[command(subcommand)]
@@ -102,7 +105,8 @@ enum Task {
 fn main() -> anyhow::Result<()> {
     let workspace = workspace();
     match Task::parse() {
-        Task::Ci => ci::run(&workspace),
+        Task::Ci(options) => ci::run(&workspace, &options),
+        Task::Quick => quick::run(&workspace),
         Task::Test { suite } => suite::run(&workspace, &suite),
         Task::Conformance(options) => conformance::run(&workspace, &options),
         Task::Guest(options) => guest::run(&workspace, &options),

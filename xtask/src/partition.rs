@@ -27,6 +27,12 @@ impl Partition {
     }
 }
 
+impl std::fmt::Display for Partition {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "{}/{}", self.number, self.count)
+    }
+}
+
 impl FromStr for Partition {
     type Err = anyhow::Error;
 

@@ -26,6 +26,9 @@ const BINARIES: [(&str, &str); 3] = [
 /// Likewise for Kubernetes. kubectl's module has no main package, so `tests/peers` supplies one.
 const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 
+/// The Go modules of the clients that the gate's tests use.
+const CLIENTS: [&str; 2] = ["tests/e2e/chaos", "tests/kube/go"];
+
 /// The real API server, which only `cargo xtask test apidiff` needs.
 const API_SERVER: [(&str, &str); 1] = [("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")];
 
@@ -216,6 +219,25 @@ pub(crate) fn build_programs(workspace: &Path) -> anyhow::Result<()> {
     );
     build(&modules, &out, &BINARIES, &[])?;
     build(&modules.join("kube"), &out, &KUBERNETES, &UNMEASURED)
+}
+
+/// Builds the peers, and compiles what the gate's tests build themselves, so that no test runs beside the Go compiler.
+pub(crate) fn build_for_gate(workspace: &Path) -> anyhow::Result<()> {
+    build_programs(workspace)?;
+    for module in CLIENTS {
+        let mut go = Command::new("go");
+        // This fills the build cache, and links nothing.
+        go.args([
+            "list",
+            "-mod=readonly",
+            "-buildvcs=false",
+            "-export",
+            "./...",
+        ]);
+        go.envs(test_environment(workspace)?);
+        crate::run_quietly(go.current_dir(workspace.join(module)))?;
+    }
+    Ok(())
 }
 
 /// The environment variables of tests.

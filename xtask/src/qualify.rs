@@ -10,7 +10,6 @@
 
 mod execution;
 mod keys;
-mod needs;
 mod page;
 mod record;
 mod runner;

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use crate::{at_low_priority, run_quietly};
+use crate::run_quietly;
 
 const EXEMPT: &str = include_str!("exempt.txt");
 
@@ -17,8 +17,9 @@ const SKIPPED: [&str; 4] = [".git", "target", "node_modules", "pintle-data"];
 /// Installed from PyPI into `target/lint` when there is a Python file to check.
 const PYTHON_TOOLS: [&str; 2] = ["ruff==0.12.0", "mypy==1.16.1"];
 
-/// Checks every shell script, and every Go and Python file that is not exempt.
-pub(super) fn run(workspace: &Path) -> anyhow::Result<()> {
+/// Checks every shell script, and every Go and Python file that is not exempt. Go modules that have not changed since
+/// the commit `vetted` are not vetted again.
+pub(super) fn run(workspace: &Path, vetted: Option<&str>) -> anyhow::Result<()> {
     let mut files = Vec::new();
     collect(workspace, Path::new(""), &mut files)?;
     files.retain(|file| !EXEMPT.lines().any(|exempt| file == Path::new(exempt)));
@@ -28,13 +29,13 @@ pub(super) fn run(workspace: &Path) -> anyhow::Result<()> {
         all.filter(matches).collect()
     };
     let mut shellcheck = Command::new("shellcheck");
-    shellcheck.arg(".ci/run").args(with("sh"));
+    shellcheck.args([".ci/run", "try"]).args(with("sh"));
     run_in(workspace, &mut shellcheck)?;
-    go(workspace, &with("go"))?;
+    go(workspace, &with("go"), vetted)?;
     python(workspace, &with("py"))
 }
 
-fn go(workspace: &Path, files: &[&Path]) -> anyhow::Result<()> {
+fn go(workspace: &Path, files: &[&Path], vetted: Option<&str>) -> anyhow::Result<()> {
     if files.is_empty() {
         return Ok(());
     }
@@ -42,12 +43,31 @@ fn go(workspace: &Path, files: &[&Path]) -> anyhow::Result<()> {
     ensure!(unformatted.is_empty(), "run gofmt -w on:\n{unformatted}");
     let packages: BTreeSet<&Path> = files.iter().filter_map(|file| file.parent()).collect();
     for package in packages {
+        if vetted.is_some_and(|commit| is_module_unchanged(&workspace.join(package), commit)) {
+            continue;
+        }
         let mut vet = Command::new("go");
         vet.args(["vet", "-mod=readonly", "."]);
         vet.envs(crate::peers::test_environment(workspace)?);
         run_in(&workspace.join(package), &mut vet)?;
     }
     Ok(())
+}
+
+/// False also if git cannot tell, as in a shallow clone.
+fn is_module_unchanged(package: &Path, commit: &str) -> bool {
+    let Some(module) = package.ancestors().find(|it| it.join("go.mod").exists()) else {
+        return false;
+    };
+    let lists_nothing = |arguments: [&str; 3]| {
+        let listed = run_in(
+            module,
+            Command::new("git").args(arguments).args(["--", "."]),
+        );
+        listed.is_ok_and(|files| files.is_empty())
+    };
+    lists_nothing(["diff", "--name-only", commit])
+        && lists_nothing(["ls-files", "--others", "--exclude-standard"])
 }
 
 fn python(workspace: &Path, files: &[&Path]) -> anyhow::Result<()> {
@@ -70,7 +90,7 @@ fn python(workspace: &Path, files: &[&Path]) -> anyhow::Result<()> {
 }
 
 fn run_in(directory: &Path, command: &mut Command) -> anyhow::Result<String> {
-    run_quietly(&mut at_low_priority(command.current_dir(directory)))
+    run_quietly(command.current_dir(directory))
 }
 
 /// Adds the files below `directory`, as paths relative to `workspace`.
@@ -97,11 +117,12 @@ fn new_scripts_are_checked_and_exempt_ones_are_not() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, text).unwrap();
     };
-    let failure = || format!("{:#}", run(tree.path()).unwrap_err());
+    let failure = || format!("{:#}", run(tree.path(), Some("HEAD")).unwrap_err());
     write(".ci/run", "#!/bin/sh\ntrue\n");
+    write("try", "#!/bin/sh\ntrue\n");
     write("xtask/kinds/main.go", "not Go");
     write("target/built.sh", "#!/bin/sh\nrm $1\n");
-    run(tree.path()).unwrap();
+    run(tree.path(), Some("HEAD")).unwrap();
 
     write("new/go.mod", "module new\n\ngo 1.24\n");
     write("new/a.go", "package   a\n");

@@ -14,8 +14,9 @@ use super::keys::Keys;
 use super::record::{self, Entry, Outcome, Record};
 use super::status::{self, Standing, Summary};
 use super::table::{Job, Table};
-use super::{needs, page, supervisor};
+use super::{page, supervisor};
 use crate::checkout::git;
+use crate::needs;
 use crate::{process, say};
 
 /// It has the logs, the locks, and the output of each set-up.

@@ -1,13 +1,20 @@
-//! What a suite needs of the machine, and does not install by itself.
+//! What a task needs of the machine, and does not install by itself.
 
 use std::env;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 
+/// Fails unless the machine meets all needs of a task, and names those that it does not.
+pub(crate) fn require(task: &str, needs: &[&str]) -> anyhow::Result<()> {
+    let unmet: Vec<String> = needs.iter().copied().filter_map(missing).collect();
+    anyhow::ensure!(unmet.is_empty(), "{task} needs {}", unmet.join(", "));
+    Ok(())
+}
+
 /// Describes the need if this machine does not meet it. A need is `root`, `x86-64`, a `$VARIABLE` that names a path,
 /// or a program. Tests look for one such as `kubectl.1.27` beside the real `kubectl`.
-pub(super) fn missing(need: &str) -> Option<String> {
+pub(crate) fn missing(need: &str) -> Option<String> {
     if let Some(variable) = need.strip_prefix('$') {
         let exists = env::var_os(variable).is_some_and(|path| Path::new(&path).exists());
         return (!exists).then(|| format!("an existing path in {variable}"));
