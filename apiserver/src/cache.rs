@@ -74,6 +74,7 @@ pub struct Cache {
     listed: AtomicI64,
     /// The highest revision that a read has waited for in vain.
     overdue: AtomicI64,
+    last_late: Mutex<Option<std::time::Instant>>,
     missed: guards::Slot,
     fresh: fresh::Fresh,
     leases: Leases,
@@ -102,6 +103,7 @@ impl Cache {
             revision: watch::Sender::new(0),
             listed: AtomicI64::new(0),
             overdue: AtomicI64::new(0),
+            last_late: Mutex::default(),
             missed: guards::Slot::default(),
             fresh: fresh::Fresh::default(),
             leases: Leases::default(),

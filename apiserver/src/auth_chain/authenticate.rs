@@ -162,14 +162,15 @@ impl TokenAuthenticators {
 
     /// Brings the objects that a token names up to date. Its claims are not verified here.
     async fn refresh(&self, token: &str) -> Result<()> {
-        let view = self.cache.latest(Wait::Short).await?;
         if let Some(name) = self.bootstrap_secret(token) {
             let key = format!("{}/{name}", bootstrap::NAMESPACE);
+            let view = self.cache.latest(Wait::Short).await?;
             return Ok(view.load("secrets", &key).await?);
         }
         let Some(Jwt { claims, .. }) = Jwt::parse(token) else {
             return Ok(());
         };
+        let view = self.cache.latest(Wait::Short).await?;
         let bound = &claims["kubernetes.io"];
         let legacy = |claim: &str| &claims[format!("kubernetes.io/serviceaccount/{claim}")];
         let namespace = bound["namespace"].as_str();
@@ -236,13 +237,14 @@ impl AuthChain {
             .and_then(|value| value.to_str().ok());
         let subprotocol = websocket_token(headers).ok().flatten();
         let tokens = [header.and_then(bearer), subprotocol.as_deref()];
-        if self.tokens.cache.is_lagging() {
-            // The objects behind a token may have been deleted.
+        let mut outcome = self.authenticate(peer, headers, path);
+        if tokens != [None, None] && outcome.is_ok() && self.tokens.cache.may_be_lagging() {
+            // The objects behind a valid token may have been deleted.
             for token in tokens.into_iter().flatten() {
                 Box::pin(self.tokens.refresh(token)).await?;
             }
+            outcome = self.authenticate(peer, headers, path);
         }
-        let outcome = self.authenticate(peer, headers, path);
         if outcome.as_ref().is_ok_and(|user| user.name != ANONYMOUS) {
             return outcome;
         }

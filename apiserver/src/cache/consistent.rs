@@ -4,7 +4,7 @@
 //! authentication look objects up synchronously. Their callers first [load](Consistent::load) what they will look up.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::listing::decode_one;
 use super::{Cache, Object, fresh};
@@ -13,6 +13,8 @@ use crate::storage::{StoreError, Stored};
 
 /// How long a cheap read waits for the cache.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
+/// How long a cache that has lagged stays suspect.
+const SUSPECT_FOR: Duration = Duration::from_secs(60);
 
 /// How long to wait for the cache before the store is read.
 #[derive(Clone, Copy)]
@@ -48,6 +50,7 @@ impl Cache {
         // A read that has not waited proves no further lag.
         if is_late && !limit.is_zero() {
             self.overdue.fetch_max(revision, Ordering::Relaxed);
+            *self.last_late.lock() = Some(Instant::now());
         }
         Consistent {
             cache: self,
@@ -58,6 +61,12 @@ impl Cache {
     /// Whether the cache still lacks a revision that a read has waited for in vain.
     pub(crate) fn is_lagging(&self) -> bool {
         self.revision() < self.overdue.load(Ordering::Relaxed)
+    }
+
+    /// Like [`Cache::is_lagging`], without the gaps that a steady lag has until the next read notices it.
+    pub(crate) fn may_be_lagging(&self) -> bool {
+        let last_late = *self.last_late.lock();
+        self.is_lagging() || last_late.is_some_and(|at| at.elapsed() < SUSPECT_FOR)
     }
 
     /// The store's current revision.

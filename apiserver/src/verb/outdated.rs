@@ -15,10 +15,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) async fn check_permissions(cache: &Cache, ctx: &RequestContext) -> Result<()> {
     let is_privileged =
         ctx.is_loopback() || ctx.user.groups.iter().any(|it| it == "system:masters");
-    if !is_privileged && cache.missed_rules().await?.revocation {
+    if !is_privileged && !is_lease_renewal(ctx) && cache.missed_rules().await?.revocation {
         return Err(not_yet_applied("a change of RBAC"));
     }
     Ok(())
+}
+
+/// Leader election and the heartbeats of nodes must outlast a lag, so the cached rules decide on them.
+pub(super) fn is_lease_renewal(ctx: &RequestContext) -> bool {
+    ctx.endpoint.folder == "leases" && matches!(ctx.info.verb, "get" | "update" | "patch")
 }
 
 /// Finds out whether the cache lags, and then [checks the permissions](check_permissions) of a proxied request.

@@ -275,9 +275,14 @@ impl<'a> Attempts<'a> {
             needs_migration: false,
             left: TRIES,
         };
-        if cache.is_lagging() {
+        let cached = cache.bucket(&ctx.endpoint.folder).get(relative_key);
+        // A custom resource that was read ahead of the cache may have been pruned by an outdated schema.
+        let is_ahead = cached
+            .as_ref()
+            .is_some_and(|it| it.revision > cache.revision());
+        if cache.is_lagging() || (is_ahead && ctx.endpoint.custom.is_some()) {
             Box::pin(attempts.read()).await?;
-        } else if let Some(entry) = cache.bucket(&ctx.endpoint.folder).get(relative_key) {
+        } else if let Some(entry) = cached {
             let mut object = entry.tree().map_err(Status::internal)?;
             if ctx.endpoint.custom.is_some() {
                 object["apiVersion"] = (*entry.version).into();

@@ -63,7 +63,16 @@ async fn stalled_after(
     let client = &server.client;
     prepare(client).await;
     let marked = json!({"metadata": {"name": "a"}, "data": {"a": MARKER.repeat(2)}});
-    client
+    // In Kubernetes, the response to this write would share the stalled connection.
+    let other = environment
+        .start_pintle(&[
+            "--authorization-mode=AlwaysAllow",
+            "--endpoint-reconciler-type=none",
+        ])
+        .await
+        .unwrap();
+    other
+        .client
         .post("/api/v1/namespaces/default/configmaps", &marked)
         .await
         .ok();

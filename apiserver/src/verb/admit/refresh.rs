@@ -37,11 +37,14 @@ pub(in crate::verb) async fn refresh(
 /// Prepares admission while the cache is known to lag.
 pub(super) async fn behind_lag(cache: &Cache, ctx: &RequestContext) -> Result<()> {
     outdated::check_permissions(cache, ctx).await?;
-    // Leader election and nodes' heartbeats must outlast the lag.
-    if ctx.endpoint.folder == "leases" && ctx.info.verb == "update" {
+    if outdated::is_lease_renewal(ctx) {
         return Ok(());
     }
     outdated::await_admission_rules(cache).await?;
+    // The status updates of a whole cluster must not multiply the load, and no limit applies to them.
+    if ctx.info.subresource == "status" {
+        return Ok(());
+    }
     refresh(cache, ctx, &Value::Null, Wait::Short).await
 }
 
