@@ -247,6 +247,12 @@ impl Schedule<'_> {
         let Some(s3) = self.target.s3()? else {
             return Ok(());
         };
+        if !self.has_reached_s3 && self.target.retention.is_none() {
+            // The bucket may hold the only copies from which a retention can be inferred.
+            let listed = s3.list().await?;
+            let own = listed.iter().filter(|(name, _)| ledger.contains(name));
+            self.retention = self.retention.max(own.count());
+        }
         match newest {
             Some(newest) => upload(&s3, newest, ledger, self.retention).await?,
             None => drop(s3.list().await?),

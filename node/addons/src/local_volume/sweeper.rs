@@ -2,6 +2,7 @@
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -18,6 +19,7 @@ use crate::blocking;
 
 /// A full disk may be why the API server is unreachable, so it is relieved without a response after this time.
 const API_TIMEOUT: Duration = Duration::from_secs(30);
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Sweeper {
@@ -25,6 +27,7 @@ pub(super) struct Sweeper {
     shared: Shared,
     /// `None` until it runs.
     client: watch::Sender<Option<Client>>,
+    is_api_down: AtomicBool,
     failures: FailureLog,
 }
 
@@ -34,6 +37,7 @@ impl Sweeper {
             node,
             shared,
             client: watch::Sender::new(None),
+            is_api_down: AtomicBool::new(false),
             failures: FailureLog::default(),
         }
     }
@@ -81,9 +85,12 @@ impl Sweeper {
 
     /// The directories that this node's PVs need and lack; `None` if the API server does not tell.
     async fn awaited(&self) -> Option<Vec<String>> {
-        let mut volumes = tokio::time::timeout(API_TIMEOUT, self.list())
-            .await
-            .ok()??;
+        // Evictions wait for each purge, so only the first one of an outage is patient.
+        let is_down = self.is_api_down.load(Ordering::Relaxed);
+        let limit = if is_down { OUTAGE_TIMEOUT } else { API_TIMEOUT };
+        let listed = tokio::time::timeout(limit, self.list()).await;
+        self.is_api_down.store(listed.is_err(), Ordering::Relaxed);
+        let mut volumes = listed.ok()??;
         volumes.retain(|it| it.node == self.node && !it.is_deletable);
         let disks = self.shared.volumes.clone();
         let missing = blocking(move || {
