@@ -1,6 +1,6 @@
 //! Runs the README's commands as they are written, in an empty directory.
 //!
-//! A script named `cargo` maps `cargo run … -p pintle` to the binary under test. Images that would come from Docker Hub
+//! A script named `cargo` lets `./try` find the binary under test in place of a build. Images that would come from Docker Hub
 //! are imported first, with busybox standing in for them. `cargo xtask test install` covers `cargo install` and
 //! `cargo xtask package`.
 
@@ -13,13 +13,10 @@ use harness::{eventually, netns};
 use crate::up::{LIMIT, tail};
 
 const README: &str = include_str!("../../README.md");
-const PINTLE: &str = "cargo run --release -q -p pintle --";
+const PINTLE: &str = "./try";
 const CARGO: &str = r#"#!/bin/sh
-case "$*" in
-"run --release -p pintle") exec "$PINTLE" ;;
-"run --release -q -p pintle -- "*) shift 6 && exec "$PINTLE" "$@" ;;
-*) echo "unexpected: cargo $*" >&2 && exit 2 ;;
-esac
+mkdir -p target/quick
+for program in pintle etcd etcdctl; do ln -sf "$PINTLE" "target/quick/$program"; done
 "#;
 
 /// The shell blocks of a section.
@@ -46,6 +43,11 @@ impl Terminals {
         fs::create_dir(&bin).unwrap();
         fs::write(bin.join("cargo"), CARGO).unwrap();
         fs::set_permissions(bin.join("cargo"), fs::Permissions::from_mode(0o755)).unwrap();
+        fs::copy(
+            concat!(env!("CARGO_MANIFEST_DIR"), "/try"),
+            dir.path().join("try"),
+        )
+        .unwrap();
         let kubectl = harness::peers::kubectl().unwrap();
         std::os::unix::fs::symlink(kubectl, bin.join("kubectl")).unwrap();
         let server = None;
@@ -57,7 +59,10 @@ impl Terminals {
         let path = format!("{}/bin:{}", home.display(), std::env::var("PATH").unwrap());
         let mut shell = Command::new("sh");
         shell.args(["-ec", script]).current_dir(home);
-        shell.env("PATH", path).env("HOME", home);
+        shell
+            .env("PATH", path)
+            .env("HOME", home)
+            .env_remove("CARGO_TARGET_DIR");
         shell.env("PINTLE", harness::binary("pintle").unwrap());
         shell
     }
@@ -106,7 +111,7 @@ fn the_quick_start_works() {
     if !netns::isolate("readme::the_quick_start_works").unwrap() {
         return;
     }
-    let [up, commands] = blocks("Run it")[..] else {
+    let [up, commands] = ["Run it", "Run a pod"].map(blocks).concat()[..] else {
         panic!("expected two blocks");
     };
     let mut terminals = Terminals::new();
@@ -139,7 +144,42 @@ fn the_readme_is_short_and_has_no_untested_block() {
     assert!(README.lines().count() <= 120);
     assert_eq!(blocks("Test it"), ["cargo xtask ci\n"]);
     assert!(include_str!("../../.ci/run").contains("cargo xtask ci\n"));
-    let sections = ["Run it", "Run only the store", "Test it", "Install it"];
+    let sections = [
+        "Run it",
+        "Run only the store",
+        "Run a pod",
+        "Test it",
+        "Install it",
+    ];
     let tested: usize = sections.map(|heading| blocks(heading).len()).iter().sum();
     assert_eq!(README.matches("```").count(), 2 * tested);
+}
+
+#[test]
+fn what_is_missing_is_named_before_the_build() {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/try");
+    for (user, absent, command, message) in [
+        ("1000", "", "up", "a node needs root"),
+        ("1000", "cc", "etcd", "no C compiler"),
+        ("0", "cargo", "up", "cargo is not on PATH"),
+    ] {
+        let bin = tempfile::tempdir().unwrap();
+        for program in ["dirname", "readlink", "uname", "id", "cargo", "cc"] {
+            let output = if program == "id" { user } else { "Linux" };
+            let path = bin.path().join(program);
+            if program != absent {
+                fs::write(&path, format!("#!/bin/sh\necho {output}\n")).unwrap();
+                fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+            }
+        }
+        let ended = Command::new(script)
+            .arg(command)
+            .env("PATH", bin.path())
+            .output()
+            .unwrap();
+        let stderr = String::from_utf8_lossy(&ended.stderr);
+        assert!(stderr.contains(message), "{stderr}");
+        assert_eq!(ended.status.code(), Some(1));
+        assert!(ended.stdout.is_empty(), "cargo was started");
+    }
 }
