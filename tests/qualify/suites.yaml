@@ -69,7 +69,8 @@ suites:
     setup: package
     sources: [code, pages]
     shards:
-      - {minutes: 15, run: cargo xtask ci}
+      - {name: 1, minutes: 9, run: cargo xtask ci --partition 1/2}
+      - {name: 2, minutes: 9, run: cargo xtask ci --partition 2/2}
 
   - name: long
     needs: *gate
@@ -81,7 +82,7 @@ suites:
 
   - name: quick
     needs: [cc]
-    sources: [code, docs/examples]
+    sources: [code, pages]
     shards:
       - {minutes: 3, run: cargo xtask quick}
 

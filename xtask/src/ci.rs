@@ -32,11 +32,11 @@ pub(crate) struct Options {
     /// Run the tests that are too long for the gate instead, and no linters
     #[arg(long)]
     long: bool,
-    /// Run only one part of the long tests
-    #[arg(long, value_name = "K/N", requires = "long")]
+    /// Run only one part of the tests, and no linters
+    #[arg(long, value_name = "K/N")]
     partition: Option<Partition>,
     /// Run only this step; the earlier ones must have run
-    #[arg(long, conflicts_with = "long")]
+    #[arg(long, conflicts_with_all = ["long", "partition"])]
     step: Option<Step>,
 }
 
@@ -63,6 +63,8 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     }
     needs::require("the gate", &["root", "cc", "make", "git", "go", "python3"])
         .context("failed to start; `cargo xtask quick` needs only a C compiler")?;
+    crate::run_quietly(Command::new("python3").args(["-c", "import ensurepip"]))
+        .context("the gate needs Python's venv module: on Debian, install python3-venv")?;
     let start = Instant::now();
     times::clear(workspace)?;
     let outcome = run_steps(workspace, options);
@@ -76,6 +78,11 @@ fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     side_by_side(workspace, &[Step::Build], &[Step::Peers], 0)?;
     if options.long {
         return nextest::run(workspace, Selection::Long, options.partition);
+    }
+    if options.partition.is_some() {
+        let elections = nextest::run(workspace, Selection::Elections, options.partition);
+        let others = nextest::run(workspace, Selection::Others, options.partition);
+        return elections.and(others).and(Step::Guards.run(workspace));
     }
     side_by_side(workspace, &[Step::Elections, Step::Tests], &LINTERS, 19)
 }

@@ -11,6 +11,15 @@ use crate::{cargo, package, run_visibly, test_target};
 
 /// Installs from the repository's git URL, packages that binary or `PINTLE_TEST_PINTLE`, and tests both.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
+    let results = [":!tests/qualify/record.yaml", ":!docs/qualification.md"];
+    let changes = git(
+        workspace,
+        &[&["status", "--porcelain", "--", "."][..], &results].concat(),
+    )?;
+    anyhow::ensure!(
+        changes.is_empty(),
+        "this suite installs HEAD, so commit these first:\n{changes}"
+    );
     let directory = workspace.join("target/install");
     // Cargo takes the crates that it built from another commit of a git URL for fresh.
     if directory.exists() {

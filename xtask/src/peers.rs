@@ -27,7 +27,11 @@ const BINARIES: [(&str, &str); 3] = [
 const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 
 /// The Go modules of the clients that the gate's tests use.
-const CLIENTS: [&str; 2] = ["tests/e2e/chaos", "tests/kube/go"];
+const CLIENTS: [&str; 3] = [
+    "tests/e2e/chaos",
+    "tests/interop/go/patches",
+    "tests/kube/go",
+];
 
 /// The real API server, which only `cargo xtask test apidiff` needs.
 const API_SERVER: [(&str, &str); 1] = [("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")];

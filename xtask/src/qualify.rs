@@ -61,8 +61,11 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     let table = Table::read(workspace)?;
     let jobs = table.select(&options.only)?;
     let keys = Keys::compute(workspace, &table)?;
+    let mut blocked = 0;
     if !options.status {
-        Runner::open(workspace, &table, &keys)?.run(&jobs, options.budget, options.again)?;
+        let mut runner = Runner::open(workspace, &table, &keys)?;
+        runner.run(&jobs, options.budget, options.again)?;
+        blocked = runner.blocked;
     }
     let summaries = Summary::of_suites(&jobs, &keys, &Record::read(workspace)?);
     write!(std::io::stdout(), "{}", status::text(&summaries))?;
@@ -72,5 +75,6 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         "{red} of {} suites have not passed",
         summaries.len()
     );
+    ensure!(blocked == 0, "{blocked} shards could not run again");
     Ok(())
 }

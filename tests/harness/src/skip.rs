@@ -9,6 +9,15 @@ pub fn skipped(reason: &str) {
     io::stderr()
         .write_all(line.as_bytes())
         .expect("stderr is writable");
+    // nextest hides it all the same, so the gate collects the reasons in a file.
+    if let Some(path) = std::env::var_os("PINTLE_TEST_SKIPS") {
+        let file = std::fs::File::options()
+            .append(true)
+            .create(true)
+            .open(path);
+        // A test may have given up root.
+        let _ = file.and_then(|mut file| file.write_all(format!("{reason}\n").as_bytes()));
+    }
 }
 
 /// The earlier release that an upgrade test starts from. Without one, the test is reported as skipped.

@@ -98,6 +98,7 @@ pub(super) fn run(
             ])
             .args(partition.map(|part| format!("--partition=slice:{part}")))
             .envs(peers::test_environment(workspace)?)
+            .env("PINTLE_TEST_SKIPS", workspace.join(times::SKIPS))
             .env("PINTLE_TIMES", workspace.join(times::TESTS)),
     )
 }

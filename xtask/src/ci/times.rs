@@ -1,5 +1,6 @@
 //! The wall and CPU time of the gate's steps and tests, as `.config/timed.sh` records them.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -7,6 +8,8 @@ use anyhow::Context as _;
 
 pub(super) const STEPS: &str = "target/gate/steps.txt";
 pub(super) const TESTS: &str = "target/gate/tests.txt";
+/// The reasons for which tests have skipped a check.
+pub(super) const SKIPS: &str = "target/gate/skips.txt";
 /// How many of the most expensive tests are printed.
 const SHOWN: usize = 15;
 
@@ -17,22 +20,25 @@ struct Row<'a> {
     name: &'a str,
 }
 
-/// Empties both records.
+/// Empties the records.
 pub(super) fn clear(workspace: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(workspace.join("target/gate")).context("failed to create target/gate")?;
-    for file in [STEPS, TESTS] {
+    for file in [STEPS, TESTS, SKIPS] {
         fs::write(workspace.join(file), "").with_context(|| format!("failed to write {file}"))?;
     }
     Ok(())
 }
 
-/// The most expensive tests, and all steps.
+/// The most expensive tests, all steps, and what was skipped.
 pub(super) fn report(workspace: &Path) -> String {
     let tables = [TESTS, STEPS].map(|file| {
         let record = fs::read_to_string(workspace.join(file)).unwrap_or_default();
         format!("\nwall s   CPU s  {file}\n{}", table(&record))
     });
-    tables.concat()
+    let skips = fs::read_to_string(workspace.join(SKIPS)).unwrap_or_default();
+    let reasons = BTreeSet::from_iter(skips.lines());
+    let skipped = reasons.iter().map(|it| format!("\nnot checked: {it}"));
+    tables.into_iter().chain(skipped).collect()
 }
 
 fn table(record: &str) -> String {

@@ -29,6 +29,8 @@ pub(super) struct Runner<'a> {
     keys: &'a Keys,
     record: Record,
     failed_setups: BTreeSet<&'a str>,
+    /// Shards that could not run. The record may still have an earlier pass for them.
+    pub(super) blocked: usize,
     _lock: File,
 }
 
@@ -59,6 +61,7 @@ impl<'a> Runner<'a> {
             keys,
             record,
             failed_setups: BTreeSet::new(),
+            blocked: 0,
             _lock: lock,
         })
     }
@@ -243,6 +246,11 @@ impl<'a> Runner<'a> {
     }
 
     fn add(&mut self, job: Job<'_>, mut entry: Entry) -> anyhow::Result<()> {
+        self.blocked += usize::from(entry.outcome == Outcome::CouldNotRun);
+        // A compiler is not flaky: if it passes on the same sources, the machine was at fault.
+        if job.suite.is_build && entry.outcome == Outcome::Passed {
+            self.record.0.remove(&job.id());
+        }
         entry.key = self.keys.of(job).to_owned();
         entry.commit = commit(self.workspace)?;
         entry.time = UNIX_EPOCH.elapsed()?.as_secs();
