@@ -1,6 +1,7 @@
 //! `cargo xtask quick`: the tests that need neither root, Go nor Debian packages.
 
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::Context as _;
 
@@ -19,21 +20,27 @@ const WITHOUT_UNIT_TESTS: &str =
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     needs::require("`cargo xtask quick`", &["cc"])?;
     let xtask = std::env::current_exe().context("failed to find this program")?;
-    let run = |arguments: &[&str]| {
-        let mut cargo = cargo();
-        // One selection for both commands, or they would resolve different features.
-        cargo.args(arguments).arg("--workspace");
-        cargo.args(["--profile=quick", "--no-default-features"]);
-        let excluded = [NEEDING_MORE, TOOLS, WITHOUT_UNIT_TESTS].join(" ");
-        cargo.args(
-            excluded
-                .split(' ')
-                .map(|package| format!("--exclude={package}")),
-        );
-        cargo.env("PROTOC", xtask.with_file_name("../quick/protoc"));
-        run_visibly(cargo.current_dir(workspace))
-    };
     // With an example, the build has the features that dev-dependencies turn on, as the tests do.
-    run(&["build", "--bin=protoc", "--bin=etcd", "--example=flags"])?;
-    run(&["test", "--no-fail-fast", "--lib", "--test=failover"])
+    let build = ["build", "--bin=protoc", "--bin=etcd", "--example=flags"];
+    run_visibly(&mut command(workspace, &build))?;
+    let mut test = command(
+        workspace,
+        &["test", "--no-fail-fast", "--lib", "--test=failover"],
+    );
+    // Only `etcd-client` is left to read it. raft has been built with the protoc that it brings.
+    run_visibly(test.env("PROTOC", xtask.with_file_name("../quick/protoc")))
+}
+
+/// Both commands select the same packages, or they would resolve different features.
+fn command(workspace: &Path, arguments: &[&str]) -> Command {
+    let excluded = [NEEDING_MORE, TOOLS, WITHOUT_UNIT_TESTS].join(" ");
+    let mut cargo = cargo();
+    cargo.args(arguments).current_dir(workspace);
+    cargo.args(["--workspace", "--profile=quick", "--no-default-features"]);
+    cargo.args(
+        excluded
+            .split(' ')
+            .map(|package| format!("--exclude={package}")),
+    );
+    cargo
 }
