@@ -3,17 +3,10 @@
 use std::sync::atomic::Ordering;
 
 use super::Cache;
+use super::guards::ADMISSION;
 use crate::storage::encoding::CORRUPT;
 
-/// The prefixes of the resources that restrict writes everywhere, and in one namespace.
-const CLUSTER_WIDE: [&str; 6] = [
-    "mutatingadmissionpolicies",
-    "mutatingadmissionpolicybindings",
-    "mutatingwebhookconfigurations",
-    "validatingadmissionpolicies",
-    "validatingadmissionpolicybindings",
-    "validatingwebhookconfigurations",
-];
+/// The prefixes of the resources that restrict writes in one namespace.
 const NAMESPACED: [&str; 2] = ["limitranges", "resourcequotas"];
 
 impl Cache {
@@ -23,7 +16,7 @@ impl Cache {
             return Ok(());
         }
         let namespace = format!("{namespace}/");
-        let cluster_wide = CLUSTER_WIDE.map(|resource_prefix| (resource_prefix, ""));
+        let cluster_wide = ADMISSION.map(|resource_prefix| (resource_prefix, ""));
         let namespaced = NAMESPACED.map(|resource_prefix| (resource_prefix, namespace.as_str()));
         for (resource_prefix, prefix) in cluster_wide.into_iter().chain(namespaced) {
             let snapshot = self.snapshot(resource_prefix);

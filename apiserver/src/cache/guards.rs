@@ -20,7 +20,8 @@ const RBAC: [&str; 4] = [
     "rolebindings",
     "roles",
 ];
-const ADMISSION: [&str; 6] = [
+/// The prefixes of the resources that restrict writes in all namespaces.
+pub(super) const ADMISSION: [&str; 6] = [
     "mutatingadmissionpolicies",
     "mutatingadmissionpolicybindings",
     "mutatingwebhookconfigurations",

@@ -124,14 +124,7 @@ pub(super) async fn refresh(cache: &Cache, info: &Info) -> Result<()> {
         "services" => {
             view.load("services/specs", &key).await?;
             view.load("services/endpoints", &key).await?;
-            let endpoints = find(
-                cache,
-                "services/endpoints",
-                "endpoints",
-                &info.namespace,
-                name,
-            );
-            let endpoints = endpoints.unwrap_or_default();
+            let endpoints = find_endpoints(cache, &info.namespace, name).unwrap_or_default();
             let subsets = items(&endpoints["subsets"]).iter();
             let addresses: Vec<&Value> = subsets.flat_map(|it| items(&it["addresses"])).collect();
             for address in addresses {
@@ -165,6 +158,10 @@ fn find(
     let entry = cache.bucket(key_prefix).get(&key);
     let entry = entry.ok_or_else(|| Status::not_found("", plural, name))?;
     entry.tree().map_err(Status::internal)
+}
+
+fn find_endpoints(cache: &Cache, namespace: &str, name: &str) -> Result<Value> {
+    find(cache, "services/endpoints", "endpoints", namespace, name)
 }
 
 /// The kubelet of a node.
@@ -313,14 +310,7 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
         })?;
         named = found["name"].as_str().unwrap_or_default().to_owned();
     }
-    let endpoints = find(
-        cache,
-        "services/endpoints",
-        "endpoints",
-        &info.namespace,
-        name,
-    );
-    let endpoints = endpoints.map_err(|_| none(name))?;
+    let endpoints = find_endpoints(cache, &info.namespace, name).map_err(|_| none(name))?;
     let subsets = endpoints["subsets"].as_array();
     let subsets = subsets.map(Vec::as_slice).unwrap_or_default();
     if subsets.is_empty() {
