@@ -18,7 +18,9 @@ use super::{AuthChain, Failure};
 use crate::authn::config::{AnonymousConfig, Configuration};
 use crate::authn::oidc::{ALGORITHMS, Oidc};
 use crate::authn::webhook::TokenWebhook;
-use crate::authn::{ANONYMOUS, Anonymous, Authenticated, User, bearer, known, websocket_token};
+use crate::authn::{
+    ANONYMOUS, Anonymous, Authenticated, Authenticators, User, bearer, known, websocket_token,
+};
 use crate::cache::{Cache, Wait};
 use crate::config_file::{ConfigError, ConfigFile};
 use crate::fault::{Result, Status};
@@ -34,7 +36,7 @@ const USED_SECRETS: usize = 64;
 /// An authenticator's outcome: `None` if the token is not one of its own.
 type Outcome = std::result::Result<Option<Authenticated>, String>;
 
-/// The token authenticators beyond [`crate::authn::Authenticators`].
+/// The token authenticators beyond [`Authenticators`].
 pub(super) struct TokenAuthenticators {
     pub(super) cache: Arc<Cache>,
     /// `--service-account-lookup`.
@@ -160,14 +162,16 @@ impl TokenAuthenticators {
             .unwrap_or_default()
     }
 
-    /// Brings the objects that a token names up to date. Its claims are not verified here.
-    async fn refresh(&self, token: &str) -> Result<()> {
+    /// Brings the objects that a token names up to date. A JWT that this cluster has not signed costs no read.
+    async fn refresh(&self, token: &str, authenticators: &Authenticators) -> Result<()> {
         if let Some(name) = self.bootstrap_secret(token) {
             let key = format!("{}/{name}", bootstrap::NAMESPACE);
             let view = self.cache.latest(Wait::Short).await?;
             return Ok(view.load("secrets", &key).await?);
         }
-        let Some(Jwt { claims, .. }) = Jwt::parse(token) else {
+        let verifier = authenticators.service_accounts.as_ref();
+        let is_signed = |jwt: &Jwt<'_>| verifier.is_some_and(|it| it.check_signature(jwt).is_ok());
+        let Some(Jwt { claims, .. }) = Jwt::parse(token).filter(is_signed) else {
             return Ok(());
         };
         let view = self.cache.latest(Wait::Short).await?;
@@ -237,14 +241,10 @@ impl AuthChain {
             .and_then(|value| value.to_str().ok());
         let subprotocol = websocket_token(headers).ok().flatten();
         let tokens = [header.and_then(bearer), subprotocol.as_deref()];
-        let mut outcome = self.authenticate(peer, headers, path);
-        if tokens != [None, None] && outcome.is_ok() && self.tokens.cache.may_be_lagging() {
-            // The objects behind a valid token may have been deleted.
-            for token in tokens.into_iter().flatten() {
-                Box::pin(self.tokens.refresh(token)).await?;
-            }
-            outcome = self.authenticate(peer, headers, path);
+        for token in tokens.into_iter().flatten() {
+            self.refresh_behind_lag(token).await?;
         }
+        let outcome = self.authenticate(peer, headers, path);
         if outcome.as_ref().is_ok_and(|user| user.name != ANONYMOUS) {
             return outcome;
         }
@@ -282,6 +282,8 @@ impl AuthChain {
                     .authenticate_token("", audiences, SystemTime::now());
             return anonymous.map_err(|error| error.to_string());
         };
+        let refreshed = self.refresh_behind_lag(token).await;
+        refreshed.map_err(|status| status.to_string())?;
         match self.authenticate_token(token, audiences, warnings).await {
             Ok(None) => Err(INVALID.to_owned()),
             Err(error) => Err(format!("[{INVALID}, {error}]")),
@@ -292,6 +294,14 @@ impl AuthChain {
     /// Waits for a Secret whose last-used label is to be updated.
     pub(crate) async fn next_used_secret(&self) -> Option<UsedSecret> {
         self.tokens.unlabelled.lock().await.recv().await
+    }
+
+    /// Keeps a lagging cache from accepting a token whose objects have been deleted.
+    async fn refresh_behind_lag(&self, token: &str) -> Result<()> {
+        if self.tokens.cache.may_be_lagging() {
+            Box::pin(self.tokens.refresh(token, &self.authenticators)).await?;
+        }
+        Ok(())
     }
 
     async fn authenticate_token(
@@ -310,7 +320,7 @@ impl AuthChain {
             more.cache.filled().await;
         }
         // The Secret, or the object that the token is bound to, may be newer than the cache.
-        if may_be_new && more.refresh(token).await.is_ok() {
+        if may_be_new && more.refresh(token, &self.authenticators).await.is_ok() {
             outcome = self.local_token(token, audiences, warnings);
         }
         if let Some(oidc) = more

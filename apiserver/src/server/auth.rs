@@ -15,6 +15,7 @@ use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::revocation::IsRevoked;
 use crate::serve::Peer;
+use crate::verb::outdated;
 
 const REASON: &str = "authorization.k8s.io/reason";
 
@@ -54,12 +55,15 @@ impl Server {
         let (fields, labels) = self.selectors(info, query);
         let fields = FieldRequirement::list_of(&fields);
         let request = attributes(&user, info, &fields);
-        Box::pin(
-            self.shared
-                .gate
-                .impersonate(&request, &labels, wanted, headers),
-        )
-        .await
+        let gate = &self.shared.gate;
+        let acting_as = Box::pin(gate.impersonate(&request, &labels, wanted, headers)).await?;
+        Box::pin(outdated::check_impersonation(
+            &self.cache,
+            &user,
+            &acting_as,
+        ))
+        .await?;
+        Ok(acting_as)
     }
 
     /// Authorizes a request. If an authorizer failed and none allowed the request, the error is internal.

@@ -57,7 +57,7 @@ impl Verifier {
         Ok(Some((user, fitting)))
     }
 
-    pub(super) fn check_signature(&self, jwt: &Jwt<'_>) -> Result<(), String> {
+    pub(crate) fn check_signature(&self, jwt: &Jwt<'_>) -> Result<(), String> {
         let keys = self.keys.iter();
         let mut keys = keys
             .filter(|key| jwt.key_id.is_empty() || key.id() == jwt.key_id)

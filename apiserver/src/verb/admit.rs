@@ -85,7 +85,7 @@ impl<'a> Admission<'a> {
             let view = cache.latest(Wait::Short).await?;
             view.load(&ctx.endpoint.folder, &ctx.rest()).await?;
         }
-        if cache.is_lagging() {
+        if cache.may_be_lagging() {
             Box::pin(refresh::behind_lag(cache, ctx)).await?;
             admission.is_dynamic = ctx.shared.admission.dynamic().apply(cache, scope);
         }

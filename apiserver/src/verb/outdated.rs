@@ -1,7 +1,9 @@
 //! Keeps a request that bypasses a lagging watch cache from being handled under outdated rules.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use crate::authn::User;
 use crate::cache::{Cache, Wait};
 use crate::custom::STORAGE_PREFIX;
 use crate::fault::{Result, Status};
@@ -13,10 +15,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Fails if the user may have lost the permission by which the request was authorized.
 pub(super) async fn check_permissions(cache: &Cache, ctx: &RequestContext) -> Result<()> {
-    let is_privileged =
-        ctx.is_loopback() || ctx.user.groups.iter().any(|it| it == "system:masters");
-    if !is_privileged && !is_lease_renewal(ctx) && cache.missed_rules().await?.revocation {
-        return Err(not_yet_applied("a change of RBAC"));
+    if ctx.is_loopback() || is_superuser(&ctx.user) || is_lease_renewal(ctx) {
+        return Ok(());
+    }
+    check_no_revocation(cache).await
+}
+
+/// Fails if `user` may have lost the permission to impersonate a superuser, whom [`check_permissions`] lets pass.
+pub(crate) async fn check_impersonation(
+    cache: &Cache,
+    user: &User,
+    acting_as: &User,
+) -> Result<()> {
+    let is_elevated = is_superuser(acting_as) && !is_superuser(user);
+    if is_elevated && cache.latest(Wait::Short).await?.uncached.is_some() {
+        check_no_revocation(cache).await?;
     }
     Ok(())
 }
@@ -60,6 +73,31 @@ pub(super) async fn check_schema(cache: &Cache, ctx: &RequestContext) -> Result<
         return Err(not_yet_applied(&format!("a change of the CRD {name}")));
     }
     Ok(())
+}
+
+/// Whether the request's custom resource has been redefined since the request arrived, or may be just now.
+pub(super) fn is_redefined(ctx: &RequestContext) -> bool {
+    if ctx.endpoint.custom.is_none() {
+        return false;
+    }
+    if ctx.shared.redefining.try_read().is_err() {
+        return true;
+    }
+    let endpoint = &ctx.endpoint;
+    let served = ctx.shared.served();
+    let current = served.find(&endpoint.group, &endpoint.version, &endpoint.plural);
+    current.is_none_or(|current| !Arc::ptr_eq(current, endpoint))
+}
+
+async fn check_no_revocation(cache: &Cache) -> Result<()> {
+    if cache.missed_rules().await?.revocation {
+        return Err(not_yet_applied("a change of RBAC"));
+    }
+    Ok(())
+}
+
+fn is_superuser(user: &User) -> bool {
+    user.groups.iter().any(|it| it == "system:masters")
 }
 
 fn not_yet_applied(change: &str) -> Status {

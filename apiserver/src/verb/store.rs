@@ -10,7 +10,7 @@ use super::admit::{Admission, refresh};
 use super::patch::{self, PatchType};
 use super::{allocation, convert, outdated};
 use crate::admission::Operation;
-use crate::cache::{Cache, Entry, Wait, set_revision};
+use crate::cache::{Cache, Entry, Object, Wait, set_revision};
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::request_context::RequestContext;
@@ -275,14 +275,15 @@ impl<'a> Attempts<'a> {
             needs_migration: false,
             left: TRIES,
         };
-        let cached = cache.bucket(&ctx.endpoint.folder).get(relative_key);
-        // A custom resource that was read ahead of the cache may have been pruned by an outdated schema.
-        let is_ahead = cached
-            .as_ref()
-            .is_some_and(|it| it.revision > cache.revision());
-        if cache.is_lagging() || (is_ahead && ctx.endpoint.custom.is_some()) {
+        let bucket = cache.bucket(&ctx.endpoint.folder);
+        let cached = bucket.object(relative_key);
+        // The cache's schema or the request's may be outdated, and only the stored form shows what that would erase.
+        let may_be_pruned =
+            matches!(cached, Some(Object::Shaped(_))) || outdated::is_redefined(ctx);
+        if cache.is_lagging() || may_be_pruned {
             Box::pin(attempts.read()).await?;
-        } else if let Some(entry) = cached {
+        } else if let Some(cached) = cached {
+            let entry = bucket.unpack(&cached);
             let mut object = entry.tree().map_err(Status::internal)?;
             if ctx.endpoint.custom.is_some() {
                 object["apiVersion"] = (*entry.version).into();

@@ -1,9 +1,12 @@
 //! Custom resources survive the rollback and the reinstallation of their CRD.
 
+use bytes::Bytes;
 use http::Method;
+use http_body::Frame;
+use http_body_util::StreamBody;
 use serde_json::{Value, json};
 
-use crate::support::{ApiServer, Client, until};
+use crate::support::{ApiServer, Client, Response, until};
 
 pub(crate) const CRD: &str =
     "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kilns.example.com";
@@ -89,4 +92,37 @@ async fn the_cleanup_of_a_crd_spares_the_objects_of_its_successor() {
         .await
         .ok();
     assert_eq!(new["items"].as_array().unwrap().len(), 50);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_patch_erases_no_field_of_a_newer_schema() {
+    let server = ApiServer::start(&[]).await;
+    let client = &server.client;
+    client.create_crd(&crd(&json!({}))).await;
+    client.post(KILNS, &kiln(&json!({"name": "a"}))).await.ok();
+    let path = format!("{KILNS}/a");
+    let late_body = async {
+        redefine(client, json!({"fuel": {"type": "string"}}), 900).await;
+        let fuel = json!({"fuel": "coal"});
+        client.patch(&path, "merge", &fuel).await.ok();
+        client.get(&path).await.ok();
+        let label = json!({"metadata": {"labels": {"site": "north"}}});
+        Frame::data(Bytes::from(label.to_string()))
+    };
+    let (send, body) = tokio::sync::oneshot::channel();
+    let (began, has_begun) = tokio::sync::oneshot::channel();
+    let body = StreamBody::new(futures::stream::once(async {
+        began.send(()).unwrap();
+        body.await
+    }));
+    let slow = client
+        .request(Method::PATCH, &path)
+        .header("content-type", "application/merge-patch+json")
+        .body(reqwest::Body::wrap(body));
+    let (response, ()) = tokio::join!(Response::of(slow), async {
+        has_begun.await.unwrap();
+        send.send(late_body.await).unwrap();
+    });
+    assert!(matches!(response.code, 200 | 503), "{response:?}");
+    assert_eq!(client.get(&path).await.ok()["fuel"], "coal");
 }

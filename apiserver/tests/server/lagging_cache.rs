@@ -4,20 +4,25 @@ use http::Method;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
-use tokio_util::sync::CancellationToken;
+use tokio::sync::watch;
 
 use crate::crd_changes::{CRD, KILNS, crd, kiln};
-use crate::support::{ApiServer, Client, Environment, until};
+use crate::support::{ApiServer, Client, Environment, Response, is_real, until};
 
 /// A connection stalls when etcd sends this on it.
 const MARKER: &str = "stall-this-connection";
 const NAMESPACE: &str = "/api/v1/namespaces/late";
+const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
-/// Relays a connection to etcd, and holds the marker back until `resume`.
+/// Markers are held back until this is dropped or set to false.
+type Stall = watch::Sender<bool>;
+
+/// Relays a connection to etcd, and holds the marker back while `is_stalled`.
 async fn relay(
     mut near: TcpStream,
     etcd: String,
-    resume: CancellationToken,
+    mut is_stalled: watch::Receiver<bool>,
 ) -> std::io::Result<()> {
     let mut far = TcpStream::connect(etcd).await?;
     near.set_nodelay(true)?;
@@ -28,7 +33,7 @@ async fn relay(
         let mut buffer = vec![0; 64 << 10];
         while let length @ 1.. = responses.read(&mut buffer).await? {
             if memchr::memmem::find(&buffer[..length], MARKER.as_bytes()).is_some() {
-                resume.cancelled().await;
+                drop(is_stalled.wait_for(|it| !it).await);
             }
             to_server.write_all(&buffer[..length]).await?;
         }
@@ -41,28 +46,27 @@ async fn relay(
 }
 
 /// A server with a stalled watch, and a namespace that was created after the stall.
-async fn stalled() -> (ApiServer, tokio_util::sync::DropGuard) {
+async fn stalled() -> (ApiServer, Stall) {
     stalled_after(async |_| {}).await
 }
 
-async fn stalled_after(
-    prepare: impl AsyncFnOnce(&Client),
-) -> (ApiServer, tokio_util::sync::DropGuard) {
+async fn stalled_after(prepare: impl AsyncFnOnce(&Client)) -> (ApiServer, Stall) {
     let environment = Environment::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let flag = format!("--etcd-servers=http://{}", listener.local_addr().unwrap());
     let etcd = environment.etcd.client_url().replace("http://", "");
-    let resume = CancellationToken::new();
-    let stall = resume.clone().drop_guard();
+    let (stall, is_stalled) = watch::channel(true);
     tokio::spawn(async move {
         while let Ok((near, _)) = listener.accept().await {
-            tokio::spawn(relay(near, etcd.clone(), resume.clone()));
+            tokio::spawn(relay(near, etcd.clone(), is_stalled.clone()));
         }
     });
-    let server = environment.start(&[&flag]).await.unwrap();
+    let server = environment
+        .start(&[&flag, "--enable-bootstrap-token-auth=true"])
+        .await
+        .unwrap();
     let client = &server.client;
     prepare(client).await;
-    let marked = json!({"metadata": {"name": "a"}, "data": {"a": MARKER.repeat(2)}});
     // In Kubernetes, the response to this write would share the stalled connection.
     let other = environment
         .start_pintle(&[
@@ -71,14 +75,23 @@ async fn stalled_after(
         ])
         .await
         .unwrap();
-    other
-        .client
-        .post("/api/v1/namespaces/default/configmaps", &marked)
-        .await
-        .ok();
+    other.client.post(CONFIG_MAPS, &marked("a")).await.ok();
     client.post("/api/v1/namespaces", &named("late")).await.ok();
     client.get(NAMESPACE).await.ok();
     (server, stall)
+}
+
+fn marked(name: &str) -> Value {
+    json!({"metadata": {"name": name}, "data": {"a": MARKER.repeat(2)}})
+}
+
+async fn make_bob_admin(client: &Client) {
+    let mut binding = named("bob");
+    binding["roleRef"] = json!({"kind": "ClusterRole", "name": "cluster-admin"});
+    binding["subjects"] = json!([{"kind": "User", "name": "bob"}]);
+    client.post(BINDINGS, &binding).await.ok();
+    let bob = client.with_token("bob");
+    until("bob may read", async || bob.get(BINDINGS).await.code == 200).await;
 }
 
 fn named(name: &str) -> Value {
@@ -196,19 +209,10 @@ async fn admin_access_follows_the_current_label() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_binding_gives_no_access_to_the_store() {
-    let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
-    let mut binding = named("bob");
-    binding["roleRef"] = json!({"kind": "ClusterRole", "name": "cluster-admin"});
-    binding["subjects"] = json!([{"kind": "User", "name": "bob"}]);
-    let (server, _stall) = stalled_after(async |client| {
-        client.post(bindings, &binding).await.ok();
-        let bob = client.with_token("bob");
-        until("bob may read", async || bob.get(bindings).await.code == 200).await;
-    })
-    .await;
+    let (server, _stall) = stalled_after(make_bob_admin).await;
     let bob = server.client.with_token("bob");
     bob.get(NAMESPACE).await.ok();
-    server.client.delete(&format!("{bindings}/bob")).await.ok();
+    server.client.delete(&format!("{BINDINGS}/bob")).await.ok();
     until("bob is refused", async || {
         bob.get(NAMESPACE).await.code != 200
     })
@@ -217,6 +221,104 @@ async fn a_deleted_binding_gives_no_access_to_the_store() {
         let code = bob.get(&format!("{NAMESPACE}/{path}")).await.code;
         assert!(matches!(code, 403 | 503), "{path}: {code}");
     }
+    let as_superuser = bob
+        .request(Method::GET, NAMESPACE)
+        .header("impersonate-user", "root")
+        .header("impersonate-group", "system:masters");
+    let code = Response::of(as_superuser).await.code;
+    assert!(matches!(code, 403 | 503), "as a superuser: {code}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lease_is_renewed_behind_an_unrelated_change_of_rbac() {
+    let (server, _stall) = stalled_after(make_bob_admin).await;
+    let unrelated = format!("{BINDINGS}/system:basic-user");
+    server.client.delete(&unrelated).await.ok();
+    let leases = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
+    server.client.post(leases, &named("a")).await.ok();
+    let bob = server.client.with_token("bob");
+    until("the change is noticed", async || {
+        is_real() || bob.get(NAMESPACE).await.code == 503
+    })
+    .await;
+    let path = format!("{leases}/a");
+    let mut lease = bob.get(&path).await.ok();
+    lease["spec"]["holderIdentity"] = "bob".into();
+    assert_eq!(bob.put(&path, &lease).await.ok()["spec"], lease["spec"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_notice_that_a_lag_has_returned() {
+    let (server, stall) = stalled_after(make_bob_admin).await;
+    let other = server.environment.start_pintle(&[]).await.unwrap();
+    other.client.post(CONFIG_MAPS, &named("last")).await.ok();
+    stall.send_replace(false);
+    let cached = format!("{CONFIG_MAPS}/last?resourceVersion=0");
+    until("the cache has caught up", async || {
+        server.client.get(&cached).await.code == 200
+    })
+    .await;
+
+    stall.send_replace(true);
+    other.client.post(CONFIG_MAPS, &marked("b")).await.ok();
+    other.client.delete(&format!("{BINDINGS}/bob")).await.ok();
+    let bob = server.client.with_token("bob");
+    let code = bob
+        .post(&format!("{NAMESPACE}/secrets"), &named("a"))
+        .await
+        .code;
+    assert!(matches!(code, 403 | 503), "{code}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_ends_with_its_secret_for_requests_and_reviews() {
+    let (server, _stall) = stalled().await;
+    let client = &server.client;
+    let secrets = "/api/v1/namespaces/kube-system/secrets";
+    let is_accepted = async |id: &str| {
+        let token = format!("{id}.0123456789abcdef");
+        if id == "direct" {
+            return client.with_token(&token).get("/api").await.code != 401;
+        }
+        let review = json!({"spec": {"token": token}});
+        let reviewed = client
+            .post("/apis/authentication.k8s.io/v1/tokenreviews", &review)
+            .await;
+        reviewed.ok()["status"]["authenticated"] == true
+    };
+    for id in ["direct", "review"] {
+        let name = format!("bootstrap-token-{id}");
+        let mut secret = named(&name);
+        secret["type"] = "bootstrap.kubernetes.io/token".into();
+        secret["stringData"] = json!({
+            "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true",
+        });
+        client.post(secrets, &secret).await.ok();
+        until("the token is accepted", async || is_accepted(id).await).await;
+        client.delete(&format!("{secrets}/{name}")).await.ok();
+        until("the token is refused", async || !is_accepted(id).await).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unsigned_token_reads_nothing_from_the_store() {
+    let (server, _stall) = stalled().await;
+    let client = &server.client;
+    // A read of this account would stall the connection, and with it the request.
+    let other = server.environment.start_pintle(&[]).await.unwrap();
+    let mut account = named("a");
+    account["metadata"]["annotations"] = json!({"a": MARKER.repeat(2)});
+    create(&other.client, "serviceaccounts", &account).await;
+    let issued = create(
+        &other.client,
+        "serviceaccounts/a/token",
+        &json!({"spec": {}}),
+    )
+    .await;
+    let token = issued["status"]["token"].as_str().unwrap();
+    let (message, _signature) = token.rsplit_once('.').unwrap();
+    let unsigned = client.with_token(&format!("{message}.AAAA"));
+    assert_eq!(unsigned.get("/api?timeout=20s").await.code, 401);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -237,6 +339,10 @@ async fn an_outdated_schema_prunes_no_newer_object() {
         server.client.get(&path).await,
         server.client.get(KILNS).await,
         server.client.patch(&path, "merge", &label).await,
+        server
+            .client
+            .post(KILNS, &kiln(&json!({"name": "b"})))
+            .await,
     ] {
         let is_retried = response.code == 503 && response.header("retry-after") == "1";
         assert!(is_retried || response.text.contains("wood"), "{response:?}");

@@ -34,13 +34,17 @@ pub(in crate::verb) async fn refresh(
     Ok(())
 }
 
-/// Prepares admission while the cache is known to lag.
+/// Prepares admission while the cache may lag.
 pub(super) async fn behind_lag(cache: &Cache, ctx: &RequestContext) -> Result<()> {
-    outdated::check_permissions(cache, ctx).await?;
     if outdated::is_lease_renewal(ctx) {
         return Ok(());
     }
+    if !cache.is_lagging() && cache.latest(Wait::Short).await?.uncached.is_none() {
+        return Ok(());
+    }
+    outdated::check_permissions(cache, ctx).await?;
     outdated::await_admission_rules(cache).await?;
+    outdated::check_schema(cache, ctx).await?;
     // The status updates of a whole cluster must not multiply the load, and no limit applies to them.
     if ctx.info.subresource == "status" {
         return Ok(());
