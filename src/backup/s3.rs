@@ -3,7 +3,7 @@
 mod credentials;
 mod flags;
 #[cfg(test)]
-mod mock;
+pub(super) mod mock;
 mod multipart;
 mod request;
 mod responses;

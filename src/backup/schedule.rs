@@ -4,6 +4,8 @@
 //! schedule or takes an extra snapshot. Every server of a cluster keeps snapshots of its own.
 
 mod ledger;
+#[cfg(test)]
+mod tests;
 
 use std::convert::Infallible;
 use std::fs;
@@ -182,9 +184,9 @@ impl ScheduleFlags {
 impl Schedule<'_> {
     /// Does what is due, and returns the time until the next snapshot. The first round opens the ledger.
     async fn round(&mut self, ledger: &mut Option<Ledger>) -> anyhow::Result<Duration> {
-        let is_first = ledger.is_none();
-        if is_first {
+        if ledger.is_none() {
             self.target = Target::recorded(self.data_dir)?;
+            self.retention = self.target.retention.map_or(DEFAULT_RETENTION, usize::from);
         }
         let dir = self.target.dir(self.data_dir);
         let status = save::status(self.store.clone()).await?;
@@ -200,11 +202,7 @@ impl Schedule<'_> {
             None => ledger.insert(Ledger::open(self.data_dir, &own, status.raft_index)?),
         };
         own.retain(|it| ledger.contains(&it.manifest.name()));
-        if is_first {
-            // Releases up to 0.1.2 recorded no retention, so only the snapshots themselves show it.
-            let implied = own.len().max(DEFAULT_RETENTION);
-            self.retention = self.target.retention.map_or(implied, usize::from);
-        }
+        self.infer_retention(own.iter().map(|it| it.manifest.name()), ledger);
         // Snapshots from the future, after the clock was set back, must not delay the next one.
         let mut newest = own
             .iter()
@@ -238,6 +236,15 @@ impl Schedule<'_> {
         Ok(self.remaining(newest))
     }
 
+    /// Raises a retention that was never recorded, as by releases up to 0.1.2, to the number of snapshots that earlier
+    /// starts left in one storage. Every listing counts, since a disk may be mounted late.
+    fn infer_retention(&mut self, stored: impl Iterator<Item = Name>, ledger: &Ledger) {
+        if self.target.retention.is_none() {
+            let inherited = stored.filter(|name| ledger.is_inherited(name));
+            self.retention = self.retention.max(inherited.count());
+        }
+    }
+
     /// Uploads the newest snapshot. Until there is one, it only checks that the bucket can be listed.
     async fn sync_bucket(&mut self, newest: Option<&Local>, ledger: &Ledger) -> anyhow::Result<()> {
         let name = newest.map(|it| it.manifest.name());
@@ -247,15 +254,10 @@ impl Schedule<'_> {
         let Some(s3) = self.target.s3()? else {
             return Ok(());
         };
-        if !self.has_reached_s3 && self.target.retention.is_none() {
-            // The bucket may hold the only copies from which a retention can be inferred.
-            let listed = s3.list().await?;
-            let own = listed.iter().filter(|(name, _)| ledger.contains(name));
-            self.retention = self.retention.max(own.count());
-        }
-        match newest {
-            Some(newest) => upload(&s3, newest, ledger, self.retention).await?,
-            None => drop(s3.list().await?),
+        let stored: Vec<Name> = s3.list().await?.into_iter().map(|it| it.0).collect();
+        self.infer_retention(stored.iter().cloned(), ledger);
+        if let Some(newest) = newest {
+            upload(&s3, newest, stored, ledger, self.retention).await?;
         }
         (self.has_reached_s3, self.uploaded) = (true, name);
         Ok(())
@@ -319,10 +321,15 @@ impl Schedule<'_> {
     }
 }
 
-/// Uploads a scheduled snapshot unless the bucket has it, and only then applies the retention there.
-async fn upload(s3: &S3, snapshot: &Local, ledger: &Ledger, keep: usize) -> anyhow::Result<()> {
+/// Uploads a scheduled snapshot unless it is among the bucket's `names`, and only then applies the retention there.
+async fn upload(
+    s3: &S3,
+    snapshot: &Local,
+    mut names: Vec<Name>,
+    ledger: &Ledger,
+    keep: usize,
+) -> anyhow::Result<()> {
     let name = snapshot.manifest.name();
-    let mut names: Vec<Name> = s3.list().await?.into_iter().map(|it| it.0).collect();
     let is_abandoned = |other: &Name| match other.kind {
         Kind::Scheduled => ledger.contains(other),
         Kind::Manual => {

@@ -24,6 +24,8 @@ const SPARE_NAMES: usize = 1000;
 pub(super) struct Ledger {
     path: PathBuf,
     names: Vec<Name>,
+    /// How many of the first names are from before this start.
+    inherited: usize,
     is_saved: bool,
 }
 
@@ -37,7 +39,7 @@ impl Ledger {
     ) -> anyhow::Result<Self> {
         let directory = data_dir.join(DIRECTORY);
         let path = directory.join(FILE);
-        let (names, is_saved) = match fs::read(&path) {
+        let (names, is_saved): (Vec<Name>, _) = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let born = directory.metadata().and_then(|it| it.created()).ok();
                 let own = candidates.iter().map(|it| &it.manifest).filter(|it| {
@@ -54,6 +56,7 @@ impl Ledger {
         };
         Ok(Self {
             path,
+            inherited: names.len(),
             names,
             is_saved,
         })
@@ -63,11 +66,17 @@ impl Ledger {
         self.names.contains(name)
     }
 
+    /// Whether the store took this snapshot before the ledger was opened.
+    pub(super) fn is_inherited(&self, name: &Name) -> bool {
+        self.names[..self.inherited].contains(name)
+    }
+
     /// Adds a new snapshot, in memory.
     pub(super) fn add(&mut self, name: Name, retention: usize) {
         self.names.push(name);
-        self.names
-            .drain(..self.names.len().saturating_sub(retention + SPARE_NAMES));
+        let excess = self.names.len().saturating_sub(retention + SPARE_NAMES);
+        self.names.drain(..excess);
+        self.inherited = self.inherited.saturating_sub(excess);
         self.is_saved = false;
     }
 
