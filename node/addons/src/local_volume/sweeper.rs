@@ -1,16 +1,20 @@
 //! Decides when the trash is purged. A restore of the cluster brings PVs back, so the API server is asked first.
 
+#[cfg(test)]
+mod tests;
+
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::api::ListParams;
 use kube::{Api, Client};
+use parking_lot::Mutex;
 use reconcile::{Error, FailureLog};
 use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
 
 use super::LABEL;
 use super::objects::Volume;
@@ -19,7 +23,10 @@ use crate::blocking;
 
 /// A full disk may be why the API server is unreachable, so it is relieved without a response after this time.
 const API_TIMEOUT: Duration = Duration::from_secs(30);
+/// Evictions wait for each purge, so the requests that follow such a timeout get less time.
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long that lasts. An API server that is back but slow must be heard again.
+const OUTAGE_ASSUMED_FOR: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Sweeper {
@@ -27,7 +34,7 @@ pub(super) struct Sweeper {
     shared: Shared,
     /// `None` until it runs.
     client: watch::Sender<Option<Client>>,
-    is_api_down: AtomicBool,
+    outage: Outage,
     failures: FailureLog,
 }
 
@@ -37,7 +44,7 @@ impl Sweeper {
             node,
             shared,
             client: watch::Sender::new(None),
-            is_api_down: AtomicBool::new(false),
+            outage: Outage::default(),
             failures: FailureLog::default(),
         }
     }
@@ -85,12 +92,7 @@ impl Sweeper {
 
     /// The directories that this node's PVs need and lack; `None` if the API server does not tell.
     async fn awaited(&self) -> Option<Vec<String>> {
-        // Evictions wait for each purge, so only the first one of an outage is patient.
-        let is_down = self.is_api_down.load(Ordering::Relaxed);
-        let limit = if is_down { OUTAGE_TIMEOUT } else { API_TIMEOUT };
-        let listed = tokio::time::timeout(limit, self.list()).await;
-        self.is_api_down.store(listed.is_err(), Ordering::Relaxed);
-        let mut volumes = listed.ok()??;
+        let mut volumes = self.outage.limit(self.list()).await??;
         volumes.retain(|it| it.node == self.node && !it.is_deletable);
         let disks = self.shared.volumes.clone();
         let missing = blocking(move || {
@@ -116,5 +118,25 @@ impl Sweeper {
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
+    }
+}
+
+/// When the API server last let [`API_TIMEOUT`] pass, unless it has responded since.
+#[derive(Default)]
+struct Outage(Mutex<Option<Instant>>);
+
+impl Outage {
+    /// Awaits a request, or returns `None` if it times out.
+    async fn limit<T>(&self, request: impl Future<Output = T>) -> Option<T> {
+        let noticed = *self.0.lock();
+        let is_down = noticed.is_some_and(|at| at.elapsed() < OUTAGE_ASSUMED_FOR);
+        let limit = if is_down { OUTAGE_TIMEOUT } else { API_TIMEOUT };
+        let response = timeout(limit, request).await.ok();
+        if response.is_some() {
+            *self.0.lock() = None;
+        } else if !is_down {
+            *self.0.lock() = Some(Instant::now());
+        }
+        response
     }
 }
