@@ -248,6 +248,30 @@ fn what_cannot_run_is_named_first_and_is_not_flaky_later() {
 }
 
 #[test]
+fn a_repetition_that_cannot_run_is_red_and_keeps_the_earlier_pass() {
+    let mut repository = Repository::new(&[("a", &format!("test ! -e offline; {PASS}"))]);
+    repository.green("");
+    repository.write("offline", "");
+    repository.red("--again", &["1 shards could not run again"]);
+    repository.table["suites"][0]["needs"] = json!(["no-such-tool"]);
+    repository.red("--again", &["1 shards could not run again"]);
+    assert_eq!(repository.ran(), "a a");
+    repository.green("--status");
+}
+
+#[test]
+fn a_build_that_recovers_is_flaky_only_if_a_test_had_failed() {
+    let doctest = "[ -e luck ] || { echo 'test example ... FAILED'; exit 1; }";
+    let mut repository = Repository::new(&[("a", "test -e luck"), ("b", doctest)]);
+    repository.table["suites"][0]["is-build"] = true.into();
+    repository.table["suites"][1]["is-build"] = true.into();
+    repository.red("", &["a failed", "b failed"]);
+    repository.write("luck", "");
+    repository.red("", &["a passed", "b flaky"]);
+    repository.red("--again", &["a passed", "b flaky"]);
+}
+
+#[test]
 fn a_product_is_packaged_once_and_an_edit_repeats_only_what_it_touches() {
     let test = format!(r#"cmp product "$PINTLE_BINARY"; [ -z "$PINTLE_SEEDS" ]; {PASS}"#);
     let mut repository = Repository::new(&[("a", &test), ("b", &test)]);

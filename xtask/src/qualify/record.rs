@@ -75,15 +75,15 @@ impl Record {
         Ok(text)
     }
 
-    /// Adds a result in the light of the previous one.
-    pub(super) fn add(&mut self, id: String, mut entry: Entry) {
+    /// Adds a result in the light of the previous one. A failure is remembered only if it `can_be_flaky`.
+    pub(super) fn add(&mut self, id: String, mut entry: Entry, can_be_flaky: bool) {
         shorten(&mut entry.problems);
         let previous = self.0.entry(id).or_default();
         let has_run = previous.key == entry.key && previous.outcome != Outcome::CouldNotRun;
         entry.failed_key.clone_from(&previous.failed_key);
         match entry.outcome {
             Outcome::CouldNotRun if has_run => return,
-            Outcome::Failed => entry.failed_key = Some(entry.key.clone()),
+            Outcome::Failed if can_be_flaky => entry.failed_key = Some(entry.key.clone()),
             Outcome::Passed if entry.failed_key.as_ref() == Some(&entry.key) => {
                 entry.outcome = Outcome::Flaky;
                 if has_run {

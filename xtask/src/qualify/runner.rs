@@ -247,14 +247,13 @@ impl<'a> Runner<'a> {
 
     fn add(&mut self, job: Job<'_>, mut entry: Entry) -> anyhow::Result<()> {
         self.blocked += usize::from(entry.outcome == Outcome::CouldNotRun);
-        // A compiler is not flaky: if it passes on the same sources, the machine was at fault.
-        if job.suite.is_build && entry.outcome == Outcome::Passed {
-            self.record.0.remove(&job.id());
-        }
+        // A compiler is not flaky: if it passes on the same sources, the machine was at fault. Its exit status counts
+        // as one failure, so any further one is that of a doctest.
+        let can_be_flaky = !job.suite.is_build || entry.failed > 1;
         entry.key = self.keys.of(job).to_owned();
         entry.commit = commit(self.workspace)?;
         entry.time = UNIX_EPOCH.elapsed()?.as_secs();
-        self.record.add(job.id(), entry);
+        self.record.add(job.id(), entry, can_be_flaky);
         Ok(())
     }
 
