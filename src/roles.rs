@@ -85,8 +85,7 @@ fn etcd(arguments: Vec<OsString>) -> ExitCode {
 
 fn etcdctl(arguments: Vec<OsString>) -> ExitCode {
     let arguments = arguments.into_iter().skip(1);
-    let (env, mut io) = (etcdctl::Env::process(), etcdctl::Io::process());
-    ExitCode::from(etcdctl::run(arguments, &env, &mut io))
+    ExitCode::from(etcdctl::run_program(arguments))
 }
 
 fn etcdutl(arguments: Vec<OsString>) -> ExitCode {

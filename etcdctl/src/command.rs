@@ -24,7 +24,7 @@ mod endpoint;
 mod get;
 mod holder;
 mod lease;
-mod lock;
+pub(crate) mod lock;
 mod make_mirror;
 mod member;
 mod move_leader;

@@ -4,12 +4,28 @@ use std::ffi::{OsStr, OsString};
 
 /// Environment variables of one run, in the order they were given.
 #[derive(Clone, Debug, Default)]
-pub struct Env(Vec<(OsString, OsString)>);
+pub struct Env {
+    variables: Vec<(OsString, OsString)>,
+    is_program: bool,
+}
 
 impl Env {
     /// This process's environment.
     pub fn process() -> Self {
-        Self(std::env::vars_os().collect())
+        std::env::vars_os().collect()
+    }
+
+    /// The environment of a process that is etcdctl and nothing else.
+    pub(crate) fn of_program() -> Self {
+        Self {
+            is_program: true,
+            ..Self::process()
+        }
+    }
+
+    /// Whether this process may be executed again as etcdctl.
+    pub(crate) fn is_program(&self) -> bool {
+        self.is_program
     }
 
     /// A variable's value.
@@ -27,7 +43,7 @@ impl Env {
 
     /// Iterates over all variables.
     pub fn iter(&self) -> impl Iterator<Item = (&OsStr, &OsStr)> {
-        self.0
+        self.variables
             .iter()
             .map(|(name, value)| (name.as_os_str(), value.as_os_str()))
     }
@@ -36,6 +52,9 @@ impl Env {
 impl<N: Into<OsString>, V: Into<OsString>> FromIterator<(N, V)> for Env {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(variables: I) -> Self {
         let own = |(name, value): (N, V)| (name.into(), value.into());
-        Self(variables.into_iter().map(own).collect())
+        Self {
+            variables: variables.into_iter().map(own).collect(),
+            is_program: false,
+        }
     }
 }

@@ -52,6 +52,7 @@ mod v2;
 pub use crate::env::Env;
 pub use crate::io::Io;
 
+use crate::command::lock::supervisor;
 use crate::exit::Failure;
 use crate::session::{Session, environment};
 
@@ -59,6 +60,21 @@ use crate::session::{Session, environment};
 pub(crate) const VERSION: &str = "3.7.1";
 /// The etcd API version.
 pub(crate) const API_VERSION: &str = "3.7";
+
+/// Like [`run`], as the whole of this process. The program must call it whenever it is executed as `etcdctl`, because
+/// `lock` executes it again to supervise a job.
+#[doc(hidden)]
+pub fn run_program(args: impl IntoIterator<Item = OsString>) -> u8 {
+    let args = Vec::from_iter(args);
+    let io = &mut Io::process();
+    if args.first().is_none_or(|it| it != supervisor::ARGUMENT) {
+        return run(args, &Env::of_program(), io);
+    }
+    match supervisor::run(&args[1..]) {
+        Ok(()) => exit::SUCCESS,
+        Err(why) => finish(supervisor::failure(why), io),
+    }
+}
 
 /// Runs one command line (`args` without the program's name) and returns its exit code, one of
 /// [`exit`]'s or a child's. Must not be called from within an async runtime.

@@ -8,7 +8,7 @@
 //! - [`mask`]: times, addresses and server-generated IDs are replaced before comparing.
 //! - [`v2`]: the v2 API, `v2.txt`, against etcdctl 3.4 and on its servers.
 //! - [`cluster`]: both clients, one after the other, at one cluster of three members.
-//! - [`failover`], [`settings`]: our client alone, as a [`process`], where it does more than the real one.
+//! - [`failover`], [`job`], [`settings`]: our client alone, as a [`process`], where it does more than the real one.
 //!
 //! `PINTLE_TEST_ETCD` names another server for both sides. A case that differs shows both outputs.
 
@@ -17,6 +17,7 @@
 mod cluster;
 mod failover;
 mod help;
+mod job;
 mod lock;
 mod mask;
 mod mirror;

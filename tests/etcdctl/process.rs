@@ -2,9 +2,11 @@
 
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use harness::{DEADLINE, Signal, eventually};
+use rustix::process::Pid;
 use tempfile::TempDir;
 
 /// A running or finished etcdctl; dropping it kills it.
@@ -15,8 +17,13 @@ pub(crate) struct Etcdctl {
 
 impl Etcdctl {
     pub(crate) fn start(variables: &[(&str, &str)], arguments: &[&str]) -> Self {
+        Self::start_by(&harness::binary("etcdctl").unwrap(), variables, arguments)
+    }
+
+    /// Starts another program, which runs etcdctl.
+    pub(crate) fn start_by(program: &Path, variables: &[(&str, &str)], arguments: &[&str]) -> Self {
         let dir = TempDir::new().unwrap();
-        let child = Command::new(harness::binary("etcdctl").unwrap())
+        let child = Command::new(program)
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap())
             .envs(variables.iter().copied())
@@ -28,6 +35,10 @@ impl Etcdctl {
             .spawn()
             .unwrap();
         Self { child, dir }
+    }
+
+    pub(crate) fn pid(&self) -> Pid {
+        Pid::from_child(&self.child)
     }
 
     pub(crate) fn stdout(&self) -> String {

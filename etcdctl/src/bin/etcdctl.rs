@@ -2,10 +2,8 @@
 
 use std::process::ExitCode;
 
-use etcdctl::{Env, Io, run};
-
 fn main() -> ExitCode {
     osutil::open_files::raise_limit();
     let args = std::env::args_os().skip(1);
-    ExitCode::from(run(args, &Env::process(), &mut Io::process()))
+    ExitCode::from(etcdctl::run_program(args))
 }

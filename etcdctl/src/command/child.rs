@@ -62,7 +62,8 @@ pub(crate) fn start(
     child.spawn().map_err(|why| not_started(command, &why))
 }
 
-fn not_started(command: &[Vec<u8>], why: &std::io::Error) -> String {
+/// Describes a failure to start `command` as Go does.
+pub(super) fn not_started(command: &[Vec<u8>], why: &std::io::Error) -> String {
     let name = command.first().map(Vec::as_slice).unwrap_or_default();
     match name.contains(&b'/') {
         true => {

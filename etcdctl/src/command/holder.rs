@@ -50,14 +50,14 @@ pub(super) struct Holder {
     role: Role,
     contender: Contender,
     lease: i64,
-    ttl: Duration,
+    pub(super) ttl: Duration,
     /// How long a job may run on after a loss.
     pub(super) grace: Duration,
     /// The task that renews the lease; empty once the lease is lost.
     renewals: JoinSet<LeaseLost>,
     /// Whether the wait is over. Locked while a waiter's renewal is overdue, so that it cannot begin to hold.
     is_holding: Arc<Mutex<bool>>,
-    signals: Signals,
+    pub(super) signals: Signals,
 }
 
 impl Holder {

@@ -1,7 +1,12 @@
 //! The `lock` command: holds a distributed lock until a signal arrives or a child command exits.
 //!
 //! The lock is a key `<name>/<lease>` attached to a lease that this process keeps alive: if the process dies, the lock
-//! is released `--ttl` seconds later. If the lock is lost, the command is terminated with its descendants.
+//! is released `--ttl` seconds later. If the lock is lost or the process dies, the command is terminated with its
+//! descendants.
+
+mod job;
+mod relay;
+pub(crate) mod supervisor;
 
 use std::ffi::OsStr;
 use std::io::Write as _;
@@ -28,7 +33,8 @@ pub(super) const COMMAND: Command = Command {
 Waits for a named lock, prints its key, and holds it until this command is interrupted.
 
 With a command, holds the lock while the command runs and exits with its exit code. The command
-receives the lock in the environment variables ETCD_LOCK_KEY and ETCD_LOCK_REV.
+receives the lock in the environment variables ETCD_LOCK_KEY and ETCD_LOCK_REV. Signals are passed
+on to it, and it is terminated with its descendants if the lock is lost or etcdctl is killed.
 
   etcdctl lock backup -- sh -c 'backup /var/lib'",
     group: Group::Concurrency,
@@ -69,10 +75,15 @@ fn run_job(context: &mut Context<'_>, holder: &mut Holder, command: &[Vec<u8>]) 
     ];
     let (env, io) = (context.env, &mut *context.io);
     io.stdout.flush()?;
+    if env.is_program() && ProcessTree::is_visible() {
+        let job = job::run(io, holder, command, &variables);
+        return exit_code(context.runtime.block_on(job)?);
+    }
+    // A program that calls this crate as a library keeps its signals, and cannot be executed as a supervisor.
     context.runtime.block_on(async {
         let job = child::start(env, io.child_output, command, &variables);
         let job = job.map_err(|why| Failure::new(exit::ERROR, why))?;
-        let processes = ProcessTree::of(&job);
+        let mut processes = ProcessTree::of(&job);
         let mut finished = pin!(job.wait_with_output());
         let (output, loss) = tokio::select! {
             biased;

@@ -20,6 +20,17 @@ impl Signals {
         })
     }
 
+    /// Whether a signal has arrived while nothing waited for one.
+    pub(super) async fn has_received(&mut self) -> bool {
+        tokio::select! {
+            biased;
+            _ = self.interrupt.recv() => true,
+            _ = self.terminate.recv() => true,
+            // The runtime reads its signals meanwhile.
+            () = tokio::task::yield_now() => false,
+        }
+    }
+
     /// Awaits `work`, or returns `None` if a signal arrives first.
     pub(super) async fn unless_received<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {

@@ -6,6 +6,8 @@ use std::convert::Infallible;
 use std::ffi::CString;
 use std::fs;
 use std::io;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 use std::ptr;
 
 use libc::{c_long, c_ulong};
@@ -81,6 +83,21 @@ pub fn kill(process: rustix::process::Pid, signal: i32) -> io::Result<()> {
     }
     // SAFETY: the arguments are integers, and the signals that libc reserves cannot reach this process.
     check(unsafe { libc::kill(process.as_raw_nonzero().get(), signal) }.into()).map(drop)
+}
+
+/// Has the kernel kill the command's process when the thread that spawns it ends.
+#[doc(hidden)]
+pub fn kill_with_parent(command: &mut Command) {
+    let parent = rustix::process::getpid();
+    let arm = move || {
+        rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+        if rustix::process::getppid() != Some(parent) {
+            return Err(rustix::io::Errno::SRCH.into());
+        }
+        Ok(())
+    };
+    // SAFETY: the closure makes two system calls, and neither allocates nor locks.
+    unsafe { command.pre_exec(arm) };
 }
 
 /// Marks every descriptor above stderr close-on-exec, so that programs started later do not get the
