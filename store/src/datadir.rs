@@ -210,6 +210,12 @@ pub fn wal_of(path: &Path) -> Option<PathBuf> {
     }
 }
 
+/// Fails if the directories hold what a member would refuse. Changes nothing.
+#[doc(hidden)]
+pub fn check(path: &Path, wal: Option<&Path>) -> Result<(), Error> {
+    inspect(path, wal).map(drop)
+}
+
 /// What the data directory `path` and the log's directory hold, unless they cannot be used. Changes nothing.
 pub(crate) fn inspect(path: &Path, wal: Option<&Path>) -> Result<Inventory, Error> {
     let inside = path.join("member").join("wal");
