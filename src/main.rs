@@ -114,7 +114,7 @@ enum Command {
     Keys(keys::Keys),
     /// List, remove and reset servers, or recover from a lost quorum
     Server(server::Server),
-    /// Install or remove the systemd service that runs `up` or `join`
+    /// Install or remove the systemd service that runs `up`, `join` or `etcd`
     Service(service::Service),
     /// Show the servers, nodes, certificates and last backup
     Status(status::Status),

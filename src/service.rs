@@ -1,21 +1,22 @@
-//! `pintle service`: runs `pintle up` or `pintle join` as a systemd service.
+//! `pintle service`: runs `pintle up` or `pintle join` as a systemd service. A member of the store has a service of its
+//! own, in [`etcdservice`].
 //!
 //! Unit files are world-readable, so the flags go into a config file that only root reads. An installation that fails
 //! to start is rolled back.
 
 mod plan;
-mod systemctl;
 mod unit;
 
 use std::ffi::OsString;
-use std::fs::{self, Permissions};
-use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use indicatif::ProgressBar;
+use units::files::{File, UNIT_DIR, current, read, write};
+use units::systemctl;
 
 use crate::data_dir::lock::Lock;
 use crate::local_node::pods;
@@ -23,7 +24,6 @@ use crate::systemd::shutdown;
 use plan::Plan;
 use unit::{MAIN, PODS, Units};
 
-const UNIT_DIR: &str = "/etc/systemd/system";
 /// The flags that `install` was given.
 const FLAGS_FILE: &str = "/etc/pintle/service.yaml";
 /// How long `install` waits for readiness.
@@ -44,7 +44,8 @@ enum Action {
         #[arg(long)]
         no_start: bool,
         /// `up` or `join`, and its flags; the data directory defaults to ./pintle-data if that exists, else to
-        /// /var/lib/pintle [default: those of the installed service, else `up`]
+        /// /var/lib/pintle. Or `etcd` and its flags, for a separate service with only a member of the store
+        /// [default: those of the installed service, else `up`]
         #[arg(
             value_name = "COMMAND",
             trailing_var_arg = true,
@@ -53,20 +54,25 @@ enum Action {
         command: Vec<OsString>,
     },
     /// Stop the service and its pods, and remove it; the cluster's data is kept
-    Uninstall,
+    Uninstall {
+        /// `etcd` removes the member's service instead, and keeps its data and settings
+        #[arg(value_name = "SERVICE", value_parser = ["etcd"])]
+        member: Option<String>,
+    },
     /// Stop this machine's node and its pods gracefully; the service runs this at shutdown
     StopPods,
 }
-
-/// A file of the service, and its content; `None` if it does not exist.
-type File = (PathBuf, Option<Vec<u8>>);
 
 impl Service {
     /// Runs the subcommand and reports on `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         match &self.action {
-            Action::Install { no_start, command } => install(command, !no_start, out),
-            Action::Uninstall => uninstall(out),
+            Action::Install { no_start, command } => match command.as_slice() {
+                [role, flags @ ..] if role == "etcd" => install_member(flags, !no_start, out),
+                _ => install(command, !no_start, out),
+            },
+            Action::Uninstall { member: None } => uninstall(out),
+            Action::Uninstall { .. } => Ok(write!(out, "{}", etcdservice::uninstall()?)?),
             Action::StopPods => {
                 let is_root = rustix::process::geteuid().is_root();
                 ensure!(is_root, "stopping pods requires root");
@@ -108,7 +114,7 @@ fn installed() -> anyhow::Result<Option<Vec<String>>> {
 }
 
 fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::Result<()> {
-    systemctl::check()?;
+    check_host()?;
     let installed = installed()?;
     let plan = Plan::new(command, installed.as_deref())?;
     let program = std::env::current_exe().context("failed to find the pintle executable")?;
@@ -122,7 +128,7 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
     // Relative paths in the flags of roles must work where the service runs.
     std::env::set_current_dir("/").context("failed to change to /")?;
     plan.up.check_flags()?;
-    let service = systemctl::main_pid(MAIN).filter(|pid| *pid != 0);
+    let service = systemctl::main_pid(MAIN);
     if starts {
         if let Some(pid) = Lock::holder(&plan.up.data_dir).filter(|pid| Some(*pid) != service) {
             bail!(
@@ -139,16 +145,13 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
         plan.flags
             .map(|text| (FLAGS_FILE.into(), Some(text.into_bytes()))),
     );
-    let before = files
-        .iter()
-        .map(|(path, _)| Ok((path.clone(), read(path)?)));
-    let before: Vec<File> = before.collect::<anyhow::Result<_>>()?;
+    let before = current(&files)?;
     let since = jiff::Timestamp::now().as_second();
     let activated = write(&files)
         .and_then(|()| systemctl::run(&["enable", "--quiet", MAIN]))
         .and_then(|()| if starts { start() } else { Ok(true) });
     let is_ready = activated.map_err(|error| {
-        let cause = systemctl::last_error(MAIN, since).unwrap_or_else(|| format!("{error:#}"));
+        let cause = last_error(since).unwrap_or_else(|| format!("{error:#}"));
         match roll_back(&before, installed.is_some(), service.is_some()) {
             Ok(()) => anyhow!("the service failed to start, and its files are as before: {cause}"),
             Err(error) => {
@@ -187,7 +190,7 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
 }
 
 /// Starts or restarts the service, and returns whether it has become ready in time.
-fn start() -> anyhow::Result<bool> {
+fn start() -> Result<bool, units::Error> {
     let progress = ProgressBar::new_spinner().with_message("Waiting until Pintle is ready");
     progress.enable_steady_tick(Duration::from_millis(100));
     let started = systemctl::run_within(&["restart", MAIN], START_TIMEOUT);
@@ -195,7 +198,7 @@ fn start() -> anyhow::Result<bool> {
     started
 }
 
-fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> anyhow::Result<()> {
+fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> Result<(), units::Error> {
     // These fail if the units were never loaded.
     let _ = systemctl::run(&["stop", MAIN]);
     if !was_installed {
@@ -214,7 +217,7 @@ fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> anyhow:
 }
 
 fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
-    systemctl::check()?;
+    check_host()?;
     let Some(arguments) = installed()? else {
         return Ok(writeln!(out, "The service is not installed.")?);
     };
@@ -241,34 +244,37 @@ fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn read(path: &Path) -> anyhow::Result<Option<Vec<u8>>> {
-    match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        read => read
-            .map(Some)
-            .with_context(|| format!("failed to read {}", path.display())),
-    }
+/// Installs the service of a member of the store, which is independent of this one.
+fn install_member(flags: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::Result<()> {
+    let flags = Vec::from_iter(flags.iter().map(|it| it.to_string_lossy().into_owned()));
+    let arguments = installed().ok().flatten();
+    let plan = arguments.and_then(|it| Plan::new(&[], Some(&it)).ok());
+    let server = plan.filter(|plan| plan.is_server);
+    let reserved = server.map(|it| it.up.server.ports()).unwrap_or_default();
+    Ok(write!(
+        out,
+        "{}",
+        etcdservice::install(&flags, starts, &reserved)?
+    )?)
 }
 
-/// Replaces or removes files, and has systemd read them.
-fn write(files: &[File]) -> anyhow::Result<()> {
-    for (path, content) in files {
-        let (parent, is_unit) = (osutil::fs::parent(path), path.starts_with(UNIT_DIR));
-        let change = || match content {
-            Some(content) => {
-                fs::create_dir_all(parent)?;
-                osutil::fs::write_private(path, content)?;
-                let mode = if is_unit { 0o644 } else { 0o600 };
-                fs::set_permissions(path, Permissions::from_mode(mode))
-            }
-            None if path.exists() => fs::remove_file(path),
-            None => Ok(()),
-        };
-        change().with_context(|| format!("failed to write {}", path.display()))?;
-        if content.is_none() && !is_unit {
-            // It stays if the user has files in it.
-            let _ = fs::remove_dir(parent);
-        }
-    }
-    systemctl::run(&["daemon-reload"])
+/// Checks that this process can manage system units.
+fn check_host() -> anyhow::Result<()> {
+    ensure!(
+        systemctl::is_available(),
+        "this machine does not run systemd: have its init system run `pintle up` or `pintle join`, and \
+         `pintle service stop-pods` at shutdown"
+    );
+    ensure!(
+        rustix::process::geteuid().is_root(),
+        "managing the service requires root: run this with sudo"
+    );
+    Ok(())
+}
+
+/// The error with which the service has last exited, since a Unix time.
+fn last_error(since: i64) -> Option<String> {
+    let text = systemctl::journal(MAIN, since)?;
+    let found = text.lines().rfind(|line| line.starts_with("pintle "));
+    found.map(str::to_owned)
 }

@@ -49,7 +49,7 @@ impl Plan {
         }
         ensure!(
             words[0] == "up" || words[0] == "join",
-            "the service runs `up` or `join`, not {:?}",
+            "the service runs `up`, `join` or `etcd`, not {:?}",
             words[0]
         );
         let (name, effective) = parse(&words, true)?;

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use anyhow::ensure;
+use units::syntax::{check_directory, check_program, quote};
 
 /// The unit of `pintle up` or `pintle join`.
 pub(super) const MAIN: &str = "pintle.service";
@@ -24,20 +24,8 @@ pub(super) struct Units<'a> {
 impl Units<'_> {
     /// The names and texts of the units.
     pub(super) fn render(&self) -> anyhow::Result<[(&'static str, String); 2]> {
-        let is_special = |letter: char| letter.is_control() || "\"'\\*?[".contains(letter);
-        ensure!(
-            !self.program.contains(is_special),
-            "systemd cannot run {:?}, whose path has special characters: move it to /usr/local/bin",
-            self.program
-        );
-        ensure!(
-            !self
-                .data_dir
-                .contains(|letter: char| letter.is_control() || "\"\\".contains(letter)),
-            "a unit cannot name the data directory {:?}: choose a path without quotes, backslashes and control \
-             characters",
-            self.data_dir
-        );
+        check_program(self.program)?;
+        check_directory(self.data_dir)?;
         // Variables are expanded in arguments only.
         let arguments = self
             .arguments
@@ -98,20 +86,4 @@ TimeoutStopSec=60
 pub(super) fn arguments(text: &str) -> Option<Vec<String>> {
     let json = text.lines().find_map(|line| line.strip_prefix(MARKER))?;
     serde_json::from_str(json).ok()
-}
-
-/// One word in a unit file.
-fn quote(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/-_.=".contains(letter);
-    if word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    let escaped = word.replace('\\', "\\\\").replace('"', "\\\"");
-    format!(
-        "\"{}\"",
-        escaped
-            .replace('\n', "\\n")
-            .replace('\r', "\\r")
-            .replace('%', "%%")
-    )
 }

@@ -43,6 +43,7 @@ mod rejoin;
 mod restore;
 mod rolling;
 mod secure;
+mod service;
 mod spans;
 mod table;
 mod v2;

@@ -117,6 +117,36 @@ fn install_keeps_secrets_private_and_rolls_back_a_failure() {
 }
 
 #[test]
+fn a_member_of_the_store_is_a_separate_service_on_other_ports() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let systemd = fake_systemd(&network);
+    let mut machine = network.machine("one", 0);
+    supervise(&mut machine, &systemd);
+    let service =
+        |line: &str| machine.try_pintle(&Vec::from_iter(format!("service {line}").split(' ')));
+    let installed = || {
+        ["pintle", "pintle-etcd"]
+            .map(|name| Path::new(&format!("/etc/systemd/system/{name}.service")).exists())
+    };
+
+    service("install --no-start up --data-dir=cluster").unwrap();
+    let error = service("install etcd --data-dir=member").unwrap_err();
+    assert!(error.contains("belongs to pintle.service"), "{error}");
+    service("install --no-start up --store-port=3379").unwrap();
+    service("install etcd --data-dir=member").unwrap();
+    assert_eq!(installed(), [true, true]);
+    service("uninstall etcd").unwrap();
+    assert_eq!(installed(), [true, false]);
+    service("install -- etcd").unwrap();
+    service("uninstall").unwrap();
+    assert_eq!(installed(), [false, true]);
+    drop(machine);
+    netns::script(&format!("umount -l /etc {}", systemd.display())).unwrap();
+}
+
+#[test]
 fn pods_outlive_a_restart_and_end_gracefully_at_shutdown() {
     let Some(network) = Network::isolated() else {
         return;
