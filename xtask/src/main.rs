@@ -74,7 +74,7 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Build a tarball, a .deb and a node image, with checksums
+    /// Build a tarball, a .deb and an image, of Pintle and of the store alone, with checksums
     Package(package::Package),
     /// Generate the flag references under docs/
     Codegen {

@@ -1,11 +1,12 @@
-//! `cargo xtask package`: for each architecture a tarball, a Debian package and a node image, with their SHA-256
-//! checksums.
+//! `cargo xtask package`: for each architecture a tarball, a Debian package and an image, of Pintle and of the store
+//! alone, with their SHA-256 checksums.
 
 mod archives;
 mod binary;
 mod debian;
 mod licenses;
 mod node_image;
+mod store;
 #[cfg(test)]
 mod tests;
 mod toolchain;
@@ -16,12 +17,11 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use crate::{run_quietly, say};
+use crate::{cargo, run_quietly, run_visibly, say};
 pub(crate) use binary::Architecture;
 use binary::Binary;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-const DOCUMENTS: [&str; 3] = ["README.md", "LICENSE", "NOTICE"];
 const LICENSES: &str = "THIRD-PARTY-LICENSES";
 
 /// What to package.
@@ -36,10 +36,16 @@ pub(crate) struct Package {
     /// Package this binary instead of building one; can be repeated, once for each architecture
     #[arg(long, conflicts_with_all = ["profile", "arch"])]
     binary: Vec<PathBuf>,
+    /// Build and package only the store: etcd, etcdctl and etcdutl
+    #[arg(long, conflicts_with = "binary")]
+    store_only: bool,
+    /// Package this pintle-etcd binary as the store instead of building one; can be repeated like --binary
+    #[arg(long, value_name = "BINARY", conflicts_with_all = ["profile", "arch"])]
+    store_binary: Vec<PathBuf>,
     /// Build with this machine's C compiler and glibc, as without micromamba
     #[arg(long, conflicts_with = "arch")]
     any_glibc: bool,
-    /// Leave out the node image, for which Debian's packages are downloaded with apt-get
+    /// Leave out the images, for which Debian's packages are downloaded with apt-get
     #[arg(long)]
     no_image: bool,
     /// Where the packages are written [default: target/dist-packages]
@@ -54,6 +60,30 @@ pub(crate) struct Options {
     pub(crate) has_image: bool,
 }
 
+/// What a set of packages holds.
+#[derive(Clone, Copy, PartialEq)]
+enum Product {
+    Pintle,
+    Store,
+}
+
+impl Product {
+    /// The name of its crate and its binary.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Pintle => "pintle",
+            Self::Store => store::NAME,
+        }
+    }
+
+    fn documents(self) -> [&'static str; 3] {
+        match self {
+            Self::Pintle => ["README.md", "LICENSE", "NOTICE"],
+            Self::Store => ["docs/store-install.md", "LICENSE", "NOTICE"],
+        }
+    }
+}
+
 /// The stripped binary and the documents, which every package has.
 struct Contents {
     binary: Binary,
@@ -62,40 +92,103 @@ struct Contents {
 
 /// Builds the binaries, and writes the packages.
 pub(crate) fn run(workspace: &Path, package: Package) -> anyhow::Result<()> {
-    let (mut binaries, mut architectures) = (package.binary, package.arch);
-    let has_toolchain = !architectures.is_empty() || is_installed("micromamba");
+    let pintle = package
+        .binary
+        .iter()
+        .map(|it| (Product::Pintle, it.clone()));
+    let store = package
+        .store_binary
+        .iter()
+        .map(|it| (Product::Store, it.clone()));
+    let mut binaries = Vec::from_iter(pintle.chain(store));
+    let has_toolchain = !package.arch.is_empty() || is_installed("micromamba");
     let options = Options {
         is_portable: binaries.is_empty() && !package.any_glibc && has_toolchain,
         has_image: !package.no_image && is_installed("apt-get"),
     };
     if !package.no_image && !options.has_image {
-        say("warning: the node image is left out, since it needs apt-get")?;
+        say("warning: the images are left out, since they need apt-get")?;
     }
-    if binaries.is_empty() && !options.is_portable {
-        binaries.push(toolchain::build_for_host(workspace, &package.profile)?);
-    } else if binaries.is_empty() && architectures.is_empty() {
-        architectures.push(Architecture::host()?);
-    }
-    for architecture in architectures {
-        binaries.push(toolchain::build(workspace, architecture, &package.profile)?);
+    if binaries.is_empty() {
+        binaries = build(workspace, &package, options.is_portable)?;
     }
     let out = std::path::absolute(
         package
             .output
             .unwrap_or(workspace.join("target/dist-packages")),
     )?;
-    write(workspace, &binaries, &out, options)?;
+    write_products(workspace, &binaries, &out, options)?;
     say(&format!("packages are in {}", out.display()))
+}
+
+/// Builds all products in one run of cargo for each architecture, so that they share their dependencies.
+fn build(
+    workspace: &Path,
+    package: &Package,
+    is_portable: bool,
+) -> anyhow::Result<Vec<(Product, PathBuf)>> {
+    let mut products = vec![Product::Store];
+    if !package.store_only {
+        products.push(Product::Pintle);
+    }
+    let crates = Vec::from_iter(products.iter().map(|it| it.name()));
+    let profile = &package.profile;
+    let mut architectures = package.arch.clone();
+    let mut directories = Vec::new();
+    if !is_portable {
+        directories.push(toolchain::build_for_host(workspace, profile, &crates)?);
+    } else if architectures.is_empty() {
+        architectures.push(Architecture::host()?);
+    }
+    for architecture in architectures {
+        directories.push(toolchain::build(workspace, architecture, profile, &crates)?);
+    }
+    let mut binaries = Vec::new();
+    for directory in directories {
+        binaries.extend(products.iter().map(|it| (*it, directory.join(it.name()))));
+    }
+    Ok(binaries)
+}
+
+/// Packages `PINTLE_TEST_PINTLE_ETCD` or a debug build as the store, and returns the path of the image.
+pub(crate) fn store_image(workspace: &Path) -> anyhow::Result<PathBuf> {
+    let binary = match std::env::var_os("PINTLE_TEST_PINTLE_ETCD") {
+        Some(path) => path.into(),
+        None => {
+            let build = ["build", "--workspace", "--bin", store::NAME];
+            run_visibly(cargo().args(build).current_dir(workspace))?;
+            let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+            workspace.join(target).join("debug").join(store::NAME)
+        }
+    };
+    let options = Options {
+        is_portable: false,
+        has_image: true,
+    };
+    let out = workspace.join("target/store-packages");
+    let mut packages = write_products(workspace, &[(Product::Store, binary)], &out, options)?;
+    packages.pop().context("there is no image")
 }
 
 fn is_installed(program: &str) -> bool {
     Command::new(program).arg("--version").output().is_ok()
 }
 
-/// Writes the packages and `SHA256SUMS` into `out`, and returns their paths. A failure leaves `out` as it was.
+/// Like [`write_products`], for binaries of `pintle`.
 pub(crate) fn write(
     workspace: &Path,
     binaries: &[PathBuf],
+    out: &Path,
+    options: Options,
+) -> anyhow::Result<Vec<PathBuf>> {
+    let binaries = Vec::from_iter(binaries.iter().map(|it| (Product::Pintle, it.clone())));
+    write_products(workspace, &binaries, out, options)
+}
+
+/// Writes the packages and `SHA256SUMS` into `out`, and returns their paths. A failure leaves `out` as it was.
+fn write_products(
+    workspace: &Path,
+    binaries: &[(Product, PathBuf)],
     out: &Path,
     options: Options,
 ) -> anyhow::Result<Vec<PathBuf>> {
@@ -121,19 +214,19 @@ pub(crate) fn write(
 /// Writes the packages into `staging`, and returns their names.
 fn stage(
     workspace: &Path,
-    binaries: &[PathBuf],
+    binaries: &[(Product, PathBuf)],
     staging: &Path,
     options: Options,
 ) -> anyhow::Result<Vec<String>> {
     let mut names = Vec::new();
-    for path in binaries {
+    for (product, path) in binaries {
         let binary = Binary::read(path)?;
         match binary.check_portable() {
             Err(error) if !options.is_portable => say(&format!("warning: {error:#}"))?,
             checked => checked?,
         }
         let architecture = binary.architecture;
-        let directory = staging.join(architecture.name());
+        let directory = staging.join(format!("{}-{}", product.name(), architecture.name()));
         ensure!(
             !directory.exists(),
             "two binaries are for {}: give one",
@@ -142,15 +235,22 @@ fn stage(
         fs::create_dir(&directory)?;
         let licenses = directory.join(LICENSES);
         fs::write(&licenses, licenses::collect(workspace, architecture)?)?;
-        let documents = DOCUMENTS.iter().map(|name| workspace.join(name));
+        let documents = product
+            .documents()
+            .into_iter()
+            .map(|name| workspace.join(name));
         let contents = Contents {
-            binary: binary.strip(&directory.join("pintle"))?,
+            binary: binary.strip(&directory.join(product.name()))?,
             documents: documents.chain([licenses]).collect(),
         };
+        let downloads = workspace.join("target/node-image");
+        if *product == Product::Store {
+            names.extend(store::write(&contents, &downloads, staging, options)?);
+            continue;
+        }
         names.push(archives::tarball(&contents, staging)?);
         names.push(archives::deb(&contents, staging)?);
         if options.has_image {
-            let downloads = workspace.join("target/node-image");
             names.push(node_image::write(&contents, &downloads, staging)?);
         }
     }

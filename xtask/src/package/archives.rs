@@ -38,9 +38,14 @@ pub(super) fn deb(contents: &Contents, staging: &Path) -> anyhow::Result<String>
     );
     fs::write(root.join("DEBIAN/control"), control)?;
     let name = format!("pintle_{VERSION}_{architecture}.deb");
+    build_deb(&root, &staging.join(&name))?;
+    Ok(name)
+}
+
+/// Packs the tree `root`, which has a `DEBIAN` directory, into `file`.
+pub(super) fn build_deb(root: &Path, file: &Path) -> anyhow::Result<()> {
     let mut build = Command::new("dpkg-deb");
     // xz, because dpkg of older distributions cannot unpack zstd.
     build.args(["--root-owner-group", "-Zxz", "-z3", "--build"]);
-    run_quietly(build.arg(root).arg(staging.join(&name)))?;
-    Ok(name)
+    run_quietly(build.arg(root).arg(file)).map(drop)
 }

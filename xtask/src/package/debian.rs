@@ -9,6 +9,9 @@ use anyhow::{Context as _, ensure};
 use super::binary::Architecture;
 use crate::run_quietly;
 
+/// Only its certificates are used, so it needs no OpenSSL.
+pub(super) const CERTIFICATES: &str = "ca-certificates";
+
 /// Downloads `packages` with all they depend on, and `alone` without, into `directory`. Returns the files.
 pub(super) fn download(
     directory: &Path,
@@ -48,7 +51,7 @@ pub(super) fn download(
         let mut apt = Command::new("apt-get");
         apt.args(settings.iter().flat_map(|setting| ["-o", setting]));
         run_quietly(apt.args(arguments).current_dir(&archives)).with_context(|| {
-            format!("failed to download the node image's packages: that needs APT sources with {name}; or pass --no-image")
+            format!("failed to download an image's packages: that needs APT sources with {name}; or pass --no-image")
         })?;
     }
     let mut files = Vec::new();
@@ -83,4 +86,14 @@ pub(super) fn unpack(package: &Path, root: &Path) -> anyhow::Result<String> {
     show.arg("--field").arg(package);
     let fields = run_quietly(show.args(["Package", "Version", "Architecture", "Source"]))?;
     Ok(format!("{fields}Status: install ok installed\n\n"))
+}
+
+/// The bundle of all [`CERTIFICATES`] that are unpacked in `root`.
+pub(super) fn certificates(root: &Path) -> std::io::Result<String> {
+    let mut certificates = Vec::new();
+    for entry in fs::read_dir(root.join("usr/share/ca-certificates/mozilla"))? {
+        certificates.push(fs::read_to_string(entry?.path())?);
+    }
+    certificates.sort();
+    Ok(certificates.join("\n"))
 }

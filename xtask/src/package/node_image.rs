@@ -24,8 +24,6 @@ const PACKAGES: [&str; 6] = [
     "tar",
     "util-linux",
 ];
-/// Only its certificates are used, so it needs no OpenSSL.
-const CERTIFICATES: &str = "ca-certificates";
 /// The programs that BusyBox stands in for: `modprobe` for the node, and the others for `docker exec`.
 const APPLETS: &str = "awk cat chmod chown cp cut date df du env find free grep gzip head hostname id ip kill less ln \
     ls mkdir modprobe mv nc netstat nslookup ping ps rm sed sh sleep sort stat tail top touch uname vi wc wget xargs";
@@ -60,7 +58,7 @@ pub(super) fn write(
     let directory = staging.join(format!("image-{}", architecture.name()));
     let root = directory.join("root");
     let downloads = downloads.join(architecture.debian_name());
-    let packages = debian::download(&downloads, architecture, &PACKAGES, &[CERTIFICATES])?;
+    let packages = debian::download(&downloads, architecture, &PACKAGES, &[debian::CERTIFICATES])?;
     skeleton(&root).context("failed to create the node image's directories")?;
     let mut status = String::new();
     for package in packages {
@@ -126,11 +124,6 @@ fn configure(root: &Path, status: &str) -> io::Result<()> {
             linked => linked?,
         }
     }
-    let mut certificates = Vec::new();
-    for entry in fs::read_dir(root.join("usr/share/ca-certificates/mozilla"))? {
-        certificates.push(fs::read_to_string(entry?.path())?);
-    }
-    certificates.sort();
     fs::create_dir_all(root.join("etc/ssl/certs"))?;
     for (path, text) in [
         ("/etc/group", "root:x:0:\n"),
@@ -138,7 +131,7 @@ fn configure(root: &Path, status: &str) -> io::Result<()> {
         ("/etc/passwd", "root:x:0:0:root:/root:/bin/sh\n"),
         (
             "/etc/ssl/certs/ca-certificates.crt",
-            &certificates.join("\n"),
+            &debian::certificates(root)?,
         ),
         ("/var/lib/dpkg/status", status),
         (CONFIG, &format!("data-dir: {DATA_DIR}\n")),

@@ -9,17 +9,22 @@ use crate::{cargo, conda, run_quietly, run_visibly};
 /// The Rust of conda-forge, for an architecture whose standard library the installed one lacks.
 const CONDA_RUST: &str = "1.94.0";
 
-/// Builds with this machine's compilers, and returns the binary's path.
-pub(super) fn build_for_host(workspace: &Path, profile: &str) -> anyhow::Result<PathBuf> {
-    run_visibly(&mut cargo_build(workspace, profile))?;
-    Ok(workspace.join("target").join(profile).join("pintle"))
+/// Builds `crates` with this machine's compilers, and returns the directory of their binaries.
+pub(super) fn build_for_host(
+    workspace: &Path,
+    profile: &str,
+    crates: &[&str],
+) -> anyhow::Result<PathBuf> {
+    run_visibly(&mut cargo_build(workspace, profile, crates))?;
+    Ok(workspace.join("target").join(profile))
 }
 
-/// Builds a portable, stripped binary, and returns its path.
+/// Builds portable, stripped binaries, and returns their directory.
 pub(super) fn build(
     workspace: &Path,
     architecture: Architecture,
     profile: &str,
+    crates: &[&str],
 ) -> anyhow::Result<PathBuf> {
     let target = architecture.rust_target();
     let (tool, sysroot) = c_tools(workspace, architecture)?;
@@ -37,7 +42,7 @@ pub(super) fn build(
         format!("-Clink-arg=-Wl,--sysroot={sysroot}"),
         "-Cstrip=symbols".to_owned(),
     ];
-    let mut build = cargo_build(workspace, profile);
+    let mut build = cargo_build(workspace, profile, crates);
     let suffix = target.replace('-', "_");
     build
         .args(["--target", &target])
@@ -51,13 +56,14 @@ pub(super) fn build(
             architecture.page_bits().to_string(),
         );
     run_visibly(&mut build)?;
-    Ok(workspace.join(format!("target/{target}/{profile}/pintle")))
+    Ok(workspace.join(format!("target/{target}/{profile}")))
 }
 
-fn cargo_build(workspace: &Path, profile: &str) -> Command {
+fn cargo_build(workspace: &Path, profile: &str, crates: &[&str]) -> Command {
     let mut build = cargo();
     build
-        .args(["build", "--locked", "-p", "pintle", "--target-dir=target"])
+        .args(["build", "--locked", "--target-dir=target"])
+        .args(crates.iter().flat_map(|name| ["-p", name]))
         .args(["--profile", profile])
         .current_dir(workspace);
     build
