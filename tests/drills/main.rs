@@ -21,6 +21,7 @@ mod postgres;
 mod pressure;
 mod problems;
 mod servers;
+mod store_set;
 mod upgrade;
 
 mod certificates;

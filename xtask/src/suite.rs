@@ -148,19 +148,7 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
             let plugin = peers::sample_device_plugin(workspace)?;
             run_visibly(test("device_plugin")?.env("PINTLE_TEST_SAMPLE_DEVICE_PLUGIN", plugin))
         }
-        Suite::Drills { filters } => {
-            peers::install(&DRILL_PACKAGES)?;
-            peers::api_server(workspace)?;
-            let postgres = crate::images::applications::write_postgres(workspace)?;
-            let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
-            run_visibly(
-                test("drills")?
-                    .arg("--")
-                    .args(filters)
-                    .env("PATH", path)
-                    .env("PINTLE_TEST_POSTGRES_IMAGE", postgres),
-            )
-        }
+        Suite::Drills { filters } => drills(workspace, filters),
         Suite::Kubeadm => run_visibly(test("kubeadm")?.env(
             "PATH",
             conda::path_with(workspace, NODE_PACKAGE, "kubeadm")?,
@@ -174,6 +162,26 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
             run_visibly(test(target)?.args(["--", "--test-threads=1"]).args(filters))
         }
     }
+}
+
+fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
+    peers::install(&DRILL_PACKAGES)?;
+    peers::api_server(workspace)?;
+    let postgres = crate::images::applications::write_postgres(workspace)?;
+    let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
+    let mut drills = cargo_test(workspace, "drills")?;
+    drills.arg("--").args(filters);
+    drills
+        .env("PATH", path)
+        .env("PINTLE_TEST_POSTGRES_IMAGE", postgres);
+    let is_other_module = |it: &String| it.contains("::") && !it.contains("store_set::");
+    if filters.is_empty() || !filters.iter().all(is_other_module) {
+        drills.env(
+            "PINTLE_TEST_STORE_IMAGE",
+            crate::package::store_image(workspace)?,
+        );
+    }
+    run_visibly(&mut drills)
 }
 
 fn ha(workspace: &Path) -> anyhow::Result<()> {
