@@ -3,6 +3,7 @@
 //! | command | what it does | where |
 //! |---|---|---|
 //! | `etcd [flags]` | a member | [`store::etcd`] |
+//! | `etcd service` | installs a member as a systemd service | [`etcdservice`] |
 //! | `etcd gateway start` | forwards TCP connections to members | [`tcp`] |
 //! | `etcd grpc-proxy start` | one server for many clients, who share watches and renewals | [`grpc`] |
 //!
@@ -27,6 +28,7 @@ use std::process::ExitCode;
 pub fn etcd(arguments: &[String], environment: &[(String, String)]) -> ExitCode {
     match arguments.get(1).map(String::as_str) {
         Some("gateway" | "grpc-proxy") => command::run(arguments),
+        Some("service") => etcdservice::run(&arguments[1..]),
         _ => store::etcd::run(arguments, environment, store::member::serve),
     }
 }

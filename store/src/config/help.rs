@@ -11,6 +11,9 @@ pub const USAGE: &str = "Usage:
   etcd [flags]
     Starts a server.
 
+  etcd service install [flags] | uninstall
+    Installs or removes a systemd service that runs a server.
+
   etcd --version
     Prints the version and exits.
 

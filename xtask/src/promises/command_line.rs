@@ -13,10 +13,11 @@ use super::list::{self, Offered};
 use crate::run_quietly;
 
 /// The commands that no table of subcommands leads to.
-const ROOTS: [&str; 4] = [
+const ROOTS: [&str; 5] = [
     "pintle",
     "pintle etcd gateway",
     "pintle etcd grpc-proxy",
+    "pintle etcd service",
     "ETCDCTL_API=2 pintle etcdctl",
 ];
 const ROLES: [&str; 10] = [
