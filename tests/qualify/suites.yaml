@@ -24,12 +24,14 @@ setups:
     sources: [xtask/src/package*, tests/qualify/pintle-runtime.sh]
     run: |
       cargo xtask package --no-image --output "$OUT"
-      dpkg-deb --extract "$OUT"/*.deb "$OUT/root"
+      dpkg-deb --extract "$OUT"/pintle_*.deb "$OUT/root"
+      dpkg-deb --extract "$OUT"/pintle-etcd_*.deb "$OUT/store"
       mkdir "$OUT/roles"
       for role in etcd etcdctl etcdutl kubelet; do ln -s ../root/usr/bin/pintle "$OUT/roles/$role"; done
       cp tests/qualify/pintle-runtime.sh "$OUT/roles/pintle-runtime"
     exports:
       PINTLE_TEST_PINTLE: root/usr/bin/pintle
+      PINTLE_TEST_PINTLE_ETCD: store/usr/bin/etcd
       PINTLE_TEST_ETCD: roles/etcd
       PINTLE_TEST_ETCDCTL: roles/etcdctl
       PINTLE_TEST_ETCDUTL: roles/etcdutl
@@ -40,7 +42,7 @@ setups:
     sources: [xtask/src/package*]
     run: |
       cargo xtask package --arch aarch64 --no-image --output "$OUT"
-      dpkg-deb --extract "$OUT"/*.deb "$OUT/root"
+      dpkg-deb --extract "$OUT"/pintle_*.deb "$OUT/root"
     exports:
       PINTLE_TEST_PINTLE: root/usr/bin/pintle
 
@@ -205,6 +207,7 @@ suites:
       - {name: networks, minutes: 8, run: 'cargo xtask test drills doctor:: network:: networks::'}
       - {name: nodes, minutes: 8, run: 'cargo xtask test drills kubelet_settings:: local_clusters:: pressure::'}
       - {name: applications, minutes: 8, run: 'cargo xtask test drills alerts:: cka:: postgres::'}
+      - {name: store, minutes: 3, run: 'cargo xtask test drills store_set::'}
 
   - name: ha
     needs: [root, go]
