@@ -107,6 +107,8 @@ fn bad_settings_are_refused_before_anything_is_written() {
     ] {
         host.refuses(&format!("--data-dir=data {flags}"), cause);
     }
+    let help = host.run("etcd service install --name=a --help").unwrap();
+    assert!(help.contains("--initial-cluster"), "{help}");
     host.refuses("--config-file=relative.yaml", "the path data is relative");
     fs::write("/lib/systemd/system/pintle-etcd.service", "").unwrap();
     host.refuses("--data-dir=data", "the package pintle-etcd provides");

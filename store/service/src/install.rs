@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use store::config;
 use units::files::{self, File};
 use units::systemctl;
 
@@ -20,6 +21,9 @@ const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
 /// kept. The `reserved` ports are those of another service, which need not be running.
 #[doc(hidden)]
 pub fn install(flags: &[String], starts: bool, reserved: &[u16]) -> Result<String, Error> {
+    if matches!(config::parse(flags, &[]).result, Err(config::Error::Help)) {
+        return Ok(config::help_text());
+    }
     check_host()?;
     let was_installed = unit::is_installed()?;
     let mut files: Vec<File> = Vec::new();
