@@ -12,7 +12,7 @@ const IDLE: &str = "while [ -e stdout ] && [ ! -e done ]; do sleep 0.05; done";
 /// Prints the IDs of the job, a child, and an orphan in a session of its own. The last two ignore SIGTERM.
 const FAMILY: &str = r#"stubborn='trap "" TERM; echo $$; eval "$IDLE"'
     echo $$; sh -c "$stubborn" & (setsid sh -c "$stubborn" &); wait"#;
-const LOCK: &str = r#""$ETCDCTL" lock job --ttl=$TTL -- sh -c "$JOB""#;
+const LOCK: &str = r#""$ETCDCTL" lock job --ttl=$TTL -- /bin/sh -c "$JOB""#;
 /// The TTL in seconds of a lock that must not expire.
 const LONG: &str = "600";
 
@@ -203,4 +203,16 @@ fn failed_jobs_have_the_exit_codes_and_messages_of_etcdctl() {
         assert_eq!(holder.exit_code(), code);
         assert_eq!(holder.stderr(), format!("Error: {message}\n"));
     }
+}
+
+#[test]
+fn a_file_that_is_no_program_is_not_handed_to_the_shell() {
+    let line = r#"sh -c 'echo true > text; chmod +x text; "$ETCDCTL" lock job ./text'"#;
+    let fixture = Fixture::start();
+    let mut holder = fixture.shell(line, LONG, "");
+    assert_eq!(holder.exit_code(), 1);
+    assert_eq!(
+        holder.stderr(),
+        "Error: fork/exec ./text: exec format error\n"
+    );
 }

@@ -3,11 +3,11 @@
 #![expect(unsafe_code, reason = "these system calls have no safe wrapper")]
 
 use std::convert::Infallible;
-use std::ffi::CString;
+use std::ffi::{CString, OsStr, OsString};
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt as _;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 use std::ptr;
 
 use libc::{c_long, c_ulong};
@@ -85,19 +85,40 @@ pub fn kill(process: rustix::process::Pid, signal: i32) -> io::Result<()> {
     check(unsafe { libc::kill(process.as_raw_nonzero().get(), signal) }.into()).map(drop)
 }
 
-/// Has the kernel kill the command's process when the thread that spawns it ends.
+/// Starts a program with an empty stdin, and has the kernel kill it when the calling thread ends.
+///
+/// # Errors
+///
+/// As [`Command::spawn`].
 #[doc(hidden)]
-pub fn kill_with_parent(command: &mut Command) {
+pub fn spawn_dependent(program: &OsStr, arguments: &[OsString]) -> io::Result<Child> {
+    let mut words = vec![CString::new(program.as_encoded_bytes())?];
+    for argument in arguments {
+        words.push(CString::new(argument.as_encoded_bytes())?);
+    }
+    let pointers = Vec::from_iter(words.iter().map(|it| it.as_ptr()).chain([ptr::null()]));
+    // The closure must be `Send`, which a pointer is not.
+    let argv = pointers.as_ptr().expose_provenance();
+    let is_path = program.as_encoded_bytes().contains(&b'/');
     let parent = rustix::process::getpid();
-    let arm = move || {
+    let prepare = move || {
         rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
         if rustix::process::getppid() != Some(parent) {
             return Err(rustix::io::Errno::SRCH.into());
         }
-        Ok(())
+        if !is_path {
+            return Ok(());
+        }
+        // `Command` would go on to `execvp`, which hands a file of an unknown format to the shell.
+        let argv = ptr::with_exposed_provenance::<*const libc::c_char>(argv);
+        // SAFETY: the array has the path first and a null pointer last. It and its strings outlive `spawn`.
+        unsafe { libc::execv(*argv, argv) };
+        Err(io::Error::last_os_error())
     };
-    // SAFETY: the closure makes two system calls, and neither allocates nor locks.
-    unsafe { command.pre_exec(arm) };
+    let mut command = Command::new(program);
+    command.args(arguments).stdin(Stdio::null());
+    // SAFETY: the closure only makes system calls, and neither allocates nor locks.
+    unsafe { command.pre_exec(prepare) }.spawn()
 }
 
 /// Marks every descriptor above stderr close-on-exec, so that programs started later do not get the

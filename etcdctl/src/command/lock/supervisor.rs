@@ -8,12 +8,11 @@
 //! terminates them when the socket closes. The job keeps etcdctl's process group and terminal. The supervisor leaves
 //! both, so that it survives a SIGKILL for the whole group.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{WaitOptions, getpid, set_child_subreaper, setsid, wait};
@@ -57,7 +56,7 @@ impl Supervisor {
         let process = tokio::process::Command::new("/proc/self/exe")
             .arg0("etcdctl")
             .args([ARGUMENT, &grace.as_millis().to_string()])
-            .args(command.iter().map(|word| std::ffi::OsStr::from_bytes(word)))
+            .args(command.iter().map(|word| OsStr::from_bytes(word)))
             .envs(variables.iter().cloned())
             .stdin(OwnedFd::from(theirs.into_std()?))
             .spawn()?;
@@ -78,9 +77,6 @@ pub(crate) fn run(arguments: &[OsString]) -> io::Result<()> {
         return Err(io::ErrorKind::InvalidInput.into());
     };
     let grace = grace.to_string_lossy().parse().map_err(io::Error::other)?;
-    let mut job = Command::new(program);
-    job.args(arguments).stdin(Stdio::null());
-    sys::process::kill_with_parent(&mut job);
     rustix::thread::set_name(c"lock-supervisor")?;
     set_child_subreaper(Some(getpid()))?;
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -89,7 +85,7 @@ pub(crate) fn run(arguments: &[OsString]) -> io::Result<()> {
     runtime.block_on(async {
         // An init system signals every process of a service, and this one must outlast the job.
         let _unread = Relay::new()?;
-        let outcome = supervise(job).await;
+        let outcome = supervise(program, arguments).await;
         let grace = Duration::from_millis(grace);
         ProcessTree::of_own_children().terminate(grace).await;
         outcome
@@ -102,15 +98,15 @@ pub(crate) fn failure(why: io::Error) -> Failure {
 }
 
 /// Starts the job, and reaps children until etcdctl is gone.
-async fn supervise(mut job: Command) -> io::Result<()> {
+async fn supervise(program: &OsStr, arguments: &[OsString]) -> io::Result<()> {
     let socket = net::UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     socket.set_nonblocking(true)?;
     let mut socket = UnixStream::from_std(socket)?;
     let mut exits = signal(SignalKind::child())?;
-    let pid = match job.spawn() {
+    let pid = match sys::process::spawn_dependent(program, arguments) {
         Ok(job) => job.id(),
         Err(why) => {
-            let cause = child::not_started(&[job.get_program().as_bytes().to_vec()], &why);
+            let cause = child::not_started(&[program.as_bytes().to_vec()], &why);
             send(&mut socket, Report::NotStarted { cause }).await;
             return Ok(());
         }
