@@ -18,6 +18,7 @@ mod lazy;
 mod memory;
 mod page_table;
 mod reserve;
+pub(crate) mod salvage;
 mod sled;
 #[cfg(test)]
 mod tests;

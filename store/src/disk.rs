@@ -11,6 +11,7 @@
 //! - bytes of a created file that were never written read as zeros.
 
 mod aligned;
+pub(crate) mod damaged;
 pub(crate) mod inventory;
 pub mod memory;
 mod real;

@@ -57,6 +57,8 @@ pub mod watch;
 
 // Snapshots and the data directory.
 pub mod datadir;
+#[doc(hidden)]
+pub mod salvage;
 pub mod snapshot;
 pub mod snapshot_transfer;
 

@@ -2,6 +2,7 @@
 //! the response header.
 
 mod auth;
+mod backup;
 mod check;
 mod cluster;
 mod credentials;

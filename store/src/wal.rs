@@ -29,6 +29,7 @@ mod readahead;
 mod reader;
 mod record;
 mod replay;
+pub(crate) mod salvage;
 mod scan;
 mod sector;
 mod segment;

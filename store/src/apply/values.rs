@@ -1,6 +1,7 @@
 //! Reads values that are not yet in a checkpoint back from the WAL.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -10,6 +11,10 @@ use crate::wal::{Cursor, Position, Reader};
 impl ValueSource for Reader {
     fn cursor(&self) -> Box<dyn ValueCursor> {
         Box::new(Self::cursor(self))
+    }
+
+    fn pinned(&self) -> Option<Arc<dyn ValueSource>> {
+        Some(Arc::new(Self::pinned(self)))
     }
 }
 

@@ -212,6 +212,11 @@ impl Copy<'_> {
         let Opened {
             mut state, boot, ..
         } = opened;
+        if self.with_v3 {
+            // A command that meets a damaged value would panic.
+            let view = state.store.begin_pinned_export();
+            view.records(|_, _| Ok::<_, mvcc::Error>(()))?;
+        }
         let mut effects = Effects::new();
         for (entry, _) in boot.tail {
             machine::execute(&mut state, &Committed::read(&entry), &mut effects);

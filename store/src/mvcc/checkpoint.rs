@@ -90,6 +90,7 @@ impl PendingCheckpoint {
         self.leaked.append(&mut self.token.lock());
         self.died.clear();
         self.token = Token::default();
+        slots.hold_pinned();
         slots.exclude(&self.leaked);
         (Arc::clone(&self.token), slots)
     }

@@ -41,14 +41,14 @@ const LEASE: u8 = 2;
 const CRC_BYTES: usize = 4;
 /// A record without its value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Header<K = Vec<u8>> {
-    pub(super) rev: Revision,
-    pub(super) key: K,
-    pub(super) create: i64,
-    pub(super) number: i64,
-    pub(super) lease: i64,
-    pub(super) tombstone: bool,
-    pub(super) value_len: usize,
+pub(crate) struct Header<K = Vec<u8>> {
+    pub(crate) rev: Revision,
+    pub(crate) key: K,
+    pub(crate) create: i64,
+    pub(crate) number: i64,
+    pub(crate) lease: i64,
+    pub(crate) tombstone: bool,
+    pub(crate) value_len: usize,
 }
 
 /// Writes a finished chunk to a slot.

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 
 use super::chunk::{Damage, Head, Values};
 use super::error::Error;
+use super::pins::Pins;
 use super::revision::Revision;
 use crate::backend::{Backend, Blob, WHOLE};
 
@@ -119,6 +120,9 @@ impl Chunk {
 /// The slot allocator.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Slots {
+    pub(super) pins: Pins,
+    /// Abandoned slots that a view still read when the last checkpoint began. They are neither free nor stale.
+    pub(super) held: BTreeSet<u32>,
     /// Slots from here on were never used.
     pub(super) end: u32,
     /// Slots below `end` that no chunk uses.
@@ -136,6 +140,16 @@ impl Slots {
         });
         self.stale.remove(&slot);
         slot
+    }
+
+    /// Keeps a checkpoint away from the stale slots that are pinned, and lets it clear those that no longer are.
+    pub(super) fn hold_pinned(&mut self) {
+        let held = std::mem::take(&mut self.held);
+        self.abandon(held);
+        let stale = self.stale.iter().copied();
+        let pinned = stale.filter(|slot| self.pins.contains(*slot)).collect();
+        self.exclude(&pinned);
+        self.held = pinned;
     }
 
     /// Excludes `slots` from allocation until they are abandoned.
@@ -266,6 +280,7 @@ impl Chunks {
         );
         self.directory = directory;
         self.slots = slots;
+        self.slots.pins.outdate();
         // A slot may hold another chunk now.
         *self.cache.lock() = Cache::default();
     }

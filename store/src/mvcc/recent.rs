@@ -43,6 +43,12 @@ pub struct LogRef {
 pub trait ValueSource: Send + Sync {
     /// Returns a cursor for reading one value, or many in WAL order.
     fn cursor(&self) -> Box<dyn ValueCursor>;
+
+    /// Returns a source that keeps the present values readable after the log is truncated; `None` if this one does.
+    #[doc(hidden)]
+    fn pinned(&self) -> Option<Arc<dyn ValueSource>> {
+        None
+    }
 }
 
 /// Reads values from a [`ValueSource`], fastest in WAL order.

@@ -45,6 +45,14 @@ impl Reader {
         Cursor::new(self.clone())
     }
 
+    /// Returns a reader of the present segments, which keeps them open after they are cut.
+    pub(crate) fn pinned(&self) -> Self {
+        Self {
+            dir: self.dir.clone(),
+            files: Arc::new(RwLock::new(self.files.read().clone())),
+        }
+    }
+
     pub(super) fn open(&self, segment: u64) -> Result<Arc<Readahead>, Error> {
         let open = self.files.read().get(&segment).cloned();
         open.ok_or(Error::Gone { segment })

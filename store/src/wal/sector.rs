@@ -56,7 +56,7 @@ pub(super) fn inspect(sector: &[u8], segment: u64, number: u64) -> Sector<'_> {
     Sector::Valid(kind, &sector[PREFIX..])
 }
 
-fn checksum(sector: &[u8], segment: u64, number: u64) -> u32 {
+pub(super) fn checksum(sector: &[u8], segment: u64, number: u64) -> u32 {
     let mut location = [0; 16];
     location[..8].copy_from_slice(&segment.to_le_bytes());
     location[8..].copy_from_slice(&number.to_le_bytes());
