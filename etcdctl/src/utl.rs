@@ -11,6 +11,7 @@ mod migrate;
 mod point_in_time;
 mod printer;
 mod restore;
+mod salvage;
 mod status;
 mod usage;
 
@@ -54,7 +55,8 @@ static ROOT: Command = Command {
             flags: &[],
             required: &[],
             argument_count: None,
-            children: &[restore::COMMAND, status::COMMAND],
+            // The abbreviation `s` means the first that matches, as in etcdutl.
+            children: &[restore::COMMAND, status::COMMAND, salvage::COMMAND],
             run: None,
         },
         Command {

@@ -4,12 +4,13 @@ use std::ffi::OsStr;
 use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt as _;
+use std::panic;
 use std::path::{Path, PathBuf};
 
 use store::cluster::Initial;
 use store::config::Url;
-use store::member;
-use store::snapshot::{self, Digest, Restore};
+use store::member::{self, CopyError};
+use store::snapshot::{self, Digest, Restore, Restored};
 
 use super::command::Command;
 use super::{status, text};
@@ -142,8 +143,7 @@ pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dy
         Some(_) if matches!(digest, Digest::Required) => {
             return Err(status::failure(&snapshot::Error::NoDigest));
         }
-        Some(source) => member::restore_from(source, &restore)
-            .map_err(|error| Failure::new(exit::ERROR, error.to_string()))?,
+        Some(source) => from_directory(source, &restore)?,
         None => {
             let _lock = status::lock(restore.file, parsed.duration("timeout"))?;
             restore.run().map_err(|error| status::failure(&error))?
@@ -161,9 +161,39 @@ pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dy
     Ok(())
 }
 
+/// Restores a dead member's directory, and names the remedy if it is damaged.
+fn from_directory(source: &Path, restore: &Restore<'_>) -> Result<Restored, Failure> {
+    // sled panics on some kinds of damage.
+    let hook = panic::take_hook();
+    panic::set_hook(Box::new(|_| {}));
+    let outcome = panic::catch_unwind(|| member::restore_from(source, restore));
+    panic::set_hook(hook);
+    let cause = match outcome {
+        Ok(Ok(restored)) => return Ok(restored),
+        Ok(Err(error @ (CopyError::Open(_) | CopyError::State(_) | CopyError::Mvcc(_)))) => {
+            error.to_string()
+        }
+        Ok(Err(error)) => return Err(Failure::new(exit::ERROR, error.to_string())),
+        Err(panic) => {
+            let text = panic.downcast_ref::<String>().map(String::as_str);
+            let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+            format!(
+                "failed to read the directory: {}",
+                text.unwrap_or("it is inconsistent")
+            )
+        }
+    };
+    let text = format!(
+        "{cause}\nTo save what is intact in a damaged directory, run: etcdutl snapshot salvage {} --data-dir {}",
+        source.display(),
+        restore.data_dir.display()
+    );
+    Err(Failure::new(exit::ERROR, text))
+}
+
 /// As with etcd, restored files belong to the user who restores. The owner of the directory, who probably
 /// runs the member, cannot read them.
-fn warn_of_other_owner(data_dir: &Path, err: &mut dyn Write) -> Done {
+pub(super) fn warn_of_other_owner(data_dir: &Path, err: &mut dyn Write) -> Done {
     let owner = |path: &Path| path.metadata().map(|found| found.uid()).ok();
     let member = data_dir.join("member");
     if let (Some(outer), Some(inner)) = (owner(data_dir), owner(&member))
@@ -180,7 +210,7 @@ fn warn_of_other_owner(data_dir: &Path, err: &mut dyn Write) -> Done {
 }
 
 /// The cluster that the flags describe.
-fn initial(parsed: &Parsed) -> Result<Initial, Failure> {
+pub(super) fn initial(parsed: &Parsed) -> Result<Initial, Failure> {
     let reject = |message: String| Failure::new(exit::ERROR, message);
     let advertised = Url::parse_list(&text(parsed, "initial-advertise-peer-urls"));
     let initial = Initial::new(
@@ -193,7 +223,10 @@ fn initial(parsed: &Parsed) -> Result<Initial, Failure> {
 }
 
 /// Returns the WAL directory, if it is separate.
-fn log_directory<'a>(parsed: &'a Parsed, data_dir: &Path) -> Result<Option<&'a Path>, Failure> {
+pub(super) fn log_directory<'a>(
+    parsed: &'a Parsed,
+    data_dir: &Path,
+) -> Result<Option<&'a Path>, Failure> {
     let log = Path::new(OsStr::from_bytes(parsed.text("wal-dir")));
     if log.as_os_str().is_empty() || log == data_dir.join("member").join("wal") {
         return Ok(None);

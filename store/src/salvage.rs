@@ -1,0 +1,212 @@
+//! Salvage: makes a new data directory from what is intact in a damaged one, which is only read (docs/salvage.md).
+//!
+//! ```text
+//! sled's log, extents ─▶ base ─▶ scratch store ─ replay of the WAL ─▶ backup and report ─▶ restore
+//! ```
+//!
+//! A lost value is replaced by a random *placeholder*, so that the replay assigns the same revisions as the member did.
+//! A key that still has the placeholder at the end is lost.
+//!
+//! Invariant: a key in the result has its current value, or the report names it.
+
+mod base;
+mod commands;
+mod output;
+mod replay;
+mod report;
+
+use std::fs::{File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tempfile::TempDir;
+
+use self::base::Base;
+use self::replay::Replay;
+pub use self::report::{Authentication, Gap, Report};
+use crate::apply::{META_KEY, MetaError};
+use crate::backend::{self, LazyBackend};
+use crate::mvcc::salvage::{Found, MANIFEST_KEY};
+use crate::snapshot::{self, Digest, Restore, Target};
+use crate::{command, datadir, mvcc, snapshot_transfer, wal};
+
+/// Why nothing was salvaged.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    #[error("{} holds no readable WAL or checkpoint of a Pintle member", .0.display())]
+    Nothing(PathBuf),
+    #[error("data directory {} is in use; stop its member first", .0.display())]
+    InUse(PathBuf),
+    #[error("{} is inside the damaged directory; choose another place", .0.display())]
+    Inside(PathBuf),
+    #[error("the member's WAL directory {} is missing; mount it, or create it empty if it is lost", .0.display())]
+    NoLog(PathBuf),
+    #[error(
+        "authentication was probably enabled, but the user root is lost; pass --allow-auth-off to salvage the keys without it"
+    )]
+    RootLost,
+    #[error("failed to access {}: {source}", path.display())]
+    Io { path: PathBuf, source: io::Error },
+    #[error("failed to get random bytes: {0}")]
+    Random(getrandom::Error),
+    #[error("failed to decode the intact log entry {0}, use the release that wrote it: {1}")]
+    Command(u64, command::DecodeError),
+    #[error(transparent)]
+    Log(#[from] wal::Error),
+    #[error(transparent)]
+    Store(#[from] mvcc::Error),
+    #[error(transparent)]
+    Meta(#[from] MetaError),
+    #[error(transparent)]
+    Checkpoints(#[from] snapshot_transfer::Error),
+    #[error(transparent)]
+    Restore(#[from] snapshot::Error),
+}
+
+fn failed(path: &Path) -> impl FnOnce(io::Error) -> Error {
+    let path = path.to_owned();
+    move |source| Error::Io { path, source }
+}
+
+/// Salvages the data directory `restore.file`. With `allow_auth_off`, authentication stays off if its state is lost.
+///
+/// # Errors
+/// Nothing has been created then. Lost data is no error, but part of the report.
+pub fn run(restore: &Restore<'_>, allow_auth_off: bool) -> Result<Report, Error> {
+    let source = restore.file;
+    for output in restore.wal_dir.into_iter().chain([restore.data_dir]) {
+        check_outside(source, output)?;
+    }
+    let _lock = lock(source)?;
+    let remains = Remains::read(source)?;
+    let target = Target::claim(restore.data_dir)?;
+    let (staging, mut report) = remains.best_backup(&target, allow_auth_off)?;
+    report.corrected_bits = remains.corrected_bits;
+    drop(remains);
+    let restore = Restore {
+        file: &staging.path().join(BACKUP),
+        digest: Digest::Ignored,
+        ..*restore
+    };
+    report.revision = restore.run_in(&target)?.revision;
+    Ok(report)
+}
+
+/// The name of the intermediate backup.
+const BACKUP: &str = "salvaged.db";
+
+/// Everything that could be read.
+struct Remains {
+    log: wal::salvage::Remains,
+    chunks: Found,
+    newest: Base,
+    /// Older states from which the WAL is complete.
+    older: Vec<Base>,
+    corrected_bits: usize,
+}
+
+impl Remains {
+    fn read(source: &Path) -> Result<Self, Error> {
+        let log = match datadir::wal_of(source) {
+            Some(dir) if !dir.exists() => return Err(Error::NoLog(dir)),
+            Some(dir) => wal::salvage::read(&dir)?,
+            None => wal::salvage::read(&source.join("member").join("wal"))?,
+        };
+        let read = |dir: &Path| backend::salvage::read(dir, &[MANIFEST_KEY, META_KEY]);
+        let applied = |dir: &Path| {
+            let (newest, _) = base::choose(&read(dir).ok()?.writes, &log, 0).ok()?;
+            Some(newest.meta.applied_index)
+        };
+        let reached = if log.has_end {
+            log.last_index
+        } else {
+            u64::MAX
+        };
+        let member = source.join("member");
+        let mut dir = snapshot_transfer::current(&member, log.mark, applied)?;
+        if !dir.exists() {
+            // The mark of a received Raft snapshot may be lost.
+            dir = snapshot_transfer::current(&member, reached, applied)?;
+        }
+        let checkpoint = read(&dir).map_err(failed(&dir))?;
+        if log.entries.is_empty() && checkpoint.values.is_empty() && checkpoint.writes.is_empty() {
+            return Err(Error::Nothing(source.to_owned()));
+        }
+        let chunks = Found::search(checkpoint.values, checkpoint.extents);
+        let (newest, older) = base::choose(&checkpoint.writes, &log, chunks.last_revision)?;
+        Ok(Self {
+            corrected_bits: log.corrected_bits + checkpoint.corrected_bits,
+            chunks,
+            log,
+            newest,
+            older,
+        })
+    }
+
+    /// The WAL may still have what the newest checkpoint has lost.
+    fn best_backup(
+        &self,
+        target: &Target,
+        allow_auth_off: bool,
+    ) -> Result<(TempDir, Report), Error> {
+        let mut best = self.backup(&self.newest, target, allow_auth_off)?;
+        for base in &self.older {
+            if best.1.is_complete() {
+                break;
+            }
+            let other = self.backup(base, target, allow_auth_off)?;
+            if other.1.severity() < best.1.severity() {
+                best = other;
+            }
+        }
+        Ok(best)
+    }
+
+    /// Replays the WAL over `base`, and writes the result to [`BACKUP`] in a temporary directory.
+    fn backup(
+        &self,
+        base: &Base,
+        target: &Target,
+        allow_auth_off: bool,
+    ) -> Result<(TempDir, Report), Error> {
+        let mut placeholder = vec![0; 16];
+        getrandom::fill(&mut placeholder).map_err(Error::Random)?;
+        let placeholder = Bytes::from(placeholder);
+        let scratch = target.staging()?;
+        let backend = LazyBackend::open(&scratch.path().join("sled")).map_err(mvcc::Error::from)?;
+        let imported = self.chunks.import(
+            &base.manifest,
+            base.keys_index.is_some(),
+            &placeholder,
+            &backend,
+        )?;
+        let store = mvcc::Store::open(Arc::new(backend), mvcc::Options::default())?;
+        let mut replay = Replay::new(base.meta.clone().restore(store)?, placeholder, &imported);
+        replay.run(&self.log, base.keys_index)?;
+        let staging = target.staging()?;
+        let report = output::write(replay, allow_auth_off, &staging.path().join(BACKUP))?;
+        Ok((staging, report))
+    }
+}
+
+fn check_outside(source: &Path, output: &Path) -> Result<(), Error> {
+    let source = source.canonicalize().map_err(failed(source))?;
+    let absolute = std::path::absolute(output).map_err(failed(output))?;
+    let existing = absolute.ancestors().find_map(|dir| dir.canonicalize().ok());
+    if existing.is_some_and(|dir| dir.starts_with(source)) {
+        return Err(Error::Inside(output.to_owned()));
+    }
+    Ok(())
+}
+
+/// Keeps a member from starting, if the directory has its lock file.
+fn lock(source: &Path) -> Result<Option<File>, Error> {
+    let file = File::open(source.join("member").join("lock")).ok();
+    match file.as_ref().map(File::try_lock_shared) {
+        Some(Err(TryLockError::WouldBlock)) => Err(Error::InUse(source.to_owned())),
+        _ => Ok(file),
+    }
+}
