@@ -15,11 +15,11 @@
 use bytes::Bytes;
 
 use super::checkpoint::header_of;
-use super::chunk::{self, Builder, Header};
+use super::chunk::{self, Builder};
 use super::chunks::Chunk;
 use super::error::Error;
 use super::revision::Revision;
-use super::transfer::{ExportJob, live_records};
+use super::transfer::{ExportJob, live_records, visit_headers};
 use super::values::ValueReader;
 use super::varint::put;
 use crate::backend::{Backend, Blob};
@@ -42,6 +42,14 @@ impl Piece {
     /// How many records there are.
     pub fn records(&self) -> usize {
         chunk::count(&self.headers)
+    }
+
+    /// The checksums with which the headers and the values begin.
+    pub(crate) fn checksums(&self) -> [u32; 2] {
+        [
+            chunk::checksum(&self.headers),
+            chunk::checksum(&self.values),
+        ]
     }
 
     /// The uncompressed size, which determines its cost.
@@ -117,7 +125,10 @@ impl Pieces {
             && let Some(chunk) = self.job.directory.get(self.next_listed)
             && chunk.first <= self.after
         {
-            live_revisions(chunk, &*self.job.backend, &mut present)?;
+            visit_headers(chunk, &*self.job.backend, |header| {
+                present.push(header.rev);
+                Ok::<_, Error>(())
+            })?;
             self.next_listed += 1;
         }
         present.retain(|rev| *rev <= self.after);
@@ -227,26 +238,6 @@ fn whole(chunk: &Chunk, backend: &dyn Backend) -> Result<Piece, Error> {
         return Err(chunk.damaged("values: checksum does not match"));
     }
     Ok(Piece { headers, values })
-}
-
-/// Adds the revisions of a chunk's live records.
-fn live_revisions(
-    chunk: &Chunk,
-    backend: &dyn Backend,
-    revisions: &mut Vec<Revision>,
-) -> Result<(), Error> {
-    if chunk.is_dead() {
-        return Ok(());
-    }
-    let mut dead = chunk.dead.to_vec();
-    dead.sort_unstable();
-    let visit = |header: &Header| {
-        if dead.binary_search(&chunk.dead_form(header.rev)).is_err() {
-            revisions.push(header.rev);
-        }
-    };
-    chunk::read_headers(&chunk.headers(backend)?, visit)
-        .map_err(|detail| chunk.damaged(format!("headers: {detail}")))
 }
 
 fn encode(revisions: &[Revision]) -> Bytes {

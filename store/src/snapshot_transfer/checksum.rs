@@ -1,24 +1,32 @@
 //! Record count and running SHA-256 with which both ends verify a snapshot transfer.
 
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 use crate::mvcc::{LiveRevisions, Piece};
 
 const PIECE: u8 = 1;
 const LIVE_LIST: u8 = 2;
+const PIECE_CRCS: u8 = 3;
 
 /// The checksum of the records sent or received; see [`super`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct TransferChecksum {
     pub(super) records: u64,
     pub(super) hash: [u8; 32],
+    /// Whether both ends of this stream let the CRCs of a piece, which each of them verifies, stand for its bytes.
+    pub(super) hashes_crcs: bool,
 }
 
 impl TransferChecksum {
     pub(super) fn add_piece(&mut self, piece: &Piece, records: usize) {
         self.records += records as u64;
         let length = (piece.headers.len() as u64).to_le_bytes();
-        self.add(&[&[PIECE], &length, &piece.headers, &piece.values]);
+        if self.hashes_crcs {
+            let [headers, values] = piece.checksums().map(u32::to_le_bytes);
+            self.add(&[&[PIECE_CRCS], &length, &headers, &values]);
+        } else {
+            self.add(&[&[PIECE], &length, &piece.headers, &piece.values]);
+        }
     }
 
     pub(super) fn add_live_list(&mut self, live_list: &LiveRevisions) {
@@ -30,8 +38,9 @@ impl TransferChecksum {
     }
 
     fn add(&mut self, parts: &[&[u8]]) {
-        let mut hash = Sha256::new_with_prefix(self.hash);
+        let mut hash = Context::new(&SHA256);
+        hash.update(&self.hash);
         parts.iter().for_each(|part| hash.update(part));
-        self.hash = hash.finalize().into();
+        self.hash.copy_from_slice(hash.finish().as_ref());
     }
 }

@@ -49,6 +49,9 @@ pub(super) struct Hello {
     /// The Raft snapshot message, opaque here.
     #[prost(bytes = "bytes", tag = "3")]
     pub(super) message: Bytes,
+    /// Offers to hash the CRCs of pieces in place of their bytes. Earlier releases ignore it.
+    #[prost(bool, tag = "4")]
+    pub(super) hashes_crcs: bool,
 }
 
 /// The receiver's resume position.
@@ -69,6 +72,9 @@ pub(super) struct Position {
     /// The compact revision, if any, at which none of its records remains to be removed.
     #[prost(sint64, optional, tag = "6")]
     pub(super) settled: Option<i64>,
+    /// Accepts [`Hello::hashes_crcs`] for this stream.
+    #[prost(bool, tag = "7")]
+    pub(super) hashes_crcs: bool,
 }
 
 /// Identifies the view that the following records come from.

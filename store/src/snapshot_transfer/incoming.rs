@@ -164,6 +164,7 @@ impl Incoming {
             self.importer = Some(PieceImporter::new(self.staging.begin()?));
         }
         self.message = hello.message;
+        self.checksum.hashes_crcs = hello.hashes_crcs;
         self.stage = Stage::View;
         let last = self.position();
         Ok(self.frame(Frame::Position(Position {
@@ -173,6 +174,7 @@ impl Incoming {
             hash: self.checksum.hash.to_vec().into(),
             index: self.index,
             settled: self.settled,
+            hashes_crcs: hello.hashes_crcs,
         })))
     }
 

@@ -43,7 +43,7 @@ impl Default for Options {
             retry: Duration::from_millis(20),
             lag_entries_max: 1_000,
             rounds_max: 10,
-            bytes_per_second: 256 << 20,
+            bytes_per_second: 1 << 30,
             busy_bytes_per_second: busy_bytes_per_second(),
             busy_entries: 200,
             stall: Duration::from_secs(60),

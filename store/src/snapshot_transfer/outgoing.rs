@@ -152,6 +152,7 @@ impl Outgoing {
         self.checksum = TransferChecksum {
             records: position.records,
             hash,
+            hashes_crcs: position.hashes_crcs,
         };
         self.records_before = position.records;
         self.index = position.index;
@@ -174,6 +175,7 @@ impl Outgoing {
                         format: FORMAT,
                         cluster_id: self.greeting.cluster_id,
                         message: self.greeting.message.clone(),
+                        hashes_crcs: true,
                     })));
                 }
                 Stage::View(denied) => {

@@ -24,19 +24,23 @@ impl View {
     /// held, which it needs only briefly.
     pub fn of(state: &mut State) -> Option<Self> {
         let records = state.store.begin_export()?;
+        Some(Self::with(state, records))
+    }
+
+    fn with(state: &State, records: ExportJob) -> Self {
         let (index, term) = state.applied;
-        Some(Self {
+        Self {
             index,
             term,
             meta: Meta::of(state).encode_to_vec().into(),
             records,
-        })
+        }
     }
 }
 
 /// Provides views of a changing state.
 pub trait ViewSource: Send + Sync {
-    /// Takes a view of the current state. Returns `None` while a checkpoint is running or, unless `is_urgent`, due.
+    /// Takes a view of the current state. Unless `is_urgent`, returns `None` while a checkpoint is running or due.
     fn view(&self, due_bytes: u64, is_urgent: bool) -> Option<View>;
 
     /// The index of the last entry that has been applied.
@@ -46,7 +50,13 @@ pub trait ViewSource: Send + Sync {
 impl ViewSource for RwLock<State> {
     fn view(&self, due_bytes: u64, is_urgent: bool) -> Option<View> {
         let mut state = self.write();
-        if state.store.bytes_since_checkpoint() >= due_bytes && !is_urgent {
+        if is_urgent {
+            // Under heavy writes one checkpoint may follow another without a pause.
+            let records = state.store.begin_export();
+            let records = records.unwrap_or_else(|| state.store.begin_pinned_export());
+            return Some(View::with(&state, records));
+        }
+        if state.store.bytes_since_checkpoint() >= due_bytes {
             return None;
         }
         View::of(&mut state)

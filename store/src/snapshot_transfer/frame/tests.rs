@@ -6,6 +6,7 @@ fn mutated_frames_are_rejected() {
         format: FORMAT,
         cluster_id: 5,
         message: Bytes::from_static(b"message"),
+        hashes_crcs: true,
     };
     let position = Position {
         main: 3,
