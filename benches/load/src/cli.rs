@@ -89,7 +89,7 @@ pub struct Options {
     #[arg(long, global = true, default_value_t = 1, value_parser = RangedU64ValueParser::<usize>::new().range(1..=7))]
     pub nodes: usize,
     /// Number of rounds per workload; each runs both servers once, in alternating order
-    #[arg(long, global = true, default_value_t = 1)]
+    #[arg(long, visible_alias = "runs", global = true, default_value_t = 1)]
     pub repeat: usize,
     /// Idle time between a measurement and reading memory and bytes written, in milliseconds
     #[arg(long, global = true, default_value_t = 1_000)]

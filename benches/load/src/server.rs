@@ -118,7 +118,9 @@ impl Ports {
         format!("http://127.0.0.1:{}", self.client)
     }
 
-    fn peer_url(self) -> String {
+    /// Where the other members connect.
+    #[doc(hidden)]
+    pub fn peer_url(self) -> String {
         format!("http://127.0.0.1:{}", self.peer)
     }
 }

@@ -68,3 +68,14 @@ async fn a_build_that_needs_more_than_the_earlier_one_fails() {
         "{error}\n{printed}"
     );
 }
+
+#[test]
+fn every_phase_of_a_large_store_runs_on_both_sides() {
+    let (ours, theirs) = harness::sides(None, None).unwrap();
+    let mut large = std::process::Command::new(env!("CARGO_BIN_EXE_large"));
+    large.args(["--keys=500", "--bytes=500000", "--idle-seconds=0"]);
+    large.args(["--dir", env!("CARGO_TARGET_TMPDIR")]);
+    large.arg("--ours").arg(ours).arg("--theirs").arg(theirs);
+    let table = harness::succeed(&mut large, harness::DEADLINE);
+    assert_eq!(table.matches("peak MiB").count(), 5, "{table}");
+}
