@@ -36,11 +36,13 @@ mod cursor;
 mod error;
 mod format;
 mod reader;
+mod sequential;
 mod writer;
 
 pub use cursor::{Cursor, Entry, Value};
 pub use error::Error;
 pub use reader::{BucketHandle, Reader};
+pub(crate) use sequential::Sequential;
 pub use writer::{Bucket, Writer};
 
 /// Bytes in a page of the files [`Writer`] makes: what etcd itself uses on every common machine.

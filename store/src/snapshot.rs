@@ -3,8 +3,8 @@
 //!
 //! A backup is etcd's database, a bbolt file (see [`crate::bolt`]), followed by its SHA-256 if it was fetched over
 //! gRPC. [`Description`] and [`Record`] hold the same content independently of bbolt: [`export()`] writes them to a
-//! file and [`Import`] reads them back. [`Spool`] holds a finished export while it is sent. [`take()`] backs up a
-//! running member, [`Restore`] creates a data directory from a backup, and [`status()`] implements
+//! file and [`Import`] reads them back. `Backup` streams a member's state, [`take()`] writes it to a
+//! [`Spool`], [`Restore`] creates a data directory from a backup, and [`status()`] implements
 //! `etcdutl snapshot status`.
 //!
 //! ```text
@@ -58,6 +58,7 @@ pub use record::Record;
 pub use restore::{Restore, Restored};
 pub use spool::{Chunk, Spool};
 pub use state::take;
+pub(crate) use state::{Backup, begin};
 pub use status::{Status, status};
 pub(crate) use target::Target;
 

@@ -4,6 +4,8 @@ mod client;
 mod etcdutl;
 mod migration;
 mod model;
+mod salvage;
+mod streaming;
 
 use std::fs::{self, File};
 use std::io::Write;

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use gocompat::duration;
 use proto::etcdserverpb as pb;
-use sha2::{Digest, Sha256};
+use ring::digest;
 use tokio::time::Instant;
 
 use super::group;
@@ -160,7 +160,7 @@ fn download(context: &mut Context<'_>, file: &mut File) -> Result<(u64, String),
         "fetching snapshot",
         &[("endpoint", endpoint.into())],
     )?;
-    let mut sum = Checksum::default();
+    let mut sum = Checksum::new();
     let mut bar = None;
     let mut version = String::new();
     let receive = async {
@@ -198,15 +198,22 @@ fn download(context: &mut Context<'_>, file: &mut File) -> Result<(u64, String),
 }
 
 /// SHA-256 of everything but the last 32 bytes, which must be that sum.
-#[derive(Default)]
 struct Checksum {
     size: u64,
-    hasher: Sha256,
+    hasher: digest::Context,
     /// The newest bytes, at most [`SUM_LEN`]: not hashed yet.
     tail: Vec<u8>,
 }
 
 impl Checksum {
+    fn new() -> Self {
+        Self {
+            size: 0,
+            hasher: digest::Context::new(&digest::SHA256),
+            tail: Vec::new(),
+        }
+    }
+
     fn update(&mut self, blob: &[u8]) {
         self.size += blob.len() as u64;
         let surplus = (self.tail.len() + blob.len()).saturating_sub(SUM_LEN);
@@ -225,7 +232,7 @@ impl Checksum {
                 "sha256 checksum not found [bytes: {size}]"
             )));
         }
-        if self.hasher.clone().finalize().as_slice() != self.tail {
+        if self.hasher.clone().finish().as_ref() != self.tail {
             return Err(interrupted(format!(
                 "sha256 checksum does not match [bytes: {size}]"
             )));

@@ -31,6 +31,11 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// behind to open the next page, so at least two are in each.
 const BRANCH_CHILDREN_MIN: usize = 3;
 
+/// A dense leaf grows by another page while more than this fraction of it would be padding.
+const PADDING_DIVISOR: usize = 32;
+/// A dense leaf does not grow beyond this, since bbolt rewrites a whole leaf to change one element.
+const DENSE_BYTES_MAX: usize = 16 * PAGE_SIZE;
+
 /// A bbolt file being written.
 #[derive(Debug)]
 pub struct Writer<W: Write + Seek> {
@@ -41,8 +46,17 @@ pub struct Writer<W: Write + Seek> {
 impl<W: Write + Seek> Writer<W> {
     /// Starts a file at the beginning of `out`, which must be empty.
     pub fn new(out: W) -> Result<Self, Error> {
+        Self::with_buffer(out, BUFFER_BYTES)
+    }
+
+    /// Like [`Writer::new`], for an output that has its own buffer.
+    pub(crate) fn unbuffered(out: W) -> Result<Self, Error> {
+        Self::with_buffer(out, 0)
+    }
+
+    fn with_buffer(out: W, bytes: usize) -> Result<Self, Error> {
         let mut pages = Pages {
-            out: BufWriter::with_capacity(BUFFER_BYTES, out),
+            out: BufWriter::with_capacity(bytes, out),
             next: FREE_LIST_PAGE + 1,
         };
         pages.seek_to(FREE_LIST_PAGE + 1)?;
@@ -121,6 +135,23 @@ impl<W: Write + Seek> Bucket<'_, W> {
         self.tree.put(self.pages, 0, key, value)
     }
 
+    /// Adds a key whose value of `len` bytes `encode` appends, and lets the leaf span pages where that saves padding.
+    /// To learn only a file's layout, `encode` may append nothing; such leaves are counted but not written.
+    pub(crate) fn put_dense(
+        &mut self,
+        key: &[u8],
+        len: usize,
+        encode: impl FnOnce(&mut Vec<u8>),
+    ) -> Result<(), Error> {
+        let tree = &mut self.tree;
+        tree.admit(key, len)?;
+        if !tree.leaf.has_space_for(key, len) && !tree.leaf.should_grow_for(key, len) {
+            tree.flush_leaf(self.pages)?;
+        }
+        tree.leaf.push(0, key, len, encode);
+        Ok(())
+    }
+
     /// Adds a nested bucket, whose name must be in order with the keys.
     pub fn bucket<E: From<Error>>(
         &mut self,
@@ -169,6 +200,23 @@ impl<W: Write + Seek> Pages<W> {
         Ok(id)
     }
 
+    /// Like [`Pages::append`], without assembling the page first.
+    fn append_leaf(&mut self, leaf: &Leaf) -> Result<u64, Error> {
+        let id = self.next;
+        if leaf.data.len() == leaf.data_bytes {
+            for part in [
+                &leaf.head(id),
+                &leaf.data,
+                &[0; PAGE_SIZE][..leaf.padding()],
+            ] {
+                let written = self.out.write_all(part);
+                written.map_err(|source| Error::Write { page: id, source })?;
+            }
+        }
+        self.next += leaf.bytes().div_ceil(PAGE_SIZE) as u64;
+        Ok(id)
+    }
+
     /// Writes `page` at the current offset, zero-padded to whole pages.
     fn write_at_cursor(&mut self, id: u64, mut page: Vec<u8>) -> Result<(), Error> {
         page.resize(page.len().next_multiple_of(PAGE_SIZE), 0);
@@ -203,14 +251,25 @@ impl Tree {
         key: &[u8],
         value: &[u8],
     ) -> Result<(), Error> {
+        self.admit(key, value.len())?;
+        if !self.leaf.has_space_for(key, value.len()) {
+            self.flush_leaf(pages)?;
+        }
+        let copy = |data: &mut Vec<u8>| data.extend_from_slice(value);
+        self.leaf.push(flags, key, value.len(), copy);
+        Ok(())
+    }
+
+    /// Checks the next element against bbolt's limits and the order of keys.
+    fn admit(&mut self, key: &[u8], value_len: usize) -> Result<(), Error> {
         if key.is_empty() {
             return Err(Error::EmptyKey);
         }
         if key.len() > KEY_BYTES_MAX {
             return Err(Error::KeyTooLong { bytes: key.len() });
         }
-        if value.len() > VALUE_BYTES_MAX {
-            return Err(Error::ValueTooLong { bytes: value.len() });
+        if value_len > VALUE_BYTES_MAX {
+            return Err(Error::ValueTooLong { bytes: value_len });
         }
         if key <= self.last_key.as_slice() {
             return Err(Error::OutOfOrder {
@@ -218,10 +277,6 @@ impl Tree {
                 previous: self.last_key.clone(),
             });
         }
-        if !self.leaf.has_space_for(key, value) {
-            self.flush_leaf(pages)?;
-        }
-        self.leaf.push(flags, key, value);
         self.last_key.clear();
         self.last_key.extend_from_slice(key);
         Ok(())
@@ -230,7 +285,7 @@ impl Tree {
     /// The whole bucket as one inline page, if bbolt would keep it inline.
     fn inline(&self) -> Option<Vec<u8>> {
         let small = self.levels.is_empty() && self.leaf.bytes() <= INLINE_BYTES_MAX;
-        (small && !self.has_buckets).then(|| self.leaf.encode(0))
+        (small && !self.has_buckets).then(|| self.leaf.inline())
     }
 
     /// Writes what is left and returns the number of the root page.
@@ -252,9 +307,10 @@ impl Tree {
     }
 
     fn flush_leaf<W: Write + Seek>(&mut self, pages: &mut Pages<W>) -> Result<(), Error> {
-        let leaf = mem::take(&mut self.leaf);
-        let id = pages.append(|id| leaf.encode(id))?;
-        self.add(pages, 0, leaf.first_key(), id)
+        let id = pages.append_leaf(&self.leaf)?;
+        let first_key = self.leaf.first_key();
+        self.leaf.clear();
+        self.add(pages, 0, first_key, id)
     }
 
     /// Adds a child to a level. A full level is written and becomes a child of the next.
@@ -299,14 +355,14 @@ fn write_branch<W: Write + Seek>(
             elements.extend_from_slice(&child.to_le_bytes());
             data.extend_from_slice(key);
         }
-        page(id, Kind::Branch, &elements, &data)
+        [page_head(id, Kind::Branch, &elements, data.len()), data].concat()
     })?;
     Ok((mem::take(&mut entries[0].0), id))
 }
 
-/// Assembles a page from its elements and their data.
-fn page(id: u64, kind: Kind, elements: &[u8], data: &[u8]) -> Vec<u8> {
-    let bytes = HEADER_BYTES + elements.len() + data.len();
+/// The header and elements of a page, which `data_bytes` of keys and values follow.
+fn page_head(id: u64, kind: Kind, elements: &[u8], data_bytes: usize) -> Vec<u8> {
+    let bytes = HEADER_BYTES + elements.len() + data_bytes;
     let header = Header {
         id,
         kind,
@@ -314,11 +370,7 @@ fn page(id: u64, kind: Kind, elements: &[u8], data: &[u8]) -> Vec<u8> {
             .expect("a page is closed before it has 65,536 elements"),
         overflow: (bytes.div_ceil(PAGE_SIZE) - 1) as u32,
     };
-    let mut page = Vec::with_capacity(bytes.next_multiple_of(PAGE_SIZE));
-    page.extend_from_slice(&header.encode());
-    page.extend_from_slice(elements);
-    page.extend_from_slice(data);
-    page
+    [&header.encode(), elements].concat()
 }
 
 /// The children of an unwritten branch page: first key and page number of each.
@@ -359,24 +411,41 @@ struct Leaf {
     /// Flags, key length and value length of each element.
     elements: Vec<(u32, usize, usize)>,
     data: Vec<u8>,
+    /// The length of all keys and values, including values that were left out of `data`.
+    data_bytes: usize,
 }
 
 impl Leaf {
     fn bytes(&self) -> usize {
-        HEADER_BYTES + self.elements.len() * ELEMENT_BYTES + self.data.len()
+        HEADER_BYTES + self.elements.len() * ELEMENT_BYTES + self.data_bytes
+    }
+
+    fn padding(&self) -> usize {
+        self.bytes().next_multiple_of(PAGE_SIZE) - self.bytes()
     }
 
     /// Whether an element fits without growing the page. An empty page accepts any: a large value overflows, and the
     /// rest of its last page is filled too.
-    fn has_space_for(&self, key: &[u8], value: &[u8]) -> bool {
-        let capacity = self.bytes().next_multiple_of(PAGE_SIZE) - self.bytes();
-        self.elements.is_empty() || ELEMENT_BYTES + key.len() + value.len() <= capacity
+    fn has_space_for(&self, key: &[u8], value_len: usize) -> bool {
+        self.elements.is_empty() || ELEMENT_BYTES + key.len() + value_len <= self.padding()
     }
 
-    fn push(&mut self, flags: u32, key: &[u8], value: &[u8]) {
-        self.elements.push((flags, key.len(), value.len()));
+    fn should_grow_for(&self, key: &[u8], value_len: usize) -> bool {
+        let grown = self.bytes() + ELEMENT_BYTES + key.len() + value_len;
+        self.padding() * PADDING_DIVISOR > self.bytes() && grown <= DENSE_BYTES_MAX
+    }
+
+    fn push(&mut self, flags: u32, key: &[u8], len: usize, encode: impl FnOnce(&mut Vec<u8>)) {
+        self.elements.push((flags, key.len(), len));
         self.data.extend_from_slice(key);
-        self.data.extend_from_slice(value);
+        encode(&mut self.data);
+        self.data_bytes += key.len() + len;
+    }
+
+    fn clear(&mut self) {
+        self.elements.clear();
+        self.data.clear();
+        self.data_bytes = 0;
     }
 
     fn first_key(&self) -> Vec<u8> {
@@ -384,7 +453,14 @@ impl Leaf {
         self.data[..length].to_vec()
     }
 
-    fn encode(&self, id: u64) -> Vec<u8> {
+    fn inline(&self) -> Vec<u8> {
+        let mut page = self.head(0);
+        page.extend_from_slice(&self.data);
+        page.resize(self.bytes(), 0);
+        page
+    }
+
+    fn head(&self, id: u64) -> Vec<u8> {
         let mut elements = Vec::with_capacity(self.elements.len() * ELEMENT_BYTES);
         let mut offset = self.elements.len() * ELEMENT_BYTES;
         for (flags, key, value) in &self.elements {
@@ -393,7 +469,7 @@ impl Leaf {
             }
             offset = offset + key + value - ELEMENT_BYTES;
         }
-        page(id, Kind::Leaf, &elements, &self.data)
+        page_head(id, Kind::Leaf, &elements, self.data_bytes)
     }
 }
 

@@ -11,6 +11,8 @@
 //! depends on data that a checkpoint would release (slots of old chunks, values that are only in the WAL), so no
 //! checkpoint may begin until the job is dropped; see [`Store::is_exporting`]. Several exports may run at once.
 //!
+//! A *pinned* export keeps those slots and WAL segments itself. It neither waits for a checkpoint nor delays one.
+//!
 //! An import builds a checkpoint from scratch: [`Import`] fills an empty backend, which [`Store::open`] then opens like
 //! any other.
 
@@ -21,12 +23,13 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use proto::mvccpb::KeyValue;
 
-use super::checkpoint::Output;
+use super::checkpoint::{Output, header_of};
 use super::chunk::{self, Header};
 use super::chunks::Chunk;
 use super::error::Error;
 use super::manifest;
-use super::recent::{Record, Sealed, ValueSource};
+use super::pins::Pin;
+use super::recent::{Sealed, Value, ValueSource};
 use super::revision::Revision;
 use super::state::Store;
 use super::values::ValueReader;
@@ -49,7 +52,9 @@ pub struct ExportJob {
     /// Bytes that the store has written, and how many they were when the view was taken.
     written: Arc<AtomicU64>,
     written_before: u64,
-    _token: Arc<()>,
+    /// Blocks checkpoints, unless the export is pinned.
+    _token: Option<Arc<()>>,
+    pin: Arc<Pin>,
 }
 
 impl Store {
@@ -60,7 +65,24 @@ impl Store {
         }
         let token = self.exporting.upgrade().unwrap_or_default();
         self.exporting = Arc::downgrade(&token);
-        Some(ExportJob {
+        Some(self.export(Some(token)))
+    }
+
+    /// Takes a consistent view of all records, beside which checkpoints may run.
+    pub(crate) fn begin_pinned_export(&mut self) -> ExportJob {
+        let mut job = self.export(None);
+        job.values = job.values.map(|source| source.pinned().unwrap_or(source));
+        job
+    }
+
+    fn export(&mut self, token: Option<Arc<()>>) -> ExportJob {
+        let live = self
+            .chunks
+            .directory
+            .iter()
+            .filter(|chunk| !chunk.is_dead());
+        ExportJob {
+            pin: self.chunks.slots.pins.pin(live.map(|chunk| chunk.slot)),
             backend: Arc::clone(&self.backend),
             values: self.values.clone(),
             chunk_bytes: self.chunk_bytes,
@@ -72,7 +94,7 @@ impl Store {
             written: self.recents.written(),
             written_before: self.recents.written_bytes(),
             _token: token,
-        })
+        }
     }
 
     /// Returns whether an export is in progress, during which no checkpoint may begin.
@@ -112,19 +134,51 @@ impl ExportJob {
     ) -> Result<(), E> {
         let writes = || self.written_since().min(THROTTLED_BYTES_MAX);
         let mut throttle = ThreadThrottle::new(writes());
-        for chunk in &self.directory {
+        self.records(|header, value| {
             throttle.pause_if_due(writes());
-            for (header, value) in live_records(chunk, &*self.backend)? {
-                let (rev, tombstone) = (header.rev, header.tombstone);
-                visit(rev, tombstone, pair(header, value))?;
-            }
+            visit(header.rev, header.tombstone, pair(header, value))
+        })
+    }
+
+    /// Tells whether the view holds space that the store no longer needs.
+    pub(crate) fn pin(&self) -> &Pin {
+        &self.pin
+    }
+
+    /// Calls `visit` with each record's header, and reads no value. Throttled while the store is being written.
+    pub(crate) fn headers<E: From<Error>>(
+        &self,
+        mut visit: impl FnMut(&Header) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut throttle = ThreadThrottle::new(self.written_since());
+        for chunk in &self.directory {
+            throttle.pause_if_due(self.written_since());
+            visit_headers(chunk, &*self.backend, &mut visit)?;
+        }
+        for record in self.sealed.records() {
+            throttle.pause_if_due(self.written_since());
+            let value_len = match &record.value {
+                Value::Inline(value, _) => value.len(),
+                Value::Log(location) => location.len as usize,
+                Value::Dead => continue,
+            };
+            visit(&header_of(&record, value_len))?;
+        }
+        Ok(())
+    }
+
+    /// Calls `visit` with each record's header and value.
+    pub(crate) fn records<E: From<Error>>(
+        &self,
+        mut visit: impl FnMut(&Header, Bytes) -> Result<(), E>,
+    ) -> Result<(), E> {
+        for chunk in &self.directory {
+            visit_records(chunk, &*self.backend, &mut visit)?;
         }
         let mut values = ValueReader::new(self.values.as_deref());
         for record in self.sealed.records().filter(|record| !record.is_dead()) {
-            throttle.pause_if_due(writes());
             let value = values.read(&record)?;
-            let pair = pair_of(&record, value);
-            visit(record.rev, record.tombstone, pair)?;
+            visit(&header_of(&record, value.len()), value)?;
         }
         Ok(())
     }
@@ -135,48 +189,63 @@ pub(super) fn live_records(
     chunk: &Chunk,
     backend: &dyn Backend,
 ) -> Result<Vec<(Header, Bytes)>, Error> {
+    let mut live = Vec::with_capacity(chunk.records - chunk.dead.len());
+    visit_records(chunk, backend, |header, value| {
+        live.push((header.clone(), value));
+        Ok::<_, Error>(())
+    })?;
+    Ok(live)
+}
+
+fn visit_records<E: From<Error>>(
+    chunk: &Chunk,
+    backend: &dyn Backend,
+    mut visit: impl FnMut(&Header, Bytes) -> Result<(), E>,
+) -> Result<(), E> {
     if chunk.is_dead() {
-        return Ok(Vec::new());
+        return Ok(());
+    }
+    let values = chunk.values(backend)?;
+    visit_headers(chunk, backend, |header| {
+        let found = values.get(header.rev, header.value_len);
+        let (value, _) = found.map_err(|detail| chunk.damaged_values(detail))?;
+        visit(header, value)
+    })
+}
+
+/// Visits the headers of a chunk's live records, up to the first error.
+pub(super) fn visit_headers<E: From<Error>>(
+    chunk: &Chunk,
+    backend: &dyn Backend,
+    mut visit: impl FnMut(&Header) -> Result<(), E>,
+) -> Result<(), E> {
+    if chunk.is_dead() {
+        return Ok(());
+    }
+    let entry = chunk.headers(backend)?;
+    if chunk::checksum(&entry) != chunk.checksum {
+        return Err(chunk.damaged("headers: checksum does not match").into());
     }
     let dead: BTreeSet<_> = chunk.dead.iter().copied().collect();
-    let mut live = Vec::with_capacity(chunk.records - dead.len());
-    chunk::read_headers(&chunk.headers(backend)?, |header| {
-        if !dead.contains(&chunk.dead_form(header.rev)) {
-            live.push(header.clone());
+    let mut visited = Ok(());
+    chunk::read_headers(&entry, |header| {
+        if visited.is_ok() && !dead.contains(&chunk.dead_form(header.rev)) {
+            visited = visit(header);
         }
     })
     .map_err(|detail| chunk.damaged(format!("headers: {detail}")))?;
-    let values = chunk.values(backend)?;
-    let with_value = live.into_iter().map(|header| {
-        values
-            .get(header.rev, header.value_len)
-            .map(|(value, _)| (header, value))
-            .map_err(|detail| chunk.damaged_values(detail))
-    });
-    with_value.collect()
+    visited
 }
 
-fn pair(header: Header, value: Bytes) -> KeyValue {
+pub(super) fn pair(header: &Header, value: Bytes) -> KeyValue {
     let mod_revision = if header.tombstone { 0 } else { header.rev.main };
     KeyValue {
-        key: header.key.into(),
+        key: Bytes::copy_from_slice(&header.key),
         create_revision: header.create,
         mod_revision,
         version: header.number,
         value,
         lease: header.lease,
-    }
-}
-
-fn pair_of(record: &Record, value: Bytes) -> KeyValue {
-    let mod_revision = if record.tombstone { 0 } else { record.rev.main };
-    KeyValue {
-        key: record.key.clone(),
-        create_revision: record.create,
-        mod_revision,
-        version: record.number,
-        value,
-        lease: record.lease,
     }
 }
 

@@ -5,19 +5,13 @@ use std::time::{Duration, Instant};
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::alarm_request::AlarmAction;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{Member, mismatched, status};
+use super::{Member, backup, mismatched, status};
 use crate::apply::{Reply, Shared};
 use crate::command::{Alarm, Command};
 use crate::mvcc::{Begun, HashKv, Planned};
-use crate::throttle::ThreadThrottle;
-use crate::{mvcc, snapshot, version};
-
-/// The capacity of a snapshot stream's queue, in chunks.
-const PIECES_MAX: usize = 4;
+use crate::{mvcc, version};
 
 /// The poll interval while waiting for a leadership transfer.
 const LEADER_POLL: Duration = Duration::from_millis(5);
@@ -140,22 +134,14 @@ impl pb::maintenance_server::Maintenance for Service {
         }))
     }
 
-    type SnapshotStream = ReceiverStream<Result<pb::SnapshotResponse, Status>>;
+    type SnapshotStream = backup::Responses;
 
     async fn snapshot(
         &self,
         request: Request<pb::SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
-        let (sender, receiver) = mpsc::channel(PIECES_MAX);
-        let member = self.0.clone();
-        tokio::task::spawn_blocking(move || {
-            if let Err(error) = member.send_snapshot(&sender) {
-                // The client may have disconnected.
-                let _ = sender.blocking_send(Err(error));
-            }
-        });
-        Ok(Response::new(ReceiverStream::new(receiver)))
+        Ok(Response::new(backup::stream(self.0.clone())))
     }
 
     async fn move_leader(
@@ -239,38 +225,6 @@ impl Member {
         hashing
             .await
             .map_err(|error| Status::internal(error.to_string()))?
-    }
-
-    /// Streams a backup. Blocks on the disk and on the client.
-    fn send_snapshot(
-        &self,
-        sender: &mpsc::Sender<Result<pb::SnapshotResponse, Status>>,
-    ) -> Result<(), Status> {
-        let failed = |error: &dyn std::error::Error| {
-            tracing::warn!(%error, "failed to send database snapshot to client");
-            Status::internal(error.to_string())
-        };
-        let mut spool =
-            snapshot::take(&self.state, &self.directory).map_err(|error| failed(&error))?;
-        let storage = self.state.read().versions.cluster.to_string();
-        tracing::info!(bytes = spool.size(), "sending database snapshot to client");
-        let writes = || self.raft.link().applied_index();
-        let mut throttle = ThreadThrottle::new(writes());
-        while let Some(chunk) = spool.next_chunk().map_err(|error| failed(&error))? {
-            throttle.pause_if_due(writes());
-            let piece = pb::SnapshotResponse {
-                header: None,
-                remaining_bytes: chunk.remaining,
-                blob: chunk.blob,
-                version: storage.clone(),
-            };
-            if sender.blocking_send(Ok(piece)).is_err() {
-                tracing::info!("client disconnected before the snapshot was complete");
-                return Ok(());
-            }
-        }
-        tracing::info!("successfully sent database snapshot to client");
-        Ok(())
     }
 }
 

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256};
 
 use super::Error;
 
@@ -49,7 +49,7 @@ pub(super) fn verify(path: &Path) -> Result<(), Error> {
 
 /// Returns the trailing checksum, and the one computed over the bytes before it.
 fn both(file: &mut File, bytes: u64) -> io::Result<(Vec<u8>, Vec<u8>)> {
-    let mut hash = Sha256::new();
+    let mut hash = Context::new(&SHA256);
     let mut database = Read::take(&mut *file, bytes - DIGEST_BYTES as u64);
     let mut buffer = vec![0; READ_BYTES];
     loop {
@@ -60,5 +60,5 @@ fn both(file: &mut File, bytes: u64) -> io::Result<(Vec<u8>, Vec<u8>)> {
     }
     let mut expected = vec![0; DIGEST_BYTES];
     file.read_exact(&mut expected)?;
-    Ok((expected, hash.finalize().to_vec()))
+    Ok((expected, hash.finish().as_ref().to_vec()))
 }

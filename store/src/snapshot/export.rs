@@ -5,9 +5,10 @@ use std::io::{Seek, Write};
 use prost::Message;
 use serde::Serialize;
 
-use super::record::revision_bytes;
+use super::record::{Stored, revision_bytes};
 use super::{Description, Error, Record, names, values};
 use crate::bolt::{self, Bucket, Writer};
+use crate::mvcc::Header;
 
 /// Takes the records of a backup, in the order of their revisions.
 #[derive(Debug)]
@@ -19,6 +20,23 @@ impl<W: Write + Seek> Records<'_, '_, W> {
     /// Adds a record, which must be of a later revision than every record before.
     pub fn put(&mut self, record: &Record) -> Result<(), Error> {
         Ok(self.bucket.put(&record.bucket_key(), &record.key_value)?)
+    }
+
+    /// Adds a record of the store. Without its value, it only takes its place in the file's layout.
+    pub(crate) fn put_stored(
+        &mut self,
+        header: &Header,
+        value: Option<&[u8]>,
+    ) -> Result<(), Error> {
+        let record = Stored::new(header);
+        let encode = |out: &mut Vec<u8>| {
+            if let Some(value) = value {
+                record.encode(value, out);
+            }
+        };
+        Ok(self
+            .bucket
+            .put_dense(record.bucket_key(), record.encoded_len(), encode)?)
     }
 }
 
@@ -32,7 +50,20 @@ where
     F: FnOnce(&mut Records<'_, '_, W>) -> Result<(), E>,
     E: From<Error> + From<bolt::Error>,
 {
-    let mut writer = Writer::new(out)?;
+    export_with(description, Writer::new(out)?, fill)
+}
+
+/// Like [`export()`], with a writer that has no bucket yet.
+pub(super) fn export_with<W, F, E>(
+    description: &Description,
+    mut writer: Writer<W>,
+    fill: F,
+) -> Result<(W, u64), E>
+where
+    W: Write + Seek,
+    F: FnOnce(&mut Records<'_, '_, W>) -> Result<(), E>,
+    E: From<Error> + From<bolt::Error>,
+{
     // bbolt requires buckets in name order.
     put_all(&mut writer, names::ALARM, alarms(description))?;
     put_all(&mut writer, names::AUTH, auth(description))?;

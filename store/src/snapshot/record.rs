@@ -2,7 +2,10 @@
 
 use bytes::Bytes;
 use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use proto::mvccpb::KeyValue;
+
+use crate::mvcc::Header;
 
 /// Bytes of a revision in a key: main, '_', sub.
 const REVISION_BYTES: usize = 17;
@@ -57,6 +60,70 @@ impl Record {
             tombstone: key.get(REVISION_BYTES) == Some(&TOMBSTONE),
             key_value: value,
         })
+    }
+}
+
+/// A record of the store, which is measured without its value and encoded without an allocation.
+pub(super) struct Stored<'a> {
+    header: &'a Header,
+    marked_revision: [u8; REVISION_BYTES + 1],
+}
+
+impl<'a> Stored<'a> {
+    /// The two fields of [`KeyValue`] that hold bytes.
+    const KEY: u32 = 1;
+    const VALUE: u32 = 5;
+
+    pub(super) fn new(header: &'a Header) -> Self {
+        let mut marked_revision = [TOMBSTONE; REVISION_BYTES + 1];
+        let revision = revision_bytes(header.rev.main, header.rev.sub);
+        marked_revision[..REVISION_BYTES].copy_from_slice(&revision);
+        Self {
+            header,
+            marked_revision,
+        }
+    }
+
+    pub(super) fn bucket_key(&self) -> &[u8] {
+        &self.marked_revision[..REVISION_BYTES + usize::from(self.header.tombstone)]
+    }
+
+    pub(super) fn encoded_len(&self) -> usize {
+        let fields = self
+            .fields()
+            .map(|(tag, number)| key_len(tag) + encoded_len_varint(number));
+        fields.sum::<usize>() + self.header.key.len() + self.header.value_len
+    }
+
+    /// Appends the marshalled [`KeyValue`].
+    pub(super) fn encode(&self, value: &[u8], out: &mut Vec<u8>) {
+        for (tag, number) in self.fields() {
+            let (wire_type, bytes) = match tag {
+                Self::KEY => (WireType::LengthDelimited, &self.header.key[..]),
+                Self::VALUE => (WireType::LengthDelimited, value),
+                _ => (WireType::Varint, &[][..]),
+            };
+            encode_key(tag, wire_type, out);
+            encode_varint(number, out);
+            out.extend_from_slice(bytes);
+        }
+    }
+
+    /// The tag of each field that is not zero, with its number or length.
+    fn fields(&self) -> impl Iterator<Item = (u32, u64)> {
+        let header = self.header;
+        let mod_revision = if header.tombstone { 0 } else { header.rev.main };
+        let numbers = [
+            header.key.len() as u64,
+            header.create as u64,
+            mod_revision as u64,
+            header.number as u64,
+            header.value_len as u64,
+            header.lease as u64,
+        ];
+        (Self::KEY..)
+            .zip(numbers)
+            .filter(|(_, number)| *number != 0)
     }
 }
 

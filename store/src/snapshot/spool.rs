@@ -1,12 +1,6 @@
-//! Spools a finished backup to a temporary file while a client downloads it.
+//! A finished backup in a temporary file, for offline tools. A member streams its backups instead.
 //!
-//! The export cannot be streamed directly: every message states the remaining bytes, so the size must be known up
-//! front, and the first page names the root, which is known only at the end. A sizing pass would read all records twice
-//! and hold the store's view for as long as the slowest client takes. With a file the view is held only for one local
-//! write. The cost is disk space for one copy.
-//!
-//! The file is anonymous (`O_TMPFILE`, or unlinked at once), so neither a crash nor a disconnected client leaves
-//! anything behind.
+//! The file is anonymous (`O_TMPFILE`, or unlinked at once), so a crash leaves nothing behind.
 
 use std::fs::File;
 use std::io::{self, Read, Seek};

@@ -1,46 +1,75 @@
 //! Takes a backup (snapshot save) of a running member from a consistent view of its state.
 
+use std::io::{self, Write};
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
 
-use super::{Auth, ConfState, Description, Downgrade, Error, Lease, Record, Spool};
+use super::export::export_with;
+use super::{Auth, ConfState, Description, Downgrade, Error, Lease, Spool};
 use crate::apply::{Shared, State};
+use crate::bolt::{self, Sequential, Writer};
 use crate::mvcc::ExportJob;
 use crate::v2;
 
-/// The retry interval for a view while a checkpoint is running.
-const RETRY: Duration = Duration::from_millis(20);
-/// A checkpoint writes some megabytes, another backup all data once: both end well within this.
-const WAIT_MAX: Duration = Duration::from_secs(600);
+/// A backup whose size is known, and which can be written as a stream. It needs no disk space (docs/adr/0004).
+pub(crate) struct Backup {
+    pub(crate) description: Description,
+    pub(crate) view: ExportJob,
+    /// The length of the database in bytes.
+    pub(crate) size: u64,
+    /// The first pages, which name the root.
+    head: Vec<u8>,
+}
 
-/// Writes a backup of the member's state as it is now into `directory`, to be sent from there.
-///
-/// The state lock is held only briefly. No checkpoint can begin while the backup is written, and one in progress is
-/// waited for, so call this where blocking is allowed.
-pub fn take(state: &Shared, directory: &Path) -> Result<Spool, Error> {
-    let (description, job) = begin(state)?;
-    Spool::fill(directory, &description, |records| {
-        job.run(|rev, tombstone, pair| {
-            records.put(&Record::new(rev.main, rev.sub, tombstone, &pair))
+impl Backup {
+    /// Takes a view of the state, and lays the file out from the records' headers. Blocks on the disk.
+    pub(crate) fn plan(state: &Shared) -> Result<Self, Error> {
+        let (description, view) = begin(&mut state.write());
+        let writer = Writer::unbuffered(Sequential::new(io::sink()))?;
+        let (layout, size) = export_with(&description, writer, |records| {
+            view.headers(|header| records.put_stored(header, None))
+        })?;
+        Ok(Self {
+            description,
+            view,
+            size,
+            head: layout.head().to_vec(),
         })
+    }
+
+    /// Writes the database from its first byte to its last, in many small writes.
+    pub(crate) fn write(&self, mut out: impl Write) -> Result<(), Error> {
+        let failed = |page| move |source| bolt::Error::Write { page, source };
+        out.write_all(&self.head).map_err(failed(0))?;
+        let writer = Writer::unbuffered(Sequential::new(out))?;
+        let (mut out, _) = export_with(&self.description, writer, |records| {
+            self.view
+                .records(|header, value| records.put_stored(header, Some(&value)))
+        })?;
+        if out.head() != self.head || out.written() != self.size {
+            return Err(Error::State(
+                "the backup differs from its planned layout".into(),
+            ));
+        }
+        Ok(out
+            .flush()
+            .map_err(failed(self.size / bolt::PAGE_SIZE as u64))?)
+    }
+}
+
+/// Writes a backup of the member's state as it is now into `directory`, to be read from there.
+///
+/// The state lock is held only briefly, but this blocks on the disk.
+pub fn take(state: &Shared, directory: &Path) -> Result<Spool, Error> {
+    let (description, view) = begin(&mut state.write());
+    Spool::fill(directory, &description, |records| {
+        view.records(|header, value| records.put_stored(header, Some(&value)))
     })
 }
 
-fn begin(state: &Shared) -> Result<(Description, ExportJob), Error> {
-    let start = Instant::now();
-    loop {
-        {
-            let mut state = state.write();
-            if let Some(job) = state.store.begin_export() {
-                return Ok((describe(&state, &job), job));
-            }
-        }
-        if start.elapsed() > WAIT_MAX {
-            return Err(Error::Busy(WAIT_MAX));
-        }
-        thread::sleep(RETRY);
-    }
+/// Takes a view of the records, and describes the rest of the state.
+pub(crate) fn begin(state: &mut State) -> (Description, ExportJob) {
+    let view = state.store.begin_pinned_export();
+    (describe(state, &view), view)
 }
 
 /// The state apart from its records.

@@ -9,8 +9,8 @@ use proto::etcdserverpb::lease_client::LeaseClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseLeasesRequest,
-    LeaseTimeToLiveRequest, MemberListRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-    request_op,
+    LeaseTimeToLiveRequest, MemberListRequest, PutRequest, RangeRequest, RequestOp,
+    SnapshotRequest, SnapshotResponse, TxnRequest, request_op,
 };
 use proto::mvccpb::KeyValue;
 use store::cluster::Member;
@@ -145,6 +145,27 @@ impl Client {
             value: value.to_vec().into(),
             ..PutRequest::default()
         })
+    }
+
+    pub(super) fn txn(&mut self, request: TxnRequest) {
+        self.runtime.block_on(self.kv.txn(request)).unwrap();
+    }
+
+    pub(super) fn compact(&mut self, revision: i64) {
+        let request = CompactionRequest {
+            revision,
+            physical: true,
+        };
+        self.runtime.block_on(self.kv.compact(request)).unwrap();
+    }
+
+    /// The messages of a backup, each read when it is asked for.
+    pub(super) fn snapshot(mut self) -> impl Iterator<Item = SnapshotResponse> {
+        let response = self
+            .runtime
+            .block_on(self.maintenance.snapshot(SnapshotRequest {}));
+        let mut stream = response.unwrap().into_inner();
+        std::iter::from_fn(move || self.runtime.block_on(stream.message()).unwrap())
     }
 
     fn put_request(&mut self, request: PutRequest) -> i64 {

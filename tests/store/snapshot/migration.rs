@@ -29,7 +29,7 @@ fn observe(server: &Server) -> Observed {
     }
 }
 
-fn save(server: &Server, file: &Path) {
+pub(super) fn save(server: &Server, file: &Path) {
     let etcdctl = peers::etcdctl().unwrap();
     let file = file.to_str().unwrap();
     run(

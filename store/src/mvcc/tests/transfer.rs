@@ -168,3 +168,39 @@ fn a_revision_without_a_record_is_kept() {
     let again = import(&export(&mut bumped), bumped.revision(), -1);
     assert_eq!(all_at(&again, 0), all_at(&bumped, 0));
 }
+
+#[test]
+fn a_pinned_export_outlives_checkpoints_and_then_frees_its_slots() {
+    let mut store = store();
+    let overwrite = |store: &mut Store| {
+        for key in 0..10 {
+            execute(store, &Step::Put(vec![(key, 200, false)]));
+        }
+        store.compact(store.revision()).unwrap();
+        while !store.compact_step(100) {}
+    };
+    overwrite(&mut store);
+    checkpoint(&mut store);
+    execute(&mut store, &Step::Put(vec![(1, 100, false)]));
+    let before = export(&mut store);
+    let running = store.begin_checkpoint(Vec::new());
+    let view = store.begin_pinned_export();
+    assert!(!view.pin().is_outdated());
+    store.finish_checkpoint(running.run().unwrap());
+    for _ in 0..3 {
+        overwrite(&mut store);
+        checkpoint(&mut store);
+    }
+    assert!(view.pin().is_outdated() && !view.pin().is_orphaned());
+    let held = store.bytes_on_disk();
+    let mut seen = Records::new();
+    let visit = |rev, tombstone, pair| {
+        seen.push((rev, tombstone, pair));
+        Ok(())
+    };
+    view.run::<Error>(visit).unwrap();
+    assert_eq!(seen, before);
+    overwrite(&mut store);
+    checkpoint(&mut store);
+    assert!(store.bytes_on_disk() < held);
+}
