@@ -306,6 +306,26 @@ async fn a_checkpoint_that_runs_out_of_space_succeeds_later() {
     check(&mut client, "second", 60).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_needs_no_space_at_the_member() {
+    let disk = SmallDisk::mount();
+    let mut options = Options::new(disk.server()).flags(["--snapshot-count=10"]);
+    options.dir = Some(disk.dir.path().to_path_buf());
+    let server = Server::start_with(options).unwrap();
+    let mut client = Client::connect(&server.client_url()).await.unwrap();
+    for number in 0..12 {
+        let value = vec![number; VALUE_BYTES];
+        client.put(format!("key{number}"), value, 0).await.unwrap();
+    }
+    harness::wait_until(|| server.log().contains("saved snapshot"));
+    disk.fill();
+    let file = disk.dir.path().join("backup.db");
+    let mut save = Command::new(harness::binary("etcdctl").unwrap());
+    save.args(["--endpoints", &server.endpoint(), "snapshot", "save"]);
+    harness::succeed(save.arg(&file), harness::DEADLINE);
+    assert_eq!(store::snapshot::status(&file).unwrap().total_key, 12);
+}
+
 /// The backend writes while it opens, and has reserved space for that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_with_a_checkpoint_restarts_repeatedly_on_a_full_disk() {
