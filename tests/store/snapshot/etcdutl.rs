@@ -131,7 +131,9 @@ fn messages_and_exit_codes_match_etcdutl() {
         let found = call(&ours, directory.path(), arguments);
         assert_eq!(found.status.code(), expected.status.code(), "{arguments:?}");
         let stdout = |output: &Output| without_descriptions(&text(&output.stdout));
-        assert_eq!(stdout(&found), stdout(&expected), "{arguments:?}");
+        // The real one has no such command.
+        let shared = stdout(&found).replace("\nsalvage\n", "\n");
+        assert_eq!(shared, stdout(&expected), "{arguments:?}");
         assert_eq!(errors(&found), errors(&expected), "{arguments:?}");
     }
 }

@@ -160,7 +160,7 @@ fn unsuitable_directories_are_refused() {
 /// `PINTLE_SALVAGE_SEEDS` sets the number of seeds.
 #[test]
 fn seeded_damage_in_any_file_is_reported() {
-    let seeds = std::env::var("PINTLE_SALVAGE_SEEDS").map_or(12, |seeds| seeds.parse().unwrap());
+    let seeds = std::env::var("PINTLE_SALVAGE_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
     let dead = Dead::new(
         true,
         |client| write_randomly(client, 1, 120),

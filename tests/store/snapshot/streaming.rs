@@ -25,7 +25,8 @@ fn deleted_files(server: &Server) -> usize {
 
 #[test]
 fn a_paused_reader_gets_its_view_after_compactions_and_checkpoints() {
-    let server = Server::start(binary("etcd").unwrap(), &["--snapshot-count=30"]).unwrap();
+    let flags = ["--snapshot-count=30", "--snapshot-catchup-entries=1"];
+    let server = Server::start(binary("etcd").unwrap(), &flags).unwrap();
     let connect = || Client::connect(&server.client_url());
     let mut client = connect();
     overwrite(&mut client, 0);
