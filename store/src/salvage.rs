@@ -184,8 +184,18 @@ impl Remains {
             &backend,
         )?;
         let store = mvcc::Store::open(Arc::new(backend), mvcc::Options::default())?;
+        // If the last chunks have lost their keys, the WAL is the only source of those that it still has.
+        let lacks_chunks = store.key_count() == 0 || store.revision() < self.chunks.last_revision;
+        let keys_index = base.keys_index.map(|index| {
+            if lacks_chunks {
+                base.meta.applied_index
+            } else {
+                index
+            }
+        });
         let mut replay = Replay::new(base.meta.clone().restore(store)?, placeholder, &imported);
-        replay.run(&self.log, base.keys_index)?;
+        replay.revision_max = replay.revision_max.max(self.chunks.last_revision);
+        replay.run(&self.log, keys_index)?;
         let staging = target.staging()?;
         let report = output::write(replay, allow_auth_off, &staging.path().join(BACKUP))?;
         Ok((staging, report))

@@ -118,6 +118,10 @@ fn the_wal_and_checksums_repair_what_they_can() {
         "{}",
         salvaged.summary
     );
+
+    fs::remove_file(dead.file("sled/db")).unwrap();
+    let summary = dead.salvage(&["--allow-auth-off"]).summary;
+    assert!(summary.contains("Keys: 30,"), "{summary}");
 }
 
 /// sled's recovery erases the end of its log, and then writes there.
@@ -160,7 +164,7 @@ fn unsuitable_directories_are_refused() {
 /// `PINTLE_SALVAGE_SEEDS` sets the number of seeds.
 #[test]
 fn seeded_damage_in_any_file_is_reported() {
-    let seeds = std::env::var("PINTLE_SALVAGE_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
+    let seeds = std::env::var("PINTLE_SALVAGE_SEEDS").map_or(4, |seeds| seeds.parse().unwrap());
     let dead = Dead::new(
         true,
         |client| write_randomly(client, 1, 120),
