@@ -15,6 +15,7 @@
 //!   [`bytes::Bytes`], inspected only to separate log entries from the rest ([`kind`]), which never waits behind them.
 //! - The log entry streams in both directions have a dedicated thread, on which a follower may write them to its WAL
 //!   (docs/adr/0019).
+//! - The listeners and the control streams have another thread. Whatever may wait for the state lock leaves it.
 //! - Nothing here blocks Raft: queues are bounded, and messages that do not fit are dropped and reported.
 //! - A snapshot has its own connection and a thread at each end ([`snapshot`]); unary RPCs use the control connection.
 //! - The caller's identity is checked before anything is read ([`handshake`]).

@@ -1,10 +1,12 @@
-//! Dedicated tokio runtimes that isolate write-heavy client connections and peers' log entry streams. Their threads
-//! start on first use.
+//! Dedicated tokio runtimes that isolate write-heavy client connections, peers' log entry streams, and heartbeats. Their
+//! threads start on first use.
 
 use std::num::NonZeroUsize;
 use std::sync::{Arc, OnceLock};
 
 use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::task::JoinSet;
+use tonic::Status;
 
 /// A lazily started runtime. Clones share it.
 #[derive(Clone)]
@@ -45,6 +47,12 @@ impl Threads {
         Self::new("entries", Some(NonZeroUsize::MIN))
     }
 
+    /// One thread for the peer listeners and the streams of heartbeats and votes. Nothing on it may wait for the state
+    /// lock.
+    pub(crate) fn for_control() -> Self {
+        Self::new("control", Some(NonZeroUsize::MIN))
+    }
+
     fn new(name: &'static str, count: Option<NonZeroUsize>) -> Self {
         let started = Arc::default();
         Self {
@@ -80,5 +88,19 @@ impl Threads {
         let here = Handle::try_current().ok();
         let both = self.started().zip(here);
         both.is_some_and(|(threads, here)| threads.id() == here.id())
+    }
+}
+
+/// Runs a request's work in its own task on `runtime`. The task is aborted when this future is dropped.
+pub(crate) async fn run_on<T: Send + 'static>(
+    runtime: &Handle,
+    work: impl Future<Output = Result<T, Status>> + Send + 'static,
+) -> Result<T, Status> {
+    let mut task = JoinSet::new();
+    task.spawn_on(work, runtime);
+    match task.join_next().await {
+        Some(Ok(outcome)) => outcome,
+        Some(Err(error)) => Err(Status::internal(error.to_string())),
+        None => Err(Status::cancelled("request task is not running")),
     }
 }

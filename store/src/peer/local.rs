@@ -43,7 +43,7 @@ pub trait Local: Send + Sync + 'static {
     /// The transfer that `Outbox::send_snapshot` began has ended.
     fn snapshot_sent(&self, to: u64, ok: bool);
 
-    /// Whether the member of this ID was removed from the cluster.
+    /// Whether the member of this ID was removed from the cluster. Never blocks.
     fn is_removed(&self, id: u64) -> bool;
 
     /// Called once per peer that reports this member as removed.

@@ -4,6 +4,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use axum::extract::{Request, State};
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn_with_state};
 use bytes::Bytes;
 use failures::FailureLog;
 use parking_lot::{Mutex, RwLock};
@@ -26,7 +29,7 @@ use super::stream_writer::StreamWriter;
 use crate::config::Url;
 use crate::metrics::{Latency, Metrics};
 use crate::raft::Outbox;
-use crate::threads::Threads;
+use crate::threads::{Threads, run_on};
 
 /// The maximum number of remotes: peers that have connected but are not yet in the local membership. A real cluster has
 /// only a few.
@@ -109,8 +112,10 @@ pub struct Peers {
     pub(super) shared: Arc<Shared>,
     pub(super) inbounds: Inbounds,
     links: RwLock<HashMap<u64, Entry>>,
-    runtime: Handle,
+    /// The runtime that serves clients, whose threads may wait for the state lock.
+    pub(super) runtime: Handle,
     entries: Threads,
+    control: Threads,
     /// Serializes changes of the links.
     changing: Mutex<()>,
 }
@@ -153,7 +158,8 @@ impl Drop for Entry {
 }
 
 impl Peers {
-    /// Creates a transport without peers. Its tasks run on `runtime`, except those of [`Self::entries`].
+    /// Creates a transport without peers. Its tasks run on `runtime`, except those of [`Self::entries`] and the
+    /// control streams.
     pub fn new(settings: Settings, metrics: Arc<Metrics>, runtime: Handle) -> Arc<Self> {
         Arc::new_cyclic(|peers| Self {
             shared: Arc::new(Shared {
@@ -170,6 +176,7 @@ impl Peers {
             links: RwLock::new(HashMap::new()),
             runtime,
             entries: Threads::for_entries(),
+            control: Threads::for_control(),
             changing: Mutex::new(()),
         })
     }
@@ -177,6 +184,20 @@ impl Peers {
     /// The thread that runs the inbound and outbound append streams.
     pub fn entries(&self) -> &Threads {
         &self.entries
+    }
+
+    /// The runtime of the control streams, on which the peer listeners must run too.
+    pub(crate) fn control(&self) -> &Handle {
+        self.control.start().unwrap_or(&self.runtime)
+    }
+
+    /// Moves the handlers of HTTP paths off the control thread, so that they may read the state.
+    pub(crate) fn off_control(&self, router: axum::Router) -> axum::Router {
+        let handle = async |State(runtime): State<Handle>, request: Request, next: Next| {
+            let response = run_on(&runtime, async move { Ok(next.run(request).await) });
+            response.await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)
+        };
+        router.layer(from_fn_with_state(self.runtime.clone(), handle))
     }
 
     /// Starts delivering inbound messages to `local`. Until then, peers' calls fail and are retried.
@@ -341,7 +362,8 @@ impl Peers {
                     kind,
                 };
                 let dedicated = match kind {
-                    Kind::Control | Kind::Bulk => None,
+                    Kind::Control => self.control.start(),
+                    Kind::Bulk => None,
                     Kind::Append => self.entries.start(),
                 };
                 dedicated

@@ -24,7 +24,7 @@ use super::kind::Kind;
 use super::peers::Shared;
 use super::{Local, Peers, snapshot};
 use crate::clock;
-use crate::threads::Threads;
+use crate::threads::{Threads, run_on};
 use crate::version;
 
 /// Rejections that are remembered, so that each is logged once.
@@ -82,6 +82,14 @@ impl Service {
     fn local(&self) -> Result<Arc<dyn Local>, Status> {
         let local = self.peers.shared.local();
         local.ok_or_else(|| Status::unavailable("etcdserver: server stopped"))
+    }
+
+    /// Runs a call off the control thread, since it may wait for the state lock.
+    async fn off_control<T: Send + 'static>(
+        &self,
+        call: impl Future<Output = Result<T, Status>> + Send + 'static,
+    ) -> Result<Response<T>, Status> {
+        run_on(&self.peers.runtime, call).await.map(Response::new)
     }
 
     /// Validates the caller's handshake.
@@ -196,6 +204,7 @@ impl peer_server::Peer for Service {
         let (handshake, local) = self.caller(&request)?;
         self.peers.peer_connected(handshake.from, &handshake.urls);
         let metrics = self.peers.shared.metrics.clone();
+        let _off_control = self.peers.runtime.enter();
         let responses = snapshot::receive(handshake.from, local, request.into_inner(), metrics);
         Ok(Response::new(responses))
     }
@@ -206,7 +215,8 @@ impl peer_server::Peer for Service {
     ) -> Result<Response<LeaseRenewResponse>, Status> {
         let (_, local) = self.caller(&request)?;
         let ids = request.into_inner().ids;
-        local.renew(ids).await.map(Response::new)
+        self.off_control(async move { local.renew(ids).await })
+            .await
     }
 
     async fn lease_time_to_live(
@@ -214,10 +224,8 @@ impl peer_server::Peer for Service {
         request: Request<pb::LeaseTimeToLiveRequest>,
     ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
         let (_, local) = self.caller(&request)?;
-        local
-            .time_to_live(request.into_inner())
+        self.off_control(async move { local.time_to_live(request.into_inner()).await })
             .await
-            .map(Response::new)
     }
 
     async fn promote(
@@ -225,7 +233,8 @@ impl peer_server::Peer for Service {
         request: Request<pb::MemberPromoteRequest>,
     ) -> Result<Response<pb::MemberPromoteResponse>, Status> {
         let (_, local) = self.caller(&request)?;
-        local.promote(request.into_inner()).await.map(Response::new)
+        self.off_control(async move { local.promote(request.into_inner()).await })
+            .await
     }
 
     async fn hash_kv(
@@ -233,26 +242,31 @@ impl peer_server::Peer for Service {
         request: Request<pb::HashKvRequest>,
     ) -> Result<Response<pb::HashKvResponse>, Status> {
         let (_, local) = self.caller(&request)?;
-        local.hash_kv(request.into_inner()).await.map(Response::new)
+        self.off_control(async move { local.hash_kv(request.into_inner()).await })
+            .await
     }
 
     async fn members(
         &self,
         _: Request<MembersRequest>,
     ) -> Result<Response<MembersResponse>, Status> {
-        self.local()?.members().map(Response::new)
+        let local = self.local()?;
+        self.off_control(async move { local.members() }).await
     }
 
     async fn version(
         &self,
         _: Request<VersionRequest>,
     ) -> Result<Response<VersionResponse>, Status> {
-        let cluster = self.local()?.cluster_version();
-        Ok(Response::new(VersionResponse {
-            server: version::SERVER.into(),
-            cluster: cluster.unwrap_or_default(),
-            min_cluster: version::MIN_CLUSTER.into(),
-        }))
+        let local = self.local()?;
+        self.off_control(async move {
+            Ok(VersionResponse {
+                server: version::SERVER.into(),
+                cluster: local.cluster_version().unwrap_or_default(),
+                min_cluster: version::MIN_CLUSTER.into(),
+            })
+        })
+        .await
     }
 }
 

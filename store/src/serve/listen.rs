@@ -214,6 +214,19 @@ impl Bound {
         }
     }
 
+    /// Registers the listener with another runtime, so that it does not depend on the threads of the one that opened it.
+    pub(crate) fn moved_to(mut self, runtime: &tokio::runtime::Handle) -> io::Result<Self> {
+        let _entered = runtime.enter();
+        self.listener = match self.listener {
+            Listener::Tcp(listener) => Listener::Tcp(TcpListener::from_std(listener.into_std()?)?),
+            Listener::Unix { listener, _path } => Listener::Unix {
+                listener: UnixListener::from_std(listener.into_std()?)?,
+                _path,
+            },
+        };
+        Ok(self)
+    }
+
     pub(crate) fn is_for_metrics(&self) -> bool {
         self.traffic == Traffic::Metrics
     }
