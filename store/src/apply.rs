@@ -6,6 +6,7 @@
 
 mod auth;
 mod checkpoint;
+pub(crate) mod cost;
 mod guard;
 mod kv;
 mod lease;

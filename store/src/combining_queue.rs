@@ -31,6 +31,12 @@ pub trait Consumer: Send {
     /// Processes the pending tasks. Returns false when the consumer has stopped.
     fn work(&mut self) -> bool;
 
+    /// As [`Self::work`], on a producer's thread. A consumer that leaves a dequeued task to its own thread must wake it.
+    #[doc(hidden)]
+    fn work_inline(&mut self) -> bool {
+        self.work()
+    }
+
     /// Does background work, on the dedicated thread only. Returns how long the thread may then park.
     fn look_after(&mut self) -> Duration;
 }
@@ -132,7 +138,10 @@ impl<T: Work> CombiningQueue<T> {
             let Some(mut consumer) = self.consumer.try_lock() else {
                 return;
             };
-            if !consumer.as_mut().is_some_and(|consumer| consumer.work()) {
+            if !consumer
+                .as_mut()
+                .is_some_and(|consumer| consumer.work_inline())
+            {
                 // The consumer has stopped or not yet started; the thread must find out.
                 *consumer = None;
                 break;

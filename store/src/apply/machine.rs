@@ -114,11 +114,20 @@ impl Machine {
 
     /// Applies entries, which must follow the applied index, under one hold of the state lock.
     pub fn apply(&mut self, batch: Vec<Committed>) -> Applied {
+        let state = self.state.clone();
+        self.apply_locked(state.write(), batch)
+    }
+
+    /// As [`Machine::apply`], for a caller that has taken the lock.
+    pub(super) fn apply_locked(
+        &mut self,
+        mut state: RwLockWriteGuard<'_, State>,
+        batch: Vec<Committed>,
+    ) -> Applied {
         let mut effects = Effects::new();
         let mut changed = Vec::new();
         let mut outcomes = Vec::with_capacity(batch.len());
         let mut stats = ApplyStats::default();
-        let mut state = self.state.write();
         for entry in batch {
             self.entries_since_checkpoint += 1;
             self.bytes_since_checkpoint += entry.data.len() + LOG_OVERHEAD;

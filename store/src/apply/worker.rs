@@ -4,13 +4,15 @@
 //! thread, always under the queue's consumer lock. It also starts checkpoints, removes compacted history between
 //! commands, and installs received Raft snapshots.
 
+mod inline;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::machine::{Compaction, Machine};
+use super::machine::{Applied, Compaction, Machine};
 use super::metrics::ApplyMetrics;
 use super::retry::Retry;
 use super::{Effect, Effects, State};
@@ -89,6 +91,8 @@ pub struct Worker {
 
 struct Run {
     worker: Worker,
+    /// A task that an inline caller has dequeued and left to the apply thread.
+    deferred: Option<Task>,
     /// The compaction's rate limit, and when its next slice is due.
     throttle: Throttle,
     next_slice: Instant,
@@ -110,6 +114,7 @@ impl Worker {
             metrics_recorder: ApplyMetrics::new(self.metrics.clone(), self.warn_after),
             throttle: Throttle::between_commands(self.raft.link().applied_index()),
             worker: self,
+            deferred: None,
             next_slice: Instant::now(),
             checkpoint_retry: Retry::default(),
             compaction_since: None,
@@ -121,9 +126,14 @@ impl Worker {
 }
 
 impl Consumer for Run {
+    fn work_inline(&mut self) -> bool {
+        self.run_brief_tasks();
+        true
+    }
+
     fn work(&mut self) -> bool {
         for _ in 0..TASKS_PER_TURN_MAX {
-            let Some(task) = self.worker.tasks.next() else {
+            let Some(task) = self.deferred.take().or_else(|| self.worker.tasks.next()) else {
                 break;
             };
             match task {
@@ -174,6 +184,10 @@ impl Run {
         self.archive(&batch);
         let started = Instant::now();
         let applied = self.worker.machine.apply(batch);
+        self.finish_batch(applied, started);
+    }
+
+    fn finish_batch(&mut self, applied: Applied, started: Instant) {
         self.metrics_recorder
             .record(&applied.tally, started.elapsed());
         self.worker.space.set_live(applied.live_bytes);

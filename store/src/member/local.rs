@@ -67,7 +67,7 @@ impl peer::Local for Local {
     }
 
     fn is_removed(&self, id: u64) -> bool {
-        self.member.state.read().members.is_removed(id)
+        self.member.members.borrow().is_removed(id)
     }
 
     fn removed(&self) {

@@ -127,6 +127,10 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     };
     let runtime = tokio::runtime::Handle::current();
     let peers = Peers::new(settings, metrics.clone(), runtime);
+    let bound_peers = bound_peers
+        .into_iter()
+        .map(|listener| listener.moved_to(peers.control()));
+    let bound_peers = bound_peers.collect::<Result<_, _>>()?;
     let mut running = start(&config, opened, metrics, peers.clone(), peers.clone())?;
     metrics_port.started(running.member.clone());
     let removed = Arc::new(Notify::new());
@@ -282,13 +286,17 @@ fn serve_peers(
     let probe: Arc<dyn Probe> = running.member.clone();
     let services = Services {
         routes: peers.routes(),
-        http: http::peer_router(probe.clone()).merge(peers.callback_router()),
+        http: peers
+            .off_control(http::peer_router(probe.clone()))
+            .merge(peers.callback_router()),
         metrics_http: http::peer_router(probe),
         metrics: running.member.metrics.clone(),
         spans: None,
         apart: peers.entries().clone(),
     };
-    tokio::spawn(serve::run(bound, services, Options::peers(config), stop))
+    peers
+        .control()
+        .spawn(serve::run(bound, services, Options::peers(config), stop))
 }
 
 /// Serves clients until shutdown.
@@ -353,3 +361,6 @@ async fn end(
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
