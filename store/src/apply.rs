@@ -40,7 +40,8 @@ pub use crate::deprecated::in_apply::*;
 /// A side effect of a command. Effects run in order.
 #[derive(Debug, PartialEq)]
 pub enum Effect {
-    /// Publish all events of one revision to watchers.
+    /// Publish all events of one revision to watchers. A list that ends with an event without a key is abridged: the
+    /// revision has deleted thousands of keys, and the hub reads it from the store.
     Events(i64, Vec<mvccpb::Event>),
     /// A lease was granted with this TTL in seconds.
     LeaseGranted(crate::lease::LeaseRef, i64),

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
-use proto::mvccpb::event::EventType;
 
 use super::{Effect, Effects, EntryContext, Error, State, header};
 use crate::lease::{self, Table};
@@ -29,7 +28,7 @@ pub(super) fn delete_range(
     request: &pb::DeleteRangeRequest,
     effects: &mut Effects,
 ) -> Result<pb::DeleteRangeResponse, Error> {
-    let mut txn = state.store.begin();
+    let mut txn = state.store.begin().abridged();
     let mut response = delete_in(&mut txn, request)?;
     response.header = header(finish(txn, &mut state.leases, effects));
     Ok(response)
@@ -98,15 +97,10 @@ pub(super) fn delete_in(
 /// Commits a transaction: attaches its keys to their leases and emits its watch events. Returns the store's new
 /// revision.
 pub(super) fn finish(txn: WriteTxn<'_>, leases: &mut Table, effects: &mut Effects) -> i64 {
-    let committed = txn.commit();
-    for event in &committed.events {
-        if let Some(kv) = &event.kv {
-            match event.r#type() {
-                EventType::Put => leases.attach(&kv.key, kv.lease),
-                EventType::Delete => leases.detach(&kv.key),
-            }
-        }
+    if leases.iter().len() > 0 {
+        txn.for_each_change(|key, lease| leases.attach(key, lease));
     }
+    let committed = txn.commit();
     if !committed.events.is_empty() {
         effects.push(Effect::Events(committed.revision, committed.events));
     }

@@ -34,9 +34,9 @@ pub(super) fn revoke(
     effects: &mut Effects,
 ) -> Result<pb::LeaseRevokeResponse, Error> {
     let keys = state.leases.revoke(id)?;
-    let mut txn = state.store.begin();
-    for key in &keys {
-        txn.delete_range(key, &[], false)?;
+    let mut txn = state.store.begin().abridged();
+    for key in keys {
+        txn.delete_range(&key, &[], false)?;
     }
     let revision = kv::finish(txn, &mut state.leases, effects);
     effects.push(Effect::LeaseGone(id));

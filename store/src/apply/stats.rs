@@ -47,9 +47,11 @@ impl ApplyStats {
             let Effect::Events(_, events) = effect else {
                 continue;
             };
-            self.events += events.len() as u64;
+            let listed = events.iter().filter(|event| event.kv.is_some()).count();
+            let count = (listed + crate::mvcc::omitted(events)) as u64;
+            self.events += count;
             if let Ok(Reply::LeaseRevoke(_) | Reply::Done) = outcome {
-                self.deletes += events.len() as u64;
+                self.deletes += count;
             }
             let pairs = events.iter().filter_map(|event| event.kv.as_ref());
             // A deletion has version 0.

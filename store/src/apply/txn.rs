@@ -42,7 +42,7 @@ pub(super) fn apply(
 ) -> Result<pb::TxnResponse, Error> {
     let plan = plan(&state.store, request)?;
     check(state, &plan)?;
-    let mut txn = state.store.begin();
+    let mut txn = state.store.begin().abridged();
     let mut response = execute(&mut txn, context, &plan)?;
     response.header = header(kv::finish(txn, &mut state.leases, effects));
     Ok(response)

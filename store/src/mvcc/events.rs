@@ -15,6 +15,8 @@ use super::values::ValueReader;
 
 /// Records scanned per call, so that a watcher of a quiet key holds the lock only briefly.
 const SCAN_RECORDS_MAX: usize = 50_000;
+/// Records of one revision after which a step ends inside it.
+const REVISION_RECORDS_MAX: i64 = 2_000;
 
 /// A batch of historical events.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -27,12 +29,14 @@ pub struct History {
 
 /// A history query and the events collected so far.
 struct Collector<'a> {
-    from: i64,
+    from: Revision,
     to: i64,
     key: &'a [u8],
     range_end: &'a [u8],
     max_bytes: usize,
-    history: History,
+    events: Vec<Event>,
+    /// The record to resume from.
+    next: Revision,
     bytes: usize,
     scanned: usize,
     last_main: i64,
@@ -47,18 +51,26 @@ impl Collector<'_> {
         }
     }
 
-    /// Whether a record of `main` may still be taken; stops only between revisions.
-    fn admits(&mut self, main: i64) -> bool {
-        if self.full || main < self.from || main > self.to {
+    /// Whether the record at `rev` may still be taken; stops between revisions, or inside a large one.
+    fn admits(&mut self, rev: Revision) -> bool {
+        if self.full || rev < self.from || rev.main > self.to {
             return false;
         }
-        let enough = self.bytes >= self.max_bytes || self.scanned >= SCAN_RECORDS_MAX;
-        if main != self.last_main && self.last_main != 0 && enough {
-            self.history.next_revision = main;
+        let is_enough = if rev.main == self.last_main {
+            rev.sub % REVISION_RECORDS_MAX == 0
+        } else {
+            self.from.sub > 0 || self.bytes >= self.max_bytes || self.scanned >= SCAN_RECORDS_MAX
+        };
+        if self.last_main != 0 && is_enough {
+            self.next = if rev.main == self.last_main {
+                rev
+            } else {
+                Revision::first_of(rev.main)
+            };
             self.full = true;
             return false;
         }
-        self.last_main = main;
+        self.last_main = rev.main;
         self.scanned += 1;
         true
     }
@@ -69,7 +81,7 @@ impl Collector<'_> {
             false => EventType::Put,
         };
         self.bytes += kv.key.len() + kv.value.len();
-        self.history.events.push(Event {
+        self.events.push(Event {
             r#type: kind.into(),
             kv: Some(kv),
             prev_kv: None,
@@ -93,6 +105,31 @@ impl Store {
         if from < self.compacted {
             return Err(Error::Compacted);
         }
+        let mut events = Vec::new();
+        let mut from = Revision::first_of(from);
+        loop {
+            let (more, next) = self.events_step(from, to, key, range_end, max_bytes)?;
+            events.extend(more);
+            if next.sub == 0 {
+                return Ok(History {
+                    events,
+                    next_revision: next.main,
+                });
+            }
+            from = next;
+        }
+    }
+
+    /// One step of [`Store::events_since`], which may end inside a large revision. Returns the events and the record to
+    /// resume from. The caller must know that no compaction has removed the records.
+    pub(crate) fn events_step(
+        &self,
+        from: Revision,
+        to: i64,
+        key: &[u8],
+        range_end: &[u8],
+        max_bytes: usize,
+    ) -> Result<(Vec<Event>, Revision), Error> {
         let to = to.min(self.current);
         let mut found = Collector {
             from,
@@ -100,10 +137,8 @@ impl Store {
             key,
             range_end,
             max_bytes,
-            history: History {
-                events: Vec::new(),
-                next_revision: to.max(from - 1) + 1,
-            },
+            events: Vec::new(),
+            next: Revision::first_of(to.max(from.main - 1) + 1),
             bytes: 0,
             scanned: 0,
             last_main: 0,
@@ -115,7 +150,7 @@ impl Store {
             .first_rev()
             .map_or(i64::MAX, |first| first.main + i64::from(first.sub > 0));
         let directory = &self.chunks.directory;
-        let start = directory.partition_point(|chunk| chunk.last.main < from);
+        let start = directory.partition_point(|chunk| chunk.last < from);
         for chunk in &directory[start..] {
             if found.full || chunk.first.main > to || chunk.first.main >= in_memory {
                 break;
@@ -123,15 +158,15 @@ impl Store {
             self.collect_chunk(chunk, in_memory, &mut found)?;
         }
         let mut values = ValueReader::new(self.values.as_deref());
-        for record in self.recents.since(Revision::first_of(from.max(in_memory))) {
-            if !found.admits(record.rev.main) {
+        for record in self.recents.since(from.max(Revision::first_of(in_memory))) {
+            if !found.admits(record.rev) {
                 break;
             }
             if !record.is_dead() && found.matches(&record.key) {
                 found.add(record.tombstone, pair_of(&record, &mut values)?);
             }
         }
-        Ok(found.history)
+        Ok((found.events, found.next))
     }
 
     fn collect_chunk(
@@ -143,7 +178,7 @@ impl Store {
         // Dead records are below the compact revision, so none is visited here.
         let mut headers: Vec<Header> = Vec::new();
         chunk::read_headers(&chunk.headers(&*self.backend)?, |header| {
-            let wanted = header.rev.main < before && found.admits(header.rev.main);
+            let wanted = header.rev.main < before && found.admits(header.rev);
             if wanted && found.matches(&header.key) {
                 headers.push(header.clone());
             }

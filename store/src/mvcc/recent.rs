@@ -313,7 +313,14 @@ impl Recents {
             !block.sealed,
             "a checkpoint cannot start inside a transaction"
         );
-        let records = Arc::make_mut(block).plain_mut();
+        let block = Arc::make_mut(block);
+        // A large deletion packs its own records.
+        if let Records::Packed(packed) = &block.records {
+            block.records = Records::Plain(packed.iter().collect());
+            self.inline_bytes += cost(block.plain());
+            self.demoted_blocks -= 1;
+        }
+        let records = block.plain_mut();
         let record = records.pop()?;
         self.inline_bytes -= record.cost();
         self.written
@@ -409,7 +416,7 @@ impl Recents {
         front.is_some_and(|slot| slot.block.last().main <= self.checkpointed)
     }
 
-    /// Brings the values in memory below the bound; called after each transaction.
+    /// Brings the values in memory below the bound; called after each transaction and each batch of deletions.
     pub(super) fn enforce_budget(&mut self) {
         // The last block is never touched: it is being filled, and readers want it most.
         while self.inline_bytes > self.inline_bytes_max

@@ -12,6 +12,35 @@ use super::revision::{Revision, Version};
 use super::state::Store;
 use super::tree::Skip;
 
+/// Keys of a range that are deleted together, before their records are packed.
+const DELETE_BATCH_KEYS: usize = if cfg!(test) { 3 } else { 1_024 };
+/// The changes after which an [abridged](WriteTxn::abridged) transaction lists no more deletions.
+pub(crate) const LISTED_MAX: usize = 8_192;
+
+/// The number of events that an [abridged](WriteTxn::abridged) transaction has left out of this list.
+pub(crate) fn omitted(events: &[Event]) -> usize {
+    match events.last() {
+        Some(Event {
+            kv: None,
+            prev_kv: Some(mark),
+            ..
+        }) => mark.version as usize,
+        _ => 0,
+    }
+}
+
+/// The mark that [`omitted`] reads: an event without a key.
+fn omission(count: usize) -> Event {
+    let mark = KeyValue {
+        version: count as i64,
+        ..KeyValue::default()
+    };
+    Event {
+        prev_kv: Some(mark),
+        ..Event::default()
+    }
+}
+
 /// What a put keeps from the key's previous version, and whether it returns that version.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PutOptions {
@@ -49,6 +78,10 @@ pub struct WriteTxn<'a> {
     store: &'a mut Store,
     /// The store's revision before the transaction.
     begin: i64,
+    /// The number of records written.
+    changes: usize,
+    /// The changes after which deletions get no event.
+    listed_max: usize,
     events: Vec<Event>,
 }
 
@@ -58,12 +91,32 @@ impl Store {
         WriteTxn {
             begin: self.current,
             store: self,
+            changes: 0,
+            listed_max: usize::MAX,
             events: Vec::new(),
         }
     }
 }
 
 impl WriteTxn<'_> {
+    /// Bounds the memory of a large deletion, whose events would take several times as much as the index. Its list then
+    /// ends with a mark for those [`omitted`], and the whole revision must be read from the history.
+    pub(crate) fn abridged(mut self) -> Self {
+        self.listed_max = LISTED_MAX;
+        self
+    }
+
+    /// Visits the key and lease of each change so far, in order. A deletion has lease 0.
+    pub(crate) fn for_each_change(&self, mut visit: impl FnMut(&Bytes, i64)) {
+        if self.events.len() == self.changes {
+            let pairs = self.events.iter().filter_map(|event| event.kv.as_ref());
+            pairs.for_each(|kv| visit(&kv.key, kv.lease));
+        } else {
+            let records = self.store.recents.since(Revision::first_of(self.begin + 1));
+            records.for_each(|record| visit(&record.key, record.lease));
+        }
+    }
+
     /// The store with this transaction's own writes, for point reads.
     pub fn store(&self) -> &Store {
         self.store
@@ -161,11 +214,8 @@ impl WriteTxn<'_> {
         range_end: &[u8],
         prev_kv: bool,
     ) -> Result<Deleted, Error> {
-        let keys = self.live_keys(key, range_end);
-        let mut deleted = Deleted {
-            count: keys.len() as i64,
-            previous: Vec::new(),
-        };
+        let mut keys = self.live_keys(key, range_end);
+        let mut deleted = Deleted::default();
         if prev_kv && !keys.is_empty() {
             let query = RangeQuery {
                 key: Bytes::copy_from_slice(key),
@@ -175,12 +225,21 @@ impl WriteTxn<'_> {
             deleted.previous = self.store.range(&query)?.kvs;
         }
         let mut previous = deleted.previous.iter().cloned();
-        for key in keys {
-            self.write_tombstone(key, previous.next());
+        loop {
+            let resume_at = keys.get(DELETE_BATCH_KEYS - 1).cloned();
+            deleted.count += keys.len() as i64;
+            for key in keys {
+                self.write_tombstone(key, previous.next());
+            }
+            self.store.recents.enforce_budget();
+            match resume_at {
+                Some(key) => keys = self.live_keys(&key, range_end),
+                None => return Ok(deleted),
+            }
         }
-        Ok(deleted)
     }
 
+    /// Returns the first batch of keys that exist in a range.
     fn live_keys(&self, key: &[u8], range_end: &[u8]) -> Vec<Bytes> {
         let mut keys = Vec::new();
         let Some((from, end)) = bounds(key, range_end) else {
@@ -192,6 +251,9 @@ impl WriteTxn<'_> {
         self.store.tree.visit(from, end, Skip::Dead, |entry| {
             if entry.versions.is_live() {
                 keys.push(Bytes::copy_from_slice(entry.key));
+            }
+            if keys.len() == DELETE_BATCH_KEYS {
+                return ControlFlow::Break(());
             }
             ControlFlow::Continue(())
         });
@@ -209,15 +271,17 @@ impl WriteTxn<'_> {
             Version::tombstone(rev)
         });
         store.live_bytes += key.len() as u64;
-        self.events.push(Event {
-            r#type: EventType::Delete.into(),
-            kv: Some(KeyValue {
-                key: key.clone(),
-                mod_revision: rev.main,
-                ..KeyValue::default()
-            }),
-            prev_kv: previous,
-        });
+        if self.changes <= self.listed_max {
+            self.events.push(Event {
+                r#type: EventType::Delete.into(),
+                kv: Some(KeyValue {
+                    key: key.clone(),
+                    mod_revision: rev.main,
+                    ..KeyValue::default()
+                }),
+                prev_kv: previous,
+            });
+        }
         store.recents.push(Record {
             rev,
             key,
@@ -232,15 +296,20 @@ impl WriteTxn<'_> {
     /// The revision of the next change; the first change moves the store's.
     fn next_revision(&mut self) -> Revision {
         self.store.current = self.begin + 1;
+        self.changes += 1;
         Revision {
             main: self.begin + 1,
-            sub: self.events.len() as i64,
+            sub: self.changes as i64 - 1,
         }
     }
 
     /// Makes the changes final.
     pub fn commit(mut self) -> Committed {
-        let events = std::mem::take(&mut self.events);
+        let mut events = std::mem::take(&mut self.events);
+        let omitted = std::mem::take(&mut self.changes) - events.len();
+        if omitted > 0 {
+            events.push(omission(omitted));
+        }
         self.store.recents.enforce_budget();
         Committed {
             revision: self.store.current,
@@ -251,15 +320,15 @@ impl WriteTxn<'_> {
 
 impl Drop for WriteTxn<'_> {
     fn drop(&mut self) {
-        if self.events.is_empty() {
+        if self.changes == 0 {
             return;
         }
-        for _ in self.events.drain(..).rev() {
+        for _ in 0..self.changes {
             let record = self
                 .store
                 .recents
                 .pop()
-                .expect("every event of the transaction has its record");
+                .expect("every change of the transaction has its record");
             let mut bytes = 0;
             self.store.tree.edit(&record.key, |versions| {
                 let last = *versions.last();

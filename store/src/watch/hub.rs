@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::task::Waker;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -13,6 +14,7 @@ use super::mailbox::{Changes, Delivery, Mailbox};
 use super::ranges::{Range, Ranges};
 use super::stream::Spec;
 use crate::metrics::Metrics;
+use crate::mvcc::{self, LISTED_MAX, Revision};
 use crate::state::Shared;
 
 /// A synced watcher.
@@ -27,6 +29,37 @@ pub(super) struct Watcher {
 
 /// The watchers of one key or range, by their serial numbers.
 type Watchers = BTreeMap<u64, Arc<Watcher>>;
+
+/// The events of one revision for each watcher, by its serial number. A revision is delivered whole.
+type Gathered = HashMap<u64, (Arc<Watcher>, Vec<Arc<Change>>)>;
+
+/// What is left to do after deliveries.
+#[derive(Default)]
+struct Posted {
+    /// The watchers whose mailbox was full, which are now unsynced.
+    late: Vec<Arc<Watcher>>,
+    /// The streams to wake. They are woken together, so that those of one connection share a write.
+    readers: Vec<Waker>,
+}
+
+impl Posted {
+    fn post(&mut self, watcher: &Arc<Watcher>, revision: i64, changes: Changes) {
+        let delivery = Delivery {
+            watch_id: watcher.watch_id,
+            revision,
+            changes,
+        };
+        if !watcher.mailbox.deliver(delivery, &mut self.readers) {
+            self.late.push(watcher.clone());
+        }
+    }
+
+    fn post_all(&mut self, revision: i64, gathered: Gathered) {
+        for (watcher, own) in gathered.into_values() {
+            self.post(&watcher, revision, own.into());
+        }
+    }
+}
 
 #[derive(Default)]
 struct Inner {
@@ -84,15 +117,27 @@ impl Hub {
     /// Delivers the events of revisions that have been applied, in order.
     pub fn publish(&self, batch: Vec<(i64, Vec<Event>)>) {
         let mut inner = self.inner.lock();
+        let mut posted = Posted::default();
         for (revision, events) in batch {
             inner.published = revision;
             if inner.exact.is_empty() && inner.ranges.is_empty() {
                 continue;
             }
-            for late in inner.deliver(revision, events) {
+            if mvcc::omitted(&events) == 0 {
+                inner.deliver(revision, events, &mut posted);
+            } else {
+                match inner.gather_from_history(&self.state, revision) {
+                    Ok(gathered) => posted.post_all(revision, gathered),
+                    // The watchers that it concerns meet the error again, and report it.
+                    Err(_) => inner.lag_all(revision),
+                }
+            }
+            for late in posted.late.drain(..) {
                 inner.remove(&late);
             }
         }
+        drop(inner);
+        posted.readers.into_iter().for_each(Waker::wake);
     }
 
     /// Notes that a received snapshot replaced the state without publishing its events, so all watchers must catch up
@@ -102,12 +147,7 @@ impl Hub {
         let mut inner = self.inner.lock();
         let from = inner.published + 1;
         inner.published = revision;
-        for watcher in inner.watchers() {
-            watcher
-                .mailbox
-                .lag(watcher.watch_id, from.max(watcher.from));
-        }
-        (inner.exact, inner.ranges) = Default::default();
+        inner.lag_all(from);
     }
 
     /// Registers a watcher that starts at `from` as synced, if it has missed no event.
@@ -174,39 +214,74 @@ impl Inner {
         }
     }
 
-    /// Delivers one revision. Returns the watchers whose mailbox was full, which are now unsynced.
-    fn deliver(&self, revision: i64, events: Vec<Event>) -> Vec<Arc<Watcher>> {
-        let mut late = Vec::new();
-        let mut post = |watcher: &Arc<Watcher>, changes: Changes| {
-            let delivery = Delivery {
-                watch_id: watcher.watch_id,
-                revision,
-                changes,
-            };
-            if !watcher.mailbox.deliver(delivery) {
-                late.push(watcher.clone());
-            }
-        };
-        let share = |event| Arc::new(Change::new(event));
-        let changes: Changes = events.into_iter().map(share).collect();
-        if let [change] = &*changes {
-            self.for_each_matching(revision, change, |watcher| post(watcher, changes.clone()));
-            return late;
+    /// Makes all watchers read the history from this revision on.
+    fn lag_all(&mut self, from: i64) {
+        for watcher in self.watchers() {
+            watcher
+                .mailbox
+                .lag(watcher.watch_id, from.max(watcher.from));
         }
-        // A revision is delivered whole, so its events are gathered per watcher first.
-        let mut gathered: HashMap<u64, (Arc<Watcher>, Vec<Arc<Change>>)> = HashMap::new();
-        for change in changes.iter() {
-            self.for_each_matching(revision, change, |watcher| {
+        (self.exact, self.ranges) = Default::default();
+    }
+
+    /// Delivers one revision.
+    fn deliver(&self, revision: i64, events: Vec<Event>, posted: &mut Posted) {
+        let changes = events.into_iter().map(Change::new).map(Arc::new);
+        if changes.len() == 1 {
+            let changes: Changes = changes.collect();
+            self.for_each_matching(revision, &changes[0], |watcher| {
+                posted.post(watcher, revision, changes.clone());
+            });
+            return;
+        }
+        let mut gathered = Gathered::new();
+        self.gather(revision, changes, &mut gathered);
+        posted.post_all(revision, gathered);
+    }
+
+    fn gather(
+        &self,
+        revision: i64,
+        changes: impl Iterator<Item = Arc<Change>>,
+        gathered: &mut Gathered,
+    ) {
+        for change in changes {
+            self.for_each_matching(revision, &change, |watcher| {
                 let (_, own) = gathered
                     .entry(watcher.serial)
                     .or_insert_with(|| (watcher.clone(), Vec::new()));
                 own.push(change.clone());
             });
         }
-        for (watcher, own) in gathered.into_values() {
-            post(&watcher, own.into());
+    }
+
+    /// Reads a revision whose list of events is abridged. No compaction has removed it, since the apply loop runs those
+    /// too. A watcher that gets too many of the events becomes unsynced, and reads them in steps.
+    fn gather_from_history(
+        &mut self,
+        state: &Shared,
+        revision: i64,
+    ) -> Result<Gathered, mvcc::Error> {
+        let mut gathered = Gathered::new();
+        let mut from = Revision {
+            main: revision,
+            sub: 0,
+        };
+        while from.main == revision && self.watchers().next().is_some() {
+            let (events, next) =
+                state
+                    .read()
+                    .store
+                    .events_step(from, revision, &[], &[0], usize::MAX)?;
+            from = next;
+            let changes = events.into_iter().map(Change::new).map(Arc::new);
+            self.gather(revision, changes, &mut gathered);
+            for (_, (watcher, _)) in gathered.extract_if(|_, (_, own)| own.len() > LISTED_MAX) {
+                watcher.mailbox.lag(watcher.watch_id, revision);
+                self.remove(&watcher);
+            }
         }
-        late
+        Ok(gathered)
     }
 
     fn for_each_matching(

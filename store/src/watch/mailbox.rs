@@ -69,7 +69,8 @@ pub(super) struct Mailbox {
 
 impl Mailbox {
     /// Queues a delivery. Returns false if the mailbox is full, which makes the watch unsynced from this revision.
-    pub(super) fn deliver(&self, delivery: Delivery) -> bool {
+    /// A waiting reader is added to `readers`, for the caller to wake.
+    pub(super) fn deliver(&self, delivery: Delivery, readers: &mut Vec<Waker>) -> bool {
         let size: usize = delivery.changes.iter().map(|change| change.size()).sum();
         let mut queue = self.queue.lock();
         let full = queue.deliveries.len() >= DELIVERIES_MAX
@@ -82,7 +83,7 @@ impl Mailbox {
             queue.bytes += size;
             queue.deliveries.push_back((size, delivery));
         }
-        wake_reader(queue);
+        readers.extend(queue.reader.take());
         !full
     }
 

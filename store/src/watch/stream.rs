@@ -9,7 +9,7 @@ use proto::encoded::Event;
 use super::change::Change;
 use super::hub::{Hub, Joined, Watcher};
 use super::mailbox::{Delivery, Mail, Mailbox};
-use crate::mvcc;
+use crate::mvcc::{self, Revision};
 
 /// Bytes of history read for a lagging watch at a time: bounds what a slow client holds.
 const HISTORY_BYTES: usize = 512 * 1024;
@@ -68,10 +68,21 @@ pub enum Update {
 enum Phase {
     Synced(Arc<Watcher>),
     Lagging {
-        from: i64,
+        from: Revision,
+        /// The events read so far, while `from` is inside a revision. A revision is sent whole.
+        read: Vec<Event>,
     },
     /// It has ended, but keeps its ID until the client cancels it, as in etcd.
     Compacted,
+}
+
+impl Phase {
+    fn lagging(main: i64) -> Self {
+        Self::Lagging {
+            from: Revision { main, sub: 0 },
+            read: Vec::new(),
+        }
+    }
 }
 
 struct Watch {
@@ -224,7 +235,7 @@ impl Stream {
                 }
                 Mail::Lagging { watch_id, from } => {
                     if let Some(watch) = self.watches.get_mut(&watch_id) {
-                        watch.phase = Phase::Lagging { from };
+                        watch.phase = Phase::lagging(from);
                         self.lagging.push_back(watch_id);
                         self.hub.metrics().watch.slow_watchers.inc();
                     }
@@ -270,10 +281,7 @@ impl Stream {
         let Some(id) = self.lagging.pop_front() else {
             return Ok(Step::Idle);
         };
-        let Some(&Phase::Lagging { from }) = self.watches.get(&id).map(|watch| &watch.phase) else {
-            return Ok(Step::Again);
-        };
-        let update = self.read_history(id, from)?;
+        let update = self.read_history(id)?;
         let watch = self.watches.get(&id);
         if watch.is_some_and(|watch| matches!(watch.phase, Phase::Lagging { .. })) {
             self.lagging.push_back(id);
@@ -281,11 +289,14 @@ impl Stream {
         Ok(update.map_or(Step::Again, Step::Update))
     }
 
-    fn read_history(&mut self, id: i64, from: i64) -> Result<Option<Update>, mvcc::Error> {
+    fn read_history(&mut self, id: i64) -> Result<Option<Update>, mvcc::Error> {
         let Some(watch) = self.watches.get_mut(&id) else {
             return Ok(None);
         };
-        let to = match self.hub.join(id, &watch.spec, from, &self.mailbox) {
+        let Phase::Lagging { from, read } = &mut watch.phase else {
+            return Ok(None);
+        };
+        let to = match self.hub.join(id, &watch.spec, from.main, &self.mailbox) {
             Joined::Synced(watcher) => {
                 watch.phase = Phase::Synced(watcher);
                 self.hub.metrics().watch.slow_watchers.dec();
@@ -296,37 +307,32 @@ impl Stream {
         let state = self.hub.state().read();
         let store = &state.store;
         let spec = &watch.spec;
-        let history = match store.events_since(from, to, &spec.key, &spec.range_end, HISTORY_BYTES)
-        {
-            Ok(history) => history,
-            Err(mvcc::Error::Compacted) => {
-                let compact_revision = store.compact_revision();
-                drop(state);
-                watch.phase = Phase::Compacted;
-                self.hub.metrics().watch.slow_watchers.dec();
-                return Ok(Some(Update::Compacted {
-                    watch_id: id,
-                    compact_revision,
-                }));
-            }
-            Err(error) => return Err(error),
-        };
+        let compact_revision = store.compact_revision();
+        if from.main < compact_revision {
+            drop(state);
+            watch.phase = Phase::Compacted;
+            self.hub.metrics().watch.slow_watchers.dec();
+            return Ok(Some(Update::Compacted {
+                watch_id: id,
+                compact_revision,
+            }));
+        }
+        let (events, next) =
+            store.events_step(*from, to, &spec.key, &spec.range_end, HISTORY_BYTES)?;
         let revision = store.revision();
         drop(state);
-        let wanted = history.events.into_iter().filter(|event| spec.wants(event));
+        let wanted = events.into_iter().filter(|event| spec.wants(event));
         let encoded =
             wanted.map(|event| Change::new(event).encoded(spec.prev_kv, self.hub.state()));
-        let events = encoded.collect::<Result<Vec<Event>, _>>()?;
-        watch.phase = Phase::Lagging {
-            from: history.next_revision,
-        };
-        if events.is_empty() {
+        read.extend(encoded.collect::<Result<Vec<Event>, _>>()?);
+        *from = next;
+        if read.is_empty() || next.sub > 0 {
             return Ok(None);
         }
         Ok(Some(Update::Events {
             watch_id: id,
             revision,
-            events,
+            events: std::mem::take(read),
         }))
     }
 
@@ -336,7 +342,7 @@ impl Stream {
             Joined::Unsynced(_) => {
                 self.hub.metrics().watch.slow_watchers.inc();
                 self.lagging.push_back(id);
-                Phase::Lagging { from }
+                Phase::lagging(from)
             }
         };
         Watch { spec, phase }
