@@ -24,6 +24,7 @@ pub mod worker;
 pub use checkpoint::{AlarmMeta, AuthMeta, LeaseMeta, META_KEY, Meta, MetaError};
 pub use member::leave_joint;
 pub use stats::{ApplyStats, Kind as CommandKind};
+pub(crate) use txn::{compare_step, compared, range_response};
 pub use txn::{execute_readonly, is_readonly, is_serializable};
 
 use proto::etcdserverpb as pb;

@@ -22,9 +22,11 @@ mod long;
 mod maintenance;
 mod membership;
 mod memory_budget;
+mod memory_limit;
 mod metadata;
 mod others;
 mod range;
+mod read_txn;
 mod session;
 pub(crate) mod status;
 mod timeouts;
@@ -119,7 +121,7 @@ pub struct Member {
     pub passwords: Arc<Passwords>,
     /// How many passwords may be checked at once.
     pub hashing: Arc<Semaphore>,
-    /// Memory budget for large Range responses.
+    /// Memory budget for large responses.
     pub room: MemoryBudget,
     /// The quota accounting.
     pub space: Arc<Space>,
@@ -141,7 +143,6 @@ impl LocalKv {
     /// # Errors
     /// As the gRPC method.
     pub async fn txn(&self, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
-        let service = kv::Service(self.0.clone());
         let Metrics { grpc, network, .. } = &*self.0.metrics;
         let call = grpc
             .start("/etcdserverpb.KV/Txn")
@@ -150,9 +151,9 @@ impl LocalKv {
         network
             .grpc_received_bytes
             .inc_by(request.encoded_len() as u64);
-        let response = pb::kv_server::Kv::txn(&service, tonic::Request::new(request)).await;
+        let response = self.0.txn(Credentials::default(), request).await;
         call.handled(Code::of(&response));
-        let response = response?.into_inner();
+        let (response, _) = response?;
         call.sent();
         network
             .grpc_sent_bytes

@@ -4,7 +4,10 @@ use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::request_op::Request;
 
+use super::{State, permit};
+use crate::auth::Caller;
 use crate::command::Command;
+use crate::mvcc::RangeQuery;
 
 /// The most compares and operations of a transaction that counts as bounded.
 const BOUNDED_OPS_MAX: usize = 16;
@@ -34,4 +37,71 @@ fn is_bounded_txn(txn: &pb::TxnRequest) -> bool {
             .iter()
             .all(|compare| compare.range_end.is_empty())
         && txn.success.iter().chain(&txn.failure).all(has_one_key)
+}
+
+/// The reads for a command's reply, in all branches; none if they are few single keys.
+pub(crate) fn reply_reads(command: &Command) -> Vec<RangeQuery> {
+    let mut reads = Vec::new();
+    match command {
+        Command::DeleteRange(delete) if delete.prev_kv && !delete.range_end.is_empty() => {
+            reads.push(query(&delete.key, &delete.range_end));
+        }
+        Command::Txn(txn) if !is_bounded_txn(txn) => add_reply_reads(txn, &mut reads),
+        _ => {}
+    }
+    reads
+}
+
+fn add_reply_reads(txn: &pb::TxnRequest, reads: &mut Vec<RangeQuery>) {
+    for op in txn.success.iter().chain(&txn.failure) {
+        match &op.request {
+            Some(Request::RequestRange(range)) => reads.push(range.into()),
+            Some(Request::RequestPut(put)) if put.prev_kv => {
+                reads.push(query(&put.key, &Bytes::new()))
+            }
+            Some(Request::RequestDeleteRange(delete)) if delete.prev_kv => {
+                reads.push(query(&delete.key, &delete.range_end));
+            }
+            Some(Request::RequestTxn(txn)) => add_reply_reads(txn, reads),
+            _ => {}
+        }
+    }
+}
+
+fn query(key: &Bytes, range_end: &Bytes) -> RangeQuery {
+    RangeQuery {
+        key: key.clone(),
+        range_end: range_end.clone(),
+        ..RangeQuery::default()
+    }
+}
+
+/// Removes the large reads from a command whose reply nobody waits for: at other members, and in a replay. It changes
+/// the state, or fails, as it would have.
+pub(super) fn without_reply(state: &State, caller: &Caller, mut command: Command) -> Command {
+    // Previous pairs need the permission to read.
+    if state.store.are_brief(&reply_reads(&command))
+        || permit::check(state, caller, &command).is_err()
+    {
+        return command;
+    }
+    match &mut command {
+        Command::DeleteRange(delete) => delete.prev_kv = false,
+        Command::Txn(txn) => remove_reply_reads(txn),
+        _ => {}
+    }
+    command
+}
+
+fn remove_reply_reads(txn: &mut pb::TxnRequest) {
+    for op in txn.success.iter_mut().chain(&mut txn.failure) {
+        match &mut op.request {
+            // Its revision can still fail the transaction.
+            Some(Request::RequestRange(range)) => range.count_only = true,
+            Some(Request::RequestPut(put)) => put.prev_kv = false,
+            Some(Request::RequestDeleteRange(delete)) => delete.prev_kv = false,
+            Some(Request::RequestTxn(txn)) => remove_reply_reads(txn),
+            None => {}
+        }
+    }
 }

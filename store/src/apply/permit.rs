@@ -8,7 +8,7 @@ use crate::auth::{Caller, Error};
 use crate::command::Command;
 
 /// Checks that the caller may run the command. Internal commands between members are not checked.
-pub(super) fn check(state: &State, caller: &Caller, command: &Command) -> Result<(), Error> {
+pub(crate) fn check(state: &State, caller: &Caller, command: &Command) -> Result<(), Error> {
     if !state.auth.is_enabled() {
         return Ok(());
     }

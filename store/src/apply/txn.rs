@@ -14,6 +14,10 @@ use proto::mvccpb::KeyValue;
 use super::{Effects, EntryContext, Error, State, header, kv};
 use crate::mvcc::{self, RangeQuery, Store, WriteTxn};
 
+/// The keys and bytes that a compare holds in memory at a time.
+const COMPARE_STEP_KEYS: usize = 1_000;
+const COMPARE_STEP_BYTES: usize = 1 << 20;
+
 /// Whether no branch writes. Nested transactions count as writing, as in etcd.
 pub fn is_readonly(txn: &pb::TxnRequest) -> bool {
     all_ops(txn, |op| {
@@ -171,7 +175,7 @@ fn response(response: Response) -> pb::ResponseOp {
     }
 }
 
-fn range_response(result: mvcc::RangeResult, revision: i64) -> pb::RangeResponse {
+pub(crate) fn range_response(result: mvcc::RangeResult, revision: i64) -> pb::RangeResponse {
     pb::RangeResponse {
         header: header(revision),
         kvs: result.kvs,
@@ -180,22 +184,49 @@ fn range_response(result: mvcc::RangeResult, revision: i64) -> pb::RangeResponse
     }
 }
 
-/// Whether a compare holds forevery key it names. A key that does not exist compares as zeros,
-/// except that no value can be compared with one that is missing.
 fn holds(store: &Store, compare: &pb::Compare) -> Result<bool, Error> {
+    let mut query = compared(compare);
+    loop {
+        if let Some(holds) = compare_step(store, compare, &mut query)? {
+            return Ok(holds);
+        }
+    }
+}
+
+/// The keys that a compare reads.
+pub(crate) fn compared(compare: &pb::Compare) -> RangeQuery {
     let target = CompareTarget::try_from(compare.target);
-    let query = RangeQuery {
+    RangeQuery {
         key: compare.key.clone(),
         range_end: compare.range_end.clone(),
         // The index suffices unless values or leases are compared.
         keys_only: !matches!(target, Ok(CompareTarget::Value | CompareTarget::Lease)),
         ..Default::default()
-    };
-    let kvs = store.range(&query)?.kvs;
-    if kvs.is_empty() {
-        return Ok(target != Ok(CompareTarget::Value) && holds_for(compare, &KeyValue::default()));
     }
-    Ok(kvs.iter().all(|kv| holds_for(compare, kv)))
+}
+
+/// Compares the first keys of `rest` and advances it. Returns, once that is known, whether the compare holds for every
+/// key. A key that does not exist compares as zeros, except that no value can be compared with one that is missing.
+pub(crate) fn compare_step(
+    store: &Store,
+    compare: &pb::Compare,
+    rest: &mut RangeQuery,
+) -> Result<Option<bool>, mvcc::Error> {
+    let slice = store.range_slice(rest, COMPARE_STEP_KEYS, COMPARE_STEP_BYTES)?;
+    if slice.kvs.is_empty() {
+        let is_of_value = compare.target == CompareTarget::Value as i32;
+        return Ok(Some(
+            !is_of_value && holds_for(compare, &KeyValue::default()),
+        ));
+    }
+    let holds = slice.kvs.iter().all(|kv| holds_for(compare, kv));
+    match slice.next {
+        Some(next) if holds => {
+            rest.key = next;
+            Ok(None)
+        }
+        _ => Ok(Some(holds)),
+    }
 }
 
 fn holds_for(compare: &pb::Compare, kv: &KeyValue) -> bool {

@@ -85,6 +85,7 @@ impl Store {
         };
         // Growing would copy them, and touch twice the pages.
         let capacity = match query.fetch_limit() {
+            _ if query.count_only => 0,
             0 => count as usize,
             fetch => fetch.min(count as usize),
         };
@@ -120,23 +121,30 @@ impl LongRange {
         let mut versions = Vec::new();
         let mut seen = 0;
         let mut next = None;
-        store.visit_hits(from, end, self.main, |hit| {
-            let is_full = fetch > 0 && self.kvs.len() + versions.len() >= fetch;
-            if is_full && self.is_counted {
-                return ControlFlow::Break(());
-            }
-            if seen >= SELECT_KEYS {
-                next = Some(Bytes::copy_from_slice(hit.key));
-                return ControlFlow::Break(());
-            }
-            seen += 1;
-            let is_wanted = !is_full && !self.query.count_only;
-            if is_wanted && passes_filters(&self.query, hit.version) {
-                keys.extend_from_slice(hit.key);
-                versions.push((hit.key.len(), *hit.version));
-            }
-            ControlFlow::Continue(())
-        });
+        let mut visited = 0;
+        store
+            .tree
+            .visit(from, end, store.skip_at(self.main), |entry| {
+                let is_full = fetch > 0 && self.kvs.len() + versions.len() >= fetch;
+                if (is_full || self.query.count_only) && self.is_counted {
+                    return ControlFlow::Break(());
+                }
+                if visited >= SELECT_KEYS {
+                    next = Some(Bytes::copy_from_slice(entry.key));
+                    return ControlFlow::Break(());
+                }
+                visited += 1;
+                let Some(version) = entry.versions.at(self.main) else {
+                    return ControlFlow::Continue(());
+                };
+                seen += 1;
+                let is_wanted = !is_full && !self.query.count_only;
+                if is_wanted && passes_filters(&self.query, version) {
+                    keys.extend_from_slice(entry.key);
+                    versions.push((entry.key.len(), *version));
+                }
+                ControlFlow::Continue(())
+            });
         if !self.is_counted {
             self.count += seen as i64;
         }
@@ -149,6 +157,11 @@ impl LongRange {
         let is_done = next.is_none();
         self.next = next.unwrap_or_default();
         Ok(is_done)
+    }
+
+    /// The number of pairs that are selected.
+    pub(crate) fn pairs(&self) -> usize {
+        self.kvs.len()
     }
 
     /// Sorts the selected keys into response order. Needs no lock.
@@ -243,10 +256,17 @@ impl LongRange {
             sort_values(&mut self.kvs, query.sort_order == SortOrder::Descend);
             if let (true, Ok(limit)) = (self.more, usize::try_from(query.limit)) {
                 self.kvs.truncate(limit);
+                self.kvs.shrink_to_fit();
             }
             if query.keys_only {
                 self.kvs.iter_mut().for_each(|kv| kv.value = Bytes::new());
             }
+        }
+        if self.more && query.fetch_limit() == 0 {
+            // A few keys would keep the buffers of all others alive.
+            self.kvs
+                .iter_mut()
+                .for_each(|kv| kv.key = Bytes::copy_from_slice(&kv.key));
         }
         let result = RangeResult {
             kvs: self.kvs,

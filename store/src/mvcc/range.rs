@@ -174,13 +174,23 @@ impl Store {
 
     /// Reads a range, except for values that are only in the WAL.
     pub fn range_most(&self, query: &RangeQuery) -> Result<(RangeResult, Unread), Error> {
+        let read = self.range_within(query, usize::MAX)?;
+        Ok(read.expect("no read exceeds the address space"))
+    }
+
+    /// As [`Store::range_most`]; `None` if that would load several values of more than `bytes_max` together.
+    pub(crate) fn range_within(
+        &self,
+        query: &RangeQuery,
+        bytes_max: usize,
+    ) -> Result<Option<(RangeResult, Unread)>, Error> {
         let main = self.readable(query.revision)?;
         if query.count_only {
             let result = RangeResult {
                 count: self.count_at(&query.key, &query.range_end, main),
                 ..RangeResult::default()
             };
-            return Ok((result, Unread::default()));
+            return Ok(Some((result, Unread::default())));
         }
         let fetch = query.fetch_limit();
         let (mut hits, count) = self.select(query, main, fetch);
@@ -193,6 +203,10 @@ impl Store {
         if more && !by_value {
             hits.truncate(limit);
         }
+        let sizes = hits.iter().map(|hit| hit.version.value_len());
+        if hits.len() > 1 && (by_value || !query.keys_only) && sizes.sum::<usize>() > bytes_max {
+            return Ok(None);
+        }
         let (mut kvs, unread) = match (by_value, query.keys_only) {
             (true, _) => (self.load_all(&hits)?, Unread::default()),
             (false, true) => (hits.iter().map(without_record).collect(), Unread::default()),
@@ -202,12 +216,13 @@ impl Store {
             sort_values(&mut kvs, descending);
             if more {
                 kvs.truncate(limit);
+                kvs.shrink_to_fit();
             }
             if query.keys_only {
                 kvs.iter_mut().for_each(|kv| kv.value = Bytes::new());
             }
         }
-        Ok((RangeResult { kvs, count, more }, unread))
+        Ok(Some((RangeResult { kvs, count, more }, unread)))
     }
 
     /// Number of keys of the range at `revision`; O(log n) at the newest.
@@ -306,6 +321,15 @@ impl Store {
         })
     }
 
+    /// The subtrees that a read at `main` can skip.
+    pub(super) fn skip_at(&self, main: i64) -> Skip {
+        if main == self.current {
+            Skip::Dead
+        } else {
+            Skip::Nothing
+        }
+    }
+
     pub(super) fn visit_hits<'a>(
         &'a self,
         from: &[u8],
@@ -313,11 +337,7 @@ impl Store {
         main: i64,
         mut visit: impl FnMut(Hit<'a>) -> ControlFlow<()>,
     ) {
-        let skip = if main == self.current {
-            Skip::Dead
-        } else {
-            Skip::Nothing
-        };
+        let skip = self.skip_at(main);
         self.tree
             .visit(from, end, skip, |entry| match entry.versions.at(main) {
                 Some(version) => visit(Hit {

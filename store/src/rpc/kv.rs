@@ -6,25 +6,27 @@ use std::time::Instant;
 use bytes::Bytes;
 use prost::Message as _;
 use proto::etcdserverpb as pb;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::credentials::Credentials;
-use super::long::Long;
 use super::memory_budget::MemoryPermit;
 use super::range::{self, RangeRead};
-use super::{Member, check, mismatched};
-use crate::apply::{Reply, execute_readonly, is_readonly, is_serializable, permit};
+use super::{Member, check, long, mismatched, read_txn};
+use crate::apply::{Reply, cost, execute_readonly, is_readonly, is_serializable, permit};
 use crate::auth::Caller;
 use crate::command::Command;
 use crate::mvcc::RangeQuery;
+use crate::threads::run_on;
 
 /// Pairs in the first message of a range stream; later ones are adjusted to their size.
 const STREAM_FIRST_PAIRS: i64 = 10;
 /// Messages of a range stream that may wait for the client. One is being built meanwhile.
 const STREAM_MESSAGES_MAX: usize = 1;
+/// Bytes in a message of a range stream, when large values follow small ones.
+const STREAM_BYTES_MAX: usize = 16 << 20;
 
 /// The header with the compressions that a client accepts.
 const ACCEPT_ENCODING: &str = "grpc-accept-encoding";
@@ -57,21 +59,7 @@ impl pb::kv_server::Kv for Service {
         let requests = &self.0.metrics.requests;
         requests.observe("Range", outcome.is_ok(), began);
         let (response, held) = outcome?;
-        let Some(held) = held else {
-            return Ok(Response::new(response));
-        };
-        // tonic needs the whole message to compress it.
-        let long = match is_compressed {
-            true => Err(response),
-            false => Long::new(response),
-        };
-        let mut streamed = Response::new(pb::RangeResponse::default());
-        match long {
-            Ok(long) => drop(streamed.extensions_mut().insert(long)),
-            Err(response) => *streamed.get_mut() = response,
-        }
-        streamed.extensions_mut().insert(held);
-        Ok(streamed)
+        Ok(long::respond(response, held, is_compressed))
     }
 
     type RangeStreamStream = ReceiverStream<Result<pb::RangeStreamResponse, Status>>;
@@ -121,13 +109,16 @@ impl pb::kv_server::Kv for Service {
         request: Request<pb::DeleteRangeRequest>,
     ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
         let by = self.0.credentials(&request);
+        let is_compressed = request.metadata().contains_key(ACCEPT_ENCODING);
         let request = request.into_inner();
         self.0.reject_on_learner()?;
         check::delete_range(&request)?;
-        match self.0.propose(&by, Command::DeleteRange(request)).await? {
+        let command = Command::DeleteRange(request);
+        let held = self.0.reserve_reply(&by, &command).await?;
+        match self.0.propose(&by, command).await? {
             Reply::DeleteRange(mut response) => {
                 response.header = self.0.complete(response.header);
-                Ok(Response::new(response))
+                Ok(long::respond(response, held, is_compressed))
             }
             other => mismatched(&other),
         }
@@ -138,23 +129,9 @@ impl pb::kv_server::Kv for Service {
         request: Request<pb::TxnRequest>,
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let by = self.0.credentials(&request);
-        let request = request.into_inner();
-        self.0.reject_on_learner()?;
-        check::txn(&request, self.0.limits.txn_ops_max)?;
-        if is_readonly(&request) {
-            let began = Instant::now();
-            let outcome = self.0.readonly_txn(&by, &request).await;
-            let requests = &self.0.metrics.requests;
-            requests.observe("ReadonlyTxn", outcome.is_ok(), began);
-            return Ok(Response::new(outcome?));
-        }
-        match self.0.propose(&by, Command::Txn(request)).await? {
-            Reply::Txn(mut response) => {
-                response.header = self.0.complete(response.header);
-                Ok(Response::new(response))
-            }
-            other => mismatched(&other),
-        }
+        let is_compressed = request.metadata().contains_key(ACCEPT_ENCODING);
+        let (response, held) = self.0.txn(by, request.into_inner()).await?;
+        Ok(long::respond(response, held, is_compressed))
     }
 
     async fn compact(
@@ -209,24 +186,85 @@ impl Member {
         Ok((response, held))
     }
 
+    pub(super) async fn txn(
+        self: &Arc<Self>,
+        by: Credentials,
+        request: pb::TxnRequest,
+    ) -> Result<(pb::TxnResponse, Option<MemoryPermit>), Status> {
+        self.reject_on_learner()?;
+        check::txn(&request, self.limits.txn_ops_max)?;
+        if is_readonly(&request) || self.is_large_nested_read(&request) {
+            let began = Instant::now();
+            let outcome = self.readonly_txn(&by, request).await;
+            self.metrics
+                .requests
+                .observe("ReadonlyTxn", outcome.is_ok(), began);
+            let (mut response, held) = outcome?;
+            let ranges = read_txn::ranges(&mut response).len();
+            self.metrics.mvcc.range.inc_by(ranges as u64);
+            response.header = self.complete(response.header);
+            return Ok((response, held));
+        }
+        let command = Command::Txn(request);
+        let held = self.reserve_reply(&by, &command).await?;
+        match self.propose(&by, command).await? {
+            Reply::Txn(mut response) => {
+                response.header = self.complete(response.header);
+                Ok((response, held))
+            }
+            other => mismatched(&other),
+        }
+    }
+
+    /// As in etcd, a nested transaction goes through the log. One that only reads, and would hold up the log, is served
+    /// as a linearizable read, unless the log would reject it.
+    fn is_large_nested_read(&self, request: &pb::TxnRequest) -> bool {
+        if !read_txn::only_reads(request) || request.encoded_len() > self.limits.request_bytes_max {
+            return false;
+        }
+        let state = self.state.read();
+        !state.alarms.is_raised(pb::AlarmType::Corrupt)
+            && !read_txn::is_brief(&state.store, request)
+    }
+
     async fn readonly_txn(
-        &self,
+        self: &Arc<Self>,
         by: &Credentials,
-        request: &pb::TxnRequest,
-    ) -> Result<pb::TxnResponse, Status> {
-        if !is_serializable(request) {
+        request: pb::TxnRequest,
+    ) -> Result<(pb::TxnResponse, Option<MemoryPermit>), Status> {
+        if !is_serializable(&request) {
             self.linearizable().await?;
         }
         let caller = self.caller(by).await?;
-        let mut response = {
+        {
             let state = self.state.read();
-            permit::txn(&state, &caller, request)?;
-            execute_readonly(&state, request)?
-        };
-        let ranges = response.responses.len() as u64;
-        self.metrics.mvcc.range.inc_by(ranges);
-        response.header = self.complete(response.header);
-        Ok(response)
+            if is_readonly(&request) && read_txn::is_brief(&state.store, &request) {
+                permit::txn(&state, &caller, &request)?;
+                return Ok((execute_readonly(&state, &request)?, None));
+            }
+        }
+        let member = self.clone();
+        let read =
+            async move { read_txn::read(&member.state, &caller, &request, &member.room).await };
+        spawn_scoped(Box::pin(read)).await
+    }
+
+    /// Takes the budget for the pairs that a write will return. Once it is proposed, it can neither wait nor be rejected.
+    async fn reserve_reply(
+        &self,
+        by: &Credentials,
+        command: &Command,
+    ) -> Result<Option<MemoryPermit>, Status> {
+        let reads = cost::reply_reads(command);
+        if reads.is_empty() || self.state.read().store.are_brief(&reads) {
+            return Ok(None);
+        }
+        // A caller must not learn the size of keys that it may not read. The log rejects its command.
+        let caller = self.caller(by).await?;
+        if permit::check(&self.state.read(), &caller, command).is_err() {
+            return Ok(None);
+        }
+        Box::pin(range::reserve(&self.state, &reads, &self.room)).await
     }
 }
 
@@ -235,13 +273,7 @@ impl Member {
 async fn spawn_scoped<T: Send + 'static>(
     work: impl Future<Output = Result<T, Status>> + Send + 'static,
 ) -> Result<T, Status> {
-    let mut task = JoinSet::new();
-    task.spawn(work);
-    match task.join_next().await {
-        Some(Ok(outcome)) => outcome,
-        Some(Err(error)) => Err(Status::internal(error.to_string())),
-        None => Err(Status::cancelled("request task is not running")),
-    }
+    run_on(&Handle::current(), work).await
 }
 
 /// Sends a range in pieces, all read at one revision. Only the last message has a header, the
@@ -289,7 +321,7 @@ async fn stream_range(
         let pairs = usize::try_from(query.limit).unwrap_or(usize::MAX);
         let state = member.state.read();
         state.auth.is_current(caller)?;
-        let slice = state.store.range_slice(&query, pairs, usize::MAX)?;
+        let slice = state.store.range_slice(&query, pairs, STREAM_BYTES_MAX)?;
         (kvs, more) = (slice.kvs, slice.next.is_some());
     }
 }

@@ -82,10 +82,11 @@ impl pb::lease_server::Lease for Service {
         let by = self.0.credentials(&request);
         let caller = self.0.require_user(&by).await?;
         let leases = self.0.leases.by_expiry();
-        {
-            let state = self.0.state.read();
-            let mut ids = leases.iter();
-            ids.try_for_each(|id| permit::may_read_keys(&state, &caller, *id))?;
+        if self.0.tokens.is_enabled() {
+            for id in &leases {
+                permit::may_read_keys(&self.0.state.read(), &caller, *id)?;
+                tokio::task::consume_budget().await;
+            }
         }
         let leases = leases
             .into_iter()

@@ -23,9 +23,8 @@ impl Member {
         }
         let requested = std::mem::take(ids);
         let caller = self.require_user(by).await?;
-        let state = self.state.read();
         for id in requested {
-            permit::may_write_keys(&state, &caller, id)?;
+            permit::may_write_keys(&self.state.read(), &caller, id)?;
             ids.push(id);
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Memory budget for large Range responses.
+//! Memory budget for large responses.
 //!
 //! Any client may request the whole keyspace a hundred times at once and read the responses slowly. So the memory held
 //! by large responses is bounded: a request over budget waits in FIFO order and is rejected after a timeout.
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-use super::status;
+use super::{memory_limit, status};
 
 /// Responses up to this size are not counted, so small requests never wait.
 const FREE: usize = 1 << 20;
@@ -22,6 +22,8 @@ pub struct MemoryBudget {
     free: Arc<Semaphore>,
     /// Total number of permits.
     all: u32,
+    /// The bytes that the whole process may use.
+    limit: u64,
     timeout: Duration,
 }
 
@@ -39,24 +41,26 @@ impl MemoryBudget {
         Self {
             free: Arc::new(Semaphore::new(all as usize)),
             all,
+            limit: u64::MAX,
             timeout,
         }
     }
 
-    /// A quarter of this machine's memory.
+    /// A quarter of this machine's memory, or of the limit of this process's cgroup if that is lower.
     pub fn of_machine(timeout: Duration) -> Self {
-        let machine = rustix::system::sysinfo();
-        // The integer widths depend on the platform.
-        #[allow(clippy::useless_conversion, clippy::unnecessary_cast)]
-        let memory = machine.totalram as u64 * u64::from(machine.mem_unit);
-        Self::new(memory / 4, timeout)
+        let limit = memory_limit::of_process();
+        Self {
+            limit,
+            ..Self::new(limit / 4, timeout)
+        }
     }
 
     /// Acquires budget for a response with this many bytes of keys and values. A small one needs none, and one above
     /// the whole budget takes all of it.
     ///
     /// # Errors
-    /// `etcdserver: too many requests` if the budget is not available in time.
+    /// `etcdserver: too many requests` if the budget is not available in time; another error if the response would take
+    /// the process beyond its memory limit.
     pub(super) async fn take(&self, bytes: usize) -> Result<Option<MemoryPermit>, Status> {
         if bytes <= FREE {
             return Ok(None);
@@ -64,12 +68,30 @@ impl MemoryBudget {
         // The bytes briefly exist twice: as read, and as encoded.
         let units = u32::try_from(2 * bytes as u64 / UNIT).unwrap_or(u32::MAX);
         let taking = self.free.clone().acquire_many_owned(units.min(self.all));
-        match tokio::time::timeout(self.timeout, taking).await {
-            Ok(Ok(permit)) => Ok(Some(MemoryPermit {
-                _permit: Arc::new(permit),
-            })),
-            _ => Err(status::too_many_requests()),
+        let Ok(Ok(permit)) = tokio::time::timeout(self.timeout, taking).await else {
+            return Err(status::too_many_requests());
+        };
+        if units > self.all {
+            self.check_fits(bytes as u64)?;
         }
+        Ok(Some(MemoryPermit {
+            _permit: Arc::new(permit),
+        }))
+    }
+
+    /// Rejects a response for which the kernel would kill the member.
+    fn check_fits(&self, bytes: u64) -> Result<(), Status> {
+        let free = self.limit.saturating_sub(memory_limit::used());
+        // The allocator rounds sizes up, by a quarter at most.
+        let needed = bytes + bytes / 4;
+        if needed <= free {
+            return Ok(());
+        }
+        Err(Status::resource_exhausted(format!(
+            "etcdserver: the response needs {} MiB of memory, but the member has {} MiB left; request fewer keys at a time",
+            needed >> 20,
+            free >> 20
+        )))
     }
 }
 

@@ -179,10 +179,8 @@ impl Member {
     ) -> Result<(Option<KeyValue>, i64), Status> {
         self.linearizable().await?;
         let caller = self.caller(by).await?;
-        let state = self.state.read();
-        state.auth.may_read(&caller, &query.key, &query.range_end)?;
-        let kv = state.store.range(&query)?.kvs.pop();
-        Ok((kv, state.store.revision()))
+        let mut read = super::range::read(&self.state, &caller, &query, &self.room).await?;
+        Ok((read.result.kvs.pop(), read.revision))
     }
 
     /// Waits until all keys with this prefix that were created up to `revision` are gone.

@@ -51,8 +51,44 @@ async fn incremental_encoding_matches_plain_encoding() {
         assert!(data[5..] == message, "{pairs} of {value_bytes} bytes");
         assert_eq!(trailers["grpc-status"], "0");
         assert!(body.frame().await.is_none());
-        // The header, the last partial piece, and the full pieces between.
+        // The header, and the full pieces after it.
         let full = pairs * value_bytes / PIECE_BYTES;
-        assert!(frames >= 2 + full.min(pairs), "{frames} pieces");
+        assert!(frames > full.min(pairs), "{frames} pieces");
     }
+}
+
+#[test]
+fn the_parts_of_a_nested_transaction_match_its_plain_encoding() {
+    let range = range_response(3_000, 200);
+    let txn = |ops: Vec<Op>| TxnResponse {
+        header: range.header,
+        succeeded: true,
+        responses: ops
+            .into_iter()
+            .map(|op| proto::etcdserverpb::ResponseOp { response: Some(op) })
+            .collect(),
+    };
+    let delete = DeleteRangeResponse {
+        header: range.header,
+        deleted: 3_000,
+        prev_kvs: range.kvs.clone(),
+    };
+    let inner = txn(vec![
+        Op::ResponseRange(RangeResponse::default()),
+        Op::ResponseDeleteRange(delete),
+    ]);
+    let outer = txn(vec![
+        Op::ResponsePut(Default::default()),
+        Op::ResponseTxn(inner),
+        Op::ResponseRange(range.clone()),
+    ]);
+    let mut parts = Vec::new();
+    outer.clone().split(&mut parts);
+    assert!(
+        parts
+            .into_iter()
+            .flatten()
+            .flatten()
+            .eq(outer.encode_to_vec())
+    );
 }

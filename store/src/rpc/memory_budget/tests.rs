@@ -24,3 +24,11 @@ async fn large_responses_queue_and_time_out() {
     drop(whole);
     assert!(budget.take(2 * MIB).await.is_ok());
 }
+
+#[tokio::test]
+async fn a_response_beyond_the_memory_limit_is_rejected() {
+    let budget = MemoryBudget::of_machine(Duration::ZERO);
+    let rejected = budget.take(budget.limit as usize).await.unwrap_err();
+    assert!(rejected.message().contains("request fewer keys"));
+    assert!(budget.take(2 * MIB).await.is_ok());
+}

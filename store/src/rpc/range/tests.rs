@@ -12,7 +12,7 @@ use crate::apply::Meta;
 use crate::backend::MemoryBackend;
 use crate::mvcc::{LogRef, Options, PutOptions, Store, ValueCursor, ValueSource};
 
-fn put(store: &mut Store, key: String, value: String) {
+pub(in crate::rpc) fn put(store: &mut Store, key: String, value: String) {
     let mut txn = store.begin();
     txn.put(key.into(), value.into(), 0, PutOptions::default())
         .unwrap();
@@ -21,7 +21,7 @@ fn put(store: &mut Store, key: String, value: String) {
 
 /// Keys in an order unlike that of their revisions; some are written again, some deleted, and
 /// three quarters lie in a checkpoint.
-fn filled(keys: usize) -> Shared {
+pub(in crate::rpc) fn filled(keys: usize) -> Shared {
     let store = Store::open(Arc::new(MemoryBackend::new()), Options::default()).unwrap();
     let state = Meta::default().restore(store).unwrap();
     let shared = Arc::new(RwLock::new(state));
@@ -47,7 +47,7 @@ fn filled(keys: usize) -> Shared {
     shared
 }
 
-fn new_budget() -> MemoryBudget {
+pub(in crate::rpc) fn new_budget() -> MemoryBudget {
     MemoryBudget::new(u64::MAX, Duration::ZERO)
 }
 
@@ -203,6 +203,7 @@ fn writers_run_between_the_steps() {
             }
         });
         let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_time()
             .build()
             .unwrap();
         let before = writes.load(Ordering::Relaxed);
