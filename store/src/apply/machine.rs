@@ -375,6 +375,10 @@ pub fn execute(state: &mut State, entry: &Committed, effects: &mut Effects) -> O
     }
     let (_, caller, command) = Command::decode_by(&entry.data)
         .unwrap_or_else(|error| panic!("log entry {}: {error}", entry.index));
+    let command = match entry.waiter {
+        Some(_) => command,
+        None => super::cost::without_reply(state, &caller, command),
+    };
     let context = EntryContext {
         index: entry.index,
         term: entry.term,
