@@ -23,6 +23,7 @@ pub mod version;
 pub mod config;
 pub mod logging;
 pub mod metrics;
+mod slow;
 pub mod spans;
 
 // Storage.

@@ -28,7 +28,6 @@ mod placement;
 mod read_ahead;
 mod receive_budget;
 mod reject;
-mod slow;
 mod sniff;
 mod socket;
 

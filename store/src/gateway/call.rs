@@ -17,6 +17,7 @@ use tower::Service as _;
 
 use super::requests::Requests;
 use super::{error, json};
+use crate::slow::{Origin, Slow};
 
 /// The size of a gRPC message prefix: compression flag and length.
 const HEAD_BYTES: usize = 5;
@@ -36,6 +37,7 @@ pub(super) async fn execute(
     let (parts, body) = request.into_parts();
     let deadline = timeout(&parts.headers)?.and_then(|after| Instant::now().checked_add(after));
     let requests = Requests::new(body, bytes_max);
+    let mut sent = Bytes::new();
     let body = if call.is_client_streaming() {
         messages(call.clone(), requests)
     } else {
@@ -43,7 +45,8 @@ pub(super) async fn execute(
             Some(value) => json::decode(call.input(), &value)?,
             None => Bytes::new(),
         };
-        Body::from(framed(&message))
+        sent = framed(&message);
+        Body::from(sent.clone())
     };
     let mut inner = Request::post(format!(
         "/{}/{}",
@@ -56,12 +59,18 @@ pub(super) async fn execute(
     let inner = inner
         .body(body)
         .map_err(|why| Status::internal(why.to_string()))?;
+    let origin = parts
+        .extensions
+        .get::<Origin>()
+        .filter(|_| !call.is_server_streaming());
+    let slow = origin.map(|origin| Slow::new(inner.uri().clone(), *origin));
+    let slow = slow.inspect(move |slow| slow.head.received(&sent));
     let reply = async {
         let replied = grpc.call(inner).await;
         let replied = replied.unwrap_or_else(|never: Infallible| match never {});
         match call.is_server_streaming() {
             true => stream_of(call, replied, deadline).await,
-            false => single(call, replied).await,
+            false => single(call, replied, slow).await,
         }
     };
     by(deadline, reply).await
@@ -151,6 +160,7 @@ fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
 async fn single(
     call: &MethodDescriptor,
     replied: Response<Body>,
+    mut slow: Option<Slow>,
 ) -> Result<Response<Body>, Status> {
     failed(replied.headers())?;
     let collected = replied.into_body().collect().await;
@@ -159,6 +169,9 @@ async fn single(
         failed(trailers)?;
     }
     let mut message = collected.to_bytes();
+    if let Some(slow) = &mut slow {
+        slow.sent = message.len();
+    }
     message.advance(HEAD_BYTES.min(message.len()));
     let text = json::encode(call.output(), message)?;
     Ok(ok(Body::from(text)))

@@ -9,7 +9,6 @@ use super::messages::Messages;
 use super::read_ahead::{Buffered, ReadAhead};
 use super::receive_budget::ReceiveBudget;
 use super::reject;
-use super::slow::Slow;
 use super::sniff::{Protocol, SNIFF_TIMEOUT, protocol};
 use super::socket::Socket;
 use super::{
@@ -22,11 +21,11 @@ use crate::inline_executor::InlineExecutor;
 use crate::metrics::Grpc;
 use crate::peer;
 use crate::rpc::{CommonName, MemoryPermit};
+use crate::slow::{Origin, Slow};
 use authority::Lenient;
 use axum::body::Body;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Request, Response};
-use http_body::Body as _;
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
@@ -134,15 +133,20 @@ impl Frontend {
         if let Some(name) = common_name {
             request.extensions_mut().insert(name);
         }
+        let origin = Origin {
+            remote,
+            warn_after: self.options.warn_after,
+        };
         match traffic {
             Traffic::Both | Traffic::Grpc if reject::is_grpc(&request) => {
-                self.handle_grpc(request, remote).await
+                self.handle_grpc(request, origin).await
             }
             Traffic::Grpc => plain(reject::no_grpc(request.headers())),
             Traffic::Both if reject::looks_like_grpc(&request) => {
                 plain(reject::no_grpc(request.headers()))
             }
             Traffic::Both | Traffic::Http => {
+                request.extensions_mut().insert(origin);
                 // A gateway stream may be long-lived.
                 let response = call(&self.services.http, request.map(Body::new)).await;
                 plain(response).map(|body| body.until(Some(self.stop.clone())))
@@ -162,7 +166,7 @@ impl Frontend {
     async fn handle_grpc(
         &self,
         mut request: Request<RequestBody>,
-        remote: Option<SocketAddr>,
+        origin: Origin,
     ) -> Response<Measured> {
         let kind = reject::echoed(request.headers());
         if let Some(response) = reject::rejected(&request) {
@@ -179,10 +183,8 @@ impl Frontend {
             let version = version.map_or(&[][..], HeaderValue::as_bytes);
             metrics.requests.count(version, !is_unary);
         }
-        let slow = is_unary.then(|| {
-            let size = request.body().size_hint().exact();
-            Slow::new(uri.clone(), remote, size, self.options.warn_after)
-        });
+        let slow = is_unary.then(|| Slow::new(uri.clone(), origin));
+        let head = slow.as_ref().map(|slow| slow.head.clone());
         let span = self.services.spans.as_ref().filter(|_| started.is_some());
         let span = span.map(|spans| spans.begin(uri.path(), request.headers()));
         let mut meter = started
@@ -191,8 +193,9 @@ impl Frontend {
         let received = metrics.network.grpc_received_bytes.clone();
         let max = self.options.max_receive_bytes;
         let share = self.arriving.share();
-        let request =
-            request.map(|body| Body::new(Messages::new(body, max, share, received, started)));
+        let request = request.map(|body| {
+            Body::new(Messages::new(body, max, share, received, started).keeping(head))
+        });
         let mut response = call(&self.grpc, request).await;
         if let Some(meter) = &mut meter
             && let Some(code) = outcome(response.headers())

@@ -4,11 +4,11 @@
 //! trailers means that the client disconnected.
 
 use super::messages::Scan;
-use super::slow::Slow;
 use super::stopped;
 use crate::metrics::{Call, Code};
 use crate::poll_gate::PollGate;
 use crate::rpc::MemoryPermit;
+use crate::slow::Slow;
 use crate::spans;
 use axum::body::Body as AxumBody;
 use bytes::Bytes;
@@ -70,9 +70,7 @@ impl Meter {
             if let Some(mut span) = self.span.take() {
                 span.ended(code.number());
             }
-            if let Some(slow) = self.slow.take() {
-                slow.log_if_slow();
-            }
+            drop(self.slow.take());
         }
     }
 

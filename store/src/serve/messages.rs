@@ -13,6 +13,7 @@
 use super::receive_budget::Share;
 use crate::metrics::Call;
 use crate::rpc::status;
+use crate::slow::Head;
 use bytes::{Buf as _, Bytes};
 use http_body::{Body, Frame, SizeHint};
 use prometheus::IntCounter;
@@ -31,6 +32,7 @@ pub(super) struct Messages<B> {
     share: Share,
     bytes: IntCounter,
     call: Option<Arc<Call>>,
+    head: Option<Head>,
 }
 
 impl<B> Messages<B> {
@@ -48,7 +50,14 @@ impl<B> Messages<B> {
             share,
             bytes,
             call,
+            head: None,
         }
+    }
+
+    /// Keeps the start of the body, for the warning about a slow request.
+    pub(super) fn keeping(mut self, head: Option<Head>) -> Self {
+        self.head = head;
+        self
     }
 }
 
@@ -72,6 +81,9 @@ where
         };
         if let Some(data) = frame.data_ref() {
             this.bytes.inc_by(data.len() as u64);
+            if let Some(head) = &this.head {
+                head.received(data);
+            }
             match this.scan.feed(data) {
                 Ok(messages) => {
                     if let Some(call) = &this.call {
