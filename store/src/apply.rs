@@ -16,6 +16,7 @@ mod metrics;
 pub mod permit;
 mod retry;
 mod stats;
+mod suspect;
 mod txn;
 mod values;
 mod version;

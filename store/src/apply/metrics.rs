@@ -4,11 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use prometheus::local::LocalHistogram;
 
-use super::{ApplyStats, CommandKind};
+use super::{ApplyStats, CommandKind, suspect};
 use crate::clock;
 use crate::metrics::Metrics;
+use crate::raft::Committed;
 
 /// Records the apply loop's metrics and logs slow requests.
 pub(super) struct ApplyMetrics {
@@ -17,6 +19,8 @@ pub(super) struct ApplyMetrics {
     warn_after: Duration,
     /// Apply durations by command kind.
     durations: HashMap<CommandKind, LocalHistogram>,
+    /// The commands of the batch that is being applied.
+    commands: Vec<Bytes>,
 }
 
 impl ApplyMetrics {
@@ -25,11 +29,20 @@ impl ApplyMetrics {
             metrics,
             warn_after,
             durations: HashMap::new(),
+            commands: Vec::new(),
         }
+    }
+
+    /// Keeps a batch's commands until it is recorded, and returns the time at which it begins.
+    pub(super) fn begin(&mut self, batch: &[Committed]) -> Instant {
+        self.commands
+            .extend(batch.iter().map(|entry| entry.data.clone()));
+        Instant::now()
     }
 
     /// Records a batch. Its commands are applied together, so they share its duration.
     pub(super) fn record(&mut self, stats: &ApplyStats, took: Duration) {
+        let commands = self.commands.drain(..);
         let mvcc = &self.metrics.mvcc;
         mvcc.range.inc_by(stats.ranges);
         mvcc.put.inc_by(stats.puts);
@@ -57,6 +70,7 @@ impl ApplyMetrics {
                 took = ?took,
                 "expected-duration" = ?self.warn_after,
                 commands = count,
+                request = suspect::describe(commands.as_slice()),
                 "apply request took too long"
             );
         }

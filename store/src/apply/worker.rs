@@ -182,7 +182,7 @@ impl Run {
 
     fn apply_batch(&mut self, batch: Vec<Committed>) {
         self.archive(&batch);
-        let started = Instant::now();
+        let started = self.metrics_recorder.begin(&batch);
         let applied = self.worker.machine.apply(batch);
         self.finish_batch(applied, started);
     }

@@ -3,7 +3,7 @@
 //! The producers write the WAL and carry log entries, and votes and heartbeat responses wait for the WAL. So they neither
 //! wait for the state lock, nor apply a command whose cost grows with the store.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{COMMANDS_PER_HOLD_MAX, Run, TASKS_PER_TURN_MAX, Task};
 use crate::apply::cost;
@@ -40,7 +40,7 @@ impl Run {
             && batch.iter().all(|entry| cost::is_bounded(&entry.data))
             && let Some(state) = shared.try_write_for(LOCK_TIMEOUT)
         {
-            let started = Instant::now();
+            let started = self.metrics_recorder.begin(&batch);
             let applied = self.worker.machine.apply_locked(state, batch);
             self.finish_batch(applied, started);
         } else {
