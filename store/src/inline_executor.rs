@@ -14,15 +14,19 @@
 //!
 //! Under load a subtask yields on its first self-wake, so that other tasks can queue more data for the same write.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
 /// The maximum number of subtask polls before yielding to the runtime.
-const POLLS_MAX: usize = 64;
+const POLLS_MAX: usize = 256;
+/// A turn also ends after about this long. The clock is read once in [`POLLS_PER_CHECK`] polls, so not in a short turn.
+const TURN_MAX: Duration = Duration::from_millis(1);
+const POLLS_PER_CHECK: usize = 8;
 
 type Subtask = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -40,15 +44,28 @@ struct State {
     /// Subtasks that have not been polled yet.
     new: Vec<Subtask>,
     /// Woken subtasks, in order and without duplicates.
-    ready: VecDeque<u64>,
+    ready: VecDeque<usize>,
+    /// For each slot, whether it is in `ready`.
+    is_ready: Vec<bool>,
     /// The subtask that is being polled.
-    polled: Option<u64>,
+    polled: Option<usize>,
     /// Whether a turn is in progress, which rechecks `new` and `ready` before it ends.
     is_turn: bool,
     /// Wakes the task that runs the executor.
     task: Option<Waker>,
     /// Whether the executor has shut down.
     is_over: bool,
+}
+
+impl State {
+    /// Queues a subtask; false if it is queued already.
+    fn enqueue(&mut self, slot: usize) -> bool {
+        let is_new = !std::mem::replace(&mut self.is_ready[slot], true);
+        if is_new {
+            self.ready.push_back(slot);
+        }
+        is_new
+    }
 }
 
 impl Default for InlineExecutor {
@@ -72,8 +89,10 @@ impl InlineExecutor {
         self.spawn_subtask(Box::pin(first));
         Run {
             shared: self.0.clone(),
-            subtasks: HashMap::new(),
-            last: 0,
+            slots: Vec::new(),
+            free: Vec::new(),
+            yielded: Vec::new(),
+            turn: 0,
         }
     }
 
@@ -111,7 +130,7 @@ impl Shared {
 
 /// Waker of one subtask.
 struct SubtaskWaker {
-    subtask: u64,
+    slot: usize,
     shared: Arc<Shared>,
 }
 
@@ -122,26 +141,30 @@ impl Wake for SubtaskWaker {
 
     fn wake_by_ref(self: &Arc<Self>) {
         let mut state = self.shared.state.lock();
-        if !state.ready.contains(&self.subtask) {
-            state.ready.push_back(self.subtask);
+        if state.enqueue(self.slot) {
             self.shared.wake_task(state);
         }
     }
 }
 
-/// The subtasks that were woken while they were being polled in this turn.
-#[derive(Default)]
-struct SelfWoken {
-    once: Vec<u64>,
-    yielded: Vec<u64>,
+/// The place of a subtask. The next one inherits the waker, so a late wakeup costs it a poll.
+struct Slot {
+    subtask: Option<Subtask>,
+    waker: Waker,
+    /// The last turn in which it was woken while it was being polled.
+    self_woken_in: u64,
 }
 
 /// The one task; see [`InlineExecutor::run`].
 pub struct Run {
     shared: Arc<Shared>,
-    subtasks: HashMap<u64, (Subtask, Waker)>,
-    /// The ID of the newest subtask.
-    last: u64,
+    slots: Vec<Slot>,
+    /// The slots without a subtask.
+    free: Vec<usize>,
+    /// The subtasks that wait for the next turn.
+    yielded: Vec<usize>,
+    /// The number of the current turn, from 1.
+    turn: u64,
 }
 
 impl Future for Run {
@@ -149,62 +172,80 @@ impl Future for Run {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         self.shared.state.lock().is_turn = true;
-        let mut self_woken = SelfWoken::default();
-        for _ in 0..POLLS_MAX {
-            let Some(id) = self.next(&mut self_woken) else {
+        self.turn += 1;
+        let mut timed_from = None;
+        for polls in 1..=POLLS_MAX {
+            let Some(at) = self.next() else {
                 break;
             };
-            let Some((subtask, subtask_waker)) = self.subtasks.get_mut(&id) else {
-                continue;
-            };
-            if subtask
-                .as_mut()
-                .poll(&mut Context::from_waker(subtask_waker))
-                .is_ready()
+            let slot = &mut self.slots[at];
+            if let Some(subtask) = &mut slot.subtask
+                && subtask
+                    .as_mut()
+                    .poll(&mut Context::from_waker(&slot.waker))
+                    .is_ready()
             {
-                self.subtasks.remove(&id);
+                slot.subtask = None;
+                self.free.push(at);
+            }
+            if polls % POLLS_PER_CHECK == 0
+                && timed_from.get_or_insert_with(Instant::now).elapsed() > TURN_MAX
+            {
+                break;
             }
         }
-        self.end_turn(self_woken, context)
+        self.end_turn(context)
     }
 }
 
 impl Run {
     /// Returns the next subtask to poll; `None` ends the turn.
-    fn next(&mut self, self_woken: &mut SelfWoken) -> Option<u64> {
+    fn next(&mut self) -> Option<usize> {
         let mut state = self.shared.state.lock();
         if let Some(polled) = state.polled.take()
-            && let Some(at) = state.ready.iter().position(|subtask| *subtask == polled)
+            && state.is_ready[polled]
         {
-            if self_woken.once.contains(&polled) || (self.shared.is_busy)() {
+            let before = std::mem::replace(&mut self.slots[polled].self_woken_in, self.turn);
+            if (before == self.turn || (self.shared.is_busy)())
+                && let Some(at) = state.ready.iter().rposition(|slot| *slot == polled)
+            {
                 state.ready.remove(at);
-                self_woken.yielded.push(polled);
-            } else {
-                self_woken.once.push(polled);
+                state.is_ready[polled] = false;
+                self.yielded.push(polled);
             }
         }
         for subtask in std::mem::take(&mut state.new) {
-            self.last += 1;
-            let subtask_waker = Arc::new(SubtaskWaker {
-                subtask: self.last,
-                shared: self.shared.clone(),
-            });
-            self.subtasks
-                .insert(self.last, (subtask, subtask_waker.into()));
-            state.ready.push_back(self.last);
+            let slot = self.free.pop().unwrap_or(self.slots.len());
+            if slot == self.slots.len() {
+                let shared = self.shared.clone();
+                let waker = Arc::new(SubtaskWaker { slot, shared }).into();
+                self.slots.push(Slot {
+                    subtask: None,
+                    waker,
+                    self_woken_in: 0,
+                });
+                state.is_ready.push(false);
+            }
+            self.slots[slot].subtask = Some(subtask);
+            self.slots[slot].self_woken_in = 0;
+            state.enqueue(slot);
         }
-        state.polled = state.ready.pop_front();
-        state.polled
+        let next = state.ready.pop_front()?;
+        state.is_ready[next] = false;
+        state.polled = Some(next);
+        Some(next)
     }
 
     /// Ends a turn.
-    fn end_turn(&self, self_woken: SelfWoken, context: &Context<'_>) -> Poll<()> {
+    fn end_turn(&mut self, context: &Context<'_>) -> Poll<()> {
         let mut state = self.shared.state.lock();
         state.is_turn = false;
         state.polled = None;
-        state.ready.extend(self_woken.yielded);
+        for slot in self.yielded.drain(..) {
+            state.enqueue(slot);
+        }
         let is_idle = state.ready.is_empty() && state.new.is_empty();
-        if is_idle && self.subtasks.is_empty() {
+        if is_idle && self.free.len() == self.slots.len() {
             return Poll::Ready(());
         }
         if is_idle {

@@ -299,7 +299,10 @@ pub(super) async fn serve(
     let read_ahead = ReadAhead::default();
     let is_client_http2 = matches!(protocol, Protocol::Http2) && traffic != Traffic::Peer;
     let streams = is_client_http2.then(|| read_ahead.clone());
+    let requests = RequestExecutor::default();
+    let announced = requests.clone();
     let service = service_fn(move |request: Request<Incoming>| {
+        announced.announce(request.uri().path());
         let is_stream = STREAMING_REQUESTS.contains(&request.uri().path());
         let mut request = request.map(|body| match &streams {
             Some(read_ahead) if is_stream => RequestBody::Right(read_ahead.body(body)),
@@ -357,7 +360,6 @@ pub(super) async fn serve(
         Protocol::Http2 => {
             let socket = Coalesce::new(Lenient::new(socket, start), in_flight);
             let io = TokioIo::new(read_ahead.socket(socket));
-            let requests = RequestExecutor::default();
             let connection = http2(&options, requests.clone()).serve_connection(io, service);
             let attended = drive(connection, |open| open.graceful_shutdown(), stop);
             let connection = requests.executor.run(read_ahead.run(attended));

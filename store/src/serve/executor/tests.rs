@@ -23,3 +23,24 @@ async fn the_first_requests_run_inline_and_further_ones_are_spawned() {
     // A finished request frees its inline slot.
     assert_eq!(requests.inline_count.load(Ordering::Relaxed), 0);
 }
+
+#[tokio::test]
+async fn watch_streams_run_inline_and_leave_the_slots_to_other_requests() {
+    let requests = RequestExecutor::default();
+    let connection = requests.executor.run(async {});
+    let completed = Arc::new(AtomicUsize::new(0));
+    for path in ["/etcdserverpb.Watch/Watch"; 100]
+        .into_iter()
+        .chain(["/etcdserverpb.KV/Put"])
+    {
+        let completed = completed.clone();
+        requests.announce(path);
+        requests.execute(async move {
+            completed.fetch_add(1, Ordering::Relaxed);
+        });
+    }
+    tokio::task::yield_now().await;
+    assert_eq!(completed.load(Ordering::Relaxed), 0);
+    connection.await;
+    assert_eq!(completed.load(Ordering::Relaxed), 101);
+}
