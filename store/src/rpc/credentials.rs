@@ -19,7 +19,7 @@ const GATEWAY: &str = "grpcgateway-accept";
 #[derive(Clone, Debug)]
 pub struct CommonName(pub Arc<str>);
 
-/// The credentials of a request. They are not read while auth is disabled.
+/// The credentials of a request. They are ignored while auth is disabled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Credentials(Option<Box<Presented>>);
 
@@ -37,6 +37,11 @@ impl Member {
         if !self.tokens.is_enabled() {
             return Credentials::default();
         }
+        self.lasting_credentials(request)
+    }
+
+    /// Extracts the credentials of a stream or a blocking call, during which authentication may be enabled.
+    pub(super) fn lasting_credentials<T>(&self, request: &Request<T>) -> Credentials {
         let metadata = request.metadata();
         if let Some(token) = TOKEN.iter().find_map(|name| metadata.get(*name)) {
             let token = String::from_utf8_lossy(token.as_bytes());
@@ -54,9 +59,9 @@ impl Member {
     /// The token is invalid, or this member cannot verify it.
     pub(super) async fn caller(&self, by: &Credentials) -> Result<Caller, Status> {
         match &by.0 {
-            None => Ok(Caller::default()),
             // Boxed, to keep the future of anonymous requests small.
-            Some(presented) => Box::pin(self.identify(presented)).await,
+            Some(presented) if self.tokens.is_enabled() => Box::pin(self.identify(presented)).await,
+            _ => Ok(Caller::default()),
         }
     }
 

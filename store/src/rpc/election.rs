@@ -30,7 +30,7 @@ impl election::election_server::Election for Service {
         &self,
         request: Request<election::CampaignRequest>,
     ) -> Result<Response<election::CampaignResponse>, Status> {
-        let by = self.0.credentials(&request);
+        let by = self.0.lasting_credentials(&request);
         let response = self
             .enqueue_candidate(&by, request.into_inner())
             .await
@@ -79,7 +79,7 @@ impl election::election_server::Election for Service {
         &self,
         request: Request<election::LeaderRequest>,
     ) -> Result<Response<Self::ObserveStream>, Status> {
-        let by = self.0.credentials(&request);
+        let by = self.0.lasting_credentials(&request);
         let prefix = prefix(&request.into_inner().name);
         let (sender, receiver) = mpsc::channel(RESPONSES_MAX);
         let observer = Observer {

@@ -48,7 +48,7 @@ impl pb::lease_server::Lease for Service {
         &self,
         request: Request<Streaming<pb::LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
-        let by = self.0.credentials(&request);
+        let by = self.0.lasting_credentials(&request);
         let member = self.0.clone();
         let (metadata, _, requests) = request.into_parts();
         let responses = InlineStream::new(|outbox| async move {

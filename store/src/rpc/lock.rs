@@ -22,7 +22,7 @@ impl lock::lock_server::Lock for Service {
         &self,
         request: Request<lock::LockRequest>,
     ) -> Result<Response<lock::LockResponse>, Status> {
-        let by = self.0.credentials(&request);
+        let by = self.0.lasting_credentials(&request);
         let response = self
             .acquire(&by, request.into_inner())
             .await

@@ -40,7 +40,7 @@ impl encoded::watch_server::Watch for Service {
         &self,
         request: Request<Streaming<pb::WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        let by = self.0.credentials(&request);
+        let by = self.0.lasting_credentials(&request);
         let (metadata, _, requests) = request.into_parts();
         let responses = InlineStream::new(|outbox| {
             let session = Session {
