@@ -37,7 +37,6 @@ const COUNTERS: &[&str] = &[
     "etcd_debugging_store_expires_total",
     "etcd_debugging_store_watch_requests_total",
     "etcd_server_heartbeat_send_failures_total",
-    "etcd_server_learner_promote_successes",
     "go_memstats_alloc_bytes_total",
     "go_memstats_frees_total",
     "go_memstats_mallocs_total",

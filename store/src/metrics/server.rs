@@ -4,7 +4,7 @@ use super::Error;
 use super::register::Register;
 use crate::config::gates::Gates;
 use crate::version;
-use prometheus::{HistogramVec, IntCounter, IntGauge, IntGaugeVec};
+use prometheus::{HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
 /// Raft, proposals and versions.
 pub struct Server {
@@ -40,6 +40,10 @@ pub struct Server {
     pub apply_duration: HistogramVec,
     /// The revision of the auth tables.
     pub auth_revision: IntGauge,
+    /// Promotions of learners that this member decided as the leader.
+    pub(crate) promotions: IntCounter,
+    /// Those that failed, by `Reason`.
+    pub(crate) failed_promotions: IntCounterVec,
     id: IntGaugeVec,
     cluster_version: IntGaugeVec,
     feature_enabled: IntGaugeVec,
@@ -72,6 +76,15 @@ impl Server {
             is_learner: r.gauge(
                 "etcd_server_is_learner",
                 "1 if this member is a learner, otherwise 0.",
+            )?,
+            promotions: r.counter(
+                "etcd_server_learner_promote_successes",
+                "Learners that this member promoted as the leader.",
+            )?,
+            failed_promotions: r.counters(
+                "etcd_server_learner_promote_failures",
+                "Promotions that failed at this member as the leader.",
+                &["Reason"],
             )?,
             leader_changes_seen: r.counter(
                 "etcd_server_leader_changes_seen_total",

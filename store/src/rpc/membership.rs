@@ -84,6 +84,21 @@ impl Member {
     /// # Errors
     /// This member does not lead, or etcd would reject it too.
     pub async fn promote_here(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
+        let outcome = self.promote_if_ready(id).await;
+        let server = &self.metrics.server;
+        match &outcome {
+            Ok(_) => server.promotions.inc(),
+            // The leader counts it.
+            Err(error) if error.message() == status::not_leader().message() => {}
+            Err(error) => server
+                .failed_promotions
+                .with_label_values(&[reason(error)])
+                .inc(),
+        }
+        outcome
+    }
+
+    async fn promote_if_ready(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
         let own = self.identity.member_id;
         if self.raft.link().leader() != own {
             return Err(status::not_leader());
@@ -141,6 +156,17 @@ impl Member {
             Reply::Members(members) => Ok(members),
             other => mismatched(&other),
         }
+    }
+}
+
+/// etcd's label for a failed promotion, which is not always the text that the client gets.
+fn reason(error: &Status) -> &str {
+    match error.message() {
+        text if text == status::member_not_found().message() => "membership: ID not found",
+        text if text == status::member_not_learner().message() => {
+            "membership: can only promote a learner member"
+        }
+        text => text,
     }
 }
 

@@ -1,6 +1,5 @@
 //! Three members in this process, so that a test can hold their state locks.
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::sync::mpsc;
 
@@ -69,8 +68,7 @@ impl Embedded {
 #[test]
 fn heartbeats_commits_and_votes_go_on_while_the_state_is_locked() {
     let dir = tempfile::tempdir().unwrap();
-    let sockets = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let urls = sockets.map(|socket| format!("http://{}", socket.local_addr().unwrap()));
+    let urls = [(); 3].map(|()| format!("http://127.0.0.1:{}", harness::free_port().unwrap()));
     let started = [0, 1, 2].map(|at| Embedded::start(dir.path(), &urls, at));
     let started = started.map(|(server, kv)| (server, kv.blocking_recv().unwrap().0));
     let members = started.each_ref().map(|(_, member)| member.clone());
