@@ -135,7 +135,9 @@ impl Proposer {
         let began = Instant::now();
         let (waiter, outcome) = oneshot::channel();
         send(data, waiter);
+        let mut abandoned = Abandoned(Some(&inner.metrics));
         let outcome = tokio::time::timeout(inner.timeout, outcome).await;
+        abandoned.disarm();
         let success = matches!(outcome, Ok(Ok(Ok(Ok(_)))));
         inner.metrics.requests.observe(name, success, began);
         match outcome {
@@ -149,5 +151,22 @@ impl Proposer {
     fn failed(&self, error: ProposeError) -> Result<Outcome, ProposeError> {
         self.inner.metrics.server.proposals_failed.inc();
         Err(error)
+    }
+}
+
+/// Counts a proposal as failed if its client gives up first, as etcd does. Most deadlines are shorter than the server's.
+struct Abandoned<'a>(Option<&'a Metrics>);
+
+impl Abandoned<'_> {
+    fn disarm(&mut self) {
+        self.0 = None;
+    }
+}
+
+impl Drop for Abandoned<'_> {
+    fn drop(&mut self) {
+        if let Some(metrics) = self.0 {
+            metrics.server.proposals_failed.inc();
+        }
     }
 }
