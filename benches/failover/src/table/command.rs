@@ -7,11 +7,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 
+use super::schedule::TTL;
 use super::{HOSTS, Results, Row, Server, Settings, build_go_client, markdown, schedule};
 use crate::{Network, progress};
 
-/// The TTL of sessions and locks in seconds: enough for etcd to elect a leader, and shorter than most faults.
-const TTL: u32 = 8;
 const RECOVERY: Duration = Duration::from_secs(60);
 const SETTLE: Duration = Duration::from_secs(4);
 

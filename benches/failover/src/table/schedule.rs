@@ -9,6 +9,10 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
+/// The TTL of sessions and locks in seconds. Go's client renews after a third of it, and needs up to 16 s to notice
+/// that its member is silent. With less, the table would count the client's losses as the server's.
+pub(super) const TTL: u32 = 27;
+
 /// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
@@ -107,7 +111,7 @@ pub fn schedule(seed: u64) -> Vec<Row> {
                 target,
                 secure,
                 delay: Duration::from_millis(random.random_range(0..200)),
-                hold: hold(fault, target),
+                hold: hold(fault),
             });
         }
     }
@@ -152,12 +156,11 @@ impl Fault {
     }
 }
 
-/// A fault outlasts the sessions' TTL of 8 s wherever it could keep a client from renewing.
-fn hold(fault: Fault, target: Target) -> Duration {
-    Duration::from_secs(match (fault, target) {
-        // The large value alone takes 12 s.
-        (Fault::SlowLink, Target::Follower) => 20,
-        (Fault::SlowDisk | Fault::FailedJoin, _) => 5,
-        _ => 10,
+/// A fault outlasts the sessions' TTL wherever it could keep a client from renewing.
+fn hold(fault: Fault) -> Duration {
+    Duration::from_secs(match fault {
+        Fault::SlowDisk | Fault::FailedJoin => 5,
+        Fault::Distance(_) => 10,
+        _ => u64::from(TTL) + 3,
     })
 }
