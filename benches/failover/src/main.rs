@@ -26,6 +26,8 @@ enum Command {
     Table(table::Table),
     /// Print the failure table and its verdict from saved runs
     Compare(table::Compare),
+    /// Measure how long oversized requests delay a put, and whether they cause an election
+    Oversized(bench::oversized::Options),
 }
 
 fn main() -> ExitCode {
@@ -68,6 +70,7 @@ async fn run(arguments: &Arguments) -> anyhow::Result<()> {
             None => bench::run(&arguments.bench).await,
             Some(Command::Table(table)) => table.run().await,
             Some(Command::Compare(compare)) => compare.run(),
+            Some(Command::Oversized(options)) => options.run().await,
         }
     };
     // Dropping the command stops its servers and removes their files.
