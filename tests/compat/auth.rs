@@ -3,9 +3,11 @@
 
 #![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
+mod administration;
 mod call;
 mod generate;
 mod jwt;
+mod open_streams;
 mod send;
 
 use std::collections::BTreeMap;

@@ -14,6 +14,7 @@ mod leases;
 mod limits;
 mod locks;
 mod maintenance;
+mod oversized;
 mod range;
 mod txn;
 mod txn_checks;
@@ -152,6 +153,11 @@ pub(crate) fn limits() -> Group {
         "--max-request-bytes=2000000",
     ];
     group(flags, [limits::cases()])
+}
+
+/// Requests of a hundred times their usual size or number.
+pub(crate) fn oversized() -> Group {
+    group(&["--max-txn-ops=12800"], [oversized::cases()])
 }
 
 /// Lock and Election.

@@ -91,6 +91,11 @@ async fn limit_cases() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn oversized_cases() {
+    check(directed::oversized()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lock_and_election_cases() {
     check(directed::locks()).await;
 }

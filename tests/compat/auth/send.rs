@@ -124,7 +124,7 @@ pub(crate) async fn send(
     (response, given)
 }
 
-fn with<T>(token: Option<&str>, message: T) -> Request<T> {
+pub(super) fn with<T>(token: Option<&str>, message: T) -> Request<T> {
     let mut request = Request::new(message);
     if let Some(token) = token {
         request
@@ -134,7 +134,7 @@ fn with<T>(token: Option<&str>, message: T) -> Request<T> {
     request
 }
 
-fn text<T: Debug>(result: Result<Response<T>, Status>) -> String {
+pub(super) fn text<T: Debug>(result: Result<Response<T>, Status>) -> String {
     match result {
         Ok(response) => format!("Ok {}", masked(&format!("{:?}", response.get_ref()))),
         Err(status) => format!("Err {:?} {}", status.code(), status.message()),
@@ -142,7 +142,7 @@ fn text<T: Debug>(result: Result<Response<T>, Status>) -> String {
 }
 
 /// Only success or failure, for responses that differ between servers.
-fn outcome<T: Debug>(result: Result<Response<T>, Status>) -> String {
+pub(super) fn outcome<T: Debug>(result: Result<Response<T>, Status>) -> String {
     match result {
         Ok(_) => "Ok".to_owned(),
         Err(status) => text::<T>(Err(status)),

@@ -13,7 +13,7 @@ use crate::ids::PICKED;
 use crate::reply::Reply;
 use crate::step::Step;
 
-fn lock(name: &str, lease: i64, waits: bool) -> Step {
+pub(super) fn lock(name: &str, lease: i64, waits: bool) -> Step {
     Step::Lock {
         request: LockRequest {
             name: bytes(name),
@@ -23,11 +23,11 @@ fn lock(name: &str, lease: i64, waits: bool) -> Step {
     }
 }
 
-fn unlock(key: &str) -> Step {
+pub(super) fn unlock(key: &str) -> Step {
     Step::Unlock(UnlockRequest { key: bytes(key) })
 }
 
-fn campaign(name: &str, lease: i64, value: &str, waits: bool) -> Step {
+pub(super) fn campaign(name: &str, lease: i64, value: &str, waits: bool) -> Step {
     Step::Campaign {
         request: CampaignRequest {
             name: bytes(name),
@@ -38,11 +38,11 @@ fn campaign(name: &str, lease: i64, value: &str, waits: bool) -> Step {
     }
 }
 
-fn leader(name: &str) -> Step {
+pub(super) fn leader(name: &str) -> Step {
     Step::Leader(LeaderRequest { name: bytes(name) })
 }
 
-fn observe(name: &str) -> Step {
+pub(super) fn observe(name: &str) -> Step {
     Step::Observe(LeaderRequest { name: bytes(name) })
 }
 
