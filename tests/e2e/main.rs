@@ -44,6 +44,7 @@ mod restore;
 mod rolling;
 mod secure;
 mod service;
+mod slow;
 mod spans;
 mod table;
 mod v2;

@@ -105,3 +105,6 @@ fn remove_reply_reads(txn: &mut pb::TxnRequest) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -345,3 +345,6 @@ impl Drop for WriteTxn<'_> {
         self.store.current = self.begin;
     }
 }
+
+#[cfg(test)]
+mod tests;

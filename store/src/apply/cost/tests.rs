@@ -1,0 +1,57 @@
+use std::sync::Arc;
+
+use super::*;
+use crate::apply::Meta;
+use crate::backend::MemoryBackend;
+use crate::mvcc::{Options, PutOptions, Store};
+
+fn delete(range_end: &'static str, prev_kv: bool) -> pb::DeleteRangeRequest {
+    pb::DeleteRangeRequest {
+        key: "k".into(),
+        range_end: range_end.into(),
+        prev_kv,
+    }
+}
+
+fn txn(delete: pb::DeleteRangeRequest) -> Command {
+    let request = Some(Request::RequestDeleteRange(delete));
+    Command::Txn(pb::TxnRequest {
+        failure: vec![pb::RequestOp { request }],
+        ..Default::default()
+    })
+}
+
+#[test]
+fn only_commands_of_single_keys_are_bounded() {
+    for (command, expected) in [
+        (Command::Put(Default::default()), true),
+        (Command::DeleteRange(delete("", true)), true),
+        (txn(delete("", true)), true),
+        (Command::DeleteRange(delete("l", false)), false),
+        (txn(delete("l", false)), false),
+        (Command::LeaseRevoke(Default::default()), false),
+    ] {
+        assert_eq!(is_bounded(&command.encode(1)), expected, "{command:?}");
+    }
+}
+
+#[test]
+fn large_previous_pairs_are_not_read_for_nobody() {
+    let mut store = Store::open(Arc::new(MemoryBackend::new()), Options::default()).unwrap();
+    let mut write = store.begin();
+    write
+        .put(
+            "k2".into(),
+            vec![0; 2 << 20].into(),
+            0,
+            PutOptions::default(),
+        )
+        .unwrap();
+    write.commit();
+    let state = Meta::default().restore(store).unwrap();
+    for command in [Command::DeleteRange, txn] {
+        let trimmed = |end| without_reply(&state, &Caller::default(), command(delete(end, true)));
+        assert_eq!(trimmed("l"), command(delete("l", false)));
+        assert_eq!(trimmed("k1"), command(delete("k1", true)));
+    }
+}
