@@ -8,7 +8,7 @@
 //!
 //! A connection's first bytes select the protocol, and a request's content type selects the service. `authority`
 //! accepts old clients with an invalid `:authority`, `messages` counts and limits incoming messages, `measured` counts
-//! outgoing ones, `coalesce` batches small writes, `read_ahead` buffers the requests of streams, and `reject` fails calls
+//! outgoing ones, `coalesce` and `cork` batch writes, `read_ahead` buffers the requests of streams, and `reject` fails calls
 //! with invalid headers. Peer traffic is neither counted as client calls nor limited here.
 //!
 //! Invariants: connections are limited to the open file limit minus `FILES_RESERVED`, so that the WAL can always be
@@ -17,6 +17,7 @@
 
 mod coalesce;
 mod connection;
+mod cork;
 mod executor;
 mod godebug;
 mod handshake;

@@ -1,6 +1,7 @@
 //! Serves one accepted connection: TLS handshake, protocol detection, and dispatch of its requests to gRPC or HTTP.
 
 use super::coalesce::Coalesce;
+use super::cork::Cork;
 use super::executor::RequestExecutor;
 use super::godebug;
 use super::listen::Traffic;
@@ -359,6 +360,7 @@ pub(super) async fn serve(
         }
         Protocol::Http2 => {
             let socket = Coalesce::new(Lenient::new(socket, start), in_flight);
+            let socket = Cork::new(socket, requests.watches.clone());
             let io = TokioIo::new(read_ahead.socket(socket));
             let connection = http2(&options, requests.clone()).serve_connection(io, service);
             let attended = drive(connection, |open| open.graceful_shutdown(), stop);

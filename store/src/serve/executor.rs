@@ -9,6 +9,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use futures::FutureExt as _;
+
 use crate::inline_executor::InlineExecutor;
 
 /// This many requests run inside the connection's task; further ones are spawned, and so can use more threads.
@@ -19,6 +21,8 @@ const INLINE_MAX: usize = 16;
 pub(super) struct RequestExecutor {
     pub(super) executor: InlineExecutor,
     inline_count: Arc<AtomicUsize>,
+    /// The number of open watch streams.
+    pub(super) watches: Arc<AtomicUsize>,
     is_watch: Arc<AtomicBool>,
 }
 
@@ -32,19 +36,19 @@ impl RequestExecutor {
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for RequestExecutor {
     fn execute(&self, request: F) {
-        if self.is_watch.load(Ordering::Relaxed) {
-            return self.executor.execute(request);
-        }
-        if self.inline_count.load(Ordering::Relaxed) >= INLINE_MAX {
+        let count = if self.is_watch.load(Ordering::Relaxed) {
+            self.watches.clone()
+        } else if self.inline_count.load(Ordering::Relaxed) < INLINE_MAX {
+            self.inline_count.clone()
+        } else {
             tokio::spawn(request);
             return;
-        }
-        let inline_count = self.inline_count.clone();
-        inline_count.fetch_add(1, Ordering::Relaxed);
-        self.executor.execute(async move {
-            request.await;
-            inline_count.fetch_sub(1, Ordering::Relaxed);
-        });
+        };
+        count.fetch_add(1, Ordering::Relaxed);
+        // An async block would hold the future twice, for as long as a stream is open.
+        self.executor.execute(request.map(move |()| {
+            count.fetch_sub(1, Ordering::Relaxed);
+        }));
     }
 }
 
