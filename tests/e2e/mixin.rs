@@ -1,6 +1,6 @@
 //! Every member exports and updates the series that the rules and dashboards of etcd's monitoring mixin use.
 
-use harness::{Cluster, ClusterOptions, DEADLINE, eventually};
+use harness::{Cluster, ClusterOptions, DEADLINE, eventually, wait_until};
 
 use crate::SERIAL;
 use crate::command::etcdctl;
@@ -124,4 +124,40 @@ fn every_series_of_the_mixin_is_exported() {
         let is_whole = eventually(DEADLINE, || find_problems().is_empty());
         assert!(is_whole, "member {member}: {:#?}", find_problems());
     }
+}
+
+#[test]
+fn a_lost_quorum_moves_the_series_of_its_alerts() {
+    let _serial = SERIAL.blocking_lock();
+    let mut cluster =
+        Cluster::start(ClusterOptions::new(harness::binary("etcd").unwrap(), 2)).unwrap();
+    let address = cluster.endpoint(0);
+    let sum = |name: &str| -> f64 {
+        let (_, text) = harness::get(&address, "/metrics").unwrap();
+        samples(&text)
+            .iter()
+            .filter(|sample| sample.0 == name)
+            .map(|sample| sample.2)
+            .sum()
+    };
+    let failed = sum("etcd_server_proposals_failed_total");
+    let dropped = sum("etcd_network_peer_sent_failures_total");
+    cluster.kill(1);
+    wait_until(|| {
+        // The client gives up long before the server would.
+        assert!(
+            !etcdctl(&[
+                "--endpoints",
+                &address,
+                "--command-timeout=500ms",
+                "put",
+                "a",
+                "1"
+            ])
+            .0
+        );
+        sum("etcd_server_proposals_failed_total") > failed
+    });
+    wait_until(|| sum("etcd_server_has_leader") == 0.0);
+    wait_until(|| sum("etcd_network_peer_sent_failures_total") > dropped);
 }
