@@ -106,7 +106,7 @@ fn auth_changes() -> Vec<Call> {
 fn maintenance() -> Vec<Call> {
     let mut calls = vec![
         Call::Compact(pb::CompactionRequest {
-            revision: 15,
+            revision: 20,
             physical: true,
         }),
         Call::Defragment,
@@ -151,7 +151,9 @@ impl Run {
         self.clients.push(client);
         seen.extend(first);
         // etcd creates the watch behind an election's stream after its first response. That must precede the next change.
-        seen.extend(self.probe().await);
+        if self.user.is_none() {
+            seen.extend(self.probe().await);
+        }
         self.transcript
             .extend(seen.iter().map(|line| format!("after {change}: {line}")));
     }

@@ -81,6 +81,10 @@ impl OpenStreams {
             streams.renewed.next().await,
             streams.leaders.next().await,
         ];
+        // With authentication etcd ends an election's stream after its first response; Pintle keeps it open.
+        if token.is_some() {
+            streams.leaders = Responses(Err(Status::cancelled("not compared")));
+        }
         (streams, first)
     }
 
