@@ -24,6 +24,7 @@ mod membership;
 mod memory_budget;
 mod memory_limit;
 mod metadata;
+mod migration;
 mod others;
 mod range;
 mod read_txn;

@@ -65,6 +65,13 @@ impl Tables {
         self.revision
     }
 
+    /// Whether this is the closed target of a live migration: authentication is enabled, yet `root` lacks its role. No
+    /// sequence of requests leads there, only the snapshot of a migration.
+    pub(crate) fn is_migration_target(&self) -> bool {
+        let root = self.users.get(ROOT);
+        self.is_enabled && !root.is_some_and(|root| has_role(root, ROOT))
+    }
+
     /// All users, by name.
     pub fn users(&self) -> impl Iterator<Item = &User> {
         self.users.values()

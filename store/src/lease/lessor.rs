@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use futures::future::{join, join_all};
@@ -43,6 +43,8 @@ pub struct Lessor {
     deadlines: Mutex<Deadlines>,
     /// The term in which this member became the primary lessor; 0 for none.
     led_in: AtomicU64,
+    /// Whether the deadlines were set in the closed target of a live migration, where they do not count.
+    is_suspended: AtomicBool,
     /// Notified when any lease is revoked.
     gone: Notify,
     /// A renewal waits for a lease that has expired to be revoked.
@@ -61,6 +63,7 @@ impl Lessor {
             begin: Instant::now(),
             deadlines: Mutex::default(),
             led_in: AtomicU64::new(0),
+            is_suspended: AtomicBool::new(false),
             gone: Notify::new(),
             overdue: Notify::new(),
             checkpointing: tokio::sync::Mutex::default(),
@@ -214,6 +217,9 @@ impl Lessor {
             }
             let term = link.term();
             self.take_over(&state, term);
+            if self.is_suspended.load(Ordering::Acquire) {
+                continue;
+            }
             // These proposals are fenced by the term, so they are not awaited in the next one.
             tokio::select! {
                 () = self.propose_due(term, &proposer) => {}
@@ -223,16 +229,20 @@ impl Lessor {
     }
 
     /// Sets each lease's deadline from the table, once per term (etcd's `Promote`). A new leader must not serve lease
-    /// requests before that, since it tracks only leases granted since it started.
+    /// requests before that, since it tracks only leases granted since it started. The deadlines are set again when the
+    /// target of a live migration opens.
     pub(crate) fn take_over(&self, state: &Shared, term: u64) {
-        if self.led_in.load(Ordering::Acquire) == term {
+        if self.led_in.load(Ordering::Acquire) == term && !self.is_suspended.load(Ordering::Acquire)
+        {
             return;
         }
         let state = state.read();
         let now = self.now();
         let mut deadlines = self.deadlines.lock();
+        let is_suspended = state.auth.is_migration_target();
+        let was_suspended = self.is_suspended.swap(is_suspended, Ordering::AcqRel);
         // A concurrent caller has waited on the lock for the first to finish.
-        if self.led_in.swap(term, Ordering::AcqRel) == term {
+        if self.led_in.swap(term, Ordering::AcqRel) == term && was_suspended == is_suspended {
             return;
         }
         deadlines.take_over(&state.leases, now + self.grace);

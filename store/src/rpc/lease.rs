@@ -107,6 +107,9 @@ impl Member {
         mut request: pb::LeaseGrantRequest,
     ) -> Result<pb::LeaseGrantResponse, Status> {
         self.require_user(by).await?;
+        if let Some(response) = self.import_remaining_ttl(by, &request).await? {
+            return Ok(response);
+        }
         while request.id == 0 {
             // A positive number, as clients expect of IDs that they did not choose.
             request.id = (rand_u64() >> 1) as i64;
