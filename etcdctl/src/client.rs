@@ -76,6 +76,26 @@ impl Client {
         }
     }
 
+    /// Makes the first call log in. Otherwise a server would take the name in the client's certificate.
+    pub(crate) fn with_login(self) -> Self {
+        Self {
+            needs_login: true,
+            ..self
+        }
+    }
+
+    /// The token of the last login.
+    pub(crate) fn token(&self) -> Option<&str> {
+        self.token.as_ref()?.to_str().ok()
+    }
+
+    /// Reads `/metrics` from the member that answered the last call.
+    pub(crate) async fn metrics(&self) -> Result<String, String> {
+        let live = self.live.as_ref().ok_or("no member is connected")?;
+        let body = dial::http::get(&live.target, self.globals.tls.as_ref(), "/metrics").await?;
+        Ok(String::from_utf8_lossy(&body).into_owned())
+    }
+
     /// Fetches a token if a user is named; a server without authentication needs none.
     pub(crate) async fn log_in(&mut self, stderr: &mut (dyn Write + Send)) -> Result<(), Status> {
         let Some(request) = self.credentials() else {

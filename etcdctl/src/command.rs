@@ -27,6 +27,7 @@ mod lease;
 pub(crate) mod lock;
 mod make_mirror;
 mod member;
+mod migration;
 mod move_leader;
 mod process_tree;
 mod put;
@@ -62,6 +63,7 @@ pub(crate) static ROOT: Command = Command {
         snapshot::COMMAND,
         move_leader::COMMAND,
         downgrade::COMMAND,
+        migration::COMMAND,
         lock::COMMAND,
         elect::COMMAND,
         auth::COMMAND,

@@ -37,6 +37,9 @@ mod globals;
 mod print;
 mod session;
 
+// Live migration.
+mod migration;
+
 // The types of the command tree, and its help.
 mod help;
 mod tree;

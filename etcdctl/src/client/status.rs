@@ -6,7 +6,7 @@ use tonic::{Code, ConnectError, Status};
 
 pub(super) const LEARNER: &str = "etcdserver: rpc not supported for learner";
 pub(super) const NO_LEADER: &str = "etcdserver: no leader";
-pub(super) const USER_EMPTY: &str = "etcdserver: user name is empty";
+pub(crate) const USER_EMPTY: &str = "etcdserver: user name is empty";
 pub(super) const INVALID_TOKEN: &str = "etcdserver: invalid auth token";
 pub(super) const OLD_AUTH_REVISION: &str = "etcdserver: revision of auth store is old";
 
@@ -88,7 +88,7 @@ pub(super) fn silent() -> Status {
 }
 
 /// Whether a retry, on this member or another, may succeed.
-pub(super) fn is_transient(why: &Status) -> bool {
+pub(crate) fn is_transient(why: &Status) -> bool {
     match why.code() {
         _ if why.source().is_some() => true,
         Code::Unavailable | Code::Internal | Code::Cancelled | Code::DeadlineExceeded => true,

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 /// Why a proxy does not start, with etcd's messages.
 #[derive(Debug, thiserror::Error)]
@@ -23,6 +24,10 @@ pub(crate) enum StartError {
     Tls(#[from] tls::Error),
     #[error(transparent)]
     Metrics(#[from] store::metrics::Error),
+    #[error(transparent)]
+    Token(#[from] switchover::Error),
+    #[error("failed to use the migration state in {}: {source}", .path.display())]
+    MigrationState { path: PathBuf, source: io::Error },
     #[error(transparent)]
     Signal(io::Error),
 }

@@ -1,9 +1,12 @@
 //! The etcd gateway (`etcd gateway start`): a TCP proxy that forwards connections to members.
 //!
 //! Each connection goes to one member, round-robin or by the weights of SRV records. An unreachable member is skipped
-//! until it is reachable again, which is checked every `--retry-delay`.
+//! until it is reachable again, which is checked every `--retry-delay`. A live migration can replace the members.
 
+mod migration;
 mod remotes;
+mod route;
+mod socket;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -14,20 +17,19 @@ use dial::srv::Server;
 use store::config::url::split_host_port;
 use store::logging::Json;
 use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::interval;
 
-use self::remotes::{Remote, Remotes};
+use self::migration::Control;
+use self::remotes::Remotes;
+use self::route::Route;
+use self::socket::{accept, bind, dial, server};
 use crate::discovered;
 use crate::error::StartError;
 use crate::flags::{Members, duration, path};
 
 /// The delay used when `--retry-delay` is zero, as in etcd.
 const RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
-/// How long a member may take to accept a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Backoff after a failed accept, such as when file descriptors run out.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Command-line flags of the gateway.
 #[derive(Debug, Clone, clap::Args)]
@@ -43,6 +45,8 @@ pub(crate) struct Flags {
     /// How long an unreachable member is left out before it is tried again
     #[arg(long, global = true, value_parser = duration, default_value = "1m")]
     retry_delay: Duration,
+    #[command(flatten)]
+    migration: migration::MigrationFlags,
 }
 
 /// Forwards connections until the process ends.
@@ -50,7 +54,11 @@ pub(crate) struct Flags {
 /// # Errors
 /// The flags conflict, or the address cannot be bound.
 pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
-    let mut servers = discovered::members(&flags.members, &flags.trusted_ca_file).await?;
+    let control = Control::open(&flags.migration).await?;
+    let mut servers = control.as_ref().map(Control::servers).unwrap_or_default();
+    if servers.is_empty() {
+        servers = discovered::members(&flags.members, &flags.trusted_ca_file).await?;
+    }
     if servers.is_empty() {
         let given = flags.members.endpoints.iter();
         servers = given
@@ -64,52 +72,25 @@ pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
     if servers.is_empty() {
         return Err(StartError::Invalid("no endpoints found".to_owned()));
     }
-    let listener = TcpListener::bind(listened)
-        .await
-        .map_err(|source| StartError::Bind {
-            address: listened,
-            source,
-        })?;
+    let listener = bind(listened).await?;
     // Fails harmlessly without systemd.
     let _ = osutil::systemd::notify_ready();
-    let remotes = Arc::new(Remotes::new(servers));
+    let remotes = Remotes::new(servers);
     tracing::info!(endpoints = ?Json(&remotes.addresses()), "ready to proxy client requests");
     let delay = match flags.retry_delay {
         Duration::ZERO => RETRY_DELAY,
         delay => delay,
     };
-    tokio::spawn(monitor(Arc::clone(&remotes), delay));
-    loop {
-        match listener.accept().await {
-            Ok((socket, _)) => {
-                tokio::spawn(proxy(socket, Arc::clone(&remotes), delay));
-            }
-            Err(error) => {
-                tracing::warn!(%error, "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-            }
-        }
+    let route = Arc::new(Route::new(remotes));
+    if let Some(control) = control {
+        control.start(Arc::clone(&route)).await;
     }
-}
-
-/// Parses an endpoint: a URL or `host:port`. An empty host means this machine.
-fn server(endpoint: &str) -> Result<Server, String> {
-    let address = match endpoint.split_once("://") {
-        Some((_, rest)) => rest.split('/').next().unwrap_or_default(),
-        None => endpoint,
-    };
-    let parsed = split_host_port(address);
-    let parsed = parsed.and_then(|(host, port)| Some((host, port.parse().ok()?)));
-    let Some((host, port)) = parsed else {
-        return Err(format!("error parsing endpoint {address:?}"));
-    };
-    Ok(Server {
-        scheme: "http",
-        host: if host.is_empty() { "localhost" } else { host }.to_owned(),
-        port,
-        priority: 0,
-        weight: 0,
-    })
+    tokio::spawn(monitor(Arc::clone(&route), delay));
+    loop {
+        let client = accept(&listener).await;
+        let route = Arc::clone(&route);
+        tokio::spawn(async move { route.admit(|remotes| proxy(client, remotes, delay)).await });
+    }
 }
 
 /// Resolves the listen address, and rejects it if an endpoint points back at it.
@@ -154,7 +135,7 @@ async fn listen_address(listen: &str, servers: &[Server]) -> Result<SocketAddr, 
 /// Forwards one connection to the first member that accepts it.
 async fn proxy(mut client: TcpStream, remotes: Arc<Remotes>, delay: Duration) {
     while let Some(remote) = remotes.pick() {
-        match dial(&remote).await {
+        match dial(remote.address()).await {
             Ok(mut member) => {
                 let _ = client.set_nodelay(true);
                 // Either side may disconnect at any time.
@@ -174,28 +155,16 @@ async fn proxy(mut client: TcpStream, remotes: Arc<Remotes>, delay: Duration) {
     }
 }
 
-async fn dial(remote: &Remote) -> Result<TcpStream, String> {
-    let address = remote.address();
-    let connecting = TcpStream::connect(address);
-    let connected = match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
-        Ok(connected) => connected.map_err(|why| dial::os_error(&why)),
-        Err(_) => Err("i/o timeout".to_owned()),
-    };
-    let member = connected.map_err(|why| format!("dial tcp {address}: connect: {why}"))?;
-    let _ = member.set_nodelay(true);
-    Ok(member)
-}
-
 /// Periodically retries the deactivated members.
-async fn monitor(remotes: Arc<Remotes>, delay: Duration) {
+async fn monitor(route: Arc<Route>, delay: Duration) {
     let mut ticks = interval(delay);
     // The first tick comes at once.
     ticks.tick().await;
     loop {
         ticks.tick().await;
-        for remote in remotes.inactive() {
+        for remote in route.remotes().inactive() {
             tokio::spawn(async move {
-                match dial(&remote).await {
+                match dial(remote.address()).await {
                     Ok(_) => {
                         remote.set_active(true);
                         tracing::info!(address = remote.address(), "activated");

@@ -1,0 +1,225 @@
+//! Replays the source's revisions and compactions at the target.
+//!
+//! Several transactions are in flight at once, so that they share the target's disk syncs. Each requires that the one
+//! before it was applied and that it was not itself, so one that arrives out of order has no effect and is sent again.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use futures::future::join_all;
+use proto::etcdserverpb as pb;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout_at};
+use tonic::Code;
+
+use super::changes::{self, Change, Revision, transaction};
+use super::cluster::{CALL_TIMEOUT, CONCURRENCY, Cluster};
+use super::condense::{self, Condensed};
+use super::error::{COMPACTED, Error, LEASE_NOT_FOUND, Result, unless};
+use super::leases::{self, Leases};
+use crate::client::{method, status};
+
+/// The bytes of keys and values in flight, beyond the first revision.
+const WINDOW_BYTES_MAX: usize = 4 << 20;
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+
+pub(super) struct Replay {
+    pub(super) source: Cluster,
+    pub(super) target: Cluster,
+    pub(super) leases: Leases,
+    /// The target's revision.
+    pub(super) applied: i64,
+    /// The oldest revision of the source, when it was last read.
+    oldest: i64,
+    /// The revision at which the target was last compacted.
+    compacted: i64,
+    watched: mpsc::Receiver<Result<Revision>>,
+    /// The revisions after `applied` that were taken from the watch.
+    pending: Vec<Revision>,
+    /// How many revisions are sent at once: twice as many as last arrived in order.
+    window: usize,
+    /// When `applied` last grew.
+    advanced_at: Instant,
+    /// Since when the target has failed to apply the next revision.
+    failing_since: Option<Instant>,
+}
+
+impl Replay {
+    /// Continues from the target's revision.
+    pub(super) async fn start(mut source: Cluster, mut target: Cluster) -> Result<Self> {
+        let leases = Leases::probe(&mut target).await?;
+        let applied = target.header().await?.revision;
+        if applied > source.header().await?.revision {
+            return Err(Error::Diverged(applied));
+        }
+        let oldest = source.oldest_revision(1).await?;
+        if oldest > applied {
+            return Err(Error::Overtaken(applied + 1));
+        }
+        Ok(Self {
+            // A watch that is not being read must not block other calls on its connection.
+            watched: changes::watch(source.client.independent(), applied),
+            source,
+            target,
+            leases,
+            applied,
+            oldest,
+            compacted: 1,
+            pending: Vec::new(),
+            window: 1,
+            advanced_at: Instant::now(),
+            failing_since: None,
+        })
+    }
+
+    /// Replays until the target has reached `goal`, which it returns true for, or until `limit` has passed.
+    pub(super) async fn advance(&mut self, goal: i64, limit: Duration) -> Result<bool> {
+        let deadline = Instant::now() + limit;
+        while self.applied < goal && Instant::now() < deadline {
+            if self.pending.is_empty() {
+                let Ok(next) = timeout_at(deadline, self.watched.recv()).await else {
+                    break;
+                };
+                self.pending.push(next.ok_or(Error::Interrupted)??);
+            }
+            while self.pending.len() < self.window
+                && let Ok(next) = self.watched.try_recv()
+            {
+                self.pending.push(next?);
+            }
+            self.step().await?;
+        }
+        Ok(self.applied >= goal)
+    }
+
+    /// Compacts the target where the source is compacted, once it has come that far. Returns that revision.
+    pub(super) async fn compact(&mut self) -> Result<i64> {
+        // An older etcd omits the deletions of the compact revision, and in a quiet store no later event shows the gap.
+        if self.oldest > self.applied && self.advanced_at.elapsed() > CALL_TIMEOUT {
+            return Err(Error::Overtaken(self.applied + 1));
+        }
+        self.oldest = self.source.oldest_revision(self.oldest).await?;
+        if self.compacted < self.oldest && self.oldest <= self.applied {
+            let request = pb::CompactionRequest {
+                revision: self.oldest,
+                physical: false,
+            };
+            unless(COMPACTED, self.target.call(&method::COMPACT, request).await)?;
+            self.compacted = self.oldest;
+        }
+        Ok(self.oldest)
+    }
+
+    /// Sends the next revisions, and drops those that the target has applied.
+    async fn step(&mut self) -> Result<()> {
+        let mut count = self.sendable();
+        let changes = self.pending[..count]
+            .iter()
+            .flat_map(|revision| &revision.changes);
+        let ids: HashSet<i64> = changes
+            .map(|change| change.pair.lease)
+            .filter(|id| *id != 0)
+            .collect();
+        if !self
+            .leases
+            .provide(&mut self.source, &self.target, &ids)
+            .await?
+        {
+            // The lease can be granted anew only at the revision where it has no keys.
+            count = 1;
+        }
+        let next = self.applied + 1;
+        let outcome = self.send(count).await;
+        let reached = match outcome {
+            Ok(Some(revision)) => revision,
+            Err(error @ Error::Diverged(_)) => return Err(error),
+            // A request whose answer was lost, also one of an earlier run, may have been applied.
+            _ => self.target.header().await?.revision,
+        };
+        if reached < next {
+            return self
+                .pause_or_fail(outcome.err().unwrap_or(Error::Diverged(next)))
+                .await;
+        }
+        let done = (reached - self.applied) as usize;
+        if done > self.pending.len() {
+            self.watched = changes::watch(self.source.client.independent(), reached);
+        }
+        self.pending.drain(..done.min(self.pending.len()));
+        self.applied = reached;
+        self.window = (done * 2).min(CONCURRENCY);
+        self.advanced_at = Instant::now();
+        self.failing_since = None;
+        Ok(())
+    }
+
+    /// How many of the pending revisions can be in flight together.
+    fn sendable(&self) -> usize {
+        let mut bytes = 0;
+        let chained = self.pending.windows(2).take_while(|pair| {
+            bytes += pair[1].bytes();
+            bytes <= WINDOW_BYTES_MAX
+                && pair[0].is_applied().is_some()
+                && !pair.iter().any(condense::is_needed)
+        });
+        1 + chained.take(self.window - 1).count()
+    }
+
+    /// Returns the last revision that the answers confirm.
+    async fn send(&mut self, count: usize) -> Result<Option<i64>> {
+        let first = &self.pending[0];
+        let mut requests = first.changes.iter().map(Change::request).collect();
+        if condense::is_needed(first) {
+            match condense::condense(&mut self.target, first).await? {
+                Condensed::Txn(condensed) => requests = condensed,
+                Condensed::Revoke(id) => {
+                    return leases::revoke(&mut self.target, id).await.map(|()| None);
+                }
+            }
+        }
+        let mut transactions = vec![transaction(first.is_due(), requests)];
+        for pair in self.pending[..count].windows(2) {
+            let mut conditions = pair[1].is_due();
+            conditions.extend(pair[0].is_applied());
+            transactions.push(transaction(
+                conditions,
+                pair[1].changes.iter().map(Change::request),
+            ));
+        }
+        let mut clones = vec![self.target.clone(); count - 1];
+        let clients = std::iter::once(&mut self.target).chain(&mut clones);
+        let calls = clients
+            .zip(transactions)
+            .map(|(target, request)| target.call_once(&method::TXN, request, CALL_TIMEOUT));
+        let mut confirmed = None;
+        for (reply, number) in join_all(calls).await.into_iter().zip(first.number..) {
+            let reply = reply?;
+            if reply.succeeded {
+                if reply.header.unwrap_or_default().revision != number {
+                    return Err(Error::Diverged(number));
+                }
+                confirmed = Some(number);
+            }
+        }
+        Ok(confirmed)
+    }
+
+    /// Decides whether the next revision is sent again after `error`.
+    async fn pause_or_fail(&mut self, error: Error) -> Result<()> {
+        let since = *self.failing_since.get_or_insert_with(Instant::now);
+        match error.status() {
+            _ if since.elapsed() > CALL_TIMEOUT * 2 => return Err(error),
+            Some(_) if error.says(LEASE_NOT_FOUND) => self.leases.forget(),
+            Some(why) if status::is_transient(why) => sleep(RETRY_DELAY).await,
+            Some(why)
+                if why.code() == Code::ResourceExhausted
+                    || error.says("too large")
+                    || error.says("too many operations") =>
+            {
+                return Err(Error::Limit(self.applied + 1, why.message().to_owned()));
+            }
+            _ => return Err(error),
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,191 @@
+//! `migration run`: takes a migration from the phase on disk to its end.
+
+mod follow;
+mod switch;
+
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use switchover::Step;
+use tokio::time::{Instant, sleep};
+
+use super::cluster::Cluster;
+use super::error::{Error, Result};
+use super::gateways::Gateways;
+use super::replay::Replay;
+use super::state::{ABORT, Directory, Phase, SEED, State};
+use super::target::Target;
+use super::{access, fence, renew, seed};
+use crate::client::status;
+use crate::globals::Globals;
+use crate::io::Clock;
+
+/// How often the target's start and the other commands' requests are looked for.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The flags of `migration run`.
+pub(crate) struct Options {
+    pub(crate) source: Globals,
+    pub(crate) target: Globals,
+    pub(crate) gateways: Gateways,
+    pub(crate) switch_timeout: Duration,
+    pub(crate) clock: Clock,
+}
+
+/// A running migration.
+pub(crate) struct Migration<'a> {
+    directory: Directory<'a>,
+    options: Options,
+    state: State,
+    out: &'a mut dyn Write,
+    last_line: String,
+    /// When this run began to hold the clients back.
+    paused_at: Option<Instant>,
+}
+
+impl<'a> Migration<'a> {
+    /// Runs until the switch is done. `interrupted` stops it, unless the target is being opened.
+    pub(crate) async fn run(
+        path: &'a Path,
+        options: Options,
+        interrupted: impl Future<Output = ()>,
+        out: &'a mut dyn Write,
+    ) -> Result<()> {
+        let directory = Directory(path);
+        let _lock = directory.claim().await?;
+        let state = match directory.load() {
+            Err(Error::NoMigration(_)) => State::default(),
+            state => state?,
+        };
+        if state.phase == Phase::Done && state.target != options.target.endpoints {
+            return Err(Error::Finished);
+        }
+        let mut migration = Self {
+            directory,
+            options,
+            state,
+            out,
+            last_line: String::new(),
+            paused_at: None,
+        };
+        let outcome = migration.resume(interrupted).await;
+        outcome.inspect_err(|error| directory.set_report(&error.to_string()))
+    }
+
+    async fn resume(&mut self, interrupted: impl Future<Output = ()>) -> Result<()> {
+        if self.state.phase > Phase::Fencing {
+            // A gateway that is gone for good can be left out.
+            self.state.gateways = self.options.gateways.clone();
+            return self.finish(self.target()).await;
+        }
+        let mut source = Cluster::source(self.options.source.clone(), self.options.clock).await?;
+        if self.state.phase <= Phase::Seeding {
+            self.state = State::new(source.header().await?.cluster_id)?;
+        }
+        source.header_of(self.state.source_cluster).await?;
+        self.state.gateways = self.options.gateways.clone();
+        self.state.target = self.options.target.endpoints.clone();
+        fence::undo(&mut source, &mut self.state, self.directory).await?;
+        let directory = self.directory;
+        let aborted = async {
+            while !directory.is_locked(ABORT) {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        let outcome = tokio::select! {
+            outcome = Box::pin(self.prepare(source.clone())) => outcome,
+            () = interrupted => Err(Error::Interrupted),
+            () = aborted => Err(Error::Aborted),
+        };
+        match outcome {
+            Ok(target) => {
+                directory.save(&mut self.state, Phase::Opening)?;
+                self.finish(target).await
+            }
+            Err(error) => match fence::undo(&mut source, &mut self.state, directory).await {
+                Ok(()) => Err(error),
+                Err(why) => Err(Error::NotUndone(error.into(), why.into())),
+            },
+        }
+    }
+
+    /// Takes all steps that can be undone. It ends with the source fenced and the target equal to it.
+    async fn prepare(&mut self, mut source: Cluster) -> Result<Target> {
+        self.state
+            .gateways
+            .ask(self.state.id, &Step::Check(Vec::new()))
+            .await?;
+        self.check_alarms(&mut source).await?;
+        if self.state.phase == Phase::Seeding {
+            self.directory.save(&mut self.state, Phase::Seeding)?;
+            self.say("Taking a snapshot of the source.".to_owned());
+            seed::make(&mut source, self.directory, &mut self.state).await?;
+            self.directory.save(&mut self.state, Phase::Following)?;
+        }
+        seed::publish(self.directory)?;
+        access::check_unchanged(&mut source, &self.state.seed).await?;
+        if self.state.seed.has_v2_keys {
+            self.say(
+                "Warning: the source has keys of the v2 API, which do not carry over.".to_owned(),
+            );
+        }
+        let mut target = self.await_target().await?;
+        let mut replay = Replay::start(source, target.any.clone()).await?;
+        self.state.suspends_leases = replay.leases.is_suspended;
+        let needs_renewals = !replay.leases.is_suspended;
+        let renewals = renew::continuously(target.clone());
+        let work = async {
+            let hash_time = self.follow(&mut replay, &mut target).await?;
+            self.fence(&mut replay, &mut target, hash_time).await
+        };
+        tokio::select! {
+            outcome = work => outcome?,
+            Err(error) = renewals, if needs_renewals => return Err(error),
+        }
+        Ok(target)
+    }
+
+    async fn await_target(&mut self) -> Result<Target> {
+        let seed = self.directory.path(SEED);
+        self.say(format!(
+            "Waiting for the target: restore each member from {} and start it.",
+            seed.display()
+        ));
+        loop {
+            let mut target = self.target();
+            match target.identify().await {
+                Ok(id) => {
+                    self.state.target_cluster = id;
+                    return Ok(target);
+                }
+                Err(Error::Call { why, .. }) if status::is_transient(&why) => {
+                    self.say(format!("The target does not answer yet: {}", why.message()));
+                }
+                Err(error) => return Err(error),
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Fails on another's alarm. The migration's own can stand here if its request arrived after it was undone.
+    async fn check_alarms(&self, source: &mut Cluster) -> Result<()> {
+        if fence::is_raised(source, self.state.id).await? {
+            fence::lift(source, self.state.id).await?;
+        }
+        Ok(())
+    }
+
+    fn target(&self) -> Target {
+        Target::new(self.options.target.clone(), self.options.clock, &self.state)
+    }
+
+    /// Prints a line unless it repeats the last. A closed terminal must not stop a switch, so errors are ignored.
+    fn say(&mut self, line: String) {
+        if line != self.last_line {
+            self.directory.set_report(&line);
+            let _ = writeln!(self.out, "{line}").and_then(|()| self.out.flush());
+            self.last_line = line;
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Follows the source until a switch is asked for and can be short.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{Migration, POLL_INTERVAL};
+use crate::migration::access;
+use crate::migration::error::Result;
+use crate::migration::replay::Replay;
+use crate::migration::state::SWITCH;
+use crate::migration::target::Target;
+use crate::migration::verify::verify;
+
+/// The target is in step if it reaches the source's current revision within this time.
+const LAG_MAX: Duration = Duration::from_millis(300);
+/// How often progress is printed, and what no watch reports is looked at.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+impl Migration<'_> {
+    /// Verifies the target when it is first in step, and again for a switch. Returns how long that took.
+    pub(super) async fn follow(
+        &mut self,
+        replay: &mut Replay,
+        target: &mut Target,
+    ) -> Result<Duration> {
+        let mut check_at = Instant::now();
+        let mut was_verified = false;
+        // Set once the switch that is being asked for is prepared.
+        let mut hash_time = None;
+        loop {
+            let goal = replay
+                .source
+                .header_of(self.state.source_cluster)
+                .await?
+                .revision;
+            let padding =
+                access::pad_log(&mut replay.source, &mut replay.target, &self.state).await?;
+            if Instant::now() >= check_at {
+                self.report(replay.applied, goal, padding, was_verified);
+                self.check(replay).await?;
+                check_at = Instant::now() + CHECK_INTERVAL;
+                continue;
+            }
+            if !replay.advance(goal, LAG_MAX).await? || padding > 0 {
+                continue;
+            }
+            let is_asked = self.directory.is_locked(SWITCH);
+            if let Some(time) = hash_time.take()
+                && is_asked
+            {
+                return Ok(time);
+            }
+            if was_verified && !is_asked {
+                replay.advance(i64::MAX, POLL_INTERVAL).await?;
+                continue;
+            }
+            // What is done now need not be done while the clients wait.
+            self.check(replay).await?;
+            let ids = replay
+                .leases
+                .prune(&mut replay.source, &mut replay.target)
+                .await?;
+            replay
+                .leases
+                .provide(&mut replay.source, &replay.target, &ids)
+                .await?;
+            let began = Instant::now();
+            if let Some(hash) = verify(replay, target, &self.state.seed).await? {
+                self.say(format!(
+                    "Ready to switch: both sides have hash {hash} at revision {}.",
+                    replay.applied
+                ));
+                was_verified = true;
+                hash_time = is_asked.then(|| began.elapsed());
+            }
+        }
+    }
+
+    async fn check(&self, replay: &mut Replay) -> Result<()> {
+        self.check_alarms(&mut replay.source).await?;
+        access::check_unchanged(&mut replay.source, &self.state.seed).await?;
+        replay
+            .leases
+            .prune(&mut replay.source, &mut replay.target)
+            .await?;
+        replay.compact().await.map(drop)
+    }
+
+    fn report(&mut self, applied: i64, goal: i64, padding: u64, was_verified: bool) {
+        let mut line = format!(
+            "Following: the target is at revision {applied}, {} behind.",
+            goal - applied
+        );
+        if was_verified {
+            line += " It has been verified.";
+        }
+        if padding > 0 {
+            line +=
+                &format!(" Its log needs {padding} more entries to reject the source's tokens.");
+        }
+        self.say(line);
+    }
+}

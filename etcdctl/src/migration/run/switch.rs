@@ -1,0 +1,131 @@
+//! The switch: one half that can be undone, and one that is repeated until it is done.
+
+use std::time::Duration;
+
+use switchover::Step;
+use tokio::time::{Instant, timeout};
+
+use super::Migration;
+use crate::migration::error::{Error, Result};
+use crate::migration::replay::Replay;
+use crate::migration::state::Phase;
+use crate::migration::target::Target;
+use crate::migration::verify::verify;
+use crate::migration::{access, fence, renew};
+
+/// A verification that is this quick is repeated while the clients wait.
+const HASH_TIME_MAX: Duration = Duration::from_millis(300);
+
+impl Migration<'_> {
+    /// Holds the clients back, fences the source, and brings the target to its final state.
+    pub(super) async fn fence(
+        &mut self,
+        replay: &mut Replay,
+        target: &mut Target,
+        hash_time: Duration,
+    ) -> Result<()> {
+        let id = self.state.id;
+        // One link per gateway carries all steps, so `Close` fails if a hold has ended in between.
+        let mut gateways = self.state.gateways.connect(id).await?;
+        gateways
+            .ask(&Step::Check(self.state.target.clone()))
+            .await?;
+        self.say("Switching. If this is interrupted, repeat `migration run` at once.".to_owned());
+        self.directory.save(&mut self.state, Phase::Fencing)?;
+        self.paused_at = Some(Instant::now());
+        let limit = self.options.switch_timeout;
+        let steps = async {
+            gateways.ask(&Step::Hold).await?;
+            fence::raise(&mut replay.source, id).await?;
+            self.drain(replay, target, hash_time).await?;
+            gateways.ask(&Step::Close).await?;
+            let is_fenced = fence::is_raised(&mut replay.source, id).await?;
+            if !is_fenced || replay.source.header().await?.revision != replay.applied {
+                return Err(Error::Unfenced);
+            }
+            access::check_unchanged(&mut replay.source, &self.state.seed).await
+        };
+        timeout(limit, steps)
+            .await
+            .map_err(|_| Error::SwitchTimeout(limit))??;
+        self.state.last_revision = replay.applied;
+        Ok(())
+    }
+
+    /// Copies what the fenced source has and the target lacks.
+    async fn drain(
+        &self,
+        replay: &mut Replay,
+        target: &mut Target,
+        hash_time: Duration,
+    ) -> Result<()> {
+        let last = replay
+            .source
+            .header_of(self.state.source_cluster)
+            .await?
+            .revision;
+        let limit = self.options.switch_timeout;
+        if !replay.advance(last, limit).await? {
+            return Err(Error::SwitchTimeout(limit));
+        }
+        if hash_time <= HASH_TIME_MAX {
+            verify(replay, target, &self.state.seed)
+                .await?
+                .ok_or(Error::Unfenced)?;
+        }
+        while access::pad_log(&mut replay.source, &mut replay.target, &self.state).await? > 0 {}
+        if !self.state.suspends_leases {
+            renew::all(target).await?;
+        }
+        replay
+            .leases
+            .copy(&mut replay.source, &mut replay.target)
+            .await?;
+        if replay.target.header().await?.revision != last {
+            return Err(Error::Diverged(last));
+        }
+        Ok(())
+    }
+
+    /// Opens the target and moves the gateways. It does not need the source.
+    pub(super) async fn finish(&mut self, mut target: Target) -> Result<()> {
+        let last = self.state.last_revision;
+        let is_resumed = self.paused_at.is_none();
+        if is_resumed && self.state.phase < Phase::Done {
+            self.say("Finishing the interrupted switch.".to_owned());
+        }
+        if self.state.phase == Phase::Opening {
+            if target
+                .any
+                .header_of(self.state.target_cluster)
+                .await?
+                .revision
+                < last
+            {
+                return Err(Error::Regressed(last));
+            }
+            if is_resumed && !self.state.suspends_leases {
+                renew::all(&mut target).await?;
+            }
+            access::open(&mut target.any, &self.state.seed).await?;
+            target.settle().await;
+            self.directory.save(&mut self.state, Phase::Moving)?;
+        }
+        if self.state.phase == Phase::Moving {
+            access::remove_user(&mut target.any, self.state.user()).await?;
+            self.state
+                .gateways
+                .ask(self.state.id, &Step::Move(self.state.target.clone()))
+                .await?;
+        }
+        let pause = self
+            .paused_at
+            .map(|at| format!(" after a pause of {} ms", at.elapsed().as_millis()));
+        self.directory.save(&mut self.state, Phase::Done)?;
+        self.say(format!(
+            "Switched at revision {last}{}. Stop the source; it stays fenced.",
+            pause.unwrap_or_default()
+        ));
+        self.directory.remove_snapshots()
+    }
+}

@@ -1,0 +1,63 @@
+//! The gateway's sockets: parses the endpoints of members, dials them, and accepts connections.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use dial::srv::Server;
+use store::config::url::split_host_port;
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::error::StartError;
+
+/// How long a member may take to accept a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Backoff after a failed accept, such as when file descriptors run out.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+/// Parses an endpoint: a URL or `host:port`. An empty host means this machine.
+pub(super) fn server(endpoint: &str) -> Result<Server, String> {
+    let address = match endpoint.split_once("://") {
+        Some((_, rest)) => rest.split('/').next().unwrap_or_default(),
+        None => endpoint,
+    };
+    let parsed = split_host_port(address);
+    let parsed = parsed.and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let Some((host, port)) = parsed else {
+        return Err(format!("error parsing endpoint {address:?}"));
+    };
+    Ok(Server {
+        scheme: "http",
+        host: if host.is_empty() { "localhost" } else { host }.to_owned(),
+        port,
+        priority: 0,
+        weight: 0,
+    })
+}
+
+pub(super) async fn dial(address: &str) -> Result<TcpStream, String> {
+    let connecting = TcpStream::connect(address);
+    let connected = match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
+        Ok(connected) => connected.map_err(|why| dial::os_error(&why)),
+        Err(_) => Err("i/o timeout".to_owned()),
+    };
+    let member = connected.map_err(|why| format!("dial tcp {address}: connect: {why}"))?;
+    let _ = member.set_nodelay(true);
+    Ok(member)
+}
+
+pub(super) async fn bind(address: SocketAddr) -> Result<TcpListener, StartError> {
+    let bound = TcpListener::bind(address).await;
+    bound.map_err(|source| StartError::Bind { address, source })
+}
+
+pub(super) async fn accept(listener: &TcpListener) -> TcpStream {
+    loop {
+        match listener.accept().await {
+            Ok((socket, _)) => return socket,
+            Err(error) => {
+                tracing::warn!(%error, "failed to accept a connection");
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
+            }
+        }
+    }
+}
