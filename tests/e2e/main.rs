@@ -14,6 +14,7 @@
 //! - [`discovery`]: bootstrapping through a discovery service.
 //! - [`point_in_time`]: point-in-time restore.
 //! - [`restore`]: restoring a cluster from a backup.
+//! - [`migration`]: live migration from and to the real etcd.
 //! - [`proxy`]: `etcd gateway` and `etcd grpc-proxy`.
 //!
 //! The server is ours, or any binary that takes etcd's flags, named by `PINTLE_TEST_ETCD`: all of
@@ -33,6 +34,7 @@ mod kubeadm;
 mod load;
 mod member;
 mod membership;
+mod migration;
 mod mixin;
 mod p521;
 mod point_in_time;

@@ -182,3 +182,6 @@ const (
 	GroupKeys   = 4
 	LeasePrefix = "lease/"
 )
+
+// ForeignPrefix is left to other programs that use the store during a run.
+const ForeignPrefix = "/foreign/"

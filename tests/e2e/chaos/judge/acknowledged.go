@@ -159,7 +159,7 @@ func checkExplained(h *history.History, log *eventLog, known *known, r *Report) 
 	seen := map[change]int64{}
 	for _, event := range log.events {
 		kv := event.KV
-		if strings.HasPrefix(kv.Key, history.LeasePrefix) {
+		if strings.HasPrefix(kv.Key, history.LeasePrefix) || strings.HasPrefix(kv.Key, history.ForeignPrefix) {
 			continue
 		}
 		if event.Delete {

@@ -1,0 +1,9 @@
+//! `etcdctl migration` between Pintle and the real etcd.
+
+mod bad_input;
+mod content;
+mod fixture;
+mod gateway;
+mod kills;
+mod long;
+mod store;
