@@ -17,7 +17,7 @@ const METADATA: &str = "target/gate/metadata.json";
 
 /// Tests with several store members, whose elections and leases suffer if the CPU is busy.
 const ELECTIONS: &str = "
-  binary_id(pintle::e2e) | binary_id(interop::failover)
+  (binary_id(pintle::e2e) & not test(/^migration::long::/)) | binary_id(interop::failover)
   | (binary_id(pintle::etcdctl) & test(/^(cluster|failover)::/))
   | (binary_id(pintle::kube) & test(/^kills::a_store_that_loses/))
   | (binary_id(pintle::operate) & test(/^(chaos|servers)::/))
@@ -27,6 +27,7 @@ const ELECTIONS: &str = "
 const LONG: &str = "
   binary_id(sim::planted)
   | (binary_id(controllers::workloads) & test(/^roles::/))
+  | (binary_id(pintle::e2e) & test(/^migration::long::/))
   | (binary_id(pintle::kube) & test(/^(envtest::|python::|hostile::watches::unread_|kubectl::.*real_etcd)/))
   | (binary_id(pintle::node) & test(/^(leaks::|lesson::.*containerd)/))
   | (binary_id(pintle::operate) & test(/^addons::daemons::ten_restarts/))
