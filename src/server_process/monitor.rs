@@ -75,7 +75,7 @@ impl UpFlags {
                 return std::future::pending().await;
             };
             if let Some(kv) = kv.clone() {
-                let is_unfit = move || kv.is_disk_full() && kv.has_healthy_quorum();
+                let is_unfit = move || kv.is_unfit();
                 api.server.shared().local_store.register(is_unfit);
             }
             let client = rbac::client(&api.server, "system:apiserver", &["system:masters"]);

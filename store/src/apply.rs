@@ -15,6 +15,7 @@ mod member;
 mod metrics;
 pub mod permit;
 mod retry;
+mod schedule;
 mod stats;
 mod suspect;
 mod txn;

@@ -63,6 +63,18 @@ pub enum Error {
     },
 }
 
+impl Error {
+    /// Whether the files are damaged, as opposed to a lack of space, rights or descriptors.
+    pub(crate) fn is_corruption(&self) -> bool {
+        match self {
+            Self::Full { .. } => false,
+            Self::Open { source, .. } | Self::Engine { source, .. } => {
+                sled::is_corruption(&**source)
+            }
+        }
+    }
+}
+
 /// Changes that take effect together. A later change to a key wins over an earlier one.
 #[derive(Debug, Default, Clone)]
 pub struct Batch {
@@ -135,6 +147,16 @@ pub trait Backend: Send + Sync {
     fn slots_end(&self, family: Blob) -> u32;
     /// Bytes the engine occupies on its disk.
     fn bytes_on_disk(&self) -> u64;
+    /// Free bytes on its disk.
+    #[doc(hidden)]
+    fn free_bytes(&self) -> u64 {
+        u64::MAX
+    }
+    /// Reads a slot's values from the disk itself, past the page cache, as far as the engine can.
+    #[doc(hidden)]
+    fn values_on_disk(&self, slot: u32) -> Result<Option<Bytes>, Error> {
+        self.get_blob(Blob::Values, slot)
+    }
 }
 
 /// Clamps a byte range to a blob of `len` bytes.

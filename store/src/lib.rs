@@ -12,6 +12,8 @@
 // Utilities.
 pub mod clock;
 pub mod combining_queue;
+mod damage;
+mod disk_space;
 mod idle_timeout;
 pub mod inline_executor;
 mod poll_gate;

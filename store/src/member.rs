@@ -8,6 +8,7 @@ mod clients;
 mod compactor;
 mod copy;
 mod corrupt;
+mod defrag;
 mod expiry;
 mod health;
 mod leaderless;
@@ -15,12 +16,17 @@ mod local;
 mod metrics_port;
 mod open;
 mod probe;
+mod repair;
+mod replay;
 mod run;
+mod scrub;
 mod serve;
 mod versions;
 
 pub use bootstrap::QueryPeer;
 pub use copy::{Copy, CopyError, data_dir_of, restore_from};
+#[doc(hidden)]
+pub use defrag::defragment;
 pub use open::{Opened, open};
 pub use run::{Running, start};
 pub use serve::{serve, serve_embedded};
@@ -94,7 +100,7 @@ pub enum Error {
     #[error(transparent)]
     Archive(#[from] crate::archive::Error),
     /// The checkpoint is ahead of the WAL: one of them is not this member's.
-    #[error("checkpoint is at entry {applied}, but the WAL in {path} ends at entry {last}", path = path.display())]
+    #[error("checkpoint is at entry {applied}, but the WAL in {path} ends at entry {last}; remove the member and add it again with an empty data directory, or restore a backup", path = path.display())]
     Ahead {
         /// The checkpoint's last entry.
         applied: u64,
@@ -131,6 +137,16 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether the checkpoint is damaged, while the WAL may be whole.
+    fn is_checkpoint_damage(&self) -> bool {
+        match self {
+            Self::Backend(error) => error.is_corruption(),
+            Self::Mvcc { source, .. } => source.is_corruption(),
+            Self::Meta(_) | Self::Behind { .. } => true,
+            _ => false,
+        }
+    }
+
     fn io(step: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(std::io::Error) -> Self {
         let path = path.into();
         move |source| Self::Io { step, path, source }

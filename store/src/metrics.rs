@@ -19,6 +19,7 @@ mod peer;
 mod process;
 mod proxy;
 mod register;
+mod repair;
 mod requests;
 mod server;
 mod watch;
@@ -81,6 +82,7 @@ pub struct Metrics {
     pub proxy: Proxy,
     /// Requests of clients.
     pub requests: Requests,
+    pub(crate) repair: repair::Repair,
     process: process::Process,
 }
 
@@ -103,6 +105,7 @@ impl Metrics {
             health: Health::new(&mut register)?,
             proxy: Proxy::new(&mut register)?,
             requests: Requests::new(&mut register)?,
+            repair: repair::Repair::new(&mut register)?,
             process: process::Process::new(&mut register)?,
             registry: {
                 absent::register(&mut register)?;

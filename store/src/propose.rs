@@ -1,6 +1,7 @@
 //! Raft proposals: admits a write, assigns its request ID, encodes it, submits it to Raft and waits for the result.
 
 mod backlog;
+mod pace;
 
 use std::borrow::Borrow;
 use std::sync::Arc;
@@ -8,10 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use tokio::sync::oneshot;
+use tokio::sync::{SemaphorePermit, oneshot};
 
 use self::backlog::Backlog;
 pub use self::backlog::{PROPOSAL_BYTES_MAX, PROPOSALS_MAX};
+use self::pace::Pace;
 use crate::auth::Caller;
 use crate::command::{Command, HEADER_LEN};
 use crate::metrics::Metrics;
@@ -33,6 +35,7 @@ struct Inner {
     raft: raft::Handle,
     next_id: AtomicU64,
     backlog: Backlog,
+    pace: Pace,
     request_bytes_max: usize,
     timeout: Duration,
     metrics: Arc<Metrics>,
@@ -51,6 +54,7 @@ impl Proposer {
             raft,
             next_id: AtomicU64::new(first_id.max(1)),
             backlog: Backlog::new(metrics.server.proposals_pending.clone()),
+            pace: Pace::new(),
             request_bytes_max,
             timeout,
             metrics,
@@ -116,8 +120,8 @@ impl Proposer {
     ) -> Result<Outcome, ProposeError> {
         let inner = &*self.inner;
         let link = inner.raft.link();
-        // With a healthy quorum beside it, this member's log grows with the proposals of any member.
-        if link.is_full() && !link.has_healthy_quorum() {
+        let adds_data = pace::adds_data(command.borrow());
+        if !pace::has_room(link, adds_data) {
             return Err(ProposeError::NoSpace);
         }
         let data = command.borrow().encode_by(caller, self.next_id());
@@ -133,6 +137,12 @@ impl Proposer {
         let _admitted = admitted.ok_or(ProposeError::TooManyRequests)?;
         drop(command);
         let began = Instant::now();
+        let _permit = if adds_data && Pace::is_needed(&link.disk_space) {
+            // Boxed, since few requests need this future.
+            Box::pin(self.slow_down(data.len())).await?
+        } else {
+            None
+        };
         let (waiter, outcome) = oneshot::channel();
         send(data, waiter);
         let mut abandoned = Abandoned(Some(&inner.metrics));
@@ -146,6 +156,16 @@ impl Proposer {
             Ok(Err(_)) => self.failed(ProposeError::Stopped),
             Err(_) => self.failed(ProposeError::Timeout),
         }
+    }
+
+    async fn slow_down(&self, bytes: usize) -> Result<Option<SemaphorePermit<'_>>, ProposeError> {
+        let link = self.inner.raft.link();
+        let waiting = self.inner.pace.wait(&link.disk_space, bytes);
+        let permit = tokio::time::timeout(self.inner.timeout, waiting).await;
+        if !pace::has_room(link, true) {
+            return Err(ProposeError::NoSpace);
+        }
+        permit.map_err(|_| ProposeError::TooManyRequests)
     }
 
     fn failed(&self, error: ProposeError) -> Result<Outcome, ProposeError> {

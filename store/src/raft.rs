@@ -29,6 +29,7 @@ pub use log::{Boot, EntrySource};
 pub(crate) use outbox::BULK_PROPOSAL_BYTES;
 pub use outbox::{Nowhere, Outbox};
 pub use persist::{Gathered, Job, gather};
+pub(crate) use thread::start_with;
 pub use thread::{Start, Started, start};
 
 pub use crate::cluster::conf_change::Change;

@@ -168,6 +168,17 @@ impl LocalKv {
         self.0.raft.link().is_full()
     }
 
+    /// Whether clients should use other members, because of a full disk or damaged data.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_unfit(&self) -> bool {
+        let link = self.0.raft.link();
+        let has_trouble = link.is_full() || link.damage.cause().is_some();
+        link.damage.is_halted()
+            || link.damage.wants_snapshot()
+            || (has_trouble && link.has_healthy_quorum())
+    }
+
     /// Whether the other voters with working disks are a quorum, and so can serve without this member.
     #[must_use]
     pub fn has_healthy_quorum(&self) -> bool {

@@ -41,7 +41,7 @@ pub use cursor::Cursor;
 pub use error::Error;
 pub use log::Wal;
 pub use reader::Reader;
-pub(crate) use segment::parse as segment_number;
+pub(crate) use segment::{parse as segment_number, path as segment_path};
 
 /// A Raft entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -7,6 +7,8 @@ mod foreign_files;
 mod other_etcd;
 mod signals;
 mod slow_watch;
+mod small_disk;
+mod space;
 mod supervisor;
 
 use std::time::Duration;

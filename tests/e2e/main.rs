@@ -7,6 +7,7 @@
 //! - [`rejoin`]: a member that was down for long catches up by a Raft snapshot.
 //! - [`regress`]: regression tests for etcd's bugs.
 //! - [`corrupt`]: a member's data differs from its peers'.
+//! - [`damage`]: a member's files are damaged, and it repairs itself.
 //! - [`membership`]: membership changes with the real `etcdctl`.
 //! - [`kubeadm`]: its manifest starts our server.
 //! - [`mixin`]: rules and dashboards find their metrics.
@@ -26,6 +27,7 @@ mod chaos;
 mod client;
 mod command;
 mod corrupt;
+mod damage;
 mod degraded;
 mod discovery;
 mod dns;

@@ -331,6 +331,7 @@ suites:
       - {name: compat, minutes: 3, run: PINTLE_COMPAT_SEEDS=10 PINTLE_COMPAT_REQUESTS=5000 cargo xtask test seeded compat random}
       - {name: crash, minutes: 3, run: 'PINTLE_CRASH_ROUNDS=150 cargo xtask test seeded crash rounds::'}
       - {name: chaos, minutes: 4, run: PINTLE_CHAOS_SECONDS=180 cargo xtask test seeded e2e three_members_survive}
+      - {name: damage, minutes: 12, run: PINTLE_DAMAGE_SEEDS=200 cargo xtask test seeded e2e random_damage}
       - {name: rolling, minutes: 2, run: PINTLE_ROLLING_ROUNDS=5 cargo xtask test seeded e2e no_request_fails}
       - {name: rejoin, minutes: 2, run: 'PINTLE_REJOIN_WRITES=300000 cargo xtask test seeded e2e rejoin::'}
       - {name: point-in-time, minutes: 1, run: 'PINTLE_DRILL_WRITES=30000 cargo xtask test seeded e2e point_in_time::'}

@@ -1,7 +1,7 @@
 //! `etcdutl defrag`: releases the unused disk space of a data directory that is not in use.
 //!
-//! A Pintle data directory releases space as it becomes free, so it is only checked to be one. The bbolt database of a
-//! Go etcd is rewritten without its free pages.
+//! A Pintle member's checkpoint is rewritten without its compacted records, and the bbolt database of a Go etcd without
+//! its free pages.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -38,6 +38,8 @@ static FLAGS: [Flag; 1] = [Flag::new(
 enum DefragError {
     #[error(transparent)]
     DataDir(store::datadir::Error),
+    #[error(transparent)]
+    Member(#[from] store::member::CopyError),
     /// The database is missing or locked.
     #[error(transparent)]
     Open(#[from] Failure),
@@ -51,7 +53,8 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let dir = Path::new(OsStr::from_bytes(parsed.text("data-dir")));
     let database = dir.join("member").join("snap").join("db");
     let outcome = match super::data_dir::open(dir) {
-        Some(opened) => opened.map(drop).map_err(DefragError::DataDir),
+        Some(Ok(data)) => store::member::defragment(&data).map_err(DefragError::from),
+        Some(Err(error)) => Err(DefragError::DataDir(error)),
         None => foreign(&database, parsed),
     };
     outcome.map_err(|why| {

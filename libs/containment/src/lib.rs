@@ -70,6 +70,22 @@ pub async fn catch_async<T>(
     .await
 }
 
+/// Runs a call into a library that panics on bad input. The caller reports the error.
+#[doc(hidden)]
+pub fn as_error<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
+    let _scope = Scope::enter(true);
+    catch_unwind(AssertUnwindSafe(work)).map_err(|payload| Panic {
+        message: message(&*payload),
+    })
+}
+
+/// Whether a panic on this thread will be caught. For a program with a panic hook of its own.
+#[doc(hidden)]
+#[must_use]
+pub fn is_contained() -> bool {
+    IS_CONTAINED.get()
+}
+
 /// Runs a loop that keeps no state between runs, and starts it again after a panic.
 pub async fn restart<F: Future<Output = ()>>(name: &'static str, start: impl Fn() -> F) {
     loop {

@@ -9,6 +9,7 @@ use super::{Alarms, Identity, State};
 use crate::auth::Tables;
 use crate::cluster::{Conf, Member, Members, Version, Versions};
 use crate::lease::Table;
+use crate::wal::SnapshotMark;
 use crate::{mvcc, v2};
 
 /// The key in the backend under which a checkpoint keeps [`Meta`].
@@ -193,6 +194,33 @@ impl Meta {
             learners_next: conf.learners_next,
             auto_leave: conf.auto_leave,
             ..self
+        }
+    }
+
+    /// The WAL's mark for a checkpoint of `state`. It repeats the membership, so that a member with a damaged checkpoint
+    /// still knows its peers.
+    pub(crate) fn mark(state: &State) -> SnapshotMark {
+        let membership = Self {
+            members: state.members.iter().map(pb::Member::from).collect(),
+            ..Self::default().with_conf(&state.conf)
+        };
+        SnapshotMark {
+            index: state.applied.0,
+            term: state.applied.1,
+            conf: membership.encode_to_vec().into(),
+        }
+    }
+
+    /// What stands in for the damaged checkpoint of `mark`. The marks of releases up to 0.1.2 lack the membership, and
+    /// get the cluster's first.
+    #[doc(hidden)]
+    pub fn of_mark(mark: &SnapshotMark, identity: &Identity) -> Self {
+        let membership = Self::decode(mark.conf.clone()).ok();
+        let membership = membership.filter(|meta| !meta.members.is_empty());
+        Self {
+            applied_index: mark.index,
+            applied_term: mark.term,
+            ..membership.unwrap_or_else(|| Self::first(identity))
         }
     }
 

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use bytes::Bytes;
 use parking_lot::RwLockWriteGuard;
 use prost::Message;
 
@@ -14,7 +13,7 @@ use crate::auth::Notice;
 use crate::cluster::Conf;
 use crate::command::Command;
 use crate::mvcc;
-use crate::mvcc::Begun;
+use crate::mvcc::{Begun, Rewrite};
 use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::raft::{Committed, Kind};
 use crate::wal::SnapshotMark;
@@ -53,10 +52,23 @@ pub struct Machine {
     replay_end: u64,
     /// Bytes of the log applied since the last checkpoint began.
     bytes_since_checkpoint: usize,
-    /// Entries of the log applied since then.
+    /// Bytes of the log before that, which no durable checkpoint covers yet.
+    bytes_in_checkpoint: usize,
+    /// Why the next entry cannot be applied.
+    halted: Option<Halted>,
+    /// Entries of the log applied since the last checkpoint began.
     entries_since_checkpoint: u64,
     /// Entries between checkpoints, if there is a limit besides the bytes.
     checkpoint_entries: Option<u64>,
+}
+
+/// An entry needs stored data that cannot be read. The state is as it was before that entry.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("cannot apply log entry {index}: {cause}")]
+pub struct Halted {
+    index: u64,
+    pub(crate) cause: mvcc::Error,
 }
 
 /// The result of applying a batch.
@@ -94,6 +106,8 @@ impl Machine {
     /// Creates a machine at `state`. Log entries up to `replay_end` are replayed; `checkpoint_entries` is
     /// `--snapshot-count`, if it was set.
     pub fn new(state: Shared, replay_end: u64, checkpoint_entries: Option<u64>) -> Self {
+        // A long log has been replayed in part already.
+        let replayed = state.read().store.bytes_since_checkpoint();
         Self {
             state,
             waiting_reads: BTreeMap::new(),
@@ -106,13 +120,16 @@ impl Machine {
             is_hash_waiting: false,
             hashes_running: 0,
             replay_end,
-            bytes_since_checkpoint: 0,
+            bytes_since_checkpoint: replayed as usize,
+            bytes_in_checkpoint: 0,
+            halted: None,
             entries_since_checkpoint: 0,
             checkpoint_entries,
         }
     }
 
-    /// Applies entries, which must follow the applied index, under one hold of the state lock.
+    /// Applies entries, which must follow the applied index, under one hold of the state lock. From an entry that meets
+    /// damaged data on, all are dropped until a Raft snapshot is installed.
     pub fn apply(&mut self, batch: Vec<Committed>) -> Applied {
         let state = self.state.clone();
         self.apply_locked(state.write(), batch)
@@ -129,10 +146,19 @@ impl Machine {
         let mut outcomes = Vec::with_capacity(batch.len());
         let mut stats = ApplyStats::default();
         for entry in batch {
+            if self.halted.is_some() {
+                break;
+            }
             self.entries_since_checkpoint += 1;
             self.bytes_since_checkpoint += entry.data.len() + LOG_OVERHEAD;
             let before = effects.len();
-            let outcome = execute(&mut state, &entry, &mut effects);
+            let outcome = match try_execute(&mut state, &entry, &mut effects) {
+                Ok(outcome) => outcome,
+                Err(halted) => {
+                    self.halted = Some(halted);
+                    break;
+                }
+            };
             if let Some(outcome) = &outcome {
                 stats.record(&entry.data, outcome, &effects[before..]);
             }
@@ -167,6 +193,12 @@ impl Machine {
             auth_revision,
             tally: stats,
         }
+    }
+
+    /// Why nothing is applied any more.
+    #[doc(hidden)]
+    pub fn halted(&self) -> Option<&Halted> {
+        self.halted.as_ref()
     }
 
     fn compacted(&mut self, index: u64, previous: i64, revision: i64) {
@@ -264,39 +296,56 @@ impl Machine {
     /// Begins a checkpoint if enough entries have been applied since the last one. None begins during a backup, which
     /// reads the last checkpoint.
     pub fn begin_checkpoint(&mut self) -> Option<(mvcc::CheckpointJob, SnapshotMark)> {
-        let enough = self.checkpoint_entries;
-        let is_due = self.bytes_since_checkpoint >= CHECKPOINT_LOG_BYTES
-            || enough.is_some_and(|enough| self.entries_since_checkpoint >= enough);
-        if is_due { self.checkpoint() } else { None }
-    }
-
-    /// Begins a checkpoint if the last one failed, however little has been applied since.
-    pub fn retry_checkpoint(&mut self) -> Option<(mvcc::CheckpointJob, SnapshotMark)> {
-        if self.has_failed {
-            self.checkpoint()
+        if self.is_checkpoint_due() {
+            self.checkpoint(Rewrite::default())
         } else {
             None
         }
     }
 
-    fn checkpoint(&mut self) -> Option<(mvcc::CheckpointJob, SnapshotMark)> {
+    pub(super) fn is_checkpoint_due(&self) -> bool {
+        let enough = self.checkpoint_entries;
+        self.bytes_since_checkpoint >= CHECKPOINT_LOG_BYTES
+            || enough.is_some_and(|enough| self.entries_since_checkpoint >= enough)
+    }
+
+    /// Bytes of the log applied since the last checkpoint began.
+    pub(super) fn bytes_since_checkpoint(&self) -> u64 {
+        self.bytes_since_checkpoint as u64
+    }
+
+    /// Applied bytes of the log that no durable checkpoint covers.
+    pub(super) fn unsaved_bytes(&self) -> u64 {
+        (self.bytes_since_checkpoint + self.bytes_in_checkpoint) as u64
+    }
+
+    /// Begins a checkpoint if the last one failed, however little has been applied since.
+    pub fn retry_checkpoint(&mut self) -> Option<(mvcc::CheckpointJob, SnapshotMark)> {
+        if self.has_failed {
+            self.checkpoint(Rewrite::default())
+        } else {
+            None
+        }
+    }
+
+    /// Begins a checkpoint, if one can begin now.
+    pub(crate) fn checkpoint(
+        &mut self,
+        rewrite: Rewrite,
+    ) -> Option<(mvcc::CheckpointJob, SnapshotMark)> {
         if self.is_checkpointing {
             return None;
         }
         let mut state = self.state.write();
-        if state.store.is_exporting() {
+        if state.store.is_exporting() || state.applied.0 == 0 {
             return None;
         }
         let meta = Meta::of(&state);
-        let mark = SnapshotMark {
-            index: meta.applied_index,
-            term: meta.applied_term,
-            conf: Bytes::new(),
-        };
+        let mark = Meta::mark(&state);
         let extra = vec![(META_KEY.into(), Some(meta.encode_to_vec().into()))];
-        let job = state.store.begin_checkpoint(extra);
+        let job = state.store.begin_checkpoint_with(extra, rewrite);
         self.is_checkpointing = true;
-        self.bytes_since_checkpoint = 0;
+        self.bytes_in_checkpoint += std::mem::take(&mut self.bytes_since_checkpoint);
         self.entries_since_checkpoint = 0;
         Some((job, mark))
     }
@@ -310,6 +359,7 @@ impl Machine {
         match result {
             Ok(done) => {
                 self.state.write().store.finish_checkpoint(done);
+                self.bytes_in_checkpoint = 0;
                 true
             }
             // The WAL still has the data.
@@ -346,6 +396,8 @@ impl Machine {
         self.hashes_wanted.clear();
         self.hash_planned = None;
         self.is_hash_waiting = false;
+        self.halted = None;
+        self.bytes_in_checkpoint = 0;
         self.bytes_since_checkpoint = 0;
         self.entries_since_checkpoint = 0;
         std::mem::replace(&mut *present, state)
@@ -358,20 +410,29 @@ impl Machine {
 /// If a committed command cannot be decoded, or its data cannot be read from disk: continuing would make this member
 /// diverge.
 pub fn execute(state: &mut State, entry: &Committed, effects: &mut Effects) -> Option<Outcome> {
+    try_execute(state, entry, effects).unwrap_or_else(|halted| panic!("{halted}"))
+}
+
+/// As [`execute`], but data that cannot be read is an error.
+pub(crate) fn try_execute(
+    state: &mut State,
+    entry: &Committed,
+    effects: &mut Effects,
+) -> Result<Option<Outcome>, Halted> {
     assert!(
         entry.index == state.applied.0 + 1,
         "entry {} does not follow the applied index {}",
         entry.index,
         state.applied.0
     );
-    state.applied = (entry.index, entry.term);
+    let before = std::mem::replace(&mut state.applied, (entry.index, entry.term));
     if entry.kind == Kind::Leave {
         super::leave_joint(state)
             .unwrap_or_else(|error| panic!("log entry {}: {error}", entry.index));
-        return None;
+        return Ok(None);
     }
     if entry.data.is_empty() {
-        return None;
+        return Ok(None);
     }
     let (_, caller, command) = Command::decode_by(&entry.data)
         .unwrap_or_else(|error| panic!("log entry {}: {error}", entry.index));
@@ -386,13 +447,16 @@ pub fn execute(state: &mut State, entry: &Committed, effects: &mut Effects) -> O
         position: entry.position,
         caller: &caller,
     };
-    let outcome = apply(state, context, command, effects);
-    if let Err(Error::Mvcc(error)) = &outcome
-        && error.is_damage()
-    {
-        panic!("cannot apply log entry {}: {error}", entry.index);
+    match apply(state, context, command, effects) {
+        Err(Error::Mvcc(cause)) if cause.is_damage() => {
+            state.applied = before;
+            Err(Halted {
+                index: entry.index,
+                cause,
+            })
+        }
+        outcome => Ok(Some(outcome)),
     }
-    Some(outcome)
 }
 
 #[cfg(test)]

@@ -29,6 +29,11 @@ impl Retry {
         self.backoff = None;
     }
 
+    /// Whether the last attempt failed.
+    pub(super) fn has_failed(&self) -> bool {
+        self.backoff.is_some()
+    }
+
     /// Whether the last attempt failed and its backoff has elapsed.
     pub(super) fn is_due(&self, now: impl FnOnce() -> Instant) -> bool {
         self.backoff.is_some_and(|(_, end)| now() >= end)

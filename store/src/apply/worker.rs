@@ -4,6 +4,7 @@
 //! thread, always under the queue's consumer lock. It also starts checkpoints, removes compacted history between
 //! commands, and installs received Raft snapshots.
 
+mod checkpoints;
 mod inline;
 
 use std::path::Path;
@@ -14,20 +15,20 @@ use std::time::{Duration, Instant};
 
 use super::machine::{Applied, Compaction, Machine};
 use super::metrics::ApplyMetrics;
-use super::retry::Retry;
+use super::schedule::Schedule;
 use super::{Effect, Effects, State};
 use crate::alarm::Space;
 use crate::archive::{self, Archive};
 use crate::clock;
 use crate::cluster::Members;
 use crate::combining_queue::{CombiningQueue, Consumer, Inbox};
+use crate::damage::FoundBy;
 use crate::metrics::Metrics;
 pub use crate::raft::apply_task::Task;
 use crate::raft::{Committed, Handle, Received};
 use crate::responder::Responder;
 use crate::throttle::Throttle;
-use crate::wal::SnapshotMark;
-use crate::{auth, lease, mvcc, watch};
+use crate::{auth, lease, watch};
 
 /// How long the thread waits for work before it runs its housekeeping.
 const IDLE: Duration = Duration::from_millis(500);
@@ -48,6 +49,12 @@ pub trait Snapshots: Send {
 
     /// Called after the snapshot has replaced the state, whose old checkpoint is now obsolete.
     fn installed(&self, received: &Received);
+
+    /// As [`Snapshots::installed`], if the old checkpoint is damaged.
+    #[doc(hidden)]
+    fn repaired(&self, received: &Received) {
+        self.installed(received);
+    }
 
     /// Removes a snapshot that is not needed.
     fn discard(&self, path: &Path);
@@ -96,8 +103,11 @@ struct Run {
     /// The compaction's rate limit, and when its next slice is due.
     throttle: Throttle,
     next_slice: Instant,
-    /// The backoff for a failed checkpoint.
-    checkpoint_retry: Retry,
+    schedule: Schedule,
+    /// Whether a Raft snapshot has replaced the state since the last checkpoint began.
+    is_checkpoint_stale: bool,
+    /// Whether the WAL writer was last asked to lend its space.
+    has_loan: bool,
     metrics_recorder: ApplyMetrics,
     /// When the physical compaction began.
     compaction_since: Option<Instant>,
@@ -116,7 +126,9 @@ impl Worker {
             worker: self,
             deferred: None,
             next_slice: Instant::now(),
-            checkpoint_retry: Retry::default(),
+            schedule: Schedule::default(),
+            is_checkpoint_stale: false,
+            has_loan: false,
             compaction_since: None,
         };
         std::thread::Builder::new()
@@ -157,6 +169,9 @@ impl Consumer for Run {
     }
 
     fn look_after(&mut self) -> Duration {
+        if self.is_halted() {
+            return IDLE;
+        }
         if Instant::now() >= self.next_slice {
             self.compact();
         }
@@ -171,6 +186,10 @@ impl Consumer for Run {
 }
 
 impl Run {
+    fn is_halted(&self) -> bool {
+        self.worker.raft.link().damage.is_halted()
+    }
+
     fn apply(&mut self, entries: Vec<Committed>) {
         let mut entries = entries.into_iter().peekable();
         while entries.peek().is_some() {
@@ -182,9 +201,19 @@ impl Run {
 
     fn apply_batch(&mut self, batch: Vec<Committed>) {
         self.archive(&batch);
-        let started = self.metrics_recorder.begin(&batch);
+        if self.is_halted() {
+            return;
+        }
+        let started = self.begin_batch(&batch);
         let applied = self.worker.machine.apply(batch);
         self.finish_batch(applied, started);
+    }
+
+    fn begin_batch(&mut self, batch: &[Committed]) -> Instant {
+        if let Some(position) = batch.last().and_then(|entry| entry.position) {
+            self.schedule.reached(position.segment);
+        }
+        self.metrics_recorder.begin(batch)
     }
 
     fn finish_batch(&mut self, applied: Applied, started: Instant) {
@@ -202,6 +231,16 @@ impl Run {
         }
         self.applied(applied.last);
         self.worker.answers.outcomes(applied.answers);
+        let link = self.worker.raft.link();
+        if let Some(halted) = self.worker.machine.halted() {
+            link.damage.report(FoundBy::Apply, halted.to_string());
+        }
+        if self
+            .schedule
+            .applied(&self.worker.machine, &link.disk_space)
+        {
+            self.worker.desk.unpark();
+        }
     }
 
     /// Queues commands for the archive before they are applied, and so before they are acknowledged.
@@ -220,7 +259,6 @@ impl Run {
         worker.raft.link().set_applied(index, term);
         worker.raft.applied(index);
         worker.metrics.server.proposals_applied.set(index as i64);
-        worker.metrics.server.proposals_committed.set(index as i64);
     }
 
     fn perform(&mut self, effects: Effects) {
@@ -274,6 +312,8 @@ impl Run {
             Compaction::Done => {
                 self.metrics_recorder
                     .compacted(self.compaction_since.take());
+                self.schedule
+                    .compacted(&self.worker.machine, &self.worker.raft.link().disk_space);
                 self.worker.compacting.send_replace(false);
                 tracing::info!("finished scheduled compaction");
             }
@@ -301,95 +341,5 @@ impl Run {
             tracing::warn!(%error, "failed to start compaction hash thread");
             self.worker.machine.hashed(None);
         }
-    }
-
-    fn start_checkpoint(&mut self) {
-        let machine = &mut self.worker.machine;
-        let again = match self.checkpoint_retry.is_due(Instant::now) {
-            true => machine.retry_checkpoint(),
-            false => None,
-        };
-        let Some((job, mark)) = again.or_else(|| machine.begin_checkpoint()) else {
-            return;
-        };
-        let queue = self.worker.desk.clone();
-        let metrics = self.worker.metrics.clone();
-        let spawned = std::thread::Builder::new()
-            .name("checkpoint".into())
-            .spawn(move || {
-                let started = Instant::now();
-                let result = job.run();
-                let took = started.elapsed().as_secs_f64();
-                metrics.disk.backend_commit.observe(took);
-                metrics.disk.snap_save_total.observe(took);
-                // The worker is gone if the member is stopping; the checkpoint is durable regardless.
-                queue.push_and_wake(Task::Checkpointed(result, mark));
-            });
-        if let Err(error) = spawned {
-            tracing::error!(%error, "failed to start checkpoint");
-            self.worker.machine.abort_checkpoint();
-            self.checkpoint_retry.failed(Instant::now());
-        }
-    }
-
-    fn checkpointed(
-        &mut self,
-        result: Result<mvcc::CheckpointDone, mvcc::Error>,
-        mark: SnapshotMark,
-    ) {
-        if self.worker.machine.checkpointed(result) {
-            tracing::info!(index = mark.index, "saved snapshot");
-            // The WAL may be truncated only after the archive is durable.
-            if let Some(archive) = &self.worker.archive {
-                archive.sync();
-            }
-            self.worker.raft.checkpointed(mark);
-        }
-        match self.worker.machine.checkpoint_has_failed() {
-            true => self.checkpoint_retry.failed(Instant::now()),
-            false => self.checkpoint_retry.succeeded(),
-        }
-    }
-
-    /// # Panics
-    /// If the snapshot cannot be opened: the WAL already continues after it, so there is no way back.
-    fn install(&mut self, received: &Received) {
-        let state = self
-            .worker
-            .snapshots
-            .open(received)
-            .unwrap_or_else(|error| {
-                panic!(
-                    "cannot open received snapshot {}: {error}",
-                    received.path.display()
-                )
-            });
-        let last = state.applied;
-        let replaced = self.worker.machine.install(state);
-        drop(replaced);
-        self.worker.snapshots.installed(received);
-        let worker = &self.worker;
-        {
-            let state = worker.machine.state.read();
-            worker.space.set_live(state.store.live_bytes());
-            worker
-                .revision
-                .store(state.store.revision(), Ordering::Release);
-            worker.leases.replaced(&state.leases);
-            // The snapshot does not say which tokens are still valid.
-            let notice = auth::Notice::Enabled(state.auth.is_enabled());
-            worker.tokens.notice(notice, Instant::now());
-        }
-        worker.hub.jumped();
-        worker.compacting.send_replace(true);
-        self.publish_members();
-        self.applied(last);
-        worker.raft.checkpointed(SnapshotMark {
-            index: last.0,
-            term: last.1,
-            ..Default::default()
-        });
-        tracing::info!(index = last.0, term = last.1, "applied snapshot");
-        self.complete_reads();
     }
 }

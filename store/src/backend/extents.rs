@@ -25,7 +25,7 @@ use parking_lot::{Mutex, RwLock};
 use self::space::Space;
 use super::barrier::SyncFailure;
 use super::files::EXTENTS as FILE;
-use crate::disk::{Disk, DiskFile, SECTOR};
+use crate::disk::{AlignedBuffer, Disk, DiskFile, SECTOR};
 
 /// The maximum of unsynced bytes. A larger sync would stall the WAL, which is on the same disk.
 const UNSYNCED_BYTES_MAX: usize = 2 << 20;
@@ -147,6 +147,22 @@ impl Extents {
             true => Ok(Some(data.into())),
             false => Err(ErrorKind::UnexpectedEof.into()),
         }
+    }
+
+    /// Reads a whole slot through `direct`, another handle of the file. What lies beyond its end reads as zeros.
+    pub(super) fn read_direct(
+        &self,
+        direct: &dyn DiskFile,
+        slot: u32,
+    ) -> io::Result<Option<Bytes>> {
+        let Some(extent) = self.location(slot) else {
+            return Ok(None);
+        };
+        let len = extent.len as usize;
+        let mut buffer = AlignedBuffer::new();
+        buffer.reset(len.next_multiple_of(SECTOR));
+        direct.read_at(buffer.as_mut_slice(), extent.offset)?;
+        Ok(Some(Bytes::copy_from_slice(&buffer.as_slice()[..len])))
     }
 
     /// Makes all slots durable. `keep` is called with the changed locations, if any, and must store them atomically and

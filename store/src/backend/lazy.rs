@@ -5,6 +5,8 @@
 //!
 //! Once one of its writes has failed, sled 0.34 fails or hangs for as long as it is open. So each write first checks
 //! that there is disk space for it and for what sled still has buffered.
+//!
+//! sled panics on some kinds of damage. Here that becomes an error, so that the member lives to repair itself.
 
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
@@ -49,13 +51,13 @@ impl LazyBackend {
 
     /// Checks that the disk has space for a write of this size.
     fn admit(&self, bytes: usize) -> Result<(), Error> {
-        let needed = MARGIN_BYTES + COST * bytes as u64;
-        // The directory may not exist yet.
-        let near = self.path.ancestors().find(|path| path.exists());
-        let Some(Ok(free)) = near.map(|dir| Real::buffered().free_bytes(dir)) else {
-            // A file system that reports no free space statistics may still be writable.
-            return Ok(());
+        // Clearing a slot frees space, so it may use a part of the margin.
+        let needed = if bytes == 0 {
+            MARGIN_BYTES / 2
+        } else {
+            MARGIN_BYTES + COST * bytes as u64
         };
+        let free = self.free_bytes();
         if free >= needed {
             return Ok(());
         }
@@ -66,13 +68,21 @@ impl LazyBackend {
         })
     }
 
+    fn read(
+        &self,
+        read: impl FnOnce(&SledBackend) -> Result<Option<Bytes>, Error>,
+    ) -> Result<Option<Bytes>, Error> {
+        let found = contained("read", || self.engine.get().map_or(Ok(None), read));
+        found.inspect_err(|_| crate::damage::suspect())
+    }
+
     fn opened(&self) -> Result<&SledBackend, Error> {
         if let Some(engine) = self.engine.get() {
             return Ok(engine);
         }
         let _guard = self.opening.lock();
         if self.engine.get().is_none() {
-            let engine = SledBackend::open(&self.path)?;
+            let engine = contained("open", || SledBackend::open(&self.path))?;
             // Cannot be set concurrently, since the lock is held.
             let _ = self.engine.set(engine);
         }
@@ -83,6 +93,13 @@ impl LazyBackend {
     }
 }
 
+fn contained<T>(step: &'static str, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    containment::as_error(work).map_err(|panic| Error::Engine {
+        step,
+        source: Box::new(panic),
+    })?
+}
+
 impl Backend for LazyBackend {
     fn write(&self, batch: Batch) -> Result<(), Error> {
         let sizes = batch.changes().iter().map(|(key, value)| {
@@ -90,15 +107,17 @@ impl Backend for LazyBackend {
             key.len() + value
         });
         self.admit(sizes.sum())?;
-        self.opened()?.write(batch)
+        contained("write", || self.opened()?.write(batch))
     }
 
     fn flush(&self) -> Result<(), Error> {
-        self.engine.get().map_or(Ok(()), SledBackend::flush)
+        contained("flush", || {
+            self.engine.get().map_or(Ok(()), SledBackend::flush)
+        })
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
-        self.engine.get().map_or(Ok(None), |engine| engine.get(key))
+        self.read(|engine| engine.get(key))
     }
 
     fn scan(
@@ -115,7 +134,7 @@ impl Backend for LazyBackend {
 
     fn put_blob(&self, family: Blob, slot: u32, data: Bytes) -> Result<(), Error> {
         self.admit(data.len())?;
-        self.opened()?.put_blob(family, slot, data)
+        contained("write", || self.opened()?.put_blob(family, slot, data))
     }
 
     fn read_blob(
@@ -124,10 +143,19 @@ impl Backend for LazyBackend {
         slot: u32,
         range: Range<usize>,
     ) -> Result<Option<Bytes>, Error> {
-        match self.engine.get() {
-            Some(engine) => engine.read_blob(family, slot, range),
-            None => Ok(None),
-        }
+        self.read(|engine| engine.read_blob(family, slot, range))
+    }
+
+    fn values_on_disk(&self, slot: u32) -> Result<Option<Bytes>, Error> {
+        self.read(|engine| engine.values_on_disk(slot))
+    }
+
+    fn free_bytes(&self) -> u64 {
+        // The directory may not exist yet.
+        let near = self.path.ancestors().find(|path| path.exists());
+        // A file system that reports no free space statistics may still be writable.
+        let free = near.and_then(|dir| Real::buffered().free_bytes(dir).ok());
+        free.unwrap_or(u64::MAX)
     }
 
     fn slots_end(&self, family: Blob) -> u32 {

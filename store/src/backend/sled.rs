@@ -25,6 +25,7 @@
 //! ones. Values of 4 KiB and more are stored in [`super::extents`].
 
 use std::fs::File;
+use std::io::ErrorKind;
 use std::ops::{ControlFlow, Range};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -37,11 +38,11 @@ use rustix::io::Errno;
 
 use super::barrier::{self, Barrier};
 use super::extents::{Extent, Extents};
-use super::files::{DATABASE, INLINE_BYTES_MAX};
+use super::files::{DATABASE, EXTENTS, INLINE_BYTES_MAX};
 use super::page_table;
 use super::reserve::Reserve;
 use super::{Backend, Batch, Blob, Error, within};
-use crate::disk::Real;
+use crate::disk::{Disk as _, DiskFile, Real};
 
 /// Values of at least this size are stored in the extent file.
 const EXTENT_BYTES_MIN: usize = 4 << 10;
@@ -76,6 +77,8 @@ pub struct SledBackend {
     ballast: sled::Tree,
     locations: sled::Tree,
     extents: Extents,
+    /// The extent file, opened for direct I/O.
+    uncached: Box<dyn DiskFile>,
     reserve: Reserve,
     barrier: Barrier,
     piled_bytes: AtomicU64,
@@ -122,6 +125,9 @@ impl SledBackend {
         let locations = db.open_tree("places").map_err(open_error)?;
         let backend = Self {
             extents: open_extents(path, &locations).map_err(open_error)?,
+            uncached: Real::new()
+                .open(&path.join(EXTENTS))
+                .map_err(open_io_error)?,
             locations,
             reserve,
             barrier,
@@ -300,7 +306,7 @@ pub fn await_closed(path: &Path, wait: Duration) -> Result<(), Error> {
         source: Box::new(source),
     };
     let file = match File::open(path.join(DATABASE)) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         other => other.map_err(failed)?,
     };
     let start = Instant::now();
@@ -318,6 +324,23 @@ pub fn await_closed(path: &Path, wait: Duration) -> Result<(), Error> {
 pub fn is_engine(file: &str) -> bool {
     file.split(['/', '\\'])
         .any(|range| range.starts_with("sled-"))
+}
+
+/// Whether an error of the engine or of the extent file stems from the files' content.
+pub(super) fn is_corruption(error: &(dyn std::error::Error + 'static)) -> bool {
+    let io = match error.downcast_ref() {
+        Some(sled::Error::Io(io)) => Some(io),
+        _ => error.downcast_ref::<std::io::Error>(),
+    };
+    io.is_none_or(|io| {
+        matches!(
+            io.kind(),
+            ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::NotFound
+        ) || matches!(
+            io.raw_os_error(),
+            Some(libc::EIO | libc::EBADMSG | libc::EUCLEAN)
+        )
+    })
 }
 
 fn failed<E>(step: &'static str) -> impl Fn(E) -> Error
@@ -432,6 +455,17 @@ impl Backend for SledBackend {
         // The last slot may be incomplete, but there is no blob beyond it.
         let made = *self.slots(family).made.lock() + 1;
         made.max(self.extents.slots_end())
+    }
+
+    fn values_on_disk(&self, slot: u32) -> Result<Option<Bytes>, Error> {
+        match self
+            .extents
+            .read_direct(&*self.uncached, slot)
+            .map_err(failed("read"))?
+        {
+            Some(data) => Ok(Some(data)),
+            None => self.get_blob(Blob::Values, slot),
+        }
     }
 
     fn bytes_on_disk(&self) -> u64 {

@@ -1,8 +1,8 @@
 //! Panic hook: logs one line and ends the process, whichever thread panicked and whatever the build's panic strategy.
 //!
 //! A panic in Pintle's code means that an invariant is violated, so nothing more may be acknowledged: the process
-//! aborts, which can leave a core dump. A panic in the storage engine most likely means corrupt files, so it exits with
-//! code 1 like any failed start. Acknowledged writes are in the WAL.
+//! aborts, which can leave a core dump. A panic in the storage engine most likely means corrupt files, so the backend
+//! catches it. On the engine's own threads it exits with code 1 like any failed start. Acknowledged writes are in the WAL.
 
 use std::any::Any;
 use std::backtrace::Backtrace;
@@ -21,6 +21,9 @@ pub(super) fn install(data_dir: PathBuf) {
     reason = "after a panic no destructor may be trusted, and every line of log is flushed by its own call"
 )]
 fn end(panic: &PanicHookInfo<'_>, data_dir: &Path) {
+    if containment::is_contained() {
+        return;
+    }
     let error = text(panic.payload());
     let location = panic.location();
     let place = location.map(ToString::to_string).unwrap_or_default();

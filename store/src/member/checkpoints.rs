@@ -18,6 +18,9 @@ use crate::snapshot_transfer::{DiskStaging, Staging};
 /// The timeout for readers of a replaced checkpoint to finish.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The directory in which the last damaged checkpoint is kept.
+pub(super) const DAMAGED: &str = "damaged";
+
 /// Opens, installs and discards a member's checkpoints.
 pub struct Checkpoints {
     /// Reads values that are only in the WAL.
@@ -29,6 +32,19 @@ pub struct Checkpoints {
 }
 
 impl Checkpoints {
+    /// Moves the current checkpoint to [`DAMAGED`], in place of an earlier one.
+    pub(super) fn set_aside(&self) -> Result<(), Error> {
+        let current = self.current.lock().clone();
+        if !current.exists() {
+            return Ok(());
+        }
+        let aside = current.with_file_name(DAMAGED);
+        self.staging.discard(&aside);
+        std::fs::rename(&current, &aside).map_err(Error::io("set aside", &current))?;
+        tracing::warn!(path = %aside.display(), "set the damaged checkpoint aside; it may be deleted");
+        osutil::fs::sync_name(&aside).map_err(Error::io("sync", &aside))
+    }
+
     /// The store in the checkpoint at `path`.
     ///
     /// # Errors
@@ -88,6 +104,13 @@ impl Snapshots for Checkpoints {
         if let Err(error) = removing {
             tracing::warn!(%error, "failed to remove replaced checkpoint");
         }
+    }
+
+    fn repaired(&self, received: &Received) {
+        if let Err(error) = self.set_aside() {
+            tracing::warn!(?error, "failed to keep the damaged checkpoint");
+        }
+        self.installed(received);
     }
 
     fn discard(&self, path: &Path) {

@@ -14,8 +14,8 @@ use crate::command::{Alarm, Command};
 use crate::config::Config;
 use crate::corrupt::{self, Fault, Peer, PeerHash, Verdict};
 use crate::mvcc::{self, HashKv};
-use crate::read;
 use crate::rpc::Member;
+use crate::{damage, read};
 
 /// How long a starting member retries peers that are unconnected or lagging. A peer that is down delays the start by
 /// this much.
@@ -44,7 +44,12 @@ pub(super) async fn initial(member: &Arc<Member>) -> Result<(), Error> {
         return Ok(());
     }
     let unreadable = |error: Status| Error::Unhashed(own, error.message().to_owned());
-    let hash = member.hash_kv(0).await.map_err(unreadable)?;
+    let suspicions = damage::suspicions();
+    let hash = match member.hash_kv(0).await {
+        // Checksums keep such data from clients, and the scrub has it repaired.
+        Err(_) if damage::suspicions() != suspicions => return Ok(()),
+        other => other.map_err(unreadable)?,
+    };
     let peers = fetch_hashes(member, hash.hash_revision, INITIAL_CHECK_TIMEOUT).await;
     for peer in &peers {
         if let Some(answer) = peer.answer

@@ -1,5 +1,5 @@
-//! Disk health monitor. It reports this member's disk to its peers and, when the disk is full or stalled and they can
-//! serve without it, hands over leadership and has the clients sent away.
+//! Disk health monitor. It reports this member's disk to its peers and, when the disk is full, stalled or damaged
+//! and they can serve without it, hands over leadership and has the clients sent away.
 //!
 //! A member without such a quorum beside it keeps its clients and serves what it still can.
 
@@ -26,6 +26,8 @@ pub(super) enum Unfit {
     DiskFull,
     #[error("the WAL disk is stalled; check the disk")]
     DiskStalled,
+    #[error("its data is damaged and is being repaired")]
+    Damaged,
 }
 
 /// Monitors until it is aborted, and publishes whether clients are to be sent away.
@@ -35,6 +37,7 @@ pub(super) async fn run(
     unfit: watch::Sender<Option<Unfit>>,
 ) {
     let (link, election_timeout) = (member.raft.link(), member.limits.election_timeout);
+    let mut logged = DiskState::Ok;
     loop {
         let stalled = link.disk_stalled_for();
         let disk = match (link.is_full(), stalled >= election_timeout) {
@@ -42,14 +45,26 @@ pub(super) async fn run(
             (false, true) => DiskState::Stalled,
             (false, false) => DiskState::Ok,
         };
-        if peers.set_disk(disk) {
+        if std::mem::replace(&mut logged, disk) != disk {
             log_disk(disk, stalled);
         }
+        let is_damaged = link.damage.cause().is_some();
+        // Peers of every release do not count on a member that reports a stall.
+        peers.set_disk(if is_damaged && disk == DiskState::Ok {
+            DiskState::Stalled
+        } else {
+            disk
+        });
+        link.disk_space
+            .are_peers_full
+            .set(are_peers_full(&member, &peers));
         let has_quorum = has_healthy_quorum(&member, &peers);
         link.set_healthy_quorum(has_quorum);
         let was_unfit = *unfit.borrow();
         let is_unfit = match disk {
+            _ if link.damage.is_halted() || link.damage.wants_snapshot() => Some(Unfit::Damaged),
             _ if !has_quorum => None,
+            _ if is_damaged => Some(Unfit::Damaged),
             DiskState::Full => Some(Unfit::DiskFull),
             DiskState::Stalled if stalled >= election_timeout * STALL_TIMEOUTS => {
                 Some(Unfit::DiskStalled)
@@ -62,7 +77,9 @@ pub(super) async fn run(
             _ => None,
         };
         unfit.send_if_modified(|known| std::mem::replace(known, is_unfit) != is_unfit);
-        if is_unfit.is_some() {
+        // One healthy peer is enough for a repair, but it has to lead.
+        let has_source = is_damaged && voters(&member).into_iter().any(|id| peers.is_healthy(id));
+        if is_unfit.is_some() || has_source {
             transfer_leadership(&member, election_timeout, |id| peers.is_healthy(id)).await;
         }
         // A single member has no peers to notify, and should not wake up for nothing.
@@ -71,8 +88,24 @@ pub(super) async fn run(
     }
 }
 
+fn voters(member: &Member) -> Vec<u64> {
+    member
+        .members
+        .borrow()
+        .voters()
+        .map(|voter| voter.id)
+        .collect()
+}
+
+/// Whether so many peers have full disks that the other voters are no quorum.
+fn are_peers_full(member: &Member, peers: &Peers) -> bool {
+    let voters = voters(member);
+    let full = voters.iter().filter(|id| peers.is_full(**id)).count();
+    full > 0 && voters.len() - full <= voters.len() / 2
+}
+
 fn has_healthy_quorum(member: &Member, peers: &Peers) -> bool {
-    let voters: Vec<u64> = member.members.borrow().voters().map(|v| v.id).collect();
+    let voters = voters(member);
     let healthy = voters.iter().filter(|id| peers.is_healthy(**id));
     healthy.count() > voters.len() / 2
 }

@@ -75,6 +75,9 @@ impl peer::Local for Local {
     }
 
     fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), String> {
+        if self.member.raft.link().damage.is_halted() {
+            return Err("this member's data is damaged".to_owned());
+        }
         let greeting = Greeting {
             cluster_id: self.member.identity.cluster_id,
             message,
@@ -106,6 +109,10 @@ impl peer::Local for Local {
     }
 
     fn receive_snapshot(&self, _from: u64, frames: Frames) -> Result<(), String> {
+        // A leader of release 0.1.2 or earlier repeats a requested snapshot until one fails.
+        if self.member.raft.link().damage.take_just_repaired() {
+            return Err("the requested snapshot has already arrived".to_owned());
+        }
         let receiving = snapshot_transfer::receive(&self.inbox, frames.incoming, frames.outgoing);
         let received = Handle::current()
             .block_on(receiving)
@@ -158,6 +165,10 @@ impl peer::Local for Local {
             if !self.is_hashing.load(Ordering::Acquire) {
                 let why = "member has not finished its initial corruption check";
                 return Err(Status::failed_precondition(why));
+            }
+            // An empty stand-in for the state would raise the CORRUPT alarm.
+            if let Some(cause) = self.member.raft.link().damage.cause() {
+                return Err(Status::failed_precondition(cause));
             }
             let hash = self.member.hash_kv(request.revision).await?;
             Ok(pb::HashKvResponse {

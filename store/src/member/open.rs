@@ -9,6 +9,7 @@ use prost::Message;
 use super::Error;
 use super::bootstrap::{self, QueryPeer};
 use super::checkpoints::{Checkpoints, read_meta};
+use super::replay::Tail;
 use crate::apply::{Identity, Meta, State};
 use crate::backend::{Backend, LazyBackend};
 use crate::config::Config;
@@ -43,91 +44,189 @@ pub fn open(
     disk: Arc<dyn Disk>,
     query_peer: QueryPeer<'_>,
 ) -> Result<Opened, Error> {
-    let directory = config.data_dir.join("member");
-    disk.create_dir_all(&directory)
-        .map_err(Error::io("create", &directory))?;
-    let log_dir = config.wal_dir.clone();
-    let log_dir = log_dir.unwrap_or_else(|| directory.join("wal"));
-    let options = wal::Options {
-        unsafe_no_fsync: config.unsafe_no_fsync,
-        ..wal::Options::default()
-    };
-    let (mut wal, mut summary, mut entries) = match read_log(&disk, &log_dir, &options) {
-        Err(wal::Error::Empty { .. }) => {
-            let metadata = bootstrap::identity(config, query_peer)?.encode_to_vec();
-            Wal::create(disk.clone(), &log_dir, &metadata, options.clone())?;
-            read_log(&disk, &log_dir, &options)?
+    let mut recovery = Recovery::begin(config, disk, query_peer, usize::MAX)?;
+    let state = recovery.load()?;
+    recovery.finish(state, config)
+}
+
+/// A member whose WAL has been read.
+pub(super) struct Recovery {
+    pub(super) identity: Identity,
+    pub(super) summary: wal::Summary,
+    pub(super) tail: Tail,
+    pub(super) checkpoints: Checkpoints,
+    wal: Wal,
+    log_dir: PathBuf,
+    directory: PathBuf,
+}
+
+impl Recovery {
+    /// Opens or creates the WAL, and keeps at most `loaded_bytes_max` of its entries in memory.
+    pub(super) fn begin(
+        config: &Config,
+        disk: Arc<dyn Disk>,
+        query_peer: QueryPeer<'_>,
+        loaded_bytes_max: usize,
+    ) -> Result<Self, Error> {
+        let directory = config.data_dir.join("member");
+        disk.create_dir_all(&directory)
+            .map_err(Error::io("create", &directory))?;
+        let log_dir = config.wal_dir.clone();
+        let log_dir = log_dir.unwrap_or_else(|| directory.join("wal"));
+        let options = wal::Options {
+            unsafe_no_fsync: config.unsafe_no_fsync,
+            ..wal::Options::default()
+        };
+        let mut tail = Tail::new(loaded_bytes_max);
+        let mut read_log = || {
+            Wal::open_with(disk.clone(), &log_dir, options.clone(), &mut |step| {
+                tail.visit(step)
+            })
+        };
+        let (wal, summary) = match read_log() {
+            Err(wal::Error::Empty { .. }) => {
+                check_is_new(&directory, &log_dir)?;
+                let metadata = bootstrap::identity(config, query_peer)?.encode_to_vec();
+                Wal::create(disk.clone(), &log_dir, &metadata, options.clone())?;
+                read_log()?
+            }
+            other => other?,
+        };
+        if summary.torn_bytes > 0 {
+            tracing::warn!(
+                bytes = summary.torn_bytes,
+                "truncated torn write at the end of the WAL; it was never acknowledged"
+            );
         }
-        other => other?,
-    };
-    datadir::record_wal_location(&directory, config.wal_dir.as_deref())
-        .map_err(Error::io("record the WAL directory in", &directory))?;
-    let identity =
-        Identity::decode(summary.metadata.clone()).map_err(|source| Error::Identity {
-            path: log_dir.clone(),
-            source,
-        })?;
-    let sled = checkpoint(&directory, summary.snapshot.as_ref())?;
-    let backend: Arc<dyn Backend> = Arc::new(LazyBackend::open(&sled)?);
-    // A sparse copy gets its disk space back: the checkpoint's reserve above, then the log.
-    wal.check_space();
-    let meta = read_meta(&*backend)?.unwrap_or_else(|| Meta::first(&identity));
-    let applied = (meta.applied_index, meta.applied_term);
-    if summary.last_index < applied.0 {
-        return Err(Error::Ahead {
-            applied: applied.0,
-            last: summary.last_index,
-            path: log_dir,
-        });
+        datadir::record_wal_location(&directory, config.wal_dir.as_deref())
+            .map_err(Error::io("record the WAL directory in", &directory))?;
+        let identity =
+            Identity::decode(summary.metadata.clone()).map_err(|source| Error::Identity {
+                path: log_dir.clone(),
+                source,
+            })?;
+        let checkpoints = Checkpoints {
+            values: Arc::new(wal.reader()),
+            staging: Arc::new(DiskStaging::new(&directory)),
+            current: Mutex::new(checkpoint(&directory, summary.snapshot.as_ref())?),
+        };
+        Ok(Self {
+            identity,
+            summary,
+            tail,
+            checkpoints,
+            wal,
+            log_dir,
+            directory,
+        })
     }
-    let first = entries.first().map(|(entry, _)| entry.index);
-    check_mark(summary.snapshot.as_ref(), applied.0, first, &sled)?;
-    if config.force_new_cluster {
-        let behind = entries.iter().map(|(entry, _)| entry);
-        let behind = behind.filter(|entry| entry.index > applied.0);
-        let forced = bootstrap::force(identity.member_id, &meta, behind, summary.hard_state)?;
-        tracing::info!(
-            "cluster-id" = %format_args!("{:x}", identity.cluster_id),
-            "local-member-id" = %format_args!("{:x}", identity.member_id),
-            "wal-commit-index" = summary.hard_state.commit,
-            "commit-index" = forced.hard_state.commit,
-            "forcing restart member"
-        );
-        summary.hard_state = forced.hard_state;
-        entries.retain(|(entry, _)| entry.index <= forced.kept);
-        let positions = wal.append(&wal::Batch {
-            entries: forced.entries.clone(),
-            hard_state: Some(forced.hard_state),
-            snapshot: None,
-        })?;
-        entries.extend(forced.entries.into_iter().zip(positions));
+
+    /// Loads the checkpoint, and applies the committed entries that do not fit into memory.
+    pub(super) fn load(&mut self) -> Result<State, Error> {
+        let path = self.checkpoints.current.lock().clone();
+        let backend: Arc<dyn Backend> = Arc::new(LazyBackend::open(&path)?);
+        // A sparse copy gets its disk space back: the checkpoint's reserve above, then the log.
+        self.wal.check_space();
+        let meta = read_meta(&*backend)?.unwrap_or_else(|| Meta::first(&self.identity));
+        if self.summary.last_index < meta.applied_index {
+            return Err(Error::Ahead {
+                applied: meta.applied_index,
+                last: self.summary.last_index,
+                path: self.log_dir.clone(),
+            });
+        }
+        check_mark(
+            self.summary.snapshot.as_ref(),
+            meta.applied_index,
+            self.tail.is_complete(),
+            &path,
+        )?;
+        let mut state = meta.restore(self.checkpoints.store(&path, backend)?)?;
+        let commit = self.summary.hard_state.commit;
+        self.tail
+            .apply_unloaded(&mut state, commit, &self.wal.reader(), &path)?;
+        Ok(state)
     }
-    let checkpoints = Checkpoints {
-        values: Arc::new(wal.reader()),
-        staging: Arc::new(DiskStaging::new(&directory)),
-        current: Mutex::new(sled.clone()),
-    };
-    let store = checkpoints.store(&sled, backend)?;
-    let boot = Boot {
-        term: summary.hard_state.term,
-        vote: summary.hard_state.vote,
-        commit: summary.hard_state.commit,
-        applied,
-        conf: meta.conf(),
-        tail: entries
-            .into_iter()
-            .filter(|(entry, _)| entry.index > applied.0)
-            .collect(),
-    };
-    let state = meta.restore(store)?;
-    Ok(Opened {
+
+    /// Prepares Raft's start from `state`.
+    pub(super) fn finish(self, state: State, config: &Config) -> Result<Opened, Error> {
+        let hard_state = self.summary.hard_state;
+        let boot = Boot {
+            term: hard_state.term,
+            vote: hard_state.vote,
+            commit: hard_state.commit,
+            applied: state.applied,
+            conf: state.conf.clone(),
+            tail: self.tail.after(state.applied.0, &self.wal.reader())?,
+        };
+        let mut opened = Opened {
+            identity: self.identity,
+            state,
+            boot,
+            wal: self.wal,
+            directory: self.directory,
+            checkpoints: self.checkpoints,
+        };
+        if config.force_new_cluster {
+            force_new_cluster(&mut opened, hard_state)?;
+        }
+        Ok(opened)
+    }
+}
+
+/// Appends the entries that remove all other members.
+fn force_new_cluster(opened: &mut Opened, hard_state: wal::HardState) -> Result<(), Error> {
+    let Opened {
         identity,
         state,
         boot,
         wal,
-        directory,
-        checkpoints,
-    })
+        ..
+    } = opened;
+    let entries = boot.tail.iter().map(|(entry, _)| entry);
+    let forced = bootstrap::force(identity.member_id, &Meta::of(state), entries, hard_state)?;
+    tracing::info!(
+        "cluster-id" = %format_args!("{:x}", identity.cluster_id),
+        "local-member-id" = %format_args!("{:x}", identity.member_id),
+        "wal-commit-index" = hard_state.commit,
+        "commit-index" = forced.hard_state.commit,
+        "forcing restart member"
+    );
+    boot.term = forced.hard_state.term;
+    boot.vote = forced.hard_state.vote;
+    boot.commit = forced.hard_state.commit;
+    boot.tail.retain(|(entry, _)| entry.index <= forced.kept);
+    let positions = wal.append(&wal::Batch {
+        entries: forced.entries.clone(),
+        hard_state: Some(forced.hard_state),
+        snapshot: None,
+    })?;
+    boot.tail.extend(forced.entries.into_iter().zip(positions));
+    Ok(())
+}
+
+/// Fails if a member without a log has had one. Started anew, it would have forgotten its votes and entries.
+fn check_is_new(member: &Path, log_dir: &Path) -> Result<(), Error> {
+    let newest = snapshot_transfer::current(member, u64::MAX, |_| None)?;
+    if let Some(meta) = read_meta(&LazyBackend::open(&newest)?)? {
+        return Err(Error::Ahead {
+            applied: meta.applied_index,
+            last: 0,
+            path: log_dir.to_owned(),
+        });
+    }
+    // A spare segment is created only after the one before it has a frame.
+    let segments = datadir::segments(log_dir).unwrap_or_default();
+    let numbers = segments
+        .iter()
+        .filter_map(|path| wal::segment_number(path.file_name()?.to_str()?));
+    match numbers.max() {
+        None | Some(0) => Ok(()),
+        Some(spare) => Err(wal::Error::Missing {
+            file: wal::segment_path(log_dir, spare - 1),
+        }
+        .into()),
+    }
 }
 
 /// Returns the path of the current checkpoint, and removes all others and partial snapshots.
@@ -147,13 +246,13 @@ fn checkpoint(member: &Path, mark: Option<&wal::SnapshotMark>) -> Result<PathBuf
 fn check_mark(
     mark: Option<&wal::SnapshotMark>,
     applied: u64,
-    first: Option<u64>,
+    is_log_complete: bool,
     path: &Path,
 ) -> Result<(), Error> {
     let Some(mark) = mark.filter(|mark| mark.index > applied) else {
         return Ok(());
     };
-    if applied > 0 || first != Some(1) {
+    if applied > 0 || !is_log_complete {
         return Err(Error::Behind {
             applied,
             named: mark.index,
@@ -165,29 +264,6 @@ fn check_mark(
         "checkpoint is missing, rebuilding the state from the complete WAL"
     );
     Ok(())
-}
-
-type Log = (Wal, wal::Summary, Vec<(wal::Entry, wal::Position)>);
-
-/// Opens the WAL, and collects the entries that may need to be replayed.
-fn read_log(disk: &Arc<dyn Disk>, dir: &Path, options: &wal::Options) -> Result<Log, wal::Error> {
-    let mut entries: Vec<(wal::Entry, wal::Position)> = Vec::new();
-    let (wal, summary) =
-        Wal::open_with(disk.clone(), dir, options.clone(), &mut |step| match step {
-            wal::Step::Entry(entry, position) => entries.push((entry.to_entry(), position)),
-            wal::Step::Truncate { from } => entries.retain(|(entry, _)| entry.index < from),
-            // A complete WAL may have to replace a lost checkpoint; see `check_mark`.
-            wal::Step::Covered(_) if entries.first().is_some_and(|(entry, _)| entry.index == 1) => {
-            }
-            wal::Step::Covered(index) => entries.retain(|(entry, _)| entry.index > index),
-        })?;
-    if summary.torn_bytes > 0 {
-        tracing::warn!(
-            bytes = summary.torn_bytes,
-            "truncated torn write at the end of the WAL; it was never acknowledged"
-        );
-    }
-    Ok((wal, summary, entries))
 }
 
 #[cfg(test)]

@@ -57,6 +57,9 @@ impl Probe for Member {
     fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), String>> {
         async move {
             if !serializable {
+                if let Some(cause) = self.raft.link().damage.cause() {
+                    return Err(cause);
+                }
                 read::linearizable(&self.raft, self.limits.request_timeout)
                     .await
                     .map_err(|error| format!("etcdserver: {error}"))?;
@@ -94,6 +97,14 @@ impl Probe for Member {
         let state = self.state.read();
         metrics.server.has_leader.set((link.leader() != 0).into());
         metrics.server.is_leader.set(link.is_leader().into());
+        metrics
+            .server
+            .proposals_committed
+            .set(link.committed_index() as i64);
+        metrics
+            .repair
+            .damaged
+            .set(link.damage.cause().is_some().into());
         let cluster = state.versions.cluster.short();
         metrics.server.set_cluster_version(&cluster);
         let quota = self.limits.quota_bytes.unwrap_or(quota::DEFAULT_BYTES);

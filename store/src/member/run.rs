@@ -5,6 +5,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -16,7 +17,7 @@ use proto::etcdserverpb as pb;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
-use super::{Error, Opened, compactor, corrupt, expiry, leaderless, versions};
+use super::{Error, Opened, compactor, corrupt, expiry, leaderless, scrub, versions};
 use crate::alarm::Space;
 use crate::apply::Shared;
 use crate::apply::machine::Machine;
@@ -77,6 +78,27 @@ pub fn start(
     outbox: Arc<dyn Outbox>,
     others: Arc<dyn Others>,
 ) -> Result<Running, Error> {
+    start_with(
+        config,
+        opened,
+        raft::Link::default(),
+        metrics,
+        outbox,
+        others,
+    )
+}
+
+/// As [`start`], with the damage that opening has put into `link`.
+pub(super) fn start_with(
+    config: &Config,
+    opened: Opened,
+    link: raft::Link,
+    metrics: Arc<Metrics>,
+    outbox: Arc<dyn Outbox>,
+    others: Arc<dyn Others>,
+) -> Result<Running, Error> {
+    link.disk_space.is_wal_apart.set(is_wal_apart(config));
+    let log = opened.wal.reader();
     let scheme = Scheme::parse(&config.auth_token).map_err(Error::AuthToken)?;
     let limits = limits(config);
     let Opened {
@@ -114,8 +136,8 @@ pub fn start(
         metrics: metrics.clone(),
         failed: failed_sender,
     };
-    let started =
-        raft::start(start, &boot).map_err(Error::io("start the threads of", &directory))?;
+    let started = raft::start_with(start, &boot, link)
+        .map_err(Error::io("start the threads of", &directory))?;
     let first = boot.applied.0;
     let replay_end = boot.tail.last().map_or(0, |(entry, _)| entry.index);
     drop(boot);
@@ -185,6 +207,7 @@ pub fn start(
         directory,
     });
     let mut background = background(&member, config);
+    background.spawn(scrub::run(member.clone(), log, config.corrupt_check_time));
     background.spawn(leaderless::run(
         raft.clone(),
         config.election_timeout,
@@ -350,6 +373,13 @@ fn successor(
     });
     let best = others.max_by_key(|(_, other)| other.matched);
     best.map(|(id, _)| *id)
+}
+
+/// Whether the WAL is on another file system than the checkpoint.
+fn is_wal_apart(config: &Config) -> bool {
+    let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
+    let member = config.data_dir.join("member");
+    device(config.wal_dir.as_ref().unwrap_or(&member.join("wal"))) != device(&member)
 }
 
 /// Returns a random nonce for this start.

@@ -11,15 +11,14 @@ use tokio::sync::{Notify, oneshot, watch};
 use super::clients::{self, Listeners};
 use super::local::Local;
 use super::metrics_port::MetricsPort;
-use super::{Error, Running, bootstrap, corrupt, health, open, start};
+use super::{Error, Running, bootstrap, corrupt, health, repair, run};
 use crate::cluster::Members;
 use crate::config::Config;
-use crate::disk::Real;
 use crate::etcd::{Failure, Start};
 use crate::http::{self, Probe};
 use crate::metrics::Metrics;
 use crate::peer::{self, Dialer, Peers};
-use crate::raft::LostLog;
+use crate::raft::{Link, LostLog};
 use crate::rpc::{LocalKv, Member};
 use crate::serve::{self, Bound, ConnectionLimit, Options, Services};
 use crate::snapshot_transfer::Inbox;
@@ -36,7 +35,7 @@ const CONNECT_POLLS_MAX: usize = 100;
 const REMOVED_LINGERS: Duration = Duration::from_secs(1);
 
 /// Why a member ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 enum End {
     /// A shutdown was requested.
     Requested,
@@ -44,6 +43,8 @@ enum End {
     LogBroken,
     /// Its log lacks entries that it has acknowledged.
     LogLost(LostLog),
+    /// Its state is damaged, and it has no peer.
+    Damaged(repair::RepairError),
     /// It was removed from the cluster.
     Removed,
 }
@@ -98,10 +99,11 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     let is_patient =
         routes.is_some() && config.initial_cluster_state == crate::config::ClusterState::Existing;
     let stopping = stop.clone();
-    let opened = tokio::task::spawn_blocking(move || {
-        open(
+    let opening_metrics = metrics.clone();
+    let (opened, link) = tokio::task::spawn_blocking(move || {
+        let link = Link::default();
+        repair::open(
             &opening,
-            Arc::new(Real::new()),
             &|urls, timeout, responded| {
                 bootstrap::until_response(
                     |responded| {
@@ -111,7 +113,10 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
                     responded,
                 );
             },
+            &link,
+            &opening_metrics,
         )
+        .map(|opened| (opened, link))
     })
     .await??;
     metrics.server.set_id(opened.identity.member_id);
@@ -131,7 +136,8 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         .into_iter()
         .map(|listener| listener.moved_to(peers.control()));
     let bound_peers = bound_peers.collect::<Result<_, _>>()?;
-    let mut running = start(&config, opened, metrics, peers.clone(), peers.clone())?;
+    let mut running =
+        run::start_with(&config, opened, link, metrics, peers.clone(), peers.clone())?;
     metrics_port.started(running.member.clone());
     let removed = Arc::new(Notify::new());
     // As in etcd a member that is new to its cluster has nothing that could differ.
@@ -158,7 +164,13 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     ));
 
     let failed = std::mem::replace(&mut running.failed, oneshot::channel().1);
-    let mut end = pin!(end(running.member.clone(), stop, failed, removed));
+    let mut end = pin!(end(
+        running.member.clone(),
+        peers.clone(),
+        stop,
+        failed,
+        removed
+    ));
     let joined = tokio::select! {
         joined = join(&running, &config, &is_hashing) => Ok(joined?),
         end = &mut end => Err(end),
@@ -186,7 +198,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         }
         Err(end) => end,
     };
-    if end == End::Removed {
+    if matches!(end, End::Removed) {
         tokio::time::sleep(REMOVED_LINGERS).await;
     }
     monitoring.abort();
@@ -209,6 +221,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     match end {
         End::LogBroken => Err("WAL is no longer writable".into()),
         End::LogLost(lost) => Err(lost.into()),
+        End::Damaged(error) => Err(error.into()),
         End::Requested | End::Removed => Ok(()),
     }
 }
@@ -222,6 +235,7 @@ fn lock_memory() -> Result<(), Failure> {
 
 /// Waits for a leader, then runs the initial corruption check if it is enabled.
 async fn join(running: &Running, config: &Config, is_hashing: &AtomicBool) -> Result<(), Error> {
+    repair::await_state(running.member.raft.link()).await;
     running.join(config).await?;
     if !is_hashing.load(Ordering::Acquire) {
         let checked = corrupt::initial(&running.member).await;
@@ -311,7 +325,7 @@ async fn serve_clients(
     let end = async {
         let reason = end.await;
         // Transfers leadership while clients are still served, so that they do not notice.
-        if reason == End::Requested {
+        if matches!(reason, End::Requested) {
             running
                 .hand_over(running.member.limits.election_timeout)
                 .await;
@@ -333,9 +347,10 @@ async fn serve_clients(
     }
 }
 
-/// Waits for the first reason to end.
+/// Waits for the first reason to end, and repairs damage meanwhile.
 async fn end(
     member: Arc<Member>,
+    peers: Arc<Peers>,
     mut stop: watch::Receiver<bool>,
     failed: oneshot::Receiver<()>,
     removed: Arc<Notify>,
@@ -352,6 +367,7 @@ async fn end(
         _ = stop.wait_for(|stop| *stop) => End::Requested,
         Ok(()) = failed => End::LogBroken,
         lost = member.raft.link().lost_log() => End::LogLost(lost),
+        error = repair::run(member.clone(), peers) => End::Damaged(error),
         () = is_removed => {
             tracing::warn!(
                 "local-member-id" = %format_args!("{own:x}"),

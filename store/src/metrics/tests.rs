@@ -53,7 +53,7 @@ fn every_etcd_metric_is_exported_with_its_type() {
             "{name} is a {found}"
         );
     }
-    for (name, _) in &ours {
+    for (name, _) in ours.iter().filter(|(name, _)| !name.starts_with("pintle_")) {
         assert!(
             NAMES
                 .lines()

@@ -10,10 +10,13 @@
 //!
 //! Writing the manifest commits the checkpoint. After an earlier crash the old checkpoint is still valid, and the new
 //! chunks are in unreferenced slots. Only one job may run at a time. If it fails, the next one starts from the same
-//! state but avoids the slots that the failed one wrote, since its manifest may have become durable anyway.
+//! state. A job that fails before it has written its manifest clears its slots again. After a later failure the next
+//! job avoids them, since the manifest may have become durable anyway.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -23,13 +26,14 @@ use super::chunks::{Chunk, Slots};
 use super::error::Error;
 use super::manifest;
 use super::recent::{Record, Sealed, ValueSource};
+use super::reclaim::{Rewrite, Step, plan};
 use super::revision::Revision;
 use super::state::Store;
 use super::values::ValueReader;
-use crate::backend::{Backend, Batch};
+use crate::backend::{self, Backend, Batch, Blob};
 
-/// The maximum bytes of old chunks that one checkpoint rewrites.
-const REWRITE_BYTES_MAX: usize = 32 << 20;
+/// The progress that clearing a blob counts as.
+const CLEARING_COST_BYTES: usize = 1 << 10;
 
 /// A checkpoint to run with [`CheckpointJob::run`], on any thread.
 pub struct CheckpointJob {
@@ -55,6 +59,8 @@ pub struct CheckpointDone {
     slots: Slots,
     revision: i64,
     token: Token,
+    /// How long it took to write and sync the manifest.
+    pub(crate) commit_took: Duration,
 }
 
 impl CheckpointDone {
@@ -62,11 +68,6 @@ impl CheckpointDone {
     pub fn revision(&self) -> i64 {
         self.revision
     }
-}
-
-enum Step {
-    Keep(Chunk),
-    Rewrite(Vec<Chunk>),
 }
 
 /// The store's record of the checkpoint in progress.
@@ -101,6 +102,15 @@ impl Store {
     /// become durable atomically with it; their keys must begin with `meta/`. Panics if another checkpoint or an export
     /// is in progress.
     pub fn begin_checkpoint(&mut self, extra: Vec<(Bytes, Option<Bytes>)>) -> CheckpointJob {
+        self.begin_checkpoint_with(extra, Rewrite::default())
+    }
+
+    /// As [`Store::begin_checkpoint`].
+    pub(crate) fn begin_checkpoint_with(
+        &mut self,
+        extra: Vec<(Bytes, Option<Bytes>)>,
+        rewrite: Rewrite,
+    ) -> CheckpointJob {
         assert!(
             !self.in_progress.is_running(),
             "a checkpoint is already in progress"
@@ -124,7 +134,7 @@ impl Store {
             sealed: self.recents.seal(),
             revision: self.current,
             compacted: self.compacted,
-            plan: plan(&self.chunks.directory, self.chunk_bytes),
+            plan: plan(&self.chunks.directory, self.chunk_bytes, rewrite),
             slots,
             extra,
             token,
@@ -138,6 +148,7 @@ impl Store {
             mut slots,
             revision,
             token,
+            ..
         } = done;
         assert!(
             Arc::ptr_eq(&self.in_progress.token, &token),
@@ -155,32 +166,6 @@ impl Store {
     }
 }
 
-/// Selects the chunks to rewrite: the mostly dead ones, with their small neighbours.
-fn plan(directory: &[Chunk], chunk_bytes: usize) -> Vec<Step> {
-    let mut steps = Vec::with_capacity(directory.len());
-    let mut budget = REWRITE_BYTES_MAX;
-    let mut chunks = directory.iter().peekable();
-    while let Some(chunk) = chunks.next() {
-        let affordable = chunk.live_bytes() <= budget;
-        if chunk.is_dead() || (chunk.is_mostly_dead() && affordable) {
-            let mut group = vec![chunk.clone()];
-            let mut bytes = chunk.live_bytes();
-            while let Some(next) = chunks.next_if(|next| {
-                let small = next.is_mostly_dead() || next.live_bytes() < chunk_bytes / 4;
-                small && bytes + next.live_bytes() <= chunk_bytes
-            }) {
-                bytes += next.live_bytes();
-                group.push(next.clone());
-            }
-            budget = budget.saturating_sub(bytes);
-            steps.push(Step::Rewrite(group));
-        } else {
-            steps.push(Step::Keep(chunk.clone()));
-        }
-    }
-    steps
-}
-
 impl CheckpointJob {
     /// The revision that the checkpoint persists.
     pub fn revision(&self) -> i64 {
@@ -189,36 +174,28 @@ impl CheckpointJob {
 
     /// Writes the checkpoint and makes it durable. After an error, the previous checkpoint remains valid.
     pub fn run(self) -> Result<CheckpointDone, Error> {
-        let mut slots = self.slots;
-        slots.clear_stale(&*self.backend)?;
+        self.run_reporting(&AtomicU64::new(0))
+    }
+
+    /// As [`CheckpointJob::run`]. Adds the bytes that it has dealt with to `progress`.
+    pub(crate) fn run_reporting(mut self, progress: &AtomicU64) -> Result<CheckpointDone, Error> {
+        let advance = |bytes: usize| {
+            progress.fetch_add(bytes as u64, Ordering::Relaxed);
+        };
+        let mut slots = std::mem::take(&mut self.slots);
+        slots.stale_bytes = 0;
+        self.clear(&std::mem::take(&mut slots.stale), &advance)?;
         let mut out = Output {
             slots,
             written: Arc::clone(&self.token),
             ..Output::new(&*self.backend, self.chunk_bytes)
         };
-        let mut abandoned = BTreeSet::new();
-        for step in self.plan {
-            match step {
-                Step::Keep(chunk) => out.directory.push(chunk),
-                Step::Rewrite(group) => {
-                    for chunk in &group {
-                        out.rewrite(chunk)?;
-                        abandoned.insert(chunk.slot);
-                    }
-                    out.end_chunk()?;
-                }
-            }
-        }
-        let mut values = ValueReader::new(self.values.as_deref());
-        for record in self.sealed.records().filter(|record| !record.is_dead()) {
-            let value = values.read(&record)?;
-            out.push(&header_of(&record, value.len()), &value)?;
-        }
-        out.end_chunk()?;
-        self.backend.flush()?;
+        self.write_chunks(&mut out, &advance)
+            .inspect_err(|_| self.undo())?;
 
+        let began = Instant::now();
         let mut last = Batch::default();
-        for (key, value) in self.extra {
+        for (key, value) in self.extra.iter().cloned() {
             match value {
                 Some(value) => last.put(key, value),
                 None => last.delete(key),
@@ -231,16 +208,72 @@ impl CheckpointJob {
         } = out;
         let manifest = manifest::encode(self.revision, self.compacted, &directory);
         last.put(manifest::KEY, manifest);
-        self.backend.write(last)?;
+        self.backend.write(last).inspect_err(|error| {
+            if matches!(error, backend::Error::Full { .. }) {
+                self.undo();
+            }
+        })?;
         self.backend.flush()?;
         // Readers of the old directory may need these until the store has taken over the new one.
-        slots.abandon(abandoned);
+        for step in &self.plan {
+            if let Step::Rewrite(group) = step {
+                slots.abandon(group.iter().map(|chunk| chunk.slot).collect());
+                slots.stale_bytes += group.iter().map(|chunk| chunk.bytes).sum::<usize>();
+            }
+        }
         Ok(CheckpointDone {
             directory,
             slots,
             revision: self.revision,
             token: self.token,
+            commit_took: began.elapsed(),
         })
+    }
+
+    fn write_chunks(&self, out: &mut Output<'_>, advance: &dyn Fn(usize)) -> Result<(), Error> {
+        for step in &self.plan {
+            match step {
+                Step::Keep(chunk) => out.directory.push(chunk.clone()),
+                Step::Rewrite(group) => {
+                    for chunk in group {
+                        out.rewrite(chunk)?;
+                        advance(chunk.live_bytes());
+                    }
+                    out.end_chunk()?;
+                }
+            }
+        }
+        let mut values = ValueReader::new(self.values.as_deref());
+        for record in self.sealed.records().filter(|record| !record.is_dead()) {
+            let value = values.read(&record)?;
+            out.push(&header_of(&record, value.len()), &value)?;
+            advance(record.key.len() + value.len());
+        }
+        out.end_chunk()?;
+        Ok(self.backend.flush()?)
+    }
+
+    /// Empties slots that no manifest names, and returns their space.
+    fn clear(&self, slots: &BTreeSet<u32>, advance: &dyn Fn(usize)) -> Result<(), Error> {
+        // The values go first: they free the space that the engine needs to record the rest.
+        for family in [Blob::Values, Blob::Headers] {
+            for slot in slots {
+                self.backend.put_blob(family, *slot, Bytes::new())?;
+                advance(CLEARING_COST_BYTES);
+            }
+            if family == Blob::Values && !slots.is_empty() {
+                self.backend.flush()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives back the slots of a job that has failed before its manifest. If that fails too, they stay in the token.
+    fn undo(&self) {
+        let mut written = self.token.lock();
+        if self.clear(&written, &|_| {}).is_ok() {
+            written.clear();
+        }
     }
 }
 

@@ -225,6 +225,15 @@ pub(super) fn count(entry: &[u8]) -> usize {
 /// A description of a chunk's corruption.
 pub(super) type Damage = &'static str;
 
+/// Checks that an entry is whole, and that it is the one of this chunk, not what a lost write has left in its place.
+pub(super) fn verify_identity(entry: &[u8], first: Revision, records: usize) -> Result<(), Damage> {
+    verify(entry)?;
+    if start(entry)?.1 != first || count(entry) != records {
+        return Err("belong to another chunk");
+    }
+    Ok(())
+}
+
 /// Checks the checksum.
 fn verify(entry: &[u8]) -> Result<(), Damage> {
     match is_whole(entry) {
@@ -246,7 +255,7 @@ fn start(entry: &[u8]) -> Result<(u64, Revision, Cursor<'_>), Damage> {
     Ok((count, first, cursor))
 }
 
-/// Calls `visit` forevery header of an entry, in revision order.
+/// Calls `visit` for every header of an entry, in revision order.
 pub(super) fn read_headers(entry: &[u8], mut visit: impl FnMut(&Header)) -> Result<(), Damage> {
     verify(entry)?;
     let (count, first, mut cursor) = start(entry)?;

@@ -76,6 +76,7 @@ impl Chunk {
     }
 
     pub(super) fn damaged(&self, detail: impl Into<String>) -> Error {
+        crate::damage::suspect();
         Error::Damaged {
             chunk: self.name(),
             detail: detail.into(),
@@ -129,6 +130,8 @@ pub(super) struct Slots {
     pub(super) free: BTreeSet<u32>,
     /// Free slots that still hold an abandoned chunk.
     pub(super) stale: BTreeSet<u32>,
+    /// The keys and values in those that the last checkpoint has abandoned.
+    pub(super) stale_bytes: usize,
 }
 
 impl Slots {
@@ -166,15 +169,6 @@ impl Slots {
     pub(super) fn abandon(&mut self, slots: BTreeSet<u32>) {
         self.free.extend(&slots);
         self.stale.extend(slots);
-    }
-
-    /// Empties abandoned slots, so that the backend can use their space.
-    pub(super) fn clear_stale(&mut self, backend: &dyn Backend) -> Result<(), Error> {
-        for slot in std::mem::take(&mut self.stale) {
-            backend.put_blob(Blob::Headers, slot, Bytes::new())?;
-            backend.put_blob(Blob::Values, slot, Bytes::new())?;
-        }
-        Ok(())
     }
 }
 

@@ -38,7 +38,19 @@ pub enum Error {
     DamagedMeta(String),
 }
 
+/// Ends the description of a format that a later release has written.
+pub(super) const UNKNOWN_FORMAT: &str = "is not known";
+
 impl Error {
+    /// Whether stored data is wrong or unreadable, as opposed to too new, or out of reach for now.
+    pub(crate) fn is_corruption(&self) -> bool {
+        match self {
+            Self::Backend(error) => error.is_corruption(),
+            Self::DamagedMeta(detail) => !detail.ends_with(UNKNOWN_FORMAT),
+            other => other.is_damage(),
+        }
+    }
+
     /// Whether this is a local storage failure, as opposed to an error that every member would return.
     pub fn is_damage(&self) -> bool {
         match self {

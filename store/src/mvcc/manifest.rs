@@ -12,7 +12,7 @@
 //! engine with corrupt files may bring back.
 
 use super::chunks::{Chunk, Dead};
-use super::error::Error;
+use super::error::{Error, UNKNOWN_FORMAT};
 use super::varint::{Cursor, put, put_signed};
 
 /// Its key in the backend.
@@ -76,7 +76,7 @@ pub(super) fn decode(entry: &[u8]) -> Result<Manifest, Error> {
     let mut cursor = Cursor::new(body);
     match cursor.number() {
         Some(2..=4 | FORMAT) => {}
-        other => return Err(damaged(&format!("format {other:?} is not known"))),
+        other => return Err(damaged(&format!("format {other:?} {UNKNOWN_FORMAT}"))),
     }
     decode_body(&mut cursor)
         .filter(|_| cursor.is_empty())

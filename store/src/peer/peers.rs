@@ -233,8 +233,17 @@ impl Peers {
 
     /// Whether a peer is connected and reports no trouble with its disk.
     pub(crate) fn is_healthy(&self, id: u64) -> bool {
+        self.reports(id, DiskState::Ok)
+    }
+
+    /// Whether a peer is connected and reports a full disk.
+    pub(crate) fn is_full(&self, id: u64) -> bool {
+        self.reports(id, DiskState::Full)
+    }
+
+    fn reports(&self, id: u64, disk: DiskState) -> bool {
         self.links.read().get(&id).is_some_and(|entry| {
-            entry.link.active_since().is_some() && *entry.link.disk.borrow() == DiskState::Ok
+            entry.link.active_since().is_some() && *entry.link.disk.borrow() == disk
         })
     }
 

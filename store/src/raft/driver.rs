@@ -13,7 +13,8 @@
 //! Submodules: `event` (inputs and outputs), `inbound` (other members' messages), `round` (submitting a round's batch),
 //! `proposals` (forwarding and retry), `reads` (ReadIndex), `quorum` (which voters confirm a read), `changes`
 //! (configuration changes), `snapshots` (received snapshots), `leading` (leader duties), `flow_control` (slow followers),
-//! `disk` (WAL writes in flight), `elections` (when to campaign) and `leader_failure` (the order of a fast failover).
+//! `disk` (WAL writes in flight), `elections` (when to campaign), `leader_failure` (the order of a fast failover) and
+//! `repair` (replacing a damaged state).
 
 mod changes;
 mod disk;
@@ -26,6 +27,7 @@ mod leading;
 mod proposals;
 mod quorum;
 mod reads;
+mod repair;
 mod round;
 mod snapshots;
 
@@ -45,6 +47,7 @@ use self::leader_failure::LeaderFailure;
 use self::proposals::Proposals;
 use self::quorum::Quorum;
 use self::reads::Reads;
+use self::repair::Repair;
 use super::convert::{self, from_raft};
 use super::error::LostLog;
 use super::log::{Boot, EntrySource, Log};
@@ -104,6 +107,7 @@ pub struct Driver {
     /// For how many more ticks extra entries are retained for a follower that is catching up.
     held_ticks: usize,
     disk: Disk,
+    repair: Repair,
     vanished: LeaderFailure,
     /// The term of the last entry passed to the state machine.
     emitted_term: u64,
@@ -167,6 +171,7 @@ impl Driver {
             election_timeout: None,
             held_ticks: 0,
             disk: Disk::default(),
+            repair: Repair::default(),
             vanished: LeaderFailure::new(settings.election_ticks),
             emitted_term: boot.applied.1,
             leader_status: None,
@@ -249,6 +254,7 @@ impl Driver {
             // Progress from before an installed snapshot is stale.
             Event::Applied(index) if index < self.raw.raft.raft_log.applied => {}
             Event::Applied(index) => {
+                self.repair.is_loading &= index < self.installed || self.installing.is_some();
                 self.raw.advance_apply_to(index);
                 let is_held = self.held_ticks > 0;
                 self.raw.mut_store().trim(index, is_held);
@@ -288,6 +294,7 @@ impl Driver {
         self.quorum.reset();
         self.probed.clear();
         self.disk.tick();
+        self.tick_repair(actions);
         self.tick_failover();
         self.transfer_if_disk_stalls();
         self.leave_joint();

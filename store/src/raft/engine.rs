@@ -59,7 +59,7 @@ pub(super) struct Engine {
     /// Decides whether the WAL is written inline.
     pub(super) fast_path: FastPath,
     /// The apply loop's queue.
-    apply_queue: Arc<CombiningQueue<Task>>,
+    pub(super) apply_queue: Arc<CombiningQueue<Task>>,
 }
 
 impl Engine {
@@ -291,6 +291,9 @@ impl Rounds {
 
     /// Runs one round. Returns false once the member has stopped.
     fn round(&mut self, events: Vec<Event>) -> bool {
+        let damage = &self.link.damage;
+        self.driver
+            .set_damage(damage.is_halted(), damage.wants_snapshot());
         let actions = self.driver.handle(events);
         self.quiet_at = actions.is_commit_untold.then(|| Instant::now() + QUIET);
         self.was_commit_unsent |= actions.is_commit_untold;
@@ -301,6 +304,9 @@ impl Rounds {
         let stalled_ticks = u32::try_from(self.driver.disk_stalled_ticks()).unwrap_or(u32::MAX);
         self.link
             .set_disk_stalled_for(self.tick.saturating_mul(stalled_ticks));
+        if self.driver.is_beyond_repair() {
+            self.link.damage.give_up();
+        }
         if let Some(lost) = self.driver.lost_log() {
             self.link.set_lost_log(lost);
         }

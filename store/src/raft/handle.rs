@@ -11,6 +11,7 @@ use super::engine::Engine;
 use super::persist::Job;
 use super::{Change, Link};
 use crate::cluster::Conf;
+use crate::disk_space::DefragError;
 use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::wal::SnapshotMark;
 
@@ -110,6 +111,20 @@ impl Handle {
         let (waiter, progress) = tokio::sync::oneshot::channel();
         self.engine.push_and_wake(Event::Progress(waiter));
         progress.await.unwrap_or_default()
+    }
+
+    /// Has the apply loop return all unused disk space, and waits for that.
+    pub(crate) async fn defragment(&self) -> Result<(), DefragError> {
+        let (waiter, result) = tokio::sync::oneshot::channel();
+        self.link.disk_space.defrag_requests.lock().push(waiter);
+        self.engine.apply_queue.unpark();
+        let stopped = |_| Err(DefragError("the member is stopping".to_owned()));
+        result.await.unwrap_or_else(stopped)
+    }
+
+    /// Has the WAL writer look at the state of the disk space.
+    pub(crate) fn wake_wal(&self) {
+        self.engine.log.unpark();
     }
 
     /// Fast-forwards by this many ticks.

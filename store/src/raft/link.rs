@@ -1,6 +1,5 @@
 //! Shared Raft status (term, leader, committed and applied index), readable without going through the driver.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -9,6 +8,8 @@ use tokio::sync::watch;
 
 use super::LostLog;
 use super::driver::{Appends, LeaderStatus};
+use crate::damage::Damage;
+use crate::disk_space::DiskSpace;
 
 /// Raft status that any thread can read.
 #[derive(Debug, Default)]
@@ -20,7 +21,8 @@ pub struct Link {
     pub(super) last_index: AtomicU64,
     applied_index: AtomicU64,
     applied_term: AtomicU64,
-    pub(super) is_full: Arc<AtomicBool>,
+    pub(crate) disk_space: DiskSpace,
+    pub(crate) damage: Damage,
     pub(super) is_stopping: AtomicBool,
     /// The number of leader changes seen.
     leader_changes: AtomicU64,
@@ -88,9 +90,9 @@ impl Link {
         self.applied_index.load(Ordering::Acquire)
     }
 
-    /// Returns whether the disk has no space for more WAL.
+    /// Returns whether the disk has no space for more data.
     pub fn is_full(&self) -> bool {
-        self.is_full.load(Ordering::Relaxed)
+        self.disk_space.is_full()
     }
 
     /// Returns whether this member is the leader and has applied an entry of its own term, and so everything

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
+use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::{Error, GetEntriesContext, RaftState, Storage, StorageError};
 
 use super::convert;
@@ -183,6 +183,16 @@ impl Log {
     pub(super) fn position_of(&self, index: u64) -> Option<Position> {
         let at = index.checked_sub(self.first_in_memory())?;
         self.positions.get(at as usize).copied()
+    }
+
+    /// Whether a configuration change follows the applied index `applied`.
+    pub(super) fn has_change_after(&self, applied: u64) -> bool {
+        let mut unapplied = self
+            .entries
+            .iter()
+            .rev()
+            .take_while(|entry| entry.index > applied);
+        unapplied.any(|entry| entry.get_entry_type() != EntryType::EntryNormal)
     }
 
     /// Replaces the whole log with a snapshot.

@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use super::Link;
 use super::driver::{Event, PersistJob};
 use super::engine::Engine;
 use crate::combining_queue::{Consumer, HEAVY, Inbox, Work};
@@ -102,8 +103,7 @@ pub(super) struct Persister {
     pub(super) wal: Wal,
     pub(super) jobs: Inbox<Job>,
     pub(super) engine: Arc<Engine>,
-    /// Set while the disk is full.
-    pub(super) is_full: Arc<AtomicBool>,
+    pub(super) link: Arc<Link>,
     pub(super) metrics: Arc<Metrics>,
     /// Why the WAL could not be written; nothing after the last confirmed job may be acknowledged.
     pub(super) error: Arc<Mutex<Option<wal::Error>>>,
@@ -127,6 +127,9 @@ impl Consumer for Persister {
     }
 
     fn look_after(&mut self) -> Duration {
+        if self.wal.lend_space(self.link.disk_space.wants_loan.get()) {
+            self.update_disk_full();
+        }
         if self.rejected.is_some() {
             return RETRY_INTERVAL;
         }
@@ -144,7 +147,14 @@ impl Consumer for Persister {
 impl Persister {
     /// Writes the dequeued jobs. Returns false after a stop.
     fn write(&mut self) -> Result<bool, wal::Error> {
-        while let Some(gathered) = self.next() {
+        while let Some(mut gathered) = self.next() {
+            if gathered.cut_before.is_some() {
+                // A state that is being rebuilt from the whole log passes through older checkpoints.
+                let marked = self.wal.marked_index();
+                gathered.batch.snapshot.take_if(|mark| mark.index < marked);
+                let sound = &self.link.disk_space.first_sound_segment;
+                self.wal.retire_before(sound.load(Ordering::Relaxed));
+            }
             if !self.append(&gathered)? {
                 let is_stop = |job: &Job| matches!(job, Job::Stop);
                 let stops = gathered.stop || self.taken.iter().any(is_stop);
@@ -153,14 +163,30 @@ impl Persister {
                 return Ok(!stops);
             }
             if let Some(before) = gathered.cut_before {
-                let removed = self.wal.cut(before)?;
-                tracing::debug!(removed, before, "truncated WAL");
+                self.cut(before)?;
             }
             if gathered.stop {
                 return Ok(false);
             }
         }
         Ok(true)
+    }
+
+    /// Removes what the checkpoint covers. The entries from `before` on are kept for lagging followers, if that is
+    /// affordable.
+    fn cut(&mut self, before: u64) -> Result<(), wal::Error> {
+        let space = &self.link.disk_space;
+        let keeps_nothing = space.wants_short_wal.set(false)
+            || space.is_tight.get()
+            || self.wal.space_is_low()
+            || self.wal.has_retired_segment();
+        let removed = self
+            .wal
+            .cut(if keeps_nothing { u64::MAX } else { before })?;
+        tracing::debug!(removed, before, "truncated WAL");
+        self.wal.check_space();
+        self.update_disk_full();
+        Ok(())
     }
 
     fn next(&mut self) -> Option<Gathered> {
@@ -175,7 +201,8 @@ impl Persister {
         let positions = match self.wal.append(batch) {
             Ok(positions) => positions,
             Err(wal::Error::NoSpace { .. }) => {
-                if !self.is_full.swap(true, Ordering::Relaxed) {
+                self.link.disk_space.is_wal_exhausted.set(true);
+                if !self.link.disk_space.is_wal_low.set(true) {
                     tracing::warn!(
                         "no space left for the WAL; writes are blocked until space is freed"
                     );
@@ -191,6 +218,8 @@ impl Persister {
         let disk = &self.metrics.disk;
         disk.wal_write_bytes.add(bytes as i64);
         disk.wal_fsync.observe(took.as_secs_f64());
+        disk.wal_write
+            .observe(self.wal.last_write_took().as_secs_f64());
         self.warn_if_slow(took, bytes);
         self.update_disk_full();
         let indexes = batch.entries.iter().map(|entry| entry.index);
@@ -215,7 +244,8 @@ impl Persister {
     }
 
     fn update_disk_full(&self) {
-        let is_low = self.wal.space_is_low();
-        self.is_full.store(is_low, Ordering::Relaxed);
+        let space = &self.link.disk_space;
+        space.is_wal_low.set(self.wal.space_is_low());
+        space.is_wal_exhausted.set(self.wal.is_exhausted());
     }
 }

@@ -61,6 +61,11 @@ pub struct Start {
 /// # Errors
 /// Raft rejects the settings, or a thread cannot be started.
 pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
+    start_with(start, boot, Link::default())
+}
+
+/// As [`start`], with what is already known about the member's disk.
+pub(crate) fn start_with(start: Start, boot: &Boot, link: Link) -> std::io::Result<Started> {
     let Start {
         settings,
         tick,
@@ -71,7 +76,8 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         metrics,
         failed,
     } = start;
-    let link = Arc::new(Link::default());
+    let link = Arc::new(link);
+    link.disk_space.is_wal_low.set(wal.space_is_low());
     link.set_applied(boot.applied.0, boot.applied.1);
     let (log, jobs) = CombiningQueue::new();
     let fast_path = FastPath::new(link.clone(), metrics.clone());
@@ -84,7 +90,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         wal,
         jobs,
         engine: engine.clone(),
-        is_full: link.is_full.clone(),
+        link: link.clone(),
         metrics,
         error: error.clone(),
         taken: VecDeque::new(),

@@ -69,6 +69,7 @@ impl pb::maintenance_server::Maintenance for Service {
         let state = member.state.read();
         let own = state.members.get(member.identity.member_id);
         let mut errors: Vec<String> = state.alarms.iter().map(|(a, _)| describe(&a)).collect();
+        errors.extend(link.damage.cause());
         if link.leader() == 0 {
             errors.insert(0, status::no_leader().message().to_owned());
         }
@@ -101,8 +102,19 @@ impl pb::maintenance_server::Maintenance for Service {
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
         self.0.reject_on_learner()?;
-        // Space is released continuously, so there is nothing to defragment.
-        let _timer = self.0.metrics.disk.backend_defrag.start_timer();
+        let member = self.0.clone();
+        // The work goes on if the client leaves, and so do its metrics.
+        let defragmenting = tokio::spawn(async move {
+            let disk = &member.metrics.disk;
+            let _timer = disk.backend_defrag.start_timer();
+            disk.defrag_inflight.set(1);
+            let result = member.raft.defragment().await;
+            disk.defrag_inflight.set(0);
+            result.map_err(|error| Status::internal(error.to_string()))
+        });
+        defragmenting
+            .await
+            .map_err(|error| Status::internal(error.to_string()))??;
         Ok(Response::new(pb::DefragmentResponse { header: None }))
     }
 

@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The remedy for a log that has lost something.
-const REPLACE: &str =
-    "remove the member and add it again with an empty data directory, or restore a backup";
+const REPLACE: &str = "remove the member and add it again with an empty data directory, or restore a backup; \
+     `etcdutl snapshot salvage` saves the intact keys of a sole member";
 
 /// Why a WAL operation failed.
 #[derive(Debug, thiserror::Error)]

@@ -1,8 +1,11 @@
 //! The WAL's write path: create, open, append and truncate.
 
+mod space;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -17,9 +20,6 @@ use super::segment::{self, Writable};
 use super::span::Span;
 use super::{Batch, Entry, HardState, Options, Position, Replay, SnapshotMark, Step, Summary};
 use crate::disk::Disk;
-
-/// Bytes after the end of a sparse log that get disk space even if the rest cannot: enough for elections.
-const TAIL_BYTES: u64 = 1 << 20;
 
 /// The write-ahead log of one member. One owner appends; [`Reader`]s read beside it.
 pub struct Wal {
@@ -40,6 +40,11 @@ pub struct Wal {
     spare: Option<Writable>,
     /// Whether the current segment or the spare lacks disk space, as after a sparse copy.
     is_sparse: bool,
+    /// Whether it lacks that space on purpose.
+    is_lending: bool,
+    /// Segments below this number take no more frames, if there is a spare.
+    retired_before: u64,
+    last_write_took: Duration,
     /// The range that a failed append may have written, which must be zeroed before the next write.
     dirty: Option<Dirty>,
     /// The error after which nothing is acknowledged any more.
@@ -94,6 +99,9 @@ impl Wal {
             current: first.clone(),
             spare: None,
             is_sparse: false,
+            is_lending: false,
+            retired_before: 0,
+            last_write_took: Duration::ZERO,
             dirty: None,
             stopped: None,
             frame: Builder::default(),
@@ -180,6 +188,9 @@ impl Wal {
             current,
             spare: spare.map(Writable::from),
             is_sparse: false,
+            is_lending: false,
+            retired_before: 0,
+            last_write_took: Duration::ZERO,
             dirty: None,
             stopped: None,
             frame: Builder::default(),
@@ -232,7 +243,7 @@ impl Wal {
     ///
     /// Entries after the last snapshot mark are always kept, and so is the current segment.
     pub fn cut(&mut self, before_index: u64) -> Result<usize, Error> {
-        let after_mark = self.snapshot.as_ref().map_or(0, |mark| mark.index) + 1;
+        let after_mark = self.marked_index() + 1;
         let bound = before_index.min(after_mark);
         let mut removed = 0;
         while let Some((&number, &last_index)) = self.last_indexes.first_key_value()
@@ -260,22 +271,32 @@ impl Wal {
         }
     }
 
-    /// Returns whether the current or the next segment is not preallocated. Appends still succeed while the current
-    /// segment has space, and each retries the preallocation once space is free.
-    pub fn space_is_low(&self) -> bool {
-        self.spare.is_none() || self.is_sparse
-    }
-
-    /// Retries preallocation: for when appends have stopped for lack of space, and after opening a sparse copy.
-    pub fn check_space(&mut self) {
-        if self.stopped.is_none() {
-            self.reserve_spare();
-        }
-    }
-
     /// The index of the last entry, or of the snapshot mark if no entry follows it.
     pub fn last_index(&self) -> u64 {
         self.span.last()
+    }
+
+    /// The index of the last snapshot mark, or 0.
+    pub(crate) fn marked_index(&self) -> u64 {
+        self.snapshot.as_ref().map_or(0, |mark| mark.index)
+    }
+
+    /// Moves on from the segments below this number, so that [`Wal::cut`] can remove them.
+    pub(crate) fn retire_before(&mut self, number: u64) {
+        self.retired_before = number;
+    }
+
+    /// Whether such a segment is still part of the log.
+    pub(crate) fn has_retired_segment(&self) -> bool {
+        self.last_indexes
+            .range(..self.retired_before)
+            .next()
+            .is_some()
+    }
+
+    /// The duration of the last append without its sync.
+    pub(crate) fn last_write_took(&self) -> Duration {
+        self.last_write_took
     }
 
     /// The span after `batch`, if the batch keeps the log's order.
@@ -306,7 +327,8 @@ impl Wal {
 
     fn append_checked(&mut self, body: &Body<'_>) -> Result<Vec<Position>, Error> {
         self.blank_dirty()?;
-        if self.current.tail + frame::disk_bytes(body.len) <= self.current.size {
+        let is_retired = self.current.number < self.retired_before && self.spare.is_some();
+        if !is_retired && self.current.tail + frame::disk_bytes(body.len) <= self.current.size {
             return self.write(body, self.current.clone());
         }
         let next = self.next_segment(body)?;
@@ -341,7 +363,9 @@ impl Wal {
         let bytes = frame.finish(segment.number, segment.tail, self.sequence);
         let end = segment.tail + bytes.len() as u64;
         assert!(end <= segment.size, "a frame fits into its segment");
+        let started = Instant::now();
         let written = segment.file.write_at(bytes, segment.tail);
+        self.last_write_took = started.elapsed();
         self.frame = frame;
         if let Err(error) = written {
             let error = Error::io("write", &segment.path)(error);
@@ -420,44 +444,6 @@ impl Wal {
             Record::HardState(self.hard_state),
             self.snapshot.as_ref().map_or(none, Record::snapshot),
         ])
-    }
-
-    /// Preallocates the next segment if needed. A full disk is not an error.
-    fn reserve_spare(&mut self) {
-        self.is_sparse = self.is_sparse && !self.fill_holes();
-        let size = self.options.segment_bytes;
-        if self.is_sparse || self.spare.is_some() || !self.has_space_for(size) {
-            return;
-        }
-        self.spare = segment::reserve(&*self.disk, &self.dir, self.current.number + 1, size).ok();
-    }
-
-    /// Allocates the holes of the segments that are still to be written. Returns whether none is left.
-    fn fill_holes(&self) -> bool {
-        let Writable {
-            file, size, tail, ..
-        } = &self.current;
-        // A failure shows below.
-        let _ = file.allocate(*tail, TAIL_BYTES.min(size - tail));
-        self.writable()
-            .all(|segment| match segment.file.unallocated_bytes() {
-                Ok(0) => true,
-                // A failed allocation would keep all the space that it got.
-                Ok(bytes) => {
-                    self.has_space_for(bytes) && segment.file.allocate(0, segment.size).is_ok()
-                }
-                Err(_) => false,
-            })
-    }
-
-    fn writable(&self) -> impl Iterator<Item = &Writable> {
-        std::iter::once(&self.current).chain(&self.spare)
-    }
-
-    /// Where free space cannot be queried, the allocation itself decides.
-    fn has_space_for(&self, bytes: u64) -> bool {
-        let free = self.disk.free_bytes(&self.dir);
-        free.ok().is_none_or(|free| free >= bytes)
     }
 
     /// After opening, syncs the replayed data and prepares the spare segment.

@@ -12,7 +12,7 @@ use super::error::Error;
 use super::readahead::Readahead;
 use super::sector::{self, BODY, Sector};
 use super::{Position, segment};
-use crate::disk::SECTOR;
+use crate::disk::{AlignedBuffer, SECTOR};
 
 /// The open files of a log's segments, by number.
 pub(super) type Files = Arc<RwLock<BTreeMap<u64, Arc<Readahead>>>>;
@@ -51,6 +51,42 @@ impl Reader {
             dir: self.dir.clone(),
             files: Arc::new(RwLock::new(self.files.read().clone())),
         }
+    }
+
+    /// The numbers of the segments that have frames, and their written bytes.
+    pub(crate) fn segments(&self) -> Vec<(u64, u64)> {
+        let files = self.files.read();
+        files
+            .iter()
+            .map(|(number, open)| (*number, open.end()))
+            .collect()
+    }
+
+    /// Checks whole written sectors on the disk, not in the page cache. A segment that was removed passes.
+    pub(crate) fn verify(&self, segment: u64, bytes: std::ops::Range<u64>) -> Result<(), Error> {
+        let Ok(open) = self.open(segment) else {
+            return Ok(());
+        };
+        let mut raw = AlignedBuffer::new();
+        raw.reset((bytes.end - bytes.start) as usize);
+        let read = open.file.read_at(raw.as_mut_slice(), bytes.start);
+        read.map_err(|source| self.failed(segment, source))?;
+        let numbers = bytes.start / SECTOR as u64..;
+        for (number, sector) in numbers.zip(raw.as_slice().chunks_exact(SECTOR)) {
+            if !matches!(sector::inspect(sector, segment, number), Sector::Valid(..)) {
+                return Err(self.damaged(segment, number));
+            }
+        }
+        Ok(())
+    }
+
+    fn damaged(&self, segment: u64, sector: u64) -> Error {
+        crate::damage::suspect();
+        Error::corrupt(
+            &self.path(segment),
+            sector * SECTOR as u64,
+            "sector checksum mismatch",
+        )
     }
 
     pub(super) fn open(&self, segment: u64) -> Result<Arc<Readahead>, Error> {
@@ -101,8 +137,7 @@ impl Reader {
             (location.first..).zip(raw.chunks_exact(SECTOR).take(location.sectors))
         {
             let Sector::Valid(_, body) = sector::inspect(sector, position.segment, number) else {
-                let (path, at) = (self.path(position.segment), number * SECTOR as u64);
-                return Err(Error::corrupt(&path, at, "sector checksum mismatch"));
+                return Err(self.damaged(position.segment, number));
             };
             let take = (BODY - skip).min(len - data.len());
             data.extend_from_slice(&body[skip..skip + take]);

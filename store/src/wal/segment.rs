@@ -13,7 +13,7 @@ use crate::disk::{AlignedBuffer, Disk, DiskFile, SECTOR};
 const NUMBER_END: u64 = 1 << 63;
 
 /// The file of segment `number` in `dir`.
-pub(super) fn path(dir: &Path, number: u64) -> PathBuf {
+pub(crate) fn path(dir: &Path, number: u64) -> PathBuf {
     dir.join(format!("{number:016x}.wal"))
 }
 

@@ -10,6 +10,7 @@
 //! ```
 
 mod boot;
+mod damage;
 mod front;
 mod leases;
 mod persist;
@@ -75,6 +76,8 @@ pub struct Member {
     has_wal: bool,
     /// It was removed from the cluster.
     pub is_removed: bool,
+    /// Its disk damages stored data now and then.
+    pub(crate) has_rotting_disk: bool,
     random: Random,
 }
 
@@ -132,6 +135,7 @@ pub struct Running {
     /// Membership changes that are withheld from Raft, if that bug is planted.
     withheld: Vec<Event>,
     ticks: u64,
+    damage: damage::Damage,
 }
 
 impl Member {
@@ -149,6 +153,7 @@ impl Member {
             sync,
             has_wal: false,
             is_removed: false,
+            has_rotting_disk: false,
             random,
         }
     }
@@ -185,8 +190,10 @@ impl Member {
     }
 
     fn run(&mut self, input: Input, env: &mut Environment) -> Result<(), Failure> {
+        let is_unfit = self.running.as_ref().is_some_and(Running::needs_repair);
         match input {
             Input::Boot => {}
+            Input::Ask(_) | Input::Watch(_) if is_unfit => self.handle_while_down(input, env),
             Input::Tick => self.tick(env),
             Input::Round => self.round(env)?,
             Input::Quiet(round) => self.quiet(round, env),
@@ -195,7 +202,10 @@ impl Member {
             Input::Written => self.written(env)?,
             Input::Work => self.work(env)?,
             Input::Checkpoint => self.checkpoint(env),
-            Input::Leases => self.expire_leases(env),
+            Input::Leases => {
+                self.expire_leases(env);
+                self.scrub(env);
+            }
             Input::Ask(op) => self.handle_request(op, env),
             Input::Renew(op) => self.renew(op, env),
             Input::Message(bytes) => {
@@ -280,6 +290,9 @@ impl Member {
         let draw = mix(self.id ^ (self.life << 8) ^ (running.ticks / 10) << 32 ^ env.seed);
         let election = ELECTION_TICKS as u64 + draw % ELECTION_TICKS as u64;
         running.driver.set_election_timeout(election as usize);
+        running
+            .driver
+            .set_damage(running.is_halted(), running.needs_repair());
         let actions = running.driver.handle(events);
         self.execute(actions, env)
     }

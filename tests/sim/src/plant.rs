@@ -38,6 +38,9 @@ pub enum Plant {
     ChangeLate,
     /// The last voter campaigns before its log is persisted.
     CampaignBeforeSync,
+    /// A member that starts to be repaired has forgotten its vote.
+    #[doc(hidden)]
+    RepairForgetsVote,
 }
 
 impl Plant {
@@ -62,5 +65,6 @@ impl Plant {
         Plant::CutBeforeCheckpoint,
         Plant::ChangeLate,
         Plant::CampaignBeforeSync,
+        Plant::RepairForgetsVote,
     ];
 }

@@ -124,6 +124,11 @@ impl World {
     }
 
     fn begin(&mut self, plan: &Plan) {
+        // Membership changes could leave the damaged member without a peer.
+        let has_peers = plan.members > 1 && plan.faults.member == 0;
+        if let Some(member) = self.members.get_mut(&1) {
+            member.has_rotting_disk = has_peers && !self.env.seed.is_multiple_of(3);
+        }
         for id in self.members.keys() {
             let delay = self.random.below(200 * MS);
             let what = Scheduled::Member(*id, ANY_INCARNATION, Input::Boot);
@@ -309,6 +314,9 @@ impl World {
             FaultEvent::Next => {
                 if self.is_fault_free {
                     return;
+                }
+                for member in self.members.values_mut() {
+                    member.damage_checkpoint(&mut self.env);
                 }
                 self.next_fault();
                 let delay = self.random.with_mean(self.env.plan.faults.every);
@@ -644,6 +652,9 @@ impl World {
                     "member {:x} is at {:?}, not {last}",
                     member.id, running.applied
                 ));
+            }
+            if running.is_damaged() {
+                return Some(format!("member {:x} is not repaired", member.id));
             }
             leaders.insert(running.standing.leader);
             let leases = running.state.read().leases.iter().len();

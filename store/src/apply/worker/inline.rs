@@ -36,11 +36,12 @@ impl Run {
         let shared = self.worker.machine.state.clone();
         // The archive's queue can be full, and is not waited for here either.
         if self.worker.archive.is_none()
+            && !self.is_halted()
             && batch.len() <= COMMANDS_PER_HOLD_MAX
             && batch.iter().all(|entry| cost::is_bounded(&entry.data))
             && let Some(state) = shared.try_write_for(LOCK_TIMEOUT)
         {
-            let started = self.metrics_recorder.begin(&batch);
+            let started = self.begin_batch(&batch);
             let applied = self.worker.machine.apply_locked(state, batch);
             self.finish_batch(applied, started);
         } else {

@@ -59,9 +59,16 @@ impl Driver {
     /// continue and fail at the next acknowledgement. Such a member also stops campaigning, since raft-rs would fail if
     /// it won.
     fn step_down_if_not_voter(&mut self) {
+        if !self.conf.has_vote(self.raw.raft.id) {
+            self.step_down();
+        }
+    }
+
+    /// Becomes a follower. A leader first asks the most advanced voter to take over.
+    pub(super) fn step_down(&mut self) {
         let raft = &self.raw.raft;
-        let (id, term) = (raft.id, raft.term);
-        if raft.state == StateRole::Follower || self.conf.has_vote(id) {
+        let term = raft.term;
+        if raft.state == StateRole::Follower {
             return;
         }
         if raft.state == StateRole::Leader

@@ -25,7 +25,7 @@ impl Driver {
             && voters.all(|id| *id == raft.id);
         #[cfg(feature = "planted-bugs")]
         let wins_unpersisted = wins_unpersisted && !self.campaigns_before_sync;
-        self.installing.is_none() && !wins_unpersisted
+        self.installing.is_none() && !wins_unpersisted && !self.repair.is_halted
     }
 
     /// Plants a bug for the simulation to find: the last voter campaigns before its log is persisted.

@@ -32,6 +32,10 @@ impl Driver {
     pub(super) fn step_append_response(&mut self, message: Message) {
         let (follower, index) = (message.from, message.index);
         let is_accepted = !message.reject && self.leads_in(message.term);
+        // raft-rs would answer the acknowledgement of a requested snapshot with another one.
+        if is_accepted && let Some(progress) = self.raw.raft.mut_prs().get_mut(follower) {
+            progress.pending_request_snapshot = raft::INVALID_INDEX;
+        }
         self.step_raft(message);
         // raft-rs ends probing only when the follower has new entries, which an empty append does not give it.
         let raft = &mut self.raw.raft;

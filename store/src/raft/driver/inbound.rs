@@ -36,6 +36,7 @@ impl Driver {
             }
             MessageType::MsgAppend
                 if self.disk.is_backlogged() || self.held_back.len() > HELD_BACK_MAX => {}
+            MessageType::MsgAppend if self.repair_drops(&message) => {}
             MessageType::MsgAppend => {
                 actions.appends.received += 1;
                 self.step_raft(message);

@@ -21,9 +21,7 @@ impl Driver {
             return;
         };
         self.offered = Some(received);
-        if let Err(error) = self.raw.step(message) {
-            tracing::debug!(%error, "failed to step Raft snapshot message");
-        }
+        self.step_snapshot(message);
         // An accepted snapshot appears in the next `Ready`, which must be handled before any other event.
         while self.raw.has_ready() {
             self.ready(actions);
@@ -49,6 +47,7 @@ impl Driver {
         self.conf = received.conf.clone();
         self.installed = metadata.index;
         self.emitted_term = self.emitted_term.max(metadata.term);
+        self.repair.is_loading = true;
         self.changing.clear();
         self.proposals.skipped();
         let conf = metadata.get_conf_state().clone();

@@ -16,6 +16,7 @@ use store::raft::{Boot, Driver, Event, Settings};
 use store::wal::{self, Wal};
 use store::watch::Hub;
 
+use super::damage::Damage;
 use super::front::Waiters;
 use super::work::{CHUNK_BYTES, INLINE_BYTES_MAX};
 use super::{Checkpoint, Input, Member, Running};
@@ -52,7 +53,7 @@ impl Member {
             Err(wal::Error::Empty { .. } | wal::Error::Io { .. }) if !self.has_wal => {
                 let metadata = self.identity.encode_to_vec();
                 Wal::create(disk.clone(), dir, &metadata, options.clone())
-                    .and_then(|_| Wal::open(disk, dir, options))
+                    .and_then(|_| Wal::open(disk, dir, options.clone()))
             }
             other => other,
         };
@@ -63,6 +64,9 @@ impl Member {
             _ => broken("the log", &error),
         })?;
         self.has_wal = true;
+        if self.has_rotting_disk {
+            self.check_damaged_wal(&replay.entries, options)?;
+        }
         let mark = replay.snapshot.as_ref().map_or(0, |mark| mark.index);
         let backend = self.current_backend(mark);
         let meta = match backend.get(META_KEY).map_err(|e| broken("meta", &e))? {
@@ -82,10 +86,27 @@ impl Member {
             values: Some(Arc::new(wal.reader())),
         };
         let current = backend.clone();
-        let store = Store::open(backend, options).map_err(|e| broken("the store", &e))?;
+        let opened = Store::open(backend, options);
+        let lacks_state = opened.is_err() && self.has_rotting_disk;
+        let (meta, opened) = if lacks_state {
+            let meta = Meta::of_mark(&replay.snapshot.unwrap_or_default(), &self.identity);
+            (
+                meta,
+                Store::open(Arc::new(MemoryBackend::new()), Options::default()),
+            )
+        } else {
+            (meta, opened)
+        };
+        let store = opened.map_err(|e| broken("the store", &e))?;
+        let applied = (meta.applied_index, meta.applied_term);
+        let forgets_vote = lacks_state && self.has(crate::plant::Plant::RepairForgetsVote, env);
         let boot = Boot {
             term: replay.hard_state.term,
-            vote: replay.hard_state.vote,
+            vote: if forgets_vote {
+                0
+            } else {
+                replay.hard_state.vote
+            },
             commit: replay.hard_state.commit,
             applied,
             conf: meta.conf(),
@@ -153,6 +174,10 @@ impl Member {
             streams: BTreeMap::new(),
             withheld: Vec::new(),
             ticks: 0,
+            damage: Damage {
+                lacks_state,
+                has_bad_chunk: false,
+            },
         });
         if boot.conf.is_sole_voter(self.id) {
             self.enqueue(Event::Campaign, env);
@@ -167,7 +192,7 @@ impl Member {
     /// The checkpoint from which the WAL continues, chosen as `store::snapshot_transfer::current` does: the WAL may or
     /// may not refer to a received one. Others are removed.
     fn current_backend(&mut self, mark: u64) -> Arc<MemoryBackend> {
-        let mut candidates: Vec<&Checkpoint> = self.backends.iter().collect();
+        let mut candidates: Vec<&Checkpoint> = self.backends.iter().rev().collect();
         candidates.retain(|candidate| candidate.index <= mark);
         candidates.sort_by_key(|candidate| std::cmp::Reverse(candidate.index));
         let covering = candidates

@@ -115,6 +115,10 @@ impl Member {
         match request {
             Request::Range(range) => {
                 let found = state.store.range(&RangeQuery::from(range));
+                if self.has_rotting_disk && found.as_ref().is_err_and(store::mvcc::Error::is_damage)
+                {
+                    return Response::Refused;
+                }
                 Response::Range(match found {
                     Ok(found) => Ok(pb::RangeResponse {
                         header: Some(pb::ResponseHeader {
@@ -128,9 +132,14 @@ impl Member {
                     Err(error) => Err(Rejection::from(&store::apply::Error::from(error))),
                 })
             }
-            Request::Txn(txn) => {
-                Response::Read(execute_readonly(&state, txn).map_err(|e| Rejection::from(&e)))
-            }
+            Request::Txn(txn) => match execute_readonly(&state, txn) {
+                Err(store::apply::Error::Mvcc(error))
+                    if self.has_rotting_disk && error.is_damage() =>
+                {
+                    Response::Refused
+                }
+                result => Response::Read(result.map_err(|e| Rejection::from(&e))),
+            },
             _ => Response::Refused,
         }
     }

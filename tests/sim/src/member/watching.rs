@@ -96,6 +96,11 @@ impl Member {
                 None => continue,
                 Some(Ok(None)) => break,
                 Some(Ok(Some(update))) => update,
+                Some(Err(_)) if self.has_rotting_disk => {
+                    running.streams.remove(&number);
+                    env.disconnect_watch(number, self.id);
+                    return Ok(());
+                }
                 Some(Err(error)) => {
                     return Err(Failure::Broken(format!("watch {number}: {error}")));
                 }

@@ -85,6 +85,7 @@ impl Member {
             let _ = waiter.send(Ok(()));
         }
         if running.checkpoint.is_none()
+            && !running.is_halted()
             && let Some((job, mark)) = running.machine.begin_checkpoint()
         {
             running.checkpoint = Some((job, mark.clone()));
@@ -129,6 +130,9 @@ impl Member {
             let Some(running) = &mut self.running else {
                 return Ok(());
             };
+            if running.is_halted() {
+                break;
+            }
             if env.plant == Some(Plant::AppliedBeforeCommit) && entry.index != running.applied.0 + 1
             {
                 continue;
@@ -144,6 +148,11 @@ impl Member {
                 && store::command::request_id(&data) % 64 == 7
                 && !data.is_empty();
             let mut applied = running.machine.apply(vec![entry]);
+            match running.machine.halted() {
+                Some(_) if self.has_rotting_disk => break,
+                Some(halted) => return Err(Failure::Broken(halted.to_string())),
+                None => {}
+            }
             if twice {
                 apply_again(&running.state, (index, term), &data, &mut applied.effects);
             }
@@ -215,6 +224,9 @@ impl Member {
         let Some(running) = &self.running else {
             return Ok(());
         };
+        if self.has_rotting_disk && running.is_damaged() {
+            return Ok(());
+        }
         let state = running.state.read();
         let hash = state
             .store
@@ -367,6 +379,7 @@ impl Member {
         running.deadlines.take_over(&state.leases, now);
         running.led_in = 0;
         running.checkpoint = None;
+        running.damage = Default::default();
         drop(running.machine.install(state));
         running.hub.jumped();
         let replaced = std::mem::replace(&mut running.current, backend);
