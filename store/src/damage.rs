@@ -69,6 +69,7 @@ impl Damage {
     pub(crate) fn replaced(&self) -> bool {
         let mut finding = self.finding.lock();
         self.is_halted.store(false, Ordering::SeqCst);
+        self.is_beyond_repair.store(false, Ordering::SeqCst);
         self.wants_snapshot.store(false, Ordering::SeqCst);
         self.was_just_repaired
             .store(finding.is_some(), Ordering::SeqCst);
@@ -103,7 +104,7 @@ impl Damage {
     }
 
     pub(crate) fn is_beyond_repair(&self) -> bool {
-        self.is_beyond_repair.load(Ordering::SeqCst)
+        self.is_halted() && self.is_beyond_repair.load(Ordering::SeqCst)
     }
 
     /// Returns true once after each repair.

@@ -71,8 +71,8 @@ pub use self::revision::Revision;
 pub use self::scrub::StoredChunk;
 pub use self::state::{KeyMeta, Options, Store};
 pub use self::transfer::{ExportJob, Import};
+pub(crate) use self::txn::omitted;
 pub use self::txn::{Committed, Deleted, PutOptions, WriteTxn};
-pub(crate) use self::txn::{LISTED_MAX, omitted};
 pub use self::values::Unread;
 
 #[allow(deprecated, reason = "alias of a released name")]

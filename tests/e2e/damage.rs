@@ -7,10 +7,11 @@ mod run;
 
 use harness::wait_until;
 use proto::etcdserverpb as pb;
+use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use rand::Rng as _;
 
 use self::run::{KEYS, Run, VICTIM, key};
-use crate::{SERIAL, from_env};
+use crate::{SERIAL, from_env, load};
 
 const SCRUBS: &str = "--corrupt-check-time=1s";
 const FROM_PEER: &str = "repaired damaged data with a snapshot";
@@ -142,4 +143,48 @@ async fn a_sole_member_serves_what_is_intact_and_names_the_remedy() {
             .any(|line| line.contains("fatal") && line.contains(SALVAGE)),
         "{log}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sole_member_is_healthy_again_without_its_unreadable_keys() {
+    let mut run = Run::start(1, 1, &[]);
+    run.fill(false).await;
+    run.flip("extents");
+    let mut kv = run.kv(VICTIM);
+    let channel = load::connection(&run.cluster.client_url(VICTIM));
+    let mut revisions = Vec::new();
+    for number in 0..KEYS {
+        let request = pb::RangeRequest {
+            key: key(number),
+            ..Default::default()
+        };
+        if kv.range(request).await.is_err() {
+            let request = pb::DeleteRangeRequest {
+                key: key(number),
+                ..Default::default()
+            };
+            revisions.push(
+                kv.delete_range(request)
+                    .await
+                    .unwrap()
+                    .into_inner()
+                    .header
+                    .unwrap()
+                    .revision,
+            );
+        }
+    }
+    assert_eq!(revisions.len(), 1);
+    wait_until(|| run.get("/health").0 == 503);
+    kv.compact(pb::CompactionRequest {
+        revision: revisions[0],
+        physical: true,
+    })
+    .await
+    .unwrap();
+    MaintenanceClient::new(channel)
+        .defragment(pb::DefragmentRequest {})
+        .await
+        .unwrap();
+    wait_until(|| run.get("/health").0 == 200);
 }

@@ -39,6 +39,29 @@ fn is_bounded_txn(txn: &pb::TxnRequest) -> bool {
         && txn.success.iter().chain(&txn.failure).all(has_one_key)
 }
 
+/// As [`reply_reads`], but only for the branch that a transaction would take now, if that is quickly known.
+pub(crate) fn expected_reply_reads(state: &State, command: &Command) -> Vec<RangeQuery> {
+    let Command::Txn(txn) = command else {
+        return reply_reads(command);
+    };
+    if txn
+        .compare
+        .iter()
+        .any(|compare| !compare.range_end.is_empty())
+    {
+        return reply_reads(command);
+    }
+    let holds = |compare| super::txn::holds(&state.store, compare).unwrap_or(false);
+    let branch = if txn.compare.iter().all(holds) {
+        &txn.success
+    } else {
+        &txn.failure
+    };
+    let mut reads = Vec::new();
+    add_branch_reads(branch, &mut reads);
+    reads
+}
+
 /// The reads for a command's reply, in all branches; none if they are few single keys.
 pub(crate) fn reply_reads(command: &Command) -> Vec<RangeQuery> {
     let mut reads = Vec::new();
@@ -53,7 +76,12 @@ pub(crate) fn reply_reads(command: &Command) -> Vec<RangeQuery> {
 }
 
 fn add_reply_reads(txn: &pb::TxnRequest, reads: &mut Vec<RangeQuery>) {
-    for op in txn.success.iter().chain(&txn.failure) {
+    add_branch_reads(&txn.success, reads);
+    add_branch_reads(&txn.failure, reads);
+}
+
+fn add_branch_reads(branch: &[pb::RequestOp], reads: &mut Vec<RangeQuery>) {
+    for op in branch {
         match &op.request {
             Some(Request::RequestRange(range)) => reads.push(range.into()),
             Some(Request::RequestPut(put)) if put.prev_kv => {

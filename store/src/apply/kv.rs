@@ -28,7 +28,7 @@ pub(super) fn delete_range(
     request: &pb::DeleteRangeRequest,
     effects: &mut Effects,
 ) -> Result<pb::DeleteRangeResponse, Error> {
-    let mut txn = state.store.begin().abridged();
+    let mut txn = state.store.begin_deleting();
     let mut response = delete_in(&mut txn, request)?;
     response.header = header(finish(txn, &mut state.leases, effects));
     Ok(response)

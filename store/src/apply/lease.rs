@@ -34,7 +34,7 @@ pub(super) fn revoke(
     effects: &mut Effects,
 ) -> Result<pb::LeaseRevokeResponse, Error> {
     let keys = state.leases.revoke(id)?;
-    let mut txn = state.store.begin().abridged();
+    let mut txn = state.store.begin_deleting();
     for key in keys {
         txn.delete_range(&key, &[], false)?;
     }

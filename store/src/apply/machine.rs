@@ -436,9 +436,10 @@ pub(crate) fn try_execute(
     }
     let (_, caller, command) = Command::decode_by(&entry.data)
         .unwrap_or_else(|error| panic!("log entry {}: {error}", entry.index));
-    let command = match entry.waiter {
-        Some(_) => command,
-        None => super::cost::without_reply(state, &caller, command),
+    let command = if entry.waiter.is_none() && state.store.abridges {
+        super::cost::without_reply(state, &caller, command)
+    } else {
+        command
     };
     let context = EntryContext {
         index: entry.index,

@@ -143,6 +143,15 @@ impl Schedule {
         }
     }
 
+    /// The remaining garbage is in damaged chunks.
+    pub(super) fn stop_reclaiming(&mut self, space: &DiskSpace) {
+        self.has_new_garbage = false;
+        self.end_sweep(
+            &Err(DefragError("some values are damaged".to_owned())),
+            space,
+        );
+    }
+
     /// Ends the sweep, if there is one.
     fn end_sweep(&mut self, result: &Result<(), DefragError>, space: &DiskSpace) {
         space.wants_loan.set(false);

@@ -46,7 +46,7 @@ pub(super) fn apply(
 ) -> Result<pb::TxnResponse, Error> {
     let plan = plan(&state.store, request)?;
     check(state, &plan)?;
-    let mut txn = state.store.begin().abridged();
+    let mut txn = state.store.begin_deleting();
     let mut response = execute(&mut txn, context, &plan)?;
     response.header = header(kv::finish(txn, &mut state.leases, effects));
     Ok(response)
@@ -184,7 +184,7 @@ pub(crate) fn range_response(result: mvcc::RangeResult, revision: i64) -> pb::Ra
     }
 }
 
-fn holds(store: &Store, compare: &pb::Compare) -> Result<bool, Error> {
+pub(super) fn holds(store: &Store, compare: &pb::Compare) -> Result<bool, Error> {
     let mut query = compared(compare);
     loop {
         if let Some(holds) = compare_step(store, compare, &mut query)? {

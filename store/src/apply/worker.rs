@@ -119,6 +119,7 @@ impl Worker {
     /// # Errors
     /// The thread cannot be started.
     pub fn start(self) -> std::io::Result<JoinHandle<()>> {
+        self.machine.state.write().store.abridges = true;
         let queue = self.desk.clone();
         let run = Run {
             metrics_recorder: ApplyMetrics::new(self.metrics.clone(), self.warn_after),

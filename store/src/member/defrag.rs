@@ -1,5 +1,6 @@
 //! Returns the unused disk space of a member that is not running, for `etcdutl defrag`.
 
+use std::fs::{self, File};
 use std::sync::Arc;
 
 use parking_lot::RwLock;
@@ -18,6 +19,22 @@ use crate::wal;
 /// Versions that are removed at a time.
 const COMPACT_SLICE_VERSIONS: usize = 10_000;
 
+/// Exists from the start of a member with `--archive-dir` to its clean stop.
+const ARCHIVE_PENDING: &str = "member/pintle.archive-pending";
+
+/// Records whether the archive may lack entries of the log. A checkpoint of those would keep them from being replayed.
+pub(super) fn set_archive_pending(data: &DataDir, is_pending: bool) {
+    let path = data.path().join(ARCHIVE_PENDING);
+    let recorded = match (is_pending, path.exists()) {
+        (true, false) => File::create(&path).and_then(|_| osutil::fs::sync_name(&path)),
+        (false, true) => fs::remove_file(&path),
+        _ => Ok(()),
+    };
+    if let Err(error) = recorded {
+        tracing::warn!(%error, path = %path.display(), "failed to record the state of the archive");
+    }
+}
+
 /// Applies the committed log, and takes checkpoints until none would return any more space.
 ///
 /// # Errors
@@ -35,7 +52,9 @@ pub fn defragment(data: &DataDir) -> Result<(), CopyError> {
     )?;
     let state = recovery.load()?;
     let mut opened = recovery.finish(state, &config)?;
-    apply_committed(&mut opened.state, &opened.boot, opened.identity.member_id)?;
+    if !data.path().join(ARCHIVE_PENDING).exists() {
+        apply_committed(&mut opened.state, &opened.boot, opened.identity.member_id)?;
+    }
     while !opened.state.store.compact_step(COMPACT_SLICE_VERSIONS) {}
     let rewrite = Rewrite {
         is_thorough: true,

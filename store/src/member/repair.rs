@@ -25,6 +25,8 @@ use crate::snapshot_transfer::{DiskStaging, Staging as _};
 
 /// The free space that receiving a snapshot takes beyond its data.
 const MARGIN_BYTES: u64 = 32 << 20;
+/// How many rounds a halted member that knows no peer waits for a leader, since its membership may be a guess.
+const ROUNDS_ALONE_MAX: usize = 5;
 /// How often a starting member looks whether it has been repaired.
 const POLL: Duration = Duration::from_millis(50);
 
@@ -33,7 +35,9 @@ const POLL: Duration = Duration::from_millis(50);
 pub(super) enum RepairError {
     #[error(transparent)]
     Open(#[from] Error),
-    #[error("{0}; there is no other member to repair it from: {SALVAGE}")]
+    #[error(
+        "{0}; found no other member to repair it from. If there is one, start it first; otherwise {SALVAGE}"
+    )]
     Alone(String),
 }
 
@@ -103,6 +107,7 @@ pub(super) async fn run(member: Arc<Member>, peers: Arc<Peers>) -> RepairError {
     let link = member.raft.link();
     let interval = member.limits.election_timeout.min(Duration::from_secs(1));
     let failures = FailureLog::default();
+    let mut rounds_alone = 0;
     loop {
         tokio::time::sleep(interval).await;
         if link.is_full() {
@@ -111,7 +116,9 @@ pub(super) async fn run(member: Arc<Member>, peers: Arc<Peers>) -> RepairError {
         let Some(cause) = link.damage.cause() else {
             continue;
         };
-        if link.damage.is_beyond_repair() {
+        let is_alone = link.damage.is_beyond_repair() && link.leader() == 0;
+        rounds_alone = if is_alone { rounds_alone + 1 } else { 0 };
+        if rounds_alone == ROUNDS_ALONE_MAX {
             return RepairError::Alone(cause);
         }
         if let Err(obstacle) = check_source_and_room(&member, &peers).await {

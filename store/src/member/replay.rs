@@ -77,6 +77,7 @@ impl Tail {
     ) -> Result<(), Error> {
         let mut cursor = log.cursor();
         let mut effects = Effects::new();
+        state.store.abridges = self.unloaded > 0;
         let wanted = state.applied.0 + 1..=commit;
         for (entry, position) in self.entries.range(..self.unloaded) {
             if !wanted.contains(&entry.index) {

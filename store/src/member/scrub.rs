@@ -31,6 +31,14 @@ pub(super) async fn run(member: Arc<Member>, log: wal::Reader, corrupt_check_tim
     } else {
         corrupt_check_time.min(INTERVAL)
     };
+    // Damage that lasts holds up its own part only.
+    tokio::join!(
+        repeat(Part::Checkpoint, member.clone(), log.clone(), interval),
+        repeat(Part::Wal, member, log, interval)
+    );
+}
+
+async fn repeat(part: Part, member: Arc<Member>, log: wal::Reader, interval: Duration) {
     let mut scrub = Scrub {
         member,
         log,
@@ -41,13 +49,26 @@ pub(super) async fn run(member: Arc<Member>, log: wal::Reader, corrupt_check_tim
     loop {
         sleep(POLL).await;
         let suspicions = damage::suspicions();
-        scrub.is_urgent = std::mem::replace(&mut scrub.suspicions, suspicions) != suspicions;
-        if scrub.is_urgent || Instant::now() >= due {
-            tokio::join!(scrub.checkpoint(), scrub.wal());
-            scrub.member.metrics.repair.scrubs.inc();
-            due = Instant::now() + interval;
+        let has_failed = std::mem::replace(&mut scrub.suspicions, suspicions) != suspicions;
+        // Reads of known damage fail again and again.
+        scrub.is_urgent = has_failed && scrub.member.raft.link().damage.cause().is_none();
+        if !scrub.is_urgent && Instant::now() < due {
+            continue;
         }
+        match part {
+            Part::Wal => scrub.wal().await,
+            Part::Checkpoint => {
+                scrub.checkpoint().await;
+                scrub.member.metrics.repair.scrubs.inc();
+            }
+        }
+        due = Instant::now() + interval;
     }
+}
+
+enum Part {
+    Checkpoint,
+    Wal,
 }
 
 struct Scrub {

@@ -11,7 +11,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use super::clients::{self, Listeners};
 use super::local::Local;
 use super::metrics_port::MetricsPort;
-use super::{Error, Running, bootstrap, corrupt, health, repair, run};
+use super::{Error, Running, bootstrap, corrupt, defrag, health, repair, run};
 use crate::cluster::Members;
 use crate::config::Config;
 use crate::etcd::{Failure, Start};
@@ -119,6 +119,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         .map(|opened| (opened, link))
     })
     .await??;
+    defrag::set_archive_pending(&data, config.archive_dir.is_some());
     metrics.server.set_id(opened.identity.member_id);
     metrics.server.set_features(&config.gates);
     let staging = opened.checkpoints.staging.clone();
@@ -175,6 +176,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         joined = join(&running, &config, &is_hashing) => Ok(joined?),
         end = &mut end => Err(end),
     };
+    let has_joined = joined.is_ok();
     let end = match joined {
         Ok(()) => {
             // The receivers may have been dropped.
@@ -216,6 +218,9 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     // The listeners' task holds the receiver.
     let _ = stop_peers.send(true);
     serving_peers.await?;
+    if stopped.is_ok() && has_joined {
+        defrag::set_archive_pending(&data, false);
+    }
     drop(data);
     stopped?;
     match end {

@@ -24,7 +24,7 @@ impl Repair {
             )?,
             scrubs: r.counter(
                 "pintle_store_scrubs_total",
-                "Scrubs that have verified all stored data.",
+                "Scrubs that have verified the whole checkpoint.",
             )?,
         })
     }

@@ -61,6 +61,8 @@ pub struct CheckpointDone {
     token: Token,
     /// How long it took to write and sync the manifest.
     pub(crate) commit_took: Duration,
+    /// Whether all the chunks that it was to rewrite are damaged, so that another would return no space either.
+    pub(crate) is_stuck: bool,
 }
 
 impl CheckpointDone {
@@ -183,7 +185,6 @@ impl CheckpointJob {
             progress.fetch_add(bytes as u64, Ordering::Relaxed);
         };
         let mut slots = std::mem::take(&mut self.slots);
-        slots.stale_bytes = 0;
         self.clear(&std::mem::take(&mut slots.stale), &advance)?;
         let mut out = Output {
             slots,
@@ -204,6 +205,9 @@ impl CheckpointJob {
         let Output {
             mut slots,
             directory,
+            replaced,
+            has_kept_damage,
+            dropped_records,
             ..
         } = out;
         let manifest = manifest::encode(self.revision, self.compacted, &directory);
@@ -215,18 +219,15 @@ impl CheckpointJob {
         })?;
         self.backend.flush()?;
         // Readers of the old directory may need these until the store has taken over the new one.
-        for step in &self.plan {
-            if let Step::Rewrite(group) = step {
-                slots.abandon(group.iter().map(|chunk| chunk.slot).collect());
-                slots.stale_bytes += group.iter().map(|chunk| chunk.bytes).sum::<usize>();
-            }
-        }
+        slots.abandon(replaced.iter().map(|(slot, _)| *slot).collect());
+        slots.stale_bytes = replaced.iter().map(|(_, bytes)| bytes).sum();
         Ok(CheckpointDone {
             directory,
             slots,
             revision: self.revision,
             token: self.token,
             commit_took: began.elapsed(),
+            is_stuck: has_kept_damage && dropped_records == 0,
         })
     }
 
@@ -236,7 +237,19 @@ impl CheckpointJob {
                 Step::Keep(chunk) => out.directory.push(chunk.clone()),
                 Step::Rewrite(group) => {
                     for chunk in group {
-                        out.rewrite(chunk)?;
+                        match out.rewrite(chunk) {
+                            Ok(()) => {
+                                out.replaced.push((chunk.slot, chunk.bytes));
+                                out.dropped_records += chunk.dead.len();
+                            }
+                            // The scrub reports it, and the WAL must be truncated all the same.
+                            Err(Error::Damaged { .. }) => {
+                                out.end_chunk()?;
+                                out.directory.push(chunk.clone());
+                                out.has_kept_damage = true;
+                            }
+                            Err(error) => return Err(error),
+                        }
                         advance(chunk.live_bytes());
                     }
                     out.end_chunk()?;
@@ -298,6 +311,10 @@ pub(super) struct Output<'a> {
     builder: Builder,
     pub(super) directory: Vec<Chunk>,
     written: Token,
+    /// The slot and size of each chunk that was rewritten.
+    replaced: Vec<(u32, usize)>,
+    dropped_records: usize,
+    has_kept_damage: bool,
 }
 
 impl<'a> Output<'a> {
@@ -310,6 +327,9 @@ impl<'a> Output<'a> {
             builder: Builder::default(),
             directory: Vec::new(),
             written: Token::default(),
+            replaced: Vec::new(),
+            dropped_records: 0,
+            has_kept_damage: false,
         }
     }
 
@@ -343,13 +363,13 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
-    /// Copies the live records of an old chunk.
+    /// Copies the live records of an old chunk, or none of them if one is damaged.
     fn rewrite(&mut self, chunk: &Chunk) -> Result<(), Error> {
         if chunk.is_dead() {
             return Ok(());
         }
         let dead: BTreeSet<_> = chunk.dead.iter().copied().collect();
-        let values = chunk.values(self.backend)?;
+        let values = chunk.intact_values(self.backend)?;
         let mut live = Vec::new();
         chunk::read_headers(&chunk.headers(self.backend)?, |header| {
             if !dead.contains(&chunk.dead_form(header.rev)) {
@@ -357,12 +377,15 @@ impl<'a> Output<'a> {
             }
         })
         .map_err(|detail| chunk.damaged(format!("headers: {detail}")))?;
+        let mut records = Vec::with_capacity(live.len());
         for header in live {
             let (value, _) = values
                 .get(header.rev, header.value_len)
                 .map_err(|detail| chunk.damaged_values(detail))?;
-            self.push(&header, &value)?;
+            records.push((header, value));
         }
-        Ok(())
+        records
+            .iter()
+            .try_for_each(|(header, value)| self.push(header, value))
     }
 }

@@ -105,6 +105,17 @@ impl Chunk {
         values.map_err(|detail| self.damaged_values(detail))
     }
 
+    /// As [`Chunk::values`], but damage fails only the values of its own block.
+    pub(super) fn intact_values(&self, backend: &dyn Backend) -> Result<Values, Error> {
+        self.values(backend).or_else(|error| {
+            let head = Head::of_beginning(&self.read_values(backend, WHOLE)?).ok_or(error)?;
+            let values = head
+                .select(self.first..=self.last)
+                .map_err(|detail| self.damaged_values(detail))?;
+            values.fetch(|part| self.read_values(backend, part))
+        })
+    }
+
     /// Reads the head, which locates single values. For a short or legacy entry, that is the whole entry.
     fn head(&self, backend: &dyn Backend) -> Result<Head, Error> {
         let mut entry = self.read_values(backend, 0..HEAD_BYTES)?;

@@ -8,11 +8,13 @@ use super::state::Store;
 /// Garbage is worth a checkpoint of its own from this size, if it is also this fraction of all chunks.
 const WORTHWHILE_BYTES: usize = 8 << 20;
 const WORTHWHILE_DIVISOR: usize = 16;
+/// A thorough checkpoint rewrites a chunk for this fraction, which is less than one block of its values.
+const THOROUGH_DIVISOR: usize = 64;
 
 /// How eagerly a checkpoint rewrites old chunks.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Rewrite {
-    /// Chunks with a sixteenth of dead data are rewritten too, and not only the mostly dead ones.
+    /// Chunks with a little dead data are rewritten too, and not only the mostly dead ones.
     pub(crate) is_thorough: bool,
     /// The disk has room for only a few copies at a time.
     pub(crate) is_tight: bool,
@@ -21,7 +23,7 @@ pub(crate) struct Rewrite {
 impl Rewrite {
     fn selects(self, chunk: &Chunk) -> bool {
         chunk.is_mostly_dead()
-            || (self.is_thorough && chunk.dead_bytes * WORTHWHILE_DIVISOR > chunk.bytes)
+            || (self.is_thorough && chunk.dead_bytes * THOROUGH_DIVISOR > chunk.bytes)
     }
 
     /// The live bytes after which one checkpoint rewrites no more.

@@ -73,6 +73,8 @@ pub struct Store {
     pub(super) saved_at: u64,
     /// Revisions that compactions have removed.
     pub(super) removed: u64,
+    /// Whether its writer can do without the events of large deletions, and without replies that nobody waits for.
+    pub(crate) abridges: bool,
     leases_found: Vec<(Bytes, i64)>,
     /// Hashes of the last compactions.
     pub(super) hashes: VecDeque<HashKv>,
@@ -105,6 +107,7 @@ impl Store {
             exporting: Weak::new(),
             saved_at: 0,
             removed: 0,
+            abridges: false,
             leases_found: leases,
             hashes: VecDeque::new(),
         })

@@ -15,7 +15,7 @@ use super::tree::Skip;
 /// Keys of a range that are deleted together, before their records are packed.
 const DELETE_BATCH_KEYS: usize = if cfg!(test) { 3 } else { 1_024 };
 /// The changes after which an [abridged](WriteTxn::abridged) transaction lists no more deletions.
-pub(crate) const LISTED_MAX: usize = 8_192;
+const LISTED_MAX: usize = 8_192;
 
 /// The number of events that an [abridged](WriteTxn::abridged) transaction has left out of this list.
 pub(crate) fn omitted(events: &[Event]) -> usize {
@@ -94,6 +94,17 @@ impl Store {
             changes: 0,
             listed_max: usize::MAX,
             events: Vec::new(),
+        }
+    }
+}
+
+impl Store {
+    /// Begins a transaction that may delete many keys.
+    pub(crate) fn begin_deleting(&mut self) -> WriteTxn<'_> {
+        if self.abridges {
+            self.begin().abridged()
+        } else {
+            self.begin()
         }
     }
 }

@@ -185,6 +185,11 @@ impl Log {
         self.positions.get(at as usize).copied()
     }
 
+    /// The bytes of the entries in memory.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Whether a configuration change follows the applied index `applied`.
     pub(super) fn has_change_after(&self, applied: u64) -> bool {
         let mut unapplied = self

@@ -149,9 +149,17 @@ impl Persister {
     fn write(&mut self) -> Result<bool, wal::Error> {
         while let Some(mut gathered) = self.next() {
             if gathered.cut_before.is_some() {
-                // A state that is being rebuilt from the whole log passes through older checkpoints.
+                // A state that is being rebuilt from the whole log passes through older checkpoints, and needs that
+                // log until it has reached the mark.
                 let marked = self.wal.marked_index();
-                gathered.batch.snapshot.take_if(|mark| mark.index < marked);
+                if gathered
+                    .batch
+                    .snapshot
+                    .take_if(|mark| mark.index < marked)
+                    .is_some()
+                {
+                    gathered.cut_before = None;
+                }
                 let sound = &self.link.disk_space.first_sound_segment;
                 self.wal.retire_before(sound.load(Ordering::Relaxed));
             }
@@ -177,7 +185,7 @@ impl Persister {
     fn cut(&mut self, before: u64) -> Result<(), wal::Error> {
         let space = &self.link.disk_space;
         let keeps_nothing = space.wants_short_wal.set(false)
-            || space.is_tight.get()
+            || (space.is_tight.get() && self.link.is_sole_voter())
             || self.wal.space_is_low()
             || self.wal.has_retired_segment();
         let removed = self

@@ -264,6 +264,7 @@ impl Member {
         if permit::check(&self.state.read(), &caller, command).is_err() {
             return Ok(None);
         }
+        let reads = cost::expected_reply_reads(&self.state.read(), command);
         Box::pin(range::reserve(&self.state, &reads, &self.room)).await
     }
 }

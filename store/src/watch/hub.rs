@@ -14,7 +14,7 @@ use super::mailbox::{Changes, Delivery, Mailbox};
 use super::ranges::{Range, Ranges};
 use super::stream::Spec;
 use crate::metrics::Metrics;
-use crate::mvcc::{self, LISTED_MAX, Revision};
+use crate::mvcc::{self, Revision};
 use crate::state::Shared;
 
 /// A synced watcher.
@@ -256,18 +256,14 @@ impl Inner {
     }
 
     /// Reads a revision whose list of events is abridged. No compaction has removed it, since the apply loop runs those
-    /// too. A watcher that gets too many of the events becomes unsynced, and reads them in steps.
-    fn gather_from_history(
-        &mut self,
-        state: &Shared,
-        revision: i64,
-    ) -> Result<Gathered, mvcc::Error> {
+    /// too.
+    fn gather_from_history(&self, state: &Shared, revision: i64) -> Result<Gathered, mvcc::Error> {
         let mut gathered = Gathered::new();
         let mut from = Revision {
             main: revision,
             sub: 0,
         };
-        while from.main == revision && self.watchers().next().is_some() {
+        while from.main == revision {
             let (events, next) =
                 state
                     .read()
@@ -276,10 +272,6 @@ impl Inner {
             from = next;
             let changes = events.into_iter().map(Change::new).map(Arc::new);
             self.gather(revision, changes, &mut gathered);
-            for (_, (watcher, _)) in gathered.extract_if(|_, (_, own)| own.len() > LISTED_MAX) {
-                watcher.mailbox.lag(watcher.watch_id, revision);
-                self.remove(&watcher);
-            }
         }
         Ok(gathered)
     }

@@ -55,3 +55,12 @@ fn large_previous_pairs_are_not_read_for_nobody() {
         assert_eq!(trimmed("k1"), command(delete("k1", true)));
     }
 }
+
+#[test]
+fn a_branch_that_is_not_taken_needs_no_memory() {
+    let store = Store::open(Arc::new(MemoryBackend::new()), Options::default()).unwrap();
+    let state = Meta::default().restore(store).unwrap();
+    let command = txn(delete("l", true));
+    assert_eq!(reply_reads(&command).len(), 1);
+    assert!(expected_reply_reads(&state, &command).is_empty());
+}

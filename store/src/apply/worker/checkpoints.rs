@@ -54,6 +54,9 @@ impl Run {
         let link = self.worker.raft.link();
         let error = result.as_ref().err().filter(|_| !self.is_checkpoint_stale);
         self.schedule.ended(error, &link.disk_space);
+        if result.as_ref().is_ok_and(|done| done.is_stuck) {
+            self.schedule.stop_reclaiming(&link.disk_space);
+        }
         if let Some(error) = error.filter(|error| error.is_corruption()) {
             link.damage.report(FoundBy::Checkpoint, error.to_string());
         }
@@ -73,7 +76,7 @@ impl Run {
     /// # Panics
     /// If the snapshot cannot be opened: the WAL already continues after it, so there is no way back.
     pub(super) fn install(&mut self, received: &Received) {
-        let state = self
+        let mut state = self
             .worker
             .snapshots
             .open(received)
@@ -83,6 +86,7 @@ impl Run {
                     received.path.display()
                 )
             });
+        state.store.abridges = true;
         let last = state.applied;
         let mark = Meta::mark(&state);
         let replaced = self.worker.machine.install(state);

@@ -221,7 +221,7 @@ fn a_crash_during_a_snapshot_restarts_from_the_old_or_new_state() {
         let config = crate::config::parse(&[flag], &[]).result.unwrap();
         let options = wal::Options::default();
         let log = config.data_dir.join("member").join("wal");
-        let (mut wal, _, _) = read_log(&(Arc::new(disk.clone()) as _), &log, &options).unwrap();
+        let (mut wal, _) = Wal::open(Arc::new(disk.clone()), &log, options.clone()).unwrap();
         disk.halt_after(changes);
         let batch = Batch {
             snapshot: Some(SnapshotMark {
@@ -341,7 +341,7 @@ fn checkpointed_entries_are_kept_only_from_a_complete_wal() {
     let (host, mut opened) = behind();
     let kept = || {
         let disk: Arc<dyn Disk> = Arc::new(host.disk.fork());
-        let log = read_log(&disk, &host.member().join("wal"), &wal::Options::default());
+        let log = Wal::open(disk, &host.member().join("wal"), wal::Options::default());
         Vec::from_iter(log.unwrap().2.iter().map(|(entry, _)| entry.index))
     };
     assert_eq!(kept(), Vec::from_iter(1..=ENTRIES));

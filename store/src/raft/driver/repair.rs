@@ -9,6 +9,9 @@ use raft::{INVALID_ID, INVALID_INDEX, StateRole};
 
 use super::{Actions, Driver};
 
+/// The entries that a halted member takes while its repair waits. Unapplied entries stay in memory.
+const HALTED_BYTES_MAX: usize = 64 << 20;
+
 /// The state of a repair.
 #[derive(Default)]
 pub(super) struct Repair {
@@ -75,6 +78,9 @@ impl Driver {
     /// Whether this append is to be dropped. A log that does not settle within an election timeout may need the
     /// leader's entries for that, and takes them for as long.
     pub(super) fn repair_drops(&self, append: &Message) -> bool {
+        if self.repair.is_halted && !self.repair.wants_snapshot {
+            return self.raw.store().bytes() > HALTED_BYTES_MAX;
+        }
         let raft = &self.raw.raft;
         if !self.is_repairing()
             || append.entries.is_empty()
