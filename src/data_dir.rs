@@ -33,6 +33,8 @@ pub(crate) const NODE_ID: &str = "pintle.id";
 pub(crate) const NODE_NAME: &str = "pintle.node";
 /// Records where the server keeps its snapshots. A purge leaves the snapshots themselves.
 pub(crate) const SNAPSHOT_TARGET: &str = "pintle.snapshots";
+/// Records the last `--volume-trash-retention`.
+pub(crate) const TRASH_RETENTION: &str = "pintle.trash-retention";
 /// Counts the starts in a row that have crashed, and the present one.
 pub(crate) const CRASHES: &str = "pintle.crashes";
 /// The node's private WireGuard key, which never leaves the machine.
@@ -63,6 +65,7 @@ const CLUSTER_ENTRIES: &[&str] = &[
     membership::NAME,
     NODE_NAME,
     SNAPSHOT_TARGET,
+    TRASH_RETENTION,
     CRASHES,
     lifecycle::NAME,
     PREEXISTING,

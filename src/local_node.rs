@@ -20,3 +20,4 @@ pub(crate) mod readiness;
 mod standard_paths;
 pub(crate) mod storage;
 pub(crate) mod teardown;
+mod volume_flags;

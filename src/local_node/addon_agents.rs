@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use addons::annotations::NodeAnnotations;
 use addons::host_ports::HostPorts;
@@ -18,14 +17,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::node_config::NodeConfig;
 use crate::settings::service_cidr::ServiceCidr;
-
-/// The flags that configure a node's local volumes.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct VolumeFlags {
-    /// How long deleted local volumes stay in this node's trash, unless its disk runs short of space
-    #[arg(long, default_value = "24h", value_parser = gocompat::duration::parse_non_negative)]
-    volume_trash_retention: Duration,
-}
 
 /// The client and settings of a node's agents.
 pub(crate) struct Context {
@@ -64,7 +55,7 @@ pub(crate) fn start(
     let kubelet_root = node.data_dir.join("kubelet");
     let root = kubelet_root.clone();
     let settings = AgentSettings {
-        trash_retention: node.volumes.volume_trash_retention,
+        trash_retention: node.trash_retention,
         is_mounted: Arc::new(move |name| kubelet::volume::is_mounted_by_a_pod(&root, name)),
         disk_usage: kubelet::volume::disk_usage,
     };

@@ -9,11 +9,11 @@ use anyhow::Context;
 use nftables::Prefix;
 use tokio::sync::watch;
 
-use super::addon_agents::VolumeFlags;
 use super::address_flags::AddressFlags;
 use super::cni::{self, PodNetwork};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
+use super::volume_flags::VolumeFlags;
 use super::{node_name, storage};
 use crate::ip_family::{Family, PerFamily};
 use crate::machine;
@@ -63,8 +63,8 @@ pub(crate) struct NodeConfig {
     pub(crate) manifests: Option<PathBuf>,
     /// The directory of image archives.
     pub(crate) images: Option<PathBuf>,
-    /// The settings of its local volumes.
-    pub(crate) volumes: VolumeFlags,
+    /// How long its deleted volumes stay in the trash.
+    pub(super) trash_retention: Duration,
     /// The user's flags for the kubelet and kube-proxy.
     pub(crate) roles: NodeArgs,
     /// How long pods may take to stop when the machine shuts down.
@@ -276,6 +276,7 @@ impl NodeFlags {
             PodNetwork::of_external_runtime()
         };
         let is_encrypted = wireguard::is_enabled(&data_dir)?;
+        let trash_retention = self.volumes.settle_retention(&data_dir)?;
         Ok(NodeConfig {
             name: self.valid_name(&data_dir)?,
             address: addresses.primary,
@@ -293,7 +294,7 @@ impl NodeFlags {
             replaced,
             other_nodes: watch::Sender::default(),
             handlers: self.handlers.clone(),
-            volumes: self.volumes.clone(),
+            trash_retention,
             roles: self.roles.clone(),
             shutdown_grace_period: self.shutdown_grace_period,
             shutdown: watch::Sender::new(None),
