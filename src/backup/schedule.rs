@@ -228,7 +228,7 @@ impl Schedule<'_> {
         // A store disk that is full must not keep the snapshot from the bucket.
         let recorded = ledger.save();
         let newest = newest.map(|at| &own[at]);
-        let pruned = newest.map_or(Ok(()), |newest| self.prune(newest, &own));
+        let pruned = newest.map_or(Ok(()), |newest| self.prune(newest, &own, ledger));
         self.sync_bucket(newest, ledger)
             .await
             .and(recorded)
@@ -305,14 +305,19 @@ impl Schedule<'_> {
         Ok(last.is_none())
     }
 
-    fn prune(&self, newest: &Local, own: &[Local]) -> anyhow::Result<()> {
-        let names = own.iter().map(|it| it.manifest.name()).collect();
+    fn prune(&self, newest: &Local, own: &[Local], ledger: &Ledger) -> anyhow::Result<()> {
+        let names: Vec<Name> = own.iter().map(|it| it.manifest.name()).collect();
+        let is_complete = ledger.are_last_among(self.retention, &names);
         let expired = newest.manifest.name().expired(names, self.retention);
         let is_expired = |it: &&Local| expired.contains(&it.manifest.name());
         let (expired, kept): (Vec<&Local>, Vec<&Local>) = own.iter().partition(is_expired);
         for Local { path, .. } in expired {
             fs::remove_file(path)
                 .with_context(|| format!("failed to remove {}", path.display()))?;
+        }
+        // A missing snapshot may be on a disk that is not mounted yet, and needs its part of the archive.
+        if !is_complete {
+            return Ok(());
         }
         let oldest = kept
             .into_iter()

@@ -71,6 +71,12 @@ impl Ledger {
         self.names[..self.inherited].contains(name)
     }
 
+    /// Whether the store's last `count` snapshots are all among `found`.
+    pub(super) fn are_last_among(&self, count: usize, found: &[Name]) -> bool {
+        let mut last = self.names.iter().rev().take(count);
+        last.all(|name| found.contains(name))
+    }
+
     /// Adds a new snapshot, in memory.
     pub(super) fn add(&mut self, name: Name, retention: usize) {
         self.names.push(name);

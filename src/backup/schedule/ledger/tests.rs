@@ -31,3 +31,20 @@ fn a_store_without_a_ledger_adopts_once_what_fits_its_history() {
     let reopened = Ledger::open(data_dir.path(), &all, 100).unwrap();
     assert_eq!(held(&reopened), [true, knows_birth, false]);
 }
+
+#[test]
+fn a_snapshot_is_missed_only_within_the_retention() {
+    let data_dir = tempfile::tempdir().unwrap();
+    let mut ledger = Ledger::open(data_dir.path(), &[], 0).unwrap();
+    let names = [0, 1, 2].map(|hours| {
+        let mut manifest = manifest();
+        manifest.created += SignedDuration::from_hours(hours);
+        manifest.name()
+    });
+    for name in &names {
+        ledger.add(name.clone(), 2);
+    }
+    assert!(!ledger.are_last_among(2, &names[2..]));
+    assert!(ledger.are_last_among(2, &names[1..]));
+    assert!(ledger.are_last_among(5, &names));
+}
