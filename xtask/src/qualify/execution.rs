@@ -30,6 +30,7 @@ pub(super) enum End {
     Success,
     Failure,
     Timeout,
+    Interrupt,
 }
 
 impl Execution {
@@ -48,8 +49,17 @@ impl Execution {
         drop(child.stdin.take());
         child.wait().context("failed to wait for the supervisor")?;
         // An interrupt may have reached the command too, and is no failure of it.
-        check_interrupt()?;
-        execution
+        let mut execution = execution?;
+        if check_interrupt().is_err() {
+            execution.end = End::Interrupt;
+        }
+        Ok(execution)
+    }
+
+    pub(super) fn has_unexpected_failure(&self, expected: &Expected) -> bool {
+        let tests = self.results.tests.iter();
+        let failed = tests.filter(|test| test.state == State::Failed);
+        !expected.surprises(failed).is_empty()
     }
 
     /// Counts the exit status as a test of this name.
@@ -71,6 +81,7 @@ impl Execution {
             End::Timeout if is_in_setup => {
                 return Entry::could_not_run("its set-up timed out".into());
             }
+            End::Interrupt => problems.push("it was interrupted".into()),
             End::Timeout => problems.insert(0, "it timed out".into()),
             End::Failure if !results.explain_failure() => {
                 problems.push("its command failed".into())
@@ -104,7 +115,10 @@ impl Execution {
         let mut start = Instant::now();
         let mut limit = SETUP_TIMEOUT;
         let end = loop {
-            check_interrupt()?;
+            // The rest of the log stays unread, since the interrupt may make tests fail.
+            if check_interrupt().is_err() {
+                break End::Interrupt;
+            }
             // The status is taken first, so that the log is complete if there is one.
             let status = child.try_wait()?;
             while log.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {

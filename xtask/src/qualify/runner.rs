@@ -102,6 +102,7 @@ impl<'a> Runner<'a> {
                 job.id(),
                 Standing::of(job, self.keys, &self.record)
             ))?;
+            process::check_interrupt()?;
         }
         Ok(())
     }
@@ -180,6 +181,7 @@ impl<'a> Runner<'a> {
             command.env("OUT", &out),
             None,
         )?;
+        process::check_interrupt()?;
         if execution.end != End::Success || !is_complete() {
             self.failed_setups.insert(name);
             return Ok(false);
@@ -198,10 +200,14 @@ impl<'a> Runner<'a> {
         }
         let timeout = (!suite.is_build).then(|| Duration::from_secs(self.table.timeout_seconds));
         let mut execution = self.execute(job, &job.id(), &mut command, timeout)?;
+        let expected = self.table.expected.of(&suite.name).on_this_machine();
+        if !execution.has_unexpected_failure(&expected) {
+            process::check_interrupt()?;
+        }
         if suite.is_build {
             execution.count_as_test(&suite.name);
         }
-        Ok(execution.verdict(&self.table.expected.of(&suite.name).on_this_machine()))
+        Ok(execution.verdict(&expected))
     }
 
     /// Runs a command for a shard. Its log gets a new number, so that a rerun keeps the log of a failure.
