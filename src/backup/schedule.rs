@@ -317,6 +317,7 @@ impl Schedule<'_> {
         }
         // A missing snapshot may be on a disk that is not mounted yet, and needs its part of the archive.
         if !is_complete {
+            tracing::warn!("failed to find all retained snapshots, so an archive is not pruned");
             return Ok(());
         }
         let oldest = kept

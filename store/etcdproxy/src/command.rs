@@ -37,7 +37,7 @@ enum Command {
         #[command(subcommand)]
         start: Start,
         #[command(flatten)]
-        flags: GatewayFlags,
+        flags: Box<GatewayFlags>,
     },
     /// Serve the v3 API in front of a cluster, caching reads and coalescing watches and lease renewals
     GrpcProxy {
@@ -104,7 +104,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Gateway { flags, start } => {
             let Start::Start = start;
             tracing::info!(args = ?Json(arguments), "Running: ");
-            runtime.block_on(tcp::start(flags))
+            runtime.block_on(tcp::start(*flags))
         }
         Command::GrpcProxy { flags, start } => {
             let Start::Start = start;

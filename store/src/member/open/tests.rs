@@ -341,8 +341,18 @@ fn checkpointed_entries_are_kept_only_from_a_complete_wal() {
     let (host, mut opened) = behind();
     let kept = || {
         let disk: Arc<dyn Disk> = Arc::new(host.disk.fork());
-        let log = Wal::open(disk, &host.member().join("wal"), wal::Options::default());
-        Vec::from_iter(log.unwrap().2.iter().map(|(entry, _)| entry.index))
+        // Most entries have to be read a second time.
+        let mut tail = Tail::new(100);
+        let dir = host.member().join("wal");
+        let (log, _) = Wal::open_with(disk.clone(), &dir, wal::Options::default(), &mut |step| {
+            tail.visit(step)
+        })
+        .unwrap();
+        let entries = tail.after(0, &log.reader()).unwrap();
+        for (entry, position) in &entries {
+            assert_eq!(entry.data, log.reader().read(*position).unwrap());
+        }
+        Vec::from_iter(entries.iter().map(|(entry, _)| entry.index))
     };
     assert_eq!(kept(), Vec::from_iter(1..=ENTRIES));
 
