@@ -146,23 +146,26 @@ impl Remains {
         })
     }
 
-    /// The WAL may still have what the newest checkpoint has lost.
+    /// The WAL may still have what the newest checkpoint has lost. If all bases fail, the error is that of the newest.
     fn best_backup(
         &self,
         target: &Target,
         allow_auth_off: bool,
     ) -> Result<(TempDir, Report), Error> {
-        let mut best = self.backup(&self.newest, target, allow_auth_off)?;
+        let mut best = self.backup(&self.newest, target, allow_auth_off);
         for base in &self.older {
-            if best.1.is_complete() {
+            if best.as_ref().is_ok_and(|best| best.1.is_complete()) {
                 break;
             }
-            let other = self.backup(base, target, allow_auth_off)?;
-            if other.1.severity() < best.1.severity() {
-                best = other;
+            let Ok(other) = self.backup(base, target, allow_auth_off) else {
+                continue;
+            };
+            let severity = best.as_ref().ok().map(|best| best.1.severity());
+            if severity.is_none_or(|severity| other.1.severity() < severity) {
+                best = Ok(other);
             }
         }
-        Ok(best)
+        best
     }
 
     /// Replays the WAL over `base`, and writes the result to [`BACKUP`] in a temporary directory.

@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::signals::Signals;
+use super::signals::{Signals, hangup};
 use super::{arguments, group, sub};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
@@ -111,8 +111,15 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         ));
     }
     let mut signals = Signals::new(&context.runtime)?;
+    let mut hangups = hangup(&context.runtime)?;
+    let hung_up = async {
+        match &mut hangups {
+            Some(signal) => signal.recv().await,
+            None => std::future::pending().await,
+        }
+    };
     let interrupted = async {
-        signals.unless_received(std::future::pending::<()>()).await;
+        signals.unless_received(hung_up).await;
     };
     let out = &mut *context.io.stdout;
     Ok(context

@@ -1,6 +1,6 @@
-//! SIGINT and SIGTERM, which end `lock` and `elect`.
+//! The signals that end `lock`, `elect` and `migration run`.
 
-use std::io;
+use std::{fs, io};
 
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -39,4 +39,21 @@ impl Signals {
             _ = self.terminate.recv() => None,
         }
     }
+}
+
+/// Handles SIGHUP from now on, unless it is ignored, as under `nohup`.
+pub(super) fn hangup(runtime: &Runtime) -> io::Result<Option<Signal>> {
+    if ignored_mask()? & (1 << (libc::SIGHUP - 1)) != 0 {
+        return Ok(None);
+    }
+    let _guard = runtime.enter();
+    signal(SignalKind::hangup()).map(Some)
+}
+
+/// The signals that this process ignores; bit 0 is signal 1.
+pub(super) fn ignored_mask() -> io::Result<u64> {
+    let status = fs::read("/proc/self/status")?;
+    let status = String::from_utf8_lossy(&status);
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    u64::from_str_radix(mask.unwrap_or("0").trim(), 16).map_err(io::Error::other)
 }

@@ -9,15 +9,21 @@ use super::state::{ABORT, Directory, Phase, RUN, SWITCH};
 use crate::globals::Globals;
 use crate::io::Clock;
 
-/// Describes the migration.
+/// Describes the migration. Fails if it has stopped during a switch.
 pub(crate) fn status(path: &Path) -> Result<String> {
     let directory = Directory(path);
-    let phase = format!("{:?}", directory.load()?.phase).to_lowercase();
+    // The lock comes first, so that a switch which ends meanwhile does not look abandoned.
     let is_running = directory.is_locked(RUN);
-    Ok(format!(
+    let state = directory.load()?;
+    let phase = format!("{:?}", state.phase).to_lowercase();
+    let status = format!(
         "phase: {phase}\nrunning: {is_running}\nlast report: {}",
         directory.report()
-    ))
+    );
+    if state.phase.is_switching() && !is_running {
+        return Err(Error::Abandoned(status));
+    }
+    Ok(status)
 }
 
 /// Asks for the switch, waits until the migration has ended, and returns its report.
@@ -34,7 +40,7 @@ pub(crate) fn switch(path: &Path) -> Result<String> {
     }
 }
 
-/// Stops the migration, and undoes an unfinished switch. Only that needs the source.
+/// Stops the migration, and undoes an unfinished switch. It needs the source only if a switch has ever begun.
 pub(crate) async fn abort(path: &Path, source: Globals, clock: Clock) -> Result<String> {
     let directory = Directory(path);
     if directory.load()?.phase > Phase::Fencing {
@@ -46,10 +52,10 @@ pub(crate) async fn abort(path: &Path, source: Globals, clock: Clock) -> Result<
     if state.phase > Phase::Fencing {
         return Err(Error::TooLate);
     }
-    if state.phase == Phase::Fencing {
+    if state.phase == Phase::Fencing || state.has_fenced {
         let mut source = Cluster::source(source, clock).await?;
         source.header_of(state.source_cluster).await?;
-        fence::undo(&mut source, &mut state, directory).await?;
+        fence::release(&mut source, &state).await?;
     }
     directory.save(&mut state, Phase::Aborted)?;
     directory.remove_snapshots()?;

@@ -32,6 +32,8 @@ pub(crate) enum Error {
     Running,
     #[error("this migration is not running; {RESUME} first")]
     NotRunning,
+    #[error("the migration has stopped during a switch, so clients may be blocked; {RESUME}\n{0}")]
+    Abandoned(String),
     #[error("the migration has stopped: {0}")]
     Stopped(String),
     #[error("interrupted; to resume, {RESUME}")]

@@ -41,10 +41,15 @@ pub(super) async fn undo(
     if state.phase != Phase::Fencing {
         return Ok(());
     }
+    release(source, state).await?;
+    directory.save(state, Phase::Following)
+}
+
+/// Lifts the fence and reopens the gateways. Each is tried even if the other fails.
+pub(super) async fn release(source: &mut Cluster, state: &State) -> Result<()> {
     let lifted = lift(source, state.id).await;
     let reopened = state.gateways.ask(state.id, &Step::Reopen).await;
-    lifted.and(reopened)?;
-    directory.save(state, Phase::Following)
+    lifted.and(reopened)
 }
 
 async fn change(source: &mut Cluster, id: u64, action: AlarmAction) -> Result<()> {

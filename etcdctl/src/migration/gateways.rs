@@ -12,6 +12,8 @@ use super::error::{Error, Result};
 
 /// How long a gateway may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// The same for one that is said to be gone, while clients wait.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The gateways of a migration; there may be none.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -45,6 +47,13 @@ impl Gateways {
             .await
             .into_iter()
             .collect()
+    }
+
+    /// Whether a gateway at `address` obeys this migration.
+    pub(super) async fn answers(&self, address: &str, migration: u64) -> bool {
+        let step = Step::Check(Vec::new());
+        let probe = async { self.dial(address, migration).await?.ask(&step).await };
+        matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(())))
     }
 
     async fn dial(&self, address: &str, migration: u64) -> Result<Gateway> {

@@ -35,6 +35,11 @@ impl Leases {
         })
     }
 
+    /// The ID and TTL of each lease, after [`Leases::copy`].
+    pub(super) fn copied(&self) -> Vec<(i64, i64)> {
+        self.granted.iter().map(|(id, ttl)| (*id, *ttl)).collect()
+    }
+
     /// Drops the cache, after the target has missed a lease.
     pub(super) fn forget(&mut self) {
         self.granted.clear();
@@ -125,6 +130,26 @@ impl Leases {
             .find(|(_, wanted, granted)| wanted != granted);
         Ok(differing.map(|(id, ..)| *id))
     }
+}
+
+/// Grants again those of the `copied` leases that have expired without keys.
+pub(super) async fn restore(
+    target: &mut Cluster,
+    copied: &[(i64, i64)],
+    last_revision: i64,
+) -> Result<()> {
+    let present = list(target).await?;
+    // A later revision may have deleted a lease's keys, and then its holder must see it end.
+    if target.header().await?.revision != last_revision {
+        return Ok(());
+    }
+    let missing = copied
+        .iter()
+        .copied()
+        .filter(|(id, _)| !present.contains(id));
+    let work =
+        async |mut target: Cluster, (id, ttl): (i64, i64)| regrant(&mut target, id, ttl).await;
+    target.each(missing, work).await.map(drop)
 }
 
 /// All leases. A member lists its own table, so it must be the one that has just served a linearizable read.

@@ -75,8 +75,7 @@ impl<'a> Migration<'a> {
 
     async fn resume(&mut self, interrupted: impl Future<Output = ()>) -> Result<()> {
         if self.state.phase > Phase::Fencing {
-            // A gateway that is gone for good can be left out.
-            self.state.gateways = self.options.gateways.clone();
+            self.update_gateways().await;
             return self.finish(self.target()).await;
         }
         let mut source = Cluster::source(self.options.source.clone(), self.options.clock).await?;
@@ -84,7 +83,7 @@ impl<'a> Migration<'a> {
             self.state = State::new(source.header().await?.cluster_id)?;
         }
         source.header_of(self.state.source_cluster).await?;
-        self.state.gateways = self.options.gateways.clone();
+        self.update_gateways().await;
         self.state.target = self.options.target.endpoints.clone();
         fence::undo(&mut source, &mut self.state, self.directory).await?;
         let directory = self.directory;
@@ -98,15 +97,48 @@ impl<'a> Migration<'a> {
             () = interrupted => Err(Error::Interrupted),
             () = aborted => Err(Error::Aborted),
         };
-        match outcome {
+        let error = match outcome {
             Ok(target) => {
-                directory.save(&mut self.state, Phase::Opening)?;
-                self.finish(target).await
+                let Err(error) = directory.save(&mut self.state, Phase::Opening) else {
+                    return self.finish(target).await;
+                };
+                // The disk may have either phase, and `Opening` must never stand beside a source that serves.
+                if let Err(why) = directory.save(&mut self.state, Phase::Fencing) {
+                    return Err(Error::NotUndone(error.into(), why.into()));
+                }
+                error
             }
-            Err(error) => match fence::undo(&mut source, &mut self.state, directory).await {
-                Ok(()) => Err(error),
-                Err(why) => Err(Error::NotUndone(error.into(), why.into())),
-            },
+            Err(error) => error,
+        };
+        match fence::undo(&mut source, &mut self.state, directory).await {
+            Ok(()) => Err(error),
+            Err(why) => Err(Error::NotUndone(error.into(), why.into())),
+        }
+    }
+
+    /// Takes the gateways from the flags. During a switch, one that they omit may be closed, so it stays if it answers.
+    async fn update_gateways(&mut self) {
+        let earlier = std::mem::replace(&mut self.state.gateways, self.options.gateways.clone());
+        if !self.state.phase.is_switching() {
+            return;
+        }
+        if self.state.gateways.addresses.is_empty() {
+            self.state.gateways.token_file = earlier.token_file;
+        }
+        for address in earlier.addresses {
+            if self.state.gateways.addresses.contains(&address) {
+                continue;
+            }
+            if self.state.gateways.answers(&address, self.state.id).await {
+                self.say(format!(
+                    "Keeping the gateway at {address}, which still answers."
+                ));
+                self.state.gateways.addresses.push(address);
+            } else {
+                self.say(format!(
+                    "Warning: the gateway at {address} is left out and may stay closed; delete its state file and correct its --endpoints."
+                ));
+            }
         }
     }
 

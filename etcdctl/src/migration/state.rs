@@ -51,6 +51,13 @@ pub(super) enum Phase {
     Done,
 }
 
+impl Phase {
+    /// Whether the gateways may be closed.
+    pub(super) fn is_switching(self) -> bool {
+        matches!(self, Self::Fencing | Self::Opening | Self::Moving)
+    }
+}
+
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct State {
     version: u32,
@@ -68,6 +75,12 @@ pub(super) struct State {
     pub(super) suspends_leases: bool,
     /// The last revision of the source, from `Opening` on.
     pub(super) last_revision: i64,
+    /// The ID and TTL of each lease at that revision, unless the target suspends leases.
+    #[serde(default)]
+    pub(super) leases: Vec<(i64, i64)>,
+    /// Whether a switch has ever begun. Its alarm can arrive after it was undone.
+    #[serde(default)]
+    pub(super) has_fenced: bool,
 }
 
 /// What the source's snapshot held.

@@ -41,7 +41,7 @@ pub enum Step {
     Check(Vec<String>),
     /// Disconnect all clients, and let new ones wait for as long as this link lasts.
     Hold,
-    /// Let clients wait until `Move` or `Reopen`, also across a restart.
+    /// Let clients wait until `Move` or `Reopen`, also across a restart. It needs a `Hold` on this link since the last `Reopen`.
     Close,
     /// Forward clients to these endpoints from now on.
     Move(Vec<String>),

@@ -22,10 +22,15 @@ pub(super) fn write(
     replay.report.authentication = settle_authentication(&mut replay, allow_auth_off)?;
     classify(&mut replay)?;
     let (mut description, view) = snapshot::begin(&mut replay.state);
-    // It was about the files that are left behind.
+    // A member's CORRUPT alarm was about the files that are left behind. Any other is the fence of a live migration.
+    let is_fence = |id: u64| {
+        id != 0
+            && !description.removed_members.contains(&id)
+            && description.members.iter().all(|member| member.id != id)
+    };
     description
         .alarms
-        .retain(|alarm| alarm.alarm() != AlarmType::Corrupt);
+        .retain(|alarm| alarm.alarm() != AlarmType::Corrupt || is_fence(alarm.member_id));
     let is_complete = replay.report.is_complete();
     if !is_complete {
         let reached = if replay.has_diverged {

@@ -144,6 +144,7 @@ fn an_abort_gives_the_source_back() {
         if is_killed {
             scene.kill_when_closed();
             scene.source.refuses("put a 2", "corrupt cluster");
+            failed(scene.migration.command("status"), "repeat `migration run`");
         }
         succeeded(
             scene

@@ -1,7 +1,7 @@
 //! The signals that `lock` passes on to its job.
 
+use std::io;
 use std::os::unix::net;
-use std::{fs, io};
 
 use rustix::process::Signal;
 use signal_hook::iterator::backend::SignalDelivery;
@@ -10,6 +10,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::UnixStream;
 
 use crate::command::process_tree::ProcessTree;
+use crate::command::signals::ignored_mask;
 
 /// The signals that ask a job to stop.
 const STOPPING: [Signal; 4] = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
@@ -58,12 +59,4 @@ impl Relay {
             }
         }
     }
-}
-
-/// The signals that this process ignores; bit 0 is signal 1.
-fn ignored_mask() -> io::Result<u64> {
-    let status = fs::read("/proc/self/status")?;
-    let status = String::from_utf8_lossy(&status);
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    u64::from_str_radix(mask.unwrap_or("0").trim(), 16).map_err(io::Error::other)
 }

@@ -11,7 +11,7 @@ use crate::migration::replay::Replay;
 use crate::migration::state::Phase;
 use crate::migration::target::Target;
 use crate::migration::verify::verify;
-use crate::migration::{access, fence, renew};
+use crate::migration::{access, fence, leases, renew};
 
 /// A verification that is this quick is repeated while the clients wait.
 const HASH_TIME_MAX: Duration = Duration::from_millis(300);
@@ -31,6 +31,7 @@ impl Migration<'_> {
             .ask(&Step::Check(self.state.target.clone()))
             .await?;
         self.say("Switching. If this is interrupted, repeat `migration run` at once.".to_owned());
+        self.state.has_fenced = true;
         self.directory.save(&mut self.state, Phase::Fencing)?;
         self.paused_at = Some(Instant::now());
         let limit = self.options.switch_timeout;
@@ -49,6 +50,9 @@ impl Migration<'_> {
             .await
             .map_err(|_| Error::SwitchTimeout(limit))??;
         self.state.last_revision = replay.applied;
+        if !self.state.suspends_leases {
+            self.state.leases = replay.leases.copied();
+        }
         Ok(())
     }
 
@@ -106,6 +110,7 @@ impl Migration<'_> {
             }
             if is_resumed && !self.state.suspends_leases {
                 renew::all(&mut target).await?;
+                leases::restore(&mut target.any, &self.state.leases, last).await?;
             }
             access::open(&mut target.any, &self.state.seed).await?;
             target.settle().await;

@@ -114,6 +114,7 @@ impl Control {
             path,
             saved,
             closed,
+            generation: 0,
         }));
         tokio::spawn(async move {
             loop {
@@ -148,13 +149,18 @@ struct Gateway {
     saved: Saved,
     /// The hold that stands for `saved.closed_by`.
     closed: Option<Hold>,
+    /// Counts the `Reopen` steps, so that a `Close` which one has overtaken is refused.
+    generation: u64,
 }
 
 impl Gateway {
-    /// Takes one step. `hold` belongs to the link that asks.
-    async fn execute(&mut self, request: Request, hold: &mut Option<Hold>) -> Reply {
+    /// Takes one step. `hold` belongs to the link that asks, and has the generation in which it began.
+    async fn execute(&mut self, request: Request, hold: &mut Option<(Hold, u64)>) -> Reply {
         let asking = Some(request.migration);
         let is_own = self.saved.closed_by == asking;
+        if matches!(request.step, Step::Reopen) {
+            self.generation += 1;
+        }
         match request.step {
             Step::Reopen if !is_own => {}
             Step::Move(_) if self.saved.moved_by == asking => {}
@@ -169,10 +175,14 @@ impl Gateway {
                 }
             }
             Step::Hold => {
-                *hold = Some(self.route.hold().await);
+                *hold = Some((self.route.hold().await, self.generation));
                 tracing::info!("holding clients back for a migration");
             }
             Step::Close => {
+                hold.take_if(|(_, generation)| *generation != self.generation);
+                if hold.is_none() && !is_own {
+                    return Err("its hold on the clients has ended".to_owned());
+                }
                 self.save(Saved {
                     closed_by: asking,
                     ..self.saved.clone()
