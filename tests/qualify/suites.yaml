@@ -336,6 +336,16 @@ suites:
       - {name: rejoin, minutes: 2, run: 'PINTLE_REJOIN_WRITES=300000 cargo xtask test seeded e2e rejoin::'}
       - {name: point-in-time, minutes: 1, run: 'PINTLE_DRILL_WRITES=30000 cargo xtask test seeded e2e point_in_time::'}
 
+  - name: migration
+    needs: [go, micromamba]
+    setup: package
+    sources: [code]
+    shards:
+      - minutes: 4
+        run: >-
+          micromamba create -q -y -p "$PWD/target/peers/kubernetes" --override-channels -c conda-forge kubernetes-server=1.34 &&
+          PINTLE_KUBE_APISERVER="$PWD/target/peers/kubernetes/bin/kube-apiserver" cargo xtask test seeded e2e migration::long
+
   - name: seeded-apiserver
     needs: [go]
     setup: package

@@ -161,7 +161,6 @@ impl Kubernetes {
     }
 
     fn ours() -> Command {
-        harness::skipped("the real kube-apiserver: PINTLE_KUBE_APISERVER is not set");
         let mut command = Command::new(harness::binary("pintle").unwrap());
         command.arg("kube-apiserver");
         command
