@@ -91,7 +91,9 @@ fn help_names_the_same_commands_and_flags() {
         let help_case = case(&format!("! {group} --help"));
         let (left, right) = (ours.run(&help_case), real.run(&help_case));
         assert_eq!((left.code, right.code), (0, 0), "{group}");
-        let (left, right) = (commands(&left.stdout), commands(&right.stdout));
+        let (mut left, right) = (commands(&left.stdout), commands(&right.stdout));
+        // The only command that etcd does not have.
+        assert_eq!(left.remove("migration"), group.is_empty(), "{group}");
         assert!(!left.is_empty());
         assert_eq!(left, right, "{group}");
     }

@@ -339,7 +339,7 @@ suites:
   - name: migration
     needs: [go, micromamba]
     setup: package
-    sources: [code]
+    sources: [code, pages]
     shards:
       - minutes: 4
         run: >-
