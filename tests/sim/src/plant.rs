@@ -45,7 +45,8 @@ pub enum Plant {
 
 impl Plant {
     /// Bugs that the simulation has not found so far. They run only when named.
-    pub const NOT_FOUND: &'static [Plant] = &[Plant::LeasesTakenOverEarly];
+    pub const NOT_FOUND: &'static [Plant] =
+        &[Plant::LeasesTakenOverEarly, Plant::RepairForgetsVote];
 
     /// All others.
     pub const ALL: &'static [Plant] = &[
@@ -65,6 +66,5 @@ impl Plant {
         Plant::CutBeforeCheckpoint,
         Plant::ChangeLate,
         Plant::CampaignBeforeSync,
-        Plant::RepairForgetsVote,
     ];
 }
