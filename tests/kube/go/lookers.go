@@ -115,7 +115,8 @@ func (l *looker) check(ctx context.Context, config *rest.Config) error {
 		}
 		return true, nil
 	}
-	if err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, 60*time.Second, true, same); err != nil {
+	// After several kills client-go sleeps for up to 60 s before it resumes its watch, and again before it relists.
+	if err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, 180*time.Second, true, same); err != nil {
 		return fmt.Errorf("%s does not get to what a list has, but stays at %s: %w", l.name, different, err)
 	}
 	l.lock.Lock()
