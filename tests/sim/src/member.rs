@@ -124,6 +124,8 @@ pub struct Running {
     checkpoint: Option<(CheckpointJob, SnapshotMark)>,
     /// The leader, as published to the rest of the member.
     pub standing: LeaderStatus,
+    /// The term and vote that were last handed to the WAL.
+    ballot: (u64, u64),
     /// The commit index in the WAL.
     durable_commit: u64,
     /// The last change of the configuration since the checkpoint.
@@ -354,6 +356,7 @@ impl Member {
         }
         let mut tasks = Vec::new();
         for job in actions.persist {
+            self.check_vote(&job.hard_state)?;
             if self.has(Plant::AppliedBeforeCommit, env) && self.is_leader() {
                 tasks.push(Task::Apply(work::uncommitted(&job.entries)));
             }

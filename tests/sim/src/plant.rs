@@ -45,8 +45,7 @@ pub enum Plant {
 
 impl Plant {
     /// Bugs that the simulation has not found so far. They run only when named.
-    pub const NOT_FOUND: &'static [Plant] =
-        &[Plant::LeasesTakenOverEarly, Plant::RepairForgetsVote];
+    pub const NOT_FOUND: &'static [Plant] = &[Plant::LeasesTakenOverEarly];
 
     /// All others.
     pub const ALL: &'static [Plant] = &[
@@ -66,5 +65,6 @@ impl Plant {
         Plant::CutBeforeCheckpoint,
         Plant::ChangeLate,
         Plant::CampaignBeforeSync,
+        Plant::RepairForgetsVote,
     ];
 }

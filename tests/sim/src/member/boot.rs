@@ -167,6 +167,7 @@ impl Member {
                 is_leader: false,
                 is_sole_voter: false,
             },
+            ballot: (replay.hard_state.term, replay.hard_state.vote),
             durable_commit: boot.commit,
             changed_at: 0,
             applied,

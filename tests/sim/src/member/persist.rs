@@ -32,6 +32,19 @@ impl Member {
         }
     }
 
+    /// Checks that a vote stays as it is for the rest of its term, also across restarts.
+    pub(super) fn check_vote(&mut self, state: &store::wal::HardState) -> Result<(), Failure> {
+        let Some(running) = &mut self.running else {
+            return Ok(());
+        };
+        let (term, vote) = std::mem::replace(&mut running.ballot, (state.term, state.vote));
+        if term == state.term && vote != 0 && vote != state.vote {
+            let text = format!("it has taken back its vote for {vote:x} in term {term}");
+            return Err(Failure::Broken(text));
+        }
+        Ok(())
+    }
+
     /// Starts the next append unless one is in flight.
     fn start_write(&mut self, env: &mut Environment) {
         let is_leader = self.is_leader();
