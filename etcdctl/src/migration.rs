@@ -16,6 +16,7 @@ mod state;
 
 // The steps.
 mod access;
+mod chain;
 mod changes;
 mod condense;
 mod fence;

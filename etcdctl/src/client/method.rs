@@ -62,6 +62,7 @@ methods! {
     ALARM: repeatable "/etcdserverpb.Maintenance/Alarm", pb::AlarmRequest => AlarmResponse;
     STATUS: repeatable "/etcdserverpb.Maintenance/Status", pb::StatusRequest => StatusResponse;
     HASH_KV: repeatable "/etcdserverpb.Maintenance/HashKV", pb::HashKvRequest => HashKvResponse;
+    HASH_KV_ONCE: once "/etcdserverpb.Maintenance/HashKV", pb::HashKvRequest => HashKvResponse;
     DEFRAGMENT: once "/etcdserverpb.Maintenance/Defragment", pb::DefragmentRequest => DefragmentResponse;
     MOVE_LEADER: repeatable "/etcdserverpb.Maintenance/MoveLeader", pb::MoveLeaderRequest => MoveLeaderResponse;
     SNAPSHOT: once "/etcdserverpb.Maintenance/Snapshot", pb::SnapshotRequest => SnapshotResponse;

@@ -110,6 +110,12 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
             "--switch-timeout must be above 0 and at most 1m",
         ));
     }
+    let differs_in_tls = options.source.tls.is_some() != options.target.tls.is_some();
+    if differs_in_tls && !options.gateways.addresses.is_empty() {
+        return Err(Failure::args(
+            "only one of source and target uses TLS, so the gateways' clients would fail after the switch",
+        ));
+    }
     let mut signals = Signals::new(&context.runtime)?;
     let mut hangups = hangup(&context.runtime)?;
     let hung_up = async {

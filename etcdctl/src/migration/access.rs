@@ -5,7 +5,6 @@
 
 use proto::authpb::User;
 use proto::etcdserverpb as pb;
-use proto::etcdserverpb::alarm_request::AlarmAction;
 use store::snapshot::Auth;
 use tonic::Code;
 
@@ -138,17 +137,9 @@ pub(super) async fn pad_log(
     if distance > PADDING_MAX {
         return Err(Error::Tokens(distance));
     }
-    // Clearing an alarm that was never raised takes an entry and changes nothing.
-    let request = pb::AlarmRequest {
-        action: AlarmAction::Deactivate.into(),
-        member_id: state.id,
-        alarm: pb::AlarmType::Nospace.into(),
-    };
     let step = distance.min(PADDING_STEP);
     target
-        .each(0..step, async |mut target, _| {
-            target.call(&method::ALARM, request).await
-        })
+        .each(0..step, async |mut target, _| target.append_nothing().await)
         .await?;
     Ok(distance - step)
 }

@@ -1,5 +1,6 @@
 //! The source's revisions, as a watch of all keys reports them, and the requests that repeat them.
 
+use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use proto::etcdserverpb::request_op::Request;
@@ -104,21 +105,6 @@ impl Change {
             })
         }
     }
-
-    fn compare(
-        &self,
-        result: CompareResult,
-        target: CompareTarget,
-        value: TargetUnion,
-    ) -> pb::Compare {
-        pb::Compare {
-            result: result.into(),
-            target: target.into(),
-            key: self.pair.key.clone(),
-            target_union: Some(value),
-            ..Default::default()
-        }
-    }
 }
 
 impl Revision {
@@ -136,29 +122,23 @@ impl Revision {
         } else {
             (CompareResult::Greater, 0)
         };
+        let key = &first.pair.key;
+        let is_older = TargetUnion::ModRevision(self.number);
         vec![
-            first.compare(
-                result,
-                CompareTarget::Version,
-                TargetUnion::Version(version),
-            ),
-            first.compare(
-                CompareResult::Less,
-                CompareTarget::Mod,
-                TargetUnion::ModRevision(self.number),
-            ),
+            compare(key, result, TargetUnion::Version(version)),
+            compare(key, CompareResult::Less, is_older),
         ]
     }
+}
 
-    /// A condition that holds right after this revision, and never before it. A deletion leaves no such trace.
-    pub(super) fn is_applied(&self) -> Option<pb::Compare> {
-        let last = self.changes.last().filter(|change| change.is_put)?;
-        Some(last.compare(
-            CompareResult::Equal,
-            CompareTarget::Mod,
-            TargetUnion::ModRevision(self.number),
-        ))
-    }
+/// The condition that this is the current pair of its key.
+pub(super) fn has_revision(pair: &KeyValue) -> pb::Compare {
+    let revision = TargetUnion::ModRevision(pair.mod_revision);
+    compare(&pair.key, CompareResult::Equal, revision)
+}
+
+pub(super) fn is_absent(key: &Bytes) -> pb::Compare {
+    compare(key, CompareResult::Equal, TargetUnion::Version(0))
 }
 
 /// A transaction that runs `requests` if the conditions hold.
@@ -173,5 +153,20 @@ pub(super) fn transaction(
         compare,
         success: ops.collect(),
         failure: Vec::new(),
+    }
+}
+
+/// Compares the version or the modification revision of a key.
+fn compare(key: &Bytes, result: CompareResult, value: TargetUnion) -> pb::Compare {
+    let target = match value {
+        TargetUnion::Version(_) => CompareTarget::Version,
+        _ => CompareTarget::Mod,
+    };
+    pb::Compare {
+        result: result.into(),
+        target: target.into(),
+        key: key.clone(),
+        target_union: Some(value),
+        ..Default::default()
     }
 }

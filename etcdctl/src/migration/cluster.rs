@@ -153,6 +153,16 @@ impl Cluster {
         self.call(&method::STATUS, pb::StatusRequest {}).await
     }
 
+    /// Commits an entry that changes nothing: it clears an alarm that was never raised.
+    pub(super) async fn append_nothing(&mut self) -> Result<()> {
+        let request = pb::AlarmRequest {
+            action: pb::alarm_request::AlarmAction::Deactivate.into(),
+            member_id: u64::MAX,
+            alarm: pb::AlarmType::Nospace.into(),
+        };
+        self.call(&method::ALARM, request).await.map(drop)
+    }
+
     async fn can_read(&mut self, revision: i64) -> Result<bool> {
         Ok(unless(COMPACTED, self.read_at(revision).await)?.is_some())
     }

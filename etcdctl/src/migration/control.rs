@@ -9,7 +9,7 @@ use super::state::{ABORT, Directory, Phase, RUN, SWITCH};
 use crate::globals::Globals;
 use crate::io::Clock;
 
-/// Describes the migration. Fails if it has stopped during a switch.
+/// Describes the migration. Fails if it has stopped before its end.
 pub(crate) fn status(path: &Path) -> Result<String> {
     let directory = Directory(path);
     // The lock comes first, so that a switch which ends meanwhile does not look abandoned.
@@ -20,10 +20,13 @@ pub(crate) fn status(path: &Path) -> Result<String> {
         "phase: {phase}\nrunning: {is_running}\nlast report: {}",
         directory.report()
     );
-    if state.phase.is_switching() && !is_running {
-        return Err(Error::Abandoned(status));
+    if is_running || matches!(state.phase, Phase::Done | Phase::Aborted) {
+        Ok(status)
+    } else if state.phase.is_switching() {
+        Err(Error::Abandoned(status))
+    } else {
+        Err(Error::Idle(status))
     }
-    Ok(status)
 }
 
 /// Asks for the switch, waits until the migration has ended, and returns its report.
@@ -52,10 +55,11 @@ pub(crate) async fn abort(path: &Path, source: Globals, clock: Clock) -> Result<
     if state.phase > Phase::Fencing {
         return Err(Error::TooLate);
     }
-    if state.phase == Phase::Fencing || state.has_fenced {
+    if state.switches > 0 {
         let mut source = Cluster::source(source, clock).await?;
         source.header_of(state.source_cluster).await?;
-        fence::release(&mut source, &state).await?;
+        fence::undo(&mut source, &mut state, directory).await?;
+        fence::lift(&mut source, &state).await?;
     }
     directory.save(&mut state, Phase::Aborted)?;
     directory.remove_snapshots()?;

@@ -34,6 +34,8 @@ pub(crate) enum Error {
     NotRunning,
     #[error("the migration has stopped during a switch, so clients may be blocked; {RESUME}\n{0}")]
     Abandoned(String),
+    #[error("the migration has stopped, and the source serves; {RESUME}, or abort it\n{0}")]
+    Idle(String),
     #[error("the migration has stopped: {0}")]
     Stopped(String),
     #[error("interrupted; to resume, {RESUME}")]

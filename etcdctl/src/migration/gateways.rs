@@ -85,7 +85,7 @@ impl Gateway {
             self.link.receive::<Reply>().await
         };
         let reply = limited(&self.address, exchange).await?;
-        reply.map_err(|why| Error::Gateway(self.address.clone(), why))
+        reply.map_err(|why| Error::Gateway(self.address.clone(), why.to_string()))
     }
 }
 

@@ -117,17 +117,20 @@ impl Leases {
         target: &Cluster,
         wanted: impl Iterator<Item = (i64, i64)>,
     ) -> Result<Option<i64>> {
-        let wanted = wanted.map(|(id, ttl)| (id, ttl.max(self.ttl_min)));
-        let missing = wanted.filter(|(id, ttl)| self.granted.get(id) != Some(ttl));
-        let work = async |mut target: Cluster, (id, ttl)| {
-            Ok((id, ttl, regrant(&mut target, id, ttl).await?))
+        // A target raises a short TTL to its minimum, except that Pintle keeps those of the seed.
+        let ttl_min = self.ttl_min;
+        let fits = |ttl: i64, granted: i64| granted == ttl || granted == ttl.max(ttl_min);
+        let is_granted = |id, ttl| self.granted.get(&id).is_some_and(|it| fits(ttl, *it));
+        let missing = wanted.filter(|(id, ttl)| !is_granted(*id, *ttl));
+        let work = async |mut target: Cluster, (id, ttl): (i64, i64)| {
+            Ok((id, ttl, regrant(&mut target, id, ttl.max(ttl_min)).await?))
         };
         let outcomes = target.each(missing, work).await?;
         self.granted
             .extend(outcomes.iter().map(|(id, _, granted)| (*id, *granted)));
         let differing = outcomes
             .iter()
-            .find(|(_, wanted, granted)| wanted != granted);
+            .find(|(_, ttl, granted)| !fits(*ttl, *granted));
         Ok(differing.map(|(id, ..)| *id))
     }
 }

@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Code;
 
+use super::chain::Chain;
 use super::changes::{self, Change, Revision, transaction};
 use super::cluster::{CALL_TIMEOUT, CONCURRENCY, Cluster};
 use super::condense::{self, Condensed};
@@ -21,6 +22,9 @@ use crate::client::{method, status};
 
 /// The bytes of keys and values in flight, beyond the first revision.
 const WINDOW_BYTES_MAX: usize = 4 << 20;
+/// The fewest revisions that are sent together, if there are as many. Go starts the last request of a burst first, so
+/// etcd would apply only one of every two.
+const WINDOW_MIN: usize = 16;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 pub(super) struct Replay {
@@ -29,6 +33,8 @@ pub(super) struct Replay {
     pub(super) leases: Leases,
     /// The target's revision.
     pub(super) applied: i64,
+    /// Whether a request may have been applied twice since the last verification, so that equal revisions prove nothing.
+    pub(super) is_in_doubt: bool,
     /// The oldest revision of the source, when it was last read.
     oldest: i64,
     /// The revision at which the target was last compacted.
@@ -48,7 +54,7 @@ impl Replay {
     /// Continues from the target's revision.
     pub(super) async fn start(mut source: Cluster, mut target: Cluster) -> Result<Self> {
         let leases = Leases::probe(&mut target).await?;
-        let applied = target.header().await?.revision;
+        let applied = settled_revision(&mut target).await?;
         if applied > source.header().await?.revision {
             return Err(Error::Diverged(applied));
         }
@@ -63,10 +69,11 @@ impl Replay {
             target,
             leases,
             applied,
+            is_in_doubt: true,
             oldest,
             compacted: 1,
             pending: Vec::new(),
-            window: 1,
+            window: WINDOW_MIN,
             advanced_at: Instant::now(),
             failing_since: None,
         })
@@ -112,8 +119,8 @@ impl Replay {
 
     /// Sends the next revisions, and drops those that the target has applied.
     async fn step(&mut self) -> Result<()> {
-        let mut count = self.sendable();
-        let changes = self.pending[..count]
+        let mut followers = self.followers();
+        let changes = self.pending[..=followers.len()]
             .iter()
             .flat_map(|revision| &revision.changes);
         let ids: HashSet<i64> = changes
@@ -126,15 +133,18 @@ impl Replay {
             .await?
         {
             // The lease can be granted anew only at the revision where it has no keys.
-            count = 1;
+            followers.clear();
         }
         let next = self.applied + 1;
-        let outcome = self.send(count).await;
+        let outcome = self.send(followers).await;
         let reached = match outcome {
             Ok(Some(revision)) => revision,
             Err(error @ Error::Diverged(_)) => return Err(error),
-            // A request whose answer was lost, also one of an earlier run, may have been applied.
-            _ => self.target.header().await?.revision,
+            // A request whose answer was lost may have been applied, or may still be.
+            _ => {
+                self.is_in_doubt = true;
+                settled_revision(&mut self.target).await?
+            }
         };
         if reached < next {
             return self
@@ -147,26 +157,31 @@ impl Replay {
         }
         self.pending.drain(..done.min(self.pending.len()));
         self.applied = reached;
-        self.window = (done * 2).min(CONCURRENCY);
+        self.window = (done * 2).clamp(WINDOW_MIN, CONCURRENCY);
         self.advanced_at = Instant::now();
         self.failing_since = None;
         Ok(())
     }
 
-    /// How many of the pending revisions can be in flight together.
-    fn sendable(&self) -> usize {
+    /// The transactions of the revisions that can be in flight together with the first pending one.
+    fn followers(&self) -> Vec<pb::TxnRequest> {
+        let mut chain = Chain::default();
         let mut bytes = 0;
-        let chained = self.pending.windows(2).take_while(|pair| {
+        let pairs = self.pending.windows(2).take(self.window - 1);
+        let followers = pairs.map_while(|pair| {
             bytes += pair[1].bytes();
-            bytes <= WINDOW_BYTES_MAX
-                && pair[0].is_applied().is_some()
-                && !pair.iter().any(condense::is_needed)
+            if bytes > WINDOW_BYTES_MAX || pair.iter().any(condense::is_needed) {
+                return None;
+            }
+            let conditions = [chain.push(&pair[0])?, pair[1].is_due()].concat();
+            let requests = pair[1].changes.iter().map(Change::request);
+            Some(transaction(conditions, requests))
         });
-        1 + chained.take(self.window - 1).count()
+        followers.collect()
     }
 
-    /// Returns the last revision that the answers confirm.
-    async fn send(&mut self, count: usize) -> Result<Option<i64>> {
+    /// Sends the first pending revision and its followers. Returns the last revision that the answers confirm.
+    async fn send(&mut self, followers: Vec<pb::TxnRequest>) -> Result<Option<i64>> {
         let first = &self.pending[0];
         let mut requests = first.changes.iter().map(Change::request).collect();
         if condense::is_needed(first) {
@@ -177,31 +192,24 @@ impl Replay {
                 }
             }
         }
-        let mut transactions = vec![transaction(first.is_due(), requests)];
-        for pair in self.pending[..count].windows(2) {
-            let mut conditions = pair[1].is_due();
-            conditions.extend(pair[0].is_applied());
-            transactions.push(transaction(
-                conditions,
-                pair[1].changes.iter().map(Change::request),
-            ));
-        }
-        let mut clones = vec![self.target.clone(); count - 1];
+        let mut clones = vec![self.target.clone(); followers.len()];
+        let transactions = std::iter::once(transaction(first.is_due(), requests)).chain(followers);
         let clients = std::iter::once(&mut self.target).chain(&mut clones);
         let calls = clients
             .zip(transactions)
             .map(|(target, request)| target.call_once(&method::TXN, request, CALL_TIMEOUT));
-        let mut confirmed = None;
+        let mut outcome = Ok(None);
         for (reply, number) in join_all(calls).await.into_iter().zip(first.number..) {
-            let reply = reply?;
-            if reply.succeeded {
-                if reply.header.unwrap_or_default().revision != number {
+            match reply {
+                Ok(reply) if !reply.succeeded => {}
+                Ok(reply) if reply.header.unwrap_or_default().revision != number => {
                     return Err(Error::Diverged(number));
                 }
-                confirmed = Some(number);
+                Ok(_) => outcome = outcome.and(Ok(Some(number))),
+                Err(error) => outcome = outcome.and(Err(error)),
             }
         }
-        Ok(confirmed)
+        outcome
     }
 
     /// Decides whether the next revision is sent again after `error`.
@@ -222,4 +230,10 @@ impl Replay {
         }
         Ok(())
     }
+}
+
+/// The target's revision after the requests that are in its log already, which a linearizable read would not wait for.
+async fn settled_revision(target: &mut Cluster) -> Result<i64> {
+    target.append_nothing().await?;
+    Ok(target.header().await?.revision)
 }

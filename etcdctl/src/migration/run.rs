@@ -148,7 +148,7 @@ impl<'a> Migration<'a> {
             .gateways
             .ask(self.state.id, &Step::Check(Vec::new()))
             .await?;
-        self.check_alarms(&mut source).await?;
+        fence::check_clear(&mut source, &self.state).await?;
         if self.state.phase == Phase::Seeding {
             self.directory.save(&mut self.state, Phase::Seeding)?;
             self.say("Taking a snapshot of the source.".to_owned());
@@ -198,14 +198,6 @@ impl<'a> Migration<'a> {
             }
             sleep(POLL_INTERVAL).await;
         }
-    }
-
-    /// Fails on another's alarm. The migration's own can stand here if its request arrived after it was undone.
-    async fn check_alarms(&self, source: &mut Cluster) -> Result<()> {
-        if fence::is_raised(source, self.state.id).await? {
-            fence::lift(source, self.state.id).await?;
-        }
-        Ok(())
     }
 
     fn target(&self) -> Target {

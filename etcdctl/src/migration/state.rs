@@ -62,7 +62,7 @@ impl Phase {
 pub(super) struct State {
     version: u32,
     pub(super) phase: Phase,
-    /// Names the migration in the source's alarm, the target's user and the gateways.
+    /// Names the migration in the source's alarms, the target's user and the gateways.
     pub(super) id: u64,
     /// The password of that user.
     pub(super) password: String,
@@ -78,9 +78,8 @@ pub(super) struct State {
     /// The ID and TTL of each lease at that revision, unless the target suspends leases.
     #[serde(default)]
     pub(super) leases: Vec<(i64, i64)>,
-    /// Whether a switch has ever begun. Its alarm can arrive after it was undone.
-    #[serde(default)]
-    pub(super) has_fenced: bool,
+    /// How many switches have begun. A request that raises or clears the alarm of one can arrive after it was undone.
+    pub(super) switches: u64,
 }
 
 /// What the source's snapshot held.
@@ -208,4 +207,17 @@ impl Directory<'_> {
         let path = self.path(name);
         File::create(&path).map_err(Error::file(&path))
     }
+}
+
+#[test]
+fn a_state_of_version_1_is_read_whole() {
+    let text = include_str!("state-1.json");
+    let dir = tempfile::tempdir().unwrap();
+    let directory = Directory(dir.path());
+    fs::write(directory.path(STATE), text).unwrap();
+    let state = directory.load().unwrap();
+    assert_eq!(
+        serde_json::to_string_pretty(&state).unwrap(),
+        text.trim_end()
+    );
 }

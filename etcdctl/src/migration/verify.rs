@@ -60,6 +60,7 @@ async fn compare(replay: &mut Replay, target: &mut Target, seed: &Seed) -> Resul
             });
         }
     }
+    replay.is_in_doubt = false;
     Ok(Some(wanted))
 }
 
@@ -69,9 +70,10 @@ async fn hash(cluster: &mut Cluster, revision: i64, by_keys: bool) -> Result<Str
     }
     // A member hashes what it has applied.
     cluster.header().await?;
+    // A member of etcd applies nothing while it hashes. A call that moved on from it would stall the others too.
     let reply = cluster
         .call_once(
-            &method::HASH_KV,
+            &method::HASH_KV_ONCE,
             pb::HashKvRequest { revision },
             HASH_TIMEOUT,
         )

@@ -53,7 +53,30 @@ pub enum Step {
 
 /// A gateway's answer, with the reason if it refuses.
 #[doc(hidden)]
-pub type Reply = Result<(), String>;
+pub type Reply = Result<(), Refusal>;
+
+/// Why a gateway refuses a step. Causes travel as text.
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum Refusal {
+    /// It obeys another migration.
+    #[error("another migration has closed it, and must be resumed or aborted")]
+    Taken,
+    /// A `Close` came without its `Hold`.
+    #[error("its hold on the clients has ended")]
+    Released,
+    /// The step is of a later release.
+    #[error("it does not know this step")]
+    Unknown,
+    /// An endpoint is malformed or unreachable.
+    #[error("{0}")]
+    Endpoint(String),
+    /// Its state file cannot be written.
+    #[error("failed to write {}: {}", .0.display(), .1)]
+    State(PathBuf, String),
+}
 
 /// Why a token or a link cannot be used.
 #[derive(Debug, thiserror::Error)]

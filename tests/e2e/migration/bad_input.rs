@@ -100,12 +100,26 @@ fn a_lower_limit_of_the_target_is_named() {
 }
 
 #[test]
+fn a_lease_below_the_minimum_of_the_target_does_not_stop_it() {
+    let source = Store::running(Kind::Pintle);
+    source.grant(1, 70);
+    source.ok("put leased 1 --lease=1");
+    // The minimum TTL is one and a half election timeouts.
+    let mut target = Store::new(Kind::Pintle, 1, "--election-timeout=50000");
+    let mut migration = Migration::ready(&source, &mut target, NO_GATEWAY);
+    migration.switch();
+    assert_eq!(target.content(), source.content());
+}
+
+#[test]
 fn wrong_flags_and_files_are_refused() {
     let source = Store::running(Kind::Pintle);
     let other = Store::running(Kind::Pintle);
     let mut gateway = Gateway::start(&source);
     let target = pintle();
     Migration::start(&source, &target, "").stops("--gateways=none", &source);
+    let tls = format!("{} --target=https://127.0.0.1:1", gateway.flags());
+    Migration::start(&source, &target, &tls).stops("only one of source and target", &source);
     for (token, text) in [
         ("short", "fewer than 16 bytes"),
         (
@@ -126,6 +140,7 @@ fn wrong_flags_and_files_are_refused() {
     failed(etcdctl(&migration.line), "already running");
     migration.process.kill();
     failed(migration.command("switch"), "not running");
+    failed(migration.command("status"), "has stopped");
     failed(
         etcdctl(&migration.line.replace(&source.urls, &other.urls)),
         "check its endpoints",

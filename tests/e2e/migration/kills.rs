@@ -157,6 +157,17 @@ fn an_abort_gives_the_source_back() {
 }
 
 #[test]
+fn an_abort_after_an_undone_switch_needs_no_gateway() {
+    let mut scene = Scene::new(Kind::Pintle, Kind::Pintle);
+    scene.kill_when_closed();
+    scene.resume_at_the_source();
+    scene.gateway.process.kill();
+    let abort = format!("abort {}", scene.source.flags());
+    succeeded(scene.migration.command(&abort));
+    scene.source.ok("put still serving");
+}
+
+#[test]
 fn a_switch_is_finished_once_the_target_may_be_open() {
     for (from, to) in [(Kind::Etcd, Kind::Pintle), (Kind::Pintle, Kind::Etcd)] {
         let mut scene = Scene::new(from, to);

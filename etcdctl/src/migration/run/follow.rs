@@ -5,12 +5,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Migration, POLL_INTERVAL};
-use crate::migration::access;
 use crate::migration::error::Result;
 use crate::migration::replay::Replay;
 use crate::migration::state::SWITCH;
 use crate::migration::target::Target;
 use crate::migration::verify::verify;
+use crate::migration::{access, fence};
 
 /// The target is in step if it reaches the source's current revision within this time.
 const LAG_MAX: Duration = Duration::from_millis(300);
@@ -48,6 +48,7 @@ impl Migration<'_> {
             let is_asked = self.directory.is_locked(SWITCH);
             if let Some(time) = hash_time.take()
                 && is_asked
+                && !replay.is_in_doubt
             {
                 return Ok(time);
             }
@@ -78,7 +79,7 @@ impl Migration<'_> {
     }
 
     async fn check(&self, replay: &mut Replay) -> Result<()> {
-        self.check_alarms(&mut replay.source).await?;
+        fence::check_clear(&mut replay.source, &self.state).await?;
         access::check_unchanged(&mut replay.source, &self.state.seed).await?;
         replay
             .leases

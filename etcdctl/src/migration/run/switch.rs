@@ -31,16 +31,16 @@ impl Migration<'_> {
             .ask(&Step::Check(self.state.target.clone()))
             .await?;
         self.say("Switching. If this is interrupted, repeat `migration run` at once.".to_owned());
-        self.state.has_fenced = true;
+        self.state.switches += 1;
         self.directory.save(&mut self.state, Phase::Fencing)?;
         self.paused_at = Some(Instant::now());
         let limit = self.options.switch_timeout;
         let steps = async {
             gateways.ask(&Step::Hold).await?;
-            fence::raise(&mut replay.source, id).await?;
+            fence::raise(&mut replay.source, &self.state).await?;
             self.drain(replay, target, hash_time).await?;
             gateways.ask(&Step::Close).await?;
-            let is_fenced = fence::is_raised(&mut replay.source, id).await?;
+            let is_fenced = fence::is_raised(&mut replay.source, &self.state).await?;
             if !is_fenced || replay.source.header().await?.revision != replay.applied {
                 return Err(Error::Unfenced);
             }
@@ -72,7 +72,7 @@ impl Migration<'_> {
         if !replay.advance(last, limit).await? {
             return Err(Error::SwitchTimeout(limit));
         }
-        if hash_time <= HASH_TIME_MAX {
+        if hash_time <= HASH_TIME_MAX || replay.is_in_doubt {
             verify(replay, target, &self.state.seed)
                 .await?
                 .ok_or(Error::Unfenced)?;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use dial::srv::Server;
 use serde::{Deserialize, Serialize};
 use store::logging::Json;
-use switchover::{Error, Link, Reply, Request, Step, Token};
+use switchover::{Error, Link, Refusal, Reply, Request, Step, Token};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -164,14 +164,10 @@ impl Gateway {
         match request.step {
             Step::Reopen if !is_own => {}
             Step::Move(_) if self.saved.moved_by == asking => {}
-            _ if self.saved.closed_by.is_some() && !is_own => {
-                return Err(
-                    "another migration has closed it, and must be resumed or aborted".to_owned(),
-                );
-            }
+            _ if self.saved.closed_by.is_some() && !is_own => return Err(Refusal::Taken),
             Step::Check(endpoints) => {
                 for address in Remotes::new(parse(&endpoints)?).addresses() {
-                    dial(address).await?;
+                    dial(address).await.map_err(Refusal::Endpoint)?;
                 }
             }
             Step::Hold => {
@@ -181,7 +177,7 @@ impl Gateway {
             Step::Close => {
                 hold.take_if(|(_, generation)| *generation != self.generation);
                 if hold.is_none() && !is_own {
-                    return Err("its hold on the clients has ended".to_owned());
+                    return Err(Refusal::Released);
                 }
                 self.save(Saved {
                     closed_by: asking,
@@ -210,14 +206,14 @@ impl Gateway {
                 })?;
                 self.closed = None;
             }
-            _ => return Err("it does not know this step".to_owned()),
+            _ => return Err(Refusal::Unknown),
         }
         Ok(())
     }
 
     fn save(&mut self, saved: Saved) -> Reply {
         let written = saved.write(&self.path);
-        written.map_err(|why| format!("failed to write {}: {why}", self.path.display()))?;
+        written.map_err(|why| Refusal::State(self.path.clone(), why.to_string()))?;
         self.saved = saved;
         Ok(())
     }
@@ -251,6 +247,18 @@ impl Saved {
     }
 }
 
-fn parse(endpoints: &[String]) -> Result<Vec<Server>, String> {
-    endpoints.iter().map(|endpoint| server(endpoint)).collect()
+fn parse(endpoints: &[String]) -> Result<Vec<Server>, Refusal> {
+    let servers = endpoints.iter().map(|endpoint| server(endpoint));
+    servers.collect::<Result<_, _>>().map_err(Refusal::Endpoint)
+}
+
+#[test]
+fn a_state_file_of_version_1_is_read_whole() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tcp/state-1.json");
+    let text = std::fs::read_to_string(&path).unwrap();
+    let saved = Saved::load(&path).unwrap();
+    assert_eq!(
+        serde_json::to_string_pretty(&saved).unwrap(),
+        text.trim_end()
+    );
 }
