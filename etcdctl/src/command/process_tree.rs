@@ -80,6 +80,11 @@ impl ProcessTree {
         }
     }
 
+    /// The IDs of the known processes.
+    pub(super) fn pids(&self) -> Vec<i32> {
+        self.members.keys().copied().collect()
+    }
+
     /// Signals the known processes, without searching for descendants.
     pub(super) fn signal(&mut self, signal: Signal) {
         self.forget_exited();

@@ -4,6 +4,7 @@
 //! does that restarts a daemon.
 
 use std::ffi::OsString;
+use std::io::Write as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -38,17 +39,16 @@ pub(super) async fn run(
         relay,
     };
     let ttl = holder.ttl;
-    tokio::select! {
+    let loss = tokio::select! {
         biased;
-        loss = holder.lost() => {
-            let failure = holder.report(io, &loss);
-            job.processes.terminate(holder.grace).await;
-            // A process that may not be signalled must not keep this one from exiting.
-            let _ = timeout(holder.grace, job.processes.exited()).await;
-            Err(failure)
-        }
-        status = job.finish(ttl) => status,
-    }
+        loss = holder.lost() => loss,
+        status = job.finish(ttl, io) => return status,
+    };
+    let failure = holder.report(io, &loss);
+    job.processes.terminate(holder.grace).await;
+    // A process that may not be signalled must not keep this one from exiting.
+    let _ = timeout(holder.grace, job.processes.exited()).await;
+    Err(failure)
 }
 
 struct Job {
@@ -60,7 +60,7 @@ struct Job {
 
 impl Job {
     /// Waits for the job. If it was stopped, its descendants have `grace` to follow.
-    async fn finish(&mut self, grace: Duration) -> Result<ExitStatus, Failure> {
+    async fn finish(&mut self, grace: Duration, io: &mut Io) -> Result<ExitStatus, Failure> {
         let mut report = self.supervisor.report().await;
         if let Some(Report::Started { pid }) = report {
             report = self.relay_signals(pid).await;
@@ -75,7 +75,15 @@ impl Job {
         };
         if is_stopped || self.relay.is_stopping {
             self.processes.terminate(grace).await;
-            self.processes.exited().await;
+            if timeout(grace, self.processes.exited()).await.is_err() {
+                let pids = self.processes.pids();
+                // The wait is the same without the message.
+                let _ = writeln!(
+                    io.stderr,
+                    "failed to end the job's processes {pids:?}; the lock is held until they exit"
+                );
+                self.processes.exited().await;
+            }
         }
         // It would end the job's daemons when its socket closes. It may be dead already.
         let _ = self.supervisor.process.kill().await;
