@@ -17,6 +17,7 @@ pub use change::{Changed, MemberChange, change, check_learners};
 pub use conf::Conf;
 pub use error::Error;
 pub use initial::{Initial, InitialError};
+pub(crate) use join::check_unstarted;
 pub use join::{JoinError, Joined, Remote, check_new, join};
 pub use member::Member;
 pub use members::Members;

@@ -88,12 +88,12 @@ fn three_members_keep_their_keys_through_restarts_and_a_lost_volume() {
 
     let lost = members.lines().find(|line| line.contains(", etcd-2, "));
     let (id, _) = lost.unwrap().split_once(',').unwrap();
+    machine.kubectl("delete pvc/data-etcd-2 pod/etcd-2");
     store.etcdctl("etcd-0", &format!("member remove {id}"));
     store.etcdctl(
         "etcd-0",
         "member add etcd-2 --peer-urls=http://etcd-2.etcd-members.default.svc:2380",
     );
-    machine.kubectl("delete pvc/data-etcd-2 pod/etcd-2");
     store.check("replaced-member");
 
     store.etcdctl("etcd-0", "snapshot save backup.db");

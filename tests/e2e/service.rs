@@ -140,6 +140,10 @@ fn keys_survive_new_flags_a_failed_start_and_an_uninstall() {
         "--listen-metrics-urls=http://127.0.0.1:2381",
         "already in use",
     );
+    host.refuses(
+        "--name=one --initial-cluster=one=http://localhost:2380,two=http://127.0.0.2:2380",
+        "--initial-cluster would be ignored",
+    );
     assert_eq!(host.etcdctl("get key"), "key\nvalue\n");
     let report = host.run("etcd service install --name=one").unwrap();
     assert!(report.starts_with("The member is serving"), "{report}");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use store::cluster::Initial;
 use store::config::url::split_host_port;
-use store::config::{Config, JOURNAL, Security, Url};
+use store::config::{ClusterState, Config, JOURNAL, Security, Url};
 use store::datadir;
 
 use crate::error::Error;
@@ -32,6 +32,20 @@ pub(crate) fn config(config: &Config) -> Result<(), Error> {
     datadir::check(&config.data_dir, config.wal_dir.as_deref())?;
     if config.discovery.is_none() && datadir::wal_of(&config.data_dir).is_none() {
         Initial::of(config)?;
+    }
+    Ok(())
+}
+
+/// Checks that settings for a new cluster do not restart the sole member of the `installed` ones.
+pub(crate) fn change(installed: &Config, planned: &Config) -> Result<(), Error> {
+    let founders = |config| Initial::of(config).map(|initial| initial.members.len());
+    let grows = matches!((founders(installed), founders(planned)), (Ok(1), Ok(2..)));
+    if grows
+        && planned.initial_cluster_state == ClusterState::New
+        && planned.data_dir == installed.data_dir
+        && datadir::wal_of(&planned.data_dir).is_some()
+    {
+        return Err(Error::Founded(planned.data_dir.clone()));
     }
     Ok(())
 }

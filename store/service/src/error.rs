@@ -25,6 +25,12 @@ pub enum Error {
     },
     #[error("the path {} is relative, and the service runs in /: make it absolute", .0.display())]
     Relative(PathBuf),
+    #[error(
+        "{} has the data of a cluster of one, so --initial-cluster would be ignored: for a new cluster give another --data-dir; \
+         after `etcdctl member add` give --initial-cluster-state=existing",
+        .0.display()
+    )]
+    Founded(PathBuf),
     #[error("the path {} is not UTF-8", .0.display())]
     NotUtf8(PathBuf),
     #[error("failed to read {}: {cause}", path.display())]

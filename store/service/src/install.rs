@@ -31,6 +31,10 @@ pub fn install(flags: &[String], starts: bool, reserved: &[u16]) -> Result<Strin
         Some(installed) if flags.is_empty() => installed,
         installed => {
             let planned = plan::settings(flags, &environment(), installed.as_ref())?;
+            // Invalid settings may be replaced.
+            if let Some(installed) = installed.and_then(|it| it.config().ok()) {
+                check::change(&installed, &planned.config()?)?;
+            }
             files.push((settings::FILE.into(), Some(planned.render().into())));
             planned
         }

@@ -93,7 +93,7 @@ pub fn check_new(initial: &Initial, remote: &Remote) -> Result<(), JoinError> {
 /// Finds the member in the cluster it was added to, by the URLs of all members.
 ///
 /// # Errors
-/// The cluster does not match the flags.
+/// The cluster does not match the flags, or has seen this voter start.
 pub fn join(initial: &Initial, remote: &Remote, learners_max: i64) -> Result<Joined, JoinError> {
     if remote.members.is_empty() {
         return Err(JoinError::NoMembers);
@@ -122,11 +122,29 @@ pub fn join(initial: &Initial, remote: &Remote, learners_max: i64) -> Result<Joi
     let Some(member_id) = own else {
         return Err(other("the cluster does not contain this member".into()));
     };
+    check_unstarted(member_id, remote)?;
     check_learners(&members, learners_max, 0).map_err(|_| JoinError::TooManyLearners)?;
     Ok(Joined {
         cluster_id: remote.cluster_id,
         member_id,
         founders: remote.founders.clone(),
+    })
+}
+
+/// Checks that a voter without data has never run. With an empty log it could elect a leader that lacks what it has
+/// acknowledged; etcd lets it in.
+pub(crate) fn check_unstarted(id: u64, remote: &Remote) -> Result<(), JoinError> {
+    let has_run = |own: &Member| own.id == id && !own.client_urls.is_empty() && !own.is_learner;
+    if !remote.members.iter().any(has_run) {
+        return Ok(());
+    }
+    let members = Members::new(remote.members.iter().cloned(), []);
+    Err(JoinError::Other {
+        cluster: Described(remote.cluster_id, &members).to_string(),
+        why: format!(
+            "the Raft log of member {id:x} was lost: it has run before, and its data directory is empty. Put the \
+             original back, or run `etcdctl member remove {id:x}` and `etcdctl member add`"
+        ),
     })
 }
 

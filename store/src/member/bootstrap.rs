@@ -53,8 +53,10 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
         }
         ClusterState::Existing => {
             let mut outcome = Err(JoinError::NoAnswer);
+            let mut members = Vec::new();
             query_peer(&initial.others(), JOIN_TIMEOUT, &mut |remote| {
                 outcome = cluster::join(&initial, &remote, config.max_learners);
+                members = remote.members;
                 // A lagging peer may not know the new member yet, so try the others.
                 match outcome.is_ok() {
                     true => ControlFlow::Break(()),
@@ -62,6 +64,10 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
                 }
             });
             let joined = outcome?;
+            let is_voter = |own: &Member| own.id == joined.member_id && !own.is_learner;
+            if members.iter().any(is_voter) {
+                confirm_unstarted(joined.member_id, &initial, query_peer)?;
+            }
             Ok(Identity {
                 cluster_id: joined.cluster_id,
                 member_id: joined.member_id,
@@ -69,6 +75,24 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
             })
         }
     }
+}
+
+/// Asks all peers whether a voter has run before, which one that lags may not know.
+fn confirm_unstarted(
+    id: u64,
+    initial: &Initial,
+    query_peer: QueryPeer<'_>,
+) -> Result<(), JoinError> {
+    let mut outcome = Ok(());
+    query_peer(&initial.others(), NEW_TIMEOUT, &mut |remote| {
+        outcome = cluster::check_unstarted(id, &remote);
+        if outcome.is_ok() {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
+    });
+    outcome
 }
 
 /// Repeats a query a few times until a response is accepted, as long as it `may_retry`.

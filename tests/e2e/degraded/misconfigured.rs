@@ -98,10 +98,8 @@ async fn a_wiped_member_stops_and_names_the_remedy() {
     load::put(&wiped, "k", "v").await.unwrap();
     cluster.launch(&[1]).unwrap();
     assert!(cluster.join(2, &[0, 1]).is_err());
-    assert!(warns(
-        &cluster.log(2),
-        &["was lost", "etcdctl member remove"]
-    ));
+    let remedy = ["was lost", "etcdctl member remove"];
+    assert!(remedy.iter().all(|text| cluster.log(2).contains(text)));
     assert!(!cluster.log(2).contains("invariant violated"));
     client::healthy(&cluster, &[0, 1]).await;
 }

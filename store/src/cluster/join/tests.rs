@@ -125,3 +125,13 @@ fn a_member_that_lost_its_data_is_not_new() {
     let text = format!("member {own:x} has already been bootstrapped");
     assert_eq!(rejected.to_string(), text);
 }
+
+#[test]
+fn a_voter_that_lost_its_data_does_not_join_under_its_old_id() {
+    let mut remote = remote();
+    remote.members[2] = member(0xf0, "c", 30);
+    let text = rejection(ALL, &remote, 1);
+    assert!(text.contains("etcdctl member remove f0"), "{text}");
+    remote.members[2].is_learner = true;
+    assert!(join(&flags("c", ALL), &remote, 1).is_ok());
+}

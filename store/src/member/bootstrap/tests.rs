@@ -145,7 +145,8 @@ fn a_joining_member_queries_peers_until_one_knows_it() {
         member_id: 10,
         members: vec![pb::Member::from(&member(20))],
     };
-    assert_eq!((joined.unwrap(), responded), (expected, 2));
+    // Then all are asked whether it has run before.
+    assert_eq!((joined.unwrap(), responded), (expected, 2 + 3));
     let rejected = bootstrap_with(&EXISTING, &responses[..1])
         .0
         .unwrap_err()
@@ -159,6 +160,17 @@ fn a_joining_member_queries_peers_until_one_knows_it() {
         rejected,
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"
     );
+}
+
+#[test]
+fn a_peer_that_lags_does_not_let_a_wiped_voter_in() {
+    let lagging = remote(&[10, 20, 30]);
+    let mut current = lagging.clone();
+    current.members[0].client_urls = vec!["http://127.0.0.1:11".into()];
+    for responses in [[lagging.clone(), current.clone()], [current, lagging]] {
+        let rejected = bootstrap_with(&EXISTING, &responses).0.unwrap_err();
+        assert!(rejected.to_string().contains("was lost"), "{rejected}");
+    }
 }
 
 #[test]
