@@ -24,6 +24,23 @@ impl Event {
         Self(field.into())
     }
 
+    /// Appends the encoding of `event` to those of other events.
+    #[doc(hidden)]
+    pub fn pack(event: &mvccpb::Event, packed: &mut Vec<u8>) {
+        encoding::message::encode(EVENTS, event, packed);
+    }
+
+    /// Splits what [`Event::pack`] has written into events, which share its bytes.
+    #[doc(hidden)]
+    pub fn unpack(mut packed: Bytes) -> impl Iterator<Item = Self> {
+        std::iter::from_fn(move || {
+            let mut message = packed.get(encoding::key_len(EVENTS)..)?;
+            let len = prost::decode_length_delimiter(&mut message).expect("it was encoded here");
+            let end = packed.len() - message.len() + len;
+            Some(Self(packed.split_to(end)))
+        })
+    }
+
     /// The number of bytes that it adds to a response.
     pub fn size(&self) -> usize {
         self.0.len()

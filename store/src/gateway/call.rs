@@ -17,6 +17,7 @@ use tower::Service as _;
 
 use super::requests::Requests;
 use super::{error, json};
+use crate::rpc::MemoryPermit;
 use crate::slow::{Origin, Slow};
 
 /// The size of a gRPC message prefix: compression flag and length.
@@ -159,10 +160,11 @@ fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
 /// Builds the response of a unary call.
 async fn single(
     call: &MethodDescriptor,
-    replied: Response<Body>,
+    mut replied: Response<Body>,
     mut slow: Option<Slow>,
 ) -> Result<Response<Body>, Status> {
     failed(replied.headers())?;
+    let held = replied.extensions_mut().remove::<MemoryPermit>();
     let collected = replied.into_body().collect().await;
     let collected = collected.map_err(|why| Status::unknown(why.to_string()))?;
     if let Some(trailers) = collected.trailers() {
@@ -173,8 +175,18 @@ async fn single(
         slow.sent = message.len();
     }
     message.advance(HEAD_BYTES.min(message.len()));
-    let text = json::encode(call.output(), message)?;
-    Ok(ok(Body::from(text)))
+    let Some(held) = held else {
+        return Ok(ok(json::encode(call.output(), message)?.into()));
+    };
+    // A large response would hold up the other requests of this thread.
+    let kind = call.output();
+    let encoding = tokio::task::spawn_blocking(move || {
+        let mut response = ok(json::encode(kind, message)?.into());
+        response.extensions_mut().insert(held);
+        Ok(response)
+    });
+    let encoded = encoding.await;
+    encoded.map_err(|why| Status::internal(why.to_string()))?
 }
 
 fn ok(body: Body) -> Response<Body> {

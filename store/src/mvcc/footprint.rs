@@ -111,6 +111,8 @@ impl<'a> Footprint<'a> {
         let all = self.index_bytes + self.value_bytes;
         if self.query.sort_target == SortTarget::Value {
             all - self.result()
+        } else if self.query.candidates().is_some() {
+            0
         } else {
             self.index_bytes.min(all - self.result())
         }

@@ -85,7 +85,7 @@ impl Store {
         };
         // Growing would copy them, and touch twice the pages.
         let capacity = match query.fetch_limit() {
-            _ if query.count_only => 0,
+            _ if query.count_only || query.candidates().is_some() => 0,
             0 => count as usize,
             fetch => fetch.min(count as usize),
         };
@@ -154,9 +154,29 @@ impl LongRange {
             self.wanted.push((version, self.kvs.len()));
             self.kvs.push(indexed(keys.split_to(len), &version));
         }
+        if let Some(count) = self.query.candidates() {
+            self.keep_best(count);
+        }
         let is_done = next.is_none();
         self.next = next.unwrap_or_default();
         Ok(is_done)
+    }
+
+    /// Drops all but the first `count` pairs of the response's order. They stay in key order, which decides ties.
+    fn keep_best(&mut self, count: usize) {
+        let mut wanted = std::mem::take(&mut self.wanted);
+        let selected = std::mem::take(&mut self.kvs);
+        let descending = self.query.sort_order == SortOrder::Descend;
+        let target = self.query.sort_target;
+        sort_by_target(&mut wanted, |(version, _)| version, target, descending);
+        wanted.truncate(count);
+        wanted.sort_unstable_by_key(|(_, at)| *at);
+        for (version, at) in wanted {
+            // A shared key would keep the buffer of its whole step alive.
+            let key = Bytes::copy_from_slice(&selected[at].key);
+            self.wanted.push((version, self.kvs.len()));
+            self.kvs.push(indexed(key, &version));
+        }
     }
 
     /// The number of pairs that are selected.

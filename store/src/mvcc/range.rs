@@ -27,6 +27,8 @@ use super::values::Unread;
 
 /// The maximum number of keys in a short range.
 const SHORT_KEYS: usize = 100;
+/// The highest limit for which a sorted read keeps only its best pairs.
+const CANDIDATES_MAX: usize = 1_000;
 
 /// The fields of a range request that the store uses.
 #[derive(Debug, Clone, Default)]
@@ -90,6 +92,13 @@ impl RangeQuery {
             Ok(limit) if limit > 0 && in_key_order && !filtered => limit.saturating_add(1),
             _ => 0,
         }
+    }
+
+    /// How many of the best pairs a sorted or filtered read needs while it scans, if those are few.
+    pub(super) fn candidates(&self) -> Option<usize> {
+        let limit = usize::try_from(self.limit).ok()?;
+        let scans = self.fetch_limit() == 0 && self.sort_target != SortTarget::Value;
+        (scans && (1..=CANDIDATES_MAX).contains(&limit)).then_some(limit + 1)
     }
 
     /// Whether the query takes only microseconds, regardless of the store's size.

@@ -13,7 +13,7 @@ const TOKEN: [&str; 2] = ["token", "authorization"];
 /// An optional prefix of a token.
 const BEARER: &str = "Bearer ";
 /// The JSON gateway's mark: its connection, and so its certificate, is not the caller's.
-const GATEWAY: &str = "grpcgateway-accept";
+pub(super) const GATEWAY: &str = "grpcgateway-accept";
 
 /// The Common Name of the client certificate, which the connection adds to each request's extensions.
 #[derive(Clone, Debug)]

@@ -9,14 +9,19 @@
 //! ```
 //!
 //! Concatenated parts of a protobuf message decode as one message ("Last One Wins"; repeated fields are appended).
+//!
+//! The prefix of a compressed message has its compressed length. So that one is compressed before it is sent, piece by
+//! piece, while the pairs are freed.
 
-use std::convert::Infallible;
+use std::io::{self, Write as _};
 use std::iter;
 use std::task::{Context, Poll};
 
 use bytes::{BufMut as _, Bytes};
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use futures::future::{MapOk, TryFutureExt as _};
-use futures::stream;
+use futures::{Stream, stream};
 use http::{HeaderMap, HeaderValue, Request, Response};
 use http_body::Frame;
 use http_body_util::StreamBody;
@@ -25,6 +30,7 @@ use prost::encoding::{self, WireType};
 use proto::etcdserverpb::response_op::Response as Op;
 use proto::etcdserverpb::{DeleteRangeResponse, RangeResponse, TxnResponse};
 use proto::mvccpb::KeyValue;
+use tonic::Status;
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tower::Service;
@@ -43,22 +49,12 @@ const OP_DELETE: u32 = 3;
 const OP_TXN: u32 = 4;
 
 /// Builds a response that keeps its share of the memory budget, if it has one, until it is sent.
-pub(super) fn respond<T: Split>(
-    message: T,
-    held: Option<MemoryPermit>,
-    is_compressed: bool,
-) -> tonic::Response<T> {
+pub(super) fn respond<T: Split>(message: T, held: Option<MemoryPermit>) -> tonic::Response<T> {
     let Some(held) = held else {
         return tonic::Response::new(message);
     };
-    // tonic needs the whole message to compress it.
-    let long = if is_compressed {
-        Err(message)
-    } else {
-        Long::new(message)
-    };
     let mut response = tonic::Response::new(T::default());
-    match long {
+    match Long::new(message) {
         Ok(long) => drop(response.extensions_mut().insert(long)),
         Err(message) => *response.get_mut() = message,
     }
@@ -159,9 +155,13 @@ fn field_start(number: u32, message: &impl Message) -> Part {
     Part::Encoded(start)
 }
 
-/// A large response with its gRPC prefix, attached as an extension of the HTTP response.
+/// A large response, attached as an extension of the HTTP response.
 #[derive(Clone, Debug)]
-struct Long(Vec<Part>);
+struct Long {
+    is_compressed: bool,
+    len: u32,
+    parts: Vec<Part>,
+}
 
 impl Long {
     /// Returns the response unchanged if it exceeds gRPC's message size, for tonic to reject.
@@ -169,16 +169,39 @@ impl Long {
         let Ok(len) = u32::try_from(response.encoded_len()) else {
             return Err(response);
         };
-        let mut prefix = vec![0];
-        prefix.put_u32(len);
-        let mut parts = vec![Part::Encoded(prefix)];
+        let mut parts = Vec::new();
         response.split(&mut parts);
-        Ok(Self(parts))
+        Ok(Self {
+            is_compressed: false,
+            len,
+            parts,
+        })
     }
 
-    /// Returns a body with this one uncompressed message.
-    fn into_body(self) -> Body {
-        let mut pieces = self.0.into_iter().flatten().peekable();
+    /// Compresses it with gzip, which takes seconds for a large one.
+    fn compress(self) -> io::Result<Self> {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+        let mut pieces = Vec::new();
+        for piece in self.parts.into_iter().flatten() {
+            encoder.write_all(&piece)?;
+            pieces.push(encoder.get_ref().clone());
+            encoder.get_mut().clear();
+        }
+        pieces.push(encoder.finish()?);
+        let len: usize = pieces.iter().map(Vec::len).sum();
+        Ok(Self {
+            is_compressed: true,
+            len: u32::try_from(len).map_err(io::Error::other)?,
+            parts: pieces.into_iter().map(Part::Encoded).collect(),
+        })
+    }
+
+    /// Returns the frames of a body with this one message.
+    fn into_frames(self) -> impl Stream<Item = Result<Frame<Bytes>, Status>> {
+        let mut prefix = vec![u8::from(self.is_compressed)];
+        prefix.put_u32(self.len);
+        let pieces = iter::once(prefix).chain(self.parts.into_iter().flatten());
+        let mut pieces = pieces.peekable();
         // Clients close a connection that brings thousands of tiny frames.
         let data = iter::from_fn(move || {
             let mut frame = pieces.next()?;
@@ -189,10 +212,7 @@ impl Long {
         });
         let mut trailers = HeaderMap::new();
         trailers.insert("grpc-status", HeaderValue::from_static("0"));
-        let frames = data.chain(iter::once(Frame::trailers(trailers)));
-        Body::new(StreamBody::new(stream::iter(
-            frames.map(Ok::<_, Infallible>),
-        )))
+        stream::iter(data.chain(iter::once(Frame::trailers(trailers))).map(Ok))
     }
 }
 
@@ -222,10 +242,23 @@ where
 }
 
 fn unpacked(mut response: Response<Body>) -> Response<Body> {
-    match response.extensions_mut().remove::<Long>() {
-        Some(long) => response.map(|_| long.into_body()),
-        None => response,
+    let Some(long) = response.extensions_mut().remove::<Long>() else {
+        return response;
+    };
+    if !response.headers().contains_key("grpc-encoding") {
+        return response.map(|_| Body::new(StreamBody::new(long.into_frames())));
     }
+    // The work goes on if the client leaves, so it keeps the budget itself.
+    let held = response.extensions().get::<MemoryPermit>().cloned();
+    let frames = async move {
+        let compressing = tokio::task::spawn_blocking(move || {
+            let _held = held;
+            long.compress()
+        });
+        let compressed = compressing.await.map_err(io::Error::other)??;
+        Ok::<_, Status>(compressed.into_frames())
+    };
+    response.map(|_| Body::new(StreamBody::new(frames.try_flatten_stream())))
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use super::{memory_limit, status};
 
 /// Responses up to this size are not counted, so small requests never wait.
 const FREE: usize = 1 << 20;
+/// The memory of a response in JSON, as a multiple of its size: encoded, decoded again, and as text.
+const JSON_COPIES: u64 = 3;
 /// Bytes per semaphore permit, since the number of permits is limited.
 const UNIT: u64 = 1 << 10;
 
@@ -31,6 +33,10 @@ pub struct MemoryBudget {
 #[derive(Clone, Debug)]
 pub struct MemoryPermit {
     _permit: Arc<OwnedSemaphorePermit>,
+    /// The size of its response.
+    bytes: u64,
+    /// The bytes that the whole process may use.
+    limit: u64,
 }
 
 impl MemoryBudget {
@@ -71,15 +77,25 @@ impl MemoryBudget {
         let Ok(Ok(permit)) = tokio::time::timeout(self.timeout, taking).await else {
             return Err(status::too_many_requests());
         };
-        if units > self.all {
-            self.check_fits(bytes as u64)?;
-        }
-        Ok(Some(MemoryPermit {
+        let permit = MemoryPermit {
             _permit: Arc::new(permit),
-        }))
+            bytes: bytes as u64,
+            limit: self.limit,
+        };
+        if units > self.all {
+            permit.check_fits(bytes as u64)?;
+        }
+        Ok(Some(permit))
+    }
+}
+
+impl MemoryPermit {
+    /// Rejects a response that is too large to be converted to JSON.
+    pub(super) fn check_json(&self) -> Result<(), Status> {
+        self.check_fits(self.bytes * JSON_COPIES)
     }
 
-    /// Rejects a response for which the kernel would kill the member.
+    /// Rejects a response if the kernel would kill the member for this many more bytes.
     fn check_fits(&self, bytes: u64) -> Result<(), Status> {
         let free = self.limit.saturating_sub(memory_limit::used());
         // The allocator rounds sizes up, by a quarter at most.

@@ -149,8 +149,9 @@ impl Frontend {
             Traffic::Both | Traffic::Http => {
                 request.extensions_mut().insert(origin);
                 // A gateway stream may be long-lived.
-                let response = call(&self.services.http, request.map(Body::new)).await;
-                plain(response).map(|body| body.until(Some(self.stop.clone())))
+                let mut response = call(&self.services.http, request.map(Body::new)).await;
+                let held = response.extensions_mut().remove::<MemoryPermit>();
+                plain(response).map(|body| body.until(Some(self.stop.clone())).holding(held))
             }
             Traffic::Metrics => {
                 plain(call(&self.services.metrics_http, request.map(Body::new)).await)

@@ -2,7 +2,6 @@
 
 use std::sync::OnceLock;
 
-use bytes::Bytes;
 use prost::Message as _;
 use proto::encoded;
 use proto::mvccpb::event::EventType;
@@ -34,10 +33,6 @@ impl Change {
 
     pub(super) fn event(&self) -> &Event {
         &self.event
-    }
-
-    pub(super) fn key(&self) -> Option<&Bytes> {
-        self.event.kv.as_ref().map(|kv| &kv.key)
     }
 
     pub(super) fn size(&self) -> usize {

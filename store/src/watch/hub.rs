@@ -6,6 +6,7 @@ use std::task::Waker;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use proto::encoded;
 use proto::mvccpb::Event;
 use proto::mvccpb::event::EventType;
 
@@ -51,12 +52,6 @@ impl Posted {
         };
         if !watcher.mailbox.deliver(delivery, &mut self.readers) {
             self.late.push(watcher.clone());
-        }
-    }
-
-    fn post_all(&mut self, revision: i64, gathered: Gathered) {
-        for (watcher, own) in gathered.into_values() {
-            self.post(&watcher, revision, own.into());
         }
     }
 }
@@ -125,12 +120,12 @@ impl Hub {
             }
             if mvcc::omitted(&events) == 0 {
                 inner.deliver(revision, events, &mut posted);
-            } else {
-                match inner.gather_from_history(&self.state, revision) {
-                    Ok(gathered) => posted.post_all(revision, gathered),
-                    // The watchers that it concerns meet the error again, and report it.
-                    Err(_) => inner.lag_all(revision),
-                }
+            } else if inner
+                .deliver_from_history(&self.state, revision, &mut posted)
+                .is_err()
+            {
+                // The watchers that it concerns meet the error again, and report it.
+                inner.lag_all(revision);
             }
             for late in posted.late.drain(..) {
                 inner.remove(&late);
@@ -228,37 +223,45 @@ impl Inner {
     fn deliver(&self, revision: i64, events: Vec<Event>, posted: &mut Posted) {
         let changes = events.into_iter().map(Change::new).map(Arc::new);
         if changes.len() == 1 {
-            let changes: Changes = changes.collect();
-            self.for_each_matching(revision, &changes[0], |watcher| {
-                posted.post(watcher, revision, changes.clone());
+            let changes: Arc<[_]> = changes.collect();
+            self.for_each_matching(revision, changes[0].event(), |watcher| {
+                posted.post(watcher, revision, Changes::Shared(changes.clone()));
             });
             return;
         }
         let mut gathered = Gathered::new();
-        self.gather(revision, changes, &mut gathered);
-        posted.post_all(revision, gathered);
-    }
-
-    fn gather(
-        &self,
-        revision: i64,
-        changes: impl Iterator<Item = Arc<Change>>,
-        gathered: &mut Gathered,
-    ) {
         for change in changes {
-            self.for_each_matching(revision, &change, |watcher| {
+            self.for_each_matching(revision, change.event(), |watcher| {
                 let (_, own) = gathered
                     .entry(watcher.serial)
                     .or_insert_with(|| (watcher.clone(), Vec::new()));
                 own.push(change.clone());
             });
         }
+        for (watcher, own) in gathered.into_values() {
+            posted.post(&watcher, revision, Changes::Shared(own.into()));
+        }
     }
 
-    /// Reads a revision whose list of events is abridged. No compaction has removed it, since the apply loop runs those
-    /// too.
-    fn gather_from_history(&self, state: &Shared, revision: i64) -> Result<Gathered, mvcc::Error> {
-        let mut gathered = Gathered::new();
+    /// Delivers a revision whose list of events is abridged. No compaction has removed it, since the apply loop runs
+    /// those too.
+    fn deliver_from_history(
+        &self,
+        state: &Shared,
+        revision: i64,
+        posted: &mut Posted,
+    ) -> Result<(), mvcc::Error> {
+        // Watchers of the same events share one list, which is gathered for the first of them.
+        let mut groups = HashMap::<_, Vec<_>>::new();
+        for watcher in self.watchers().filter(|it| revision >= it.from) {
+            let spec = &watcher.spec;
+            let events = (&spec.key, &spec.range_end, spec.no_put, spec.no_delete);
+            groups.entry(events).or_default().push(watcher);
+        }
+        let mut lists: HashMap<u64, Vec<u8>> = groups
+            .values()
+            .map(|group| (group[0].serial, Vec::new()))
+            .collect();
         let mut from = Revision {
             main: revision,
             sub: 0,
@@ -270,20 +273,32 @@ impl Inner {
                     .store
                     .events_step(from, revision, &[], &[0], usize::MAX)?;
             from = next;
-            let changes = events.into_iter().map(Change::new).map(Arc::new);
-            self.gather(revision, changes, &mut gathered);
+            for event in &events {
+                self.for_each_matching(revision, event, |watcher| {
+                    if let Some(list) = lists.get_mut(&watcher.serial) {
+                        encoded::Event::pack(event, list);
+                    }
+                });
+            }
         }
-        Ok(gathered)
+        for group in groups.into_values() {
+            let list = Bytes::from(lists.remove(&group[0].serial).unwrap_or_default());
+            for watcher in group.into_iter().filter(|_| !list.is_empty()) {
+                posted.post(watcher, revision, Changes::Packed(list.clone()));
+            }
+        }
+        Ok(())
     }
 
     fn for_each_matching(
         &self,
         revision: i64,
-        change: &Change,
+        event: &Event,
         mut visit: impl FnMut(&Arc<Watcher>),
     ) {
-        let Some(key) = change.key() else { return };
-        let event = change.event();
+        let Some(key) = event.kv.as_ref().map(|kv| &kv.key) else {
+            return;
+        };
         let wanted =
             |watcher: &&Arc<Watcher>| revision >= watcher.from && watcher.spec.wants(event);
         let mut visit_all =

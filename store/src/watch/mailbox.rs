@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
+use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::change::Change;
@@ -15,8 +16,24 @@ pub(super) const DELIVERIES_MAX: usize = 1_024;
 /// The capacity of a mailbox in bytes, unless a single delivery is larger.
 pub(super) const BYTES_MAX: usize = 1024 * 1024;
 
-/// Events in order. Watchers that get the same events share the list.
-pub(super) type Changes = Arc<[Arc<Change>]>;
+/// Events in order.
+#[derive(Debug)]
+pub(super) enum Changes {
+    /// Watchers share each event and its encodings, and the list if they get the same events.
+    Shared(Arc<[Arc<Change>]>),
+    /// The [packed](proto::encoded::Event::pack) events of a large deletion. A [`Change`] is ten times as large.
+    Packed(Bytes),
+}
+
+impl Changes {
+    /// Their approximate size in bytes.
+    pub(super) fn size(&self) -> usize {
+        match self {
+            Self::Shared(changes) => changes.iter().map(|change| change.size()).sum(),
+            Self::Packed(packed) => packed.len(),
+        }
+    }
+}
 
 /// All events of one revision for one watch.
 #[derive(Debug)]
@@ -71,7 +88,7 @@ impl Mailbox {
     /// Queues a delivery. Returns false if the mailbox is full, which makes the watch unsynced from this revision.
     /// A waiting reader is added to `readers`, for the caller to wake.
     pub(super) fn deliver(&self, delivery: Delivery, readers: &mut Vec<Waker>) -> bool {
-        let size: usize = delivery.changes.iter().map(|change| change.size()).sum();
+        let size = delivery.changes.size();
         let mut queue = self.queue.lock();
         let full = queue.deliveries.len() >= DELIVERIES_MAX
             || (queue.bytes + size > BYTES_MAX && !queue.deliveries.is_empty());

@@ -8,7 +8,7 @@ use proto::encoded::Event;
 
 use super::change::Change;
 use super::hub::{Hub, Joined, Watcher};
-use super::mailbox::{Delivery, Mail, Mailbox};
+use super::mailbox::{Changes, Delivery, Mail, Mailbox};
 use crate::mvcc::{self, Revision};
 
 /// Bytes of history read for a lagging watch at a time: bounds what a slow client holds.
@@ -251,13 +251,11 @@ impl Stream {
         let Some(watch) = self.watches.get(&watch_id) else {
             return Ok(None);
         };
-        let mut events = Vec::with_capacity(delivery.changes.len());
+        let mut events = Vec::new();
         let mut bytes = 0;
         loop {
-            for change in delivery.changes.iter() {
-                bytes += change.size();
-                events.push(change.encoded(watch.spec.prev_kv, self.hub.state())?);
-            }
+            bytes += delivery.changes.size();
+            self.encode(delivery.changes, watch.spec.prev_kv, &mut events)?;
             if bytes >= JOINED_BYTES {
                 break;
             }
@@ -274,6 +272,29 @@ impl Stream {
             revision: delivery.revision,
             events,
         }))
+    }
+
+    fn encode(
+        &self,
+        changes: Changes,
+        wants_previous: bool,
+        events: &mut Vec<Event>,
+    ) -> Result<(), mvcc::Error> {
+        let state = self.hub.state();
+        match changes {
+            Changes::Shared(changes) => {
+                for change in changes.iter() {
+                    events.push(change.encoded(wants_previous, state)?);
+                }
+            }
+            Changes::Packed(packed) if wants_previous => {
+                for event in Event::unpack(packed) {
+                    events.push(Change::new(event.decode()).encoded(true, state)?);
+                }
+            }
+            Changes::Packed(packed) => events.extend(Event::unpack(packed)),
+        }
+        Ok(())
     }
 
     /// Reads one batch of history for the next unsynced watch, round-robin.

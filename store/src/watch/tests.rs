@@ -618,3 +618,41 @@ async fn a_watcher_that_leaves_while_it_lags_is_not_counted_as_slow() {
     drop(stream);
     assert_eq!(fixture.slow(), 0);
 }
+
+#[tokio::test]
+async fn a_compaction_does_not_take_a_large_deletion_from_a_synced_watcher() {
+    const KEYS: usize = 9_000;
+    let fixture = Fixture::new();
+    fixture.state.write().store.abridges = true;
+    let keys = Vec::from_iter((0..KEYS).map(|number| format!("k{number:04}")));
+    let pairs = Vec::from_iter(keys.iter().map(|key| (key.as_str(), &b"value"[..])));
+    fixture.run(vec![puts(&pairs)]);
+    let [mut all, mut same, mut with_previous] = [(); 3].map(|()| fixture.stream());
+    all.create(0, range("k", "l")).unwrap();
+    all.create(0, range("unchanged", "")).unwrap();
+    same.create(0, range("k", "l")).unwrap();
+    let last = Spec {
+        prev_kv: true,
+        ..range("k8999", "")
+    };
+    with_previous.create(0, last).unwrap();
+    let batch = fixture.apply(vec![Command::DeleteRange(pb::DeleteRangeRequest {
+        key: "k".into(),
+        range_end: "l".into(),
+        prev_kv: false,
+    })]);
+    assert!(batch[0].1.len() < KEYS, "the list of events is abridged");
+    fixture.hub.publish(batch);
+
+    let updates = drain(&mut with_previous).await;
+    let [Update::Events { events, .. }] = updates.as_slice() else {
+        panic!("{updates:?}");
+    };
+    assert_eq!(events[0].decode().prev_kv.unwrap().value, "value");
+    fixture.run(vec![put("other", b""), compact(4)]);
+    let updates = drain(&mut all).await;
+    assert_eq!(updates.len(), 1);
+    let expected = keys.iter().map(|key| format!("0:{key}-3"));
+    assert!(texts(&updates).into_iter().eq(expected));
+    assert!(texts(&drain(&mut same).await) == texts(&updates));
+}

@@ -57,6 +57,26 @@ async fn incremental_encoding_matches_plain_encoding() {
     }
 }
 
+#[tokio::test]
+async fn a_compressed_response_decompresses_to_the_plain_encoding() {
+    let range_response = range_response(5_000, 200);
+    let mut response = Response::new(Body::empty());
+    let gzip = HeaderValue::from_static("gzip");
+    response.headers_mut().insert("grpc-encoding", gzip);
+    let long = Long::new(range_response.clone()).unwrap();
+    response.extensions_mut().insert(long);
+
+    let collected = unpacked(response).into_body().collect().await.unwrap();
+    assert_eq!(collected.trailers().unwrap()["grpc-status"], "0");
+    let data = collected.to_bytes();
+    let (prefix, compressed) = data.split_at(5);
+    assert_eq!(prefix[0], 1);
+    assert_eq!(prefix[1..], (compressed.len() as u32).to_be_bytes());
+    let mut decoder = flate2::write::GzDecoder::new(Vec::new());
+    decoder.write_all(compressed).unwrap();
+    assert!(decoder.finish().unwrap() == range_response.encode_to_vec());
+}
+
 #[test]
 fn the_parts_of_a_nested_transaction_match_its_plain_encoding() {
     let range = range_response(3_000, 200);

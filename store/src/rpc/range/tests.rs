@@ -318,3 +318,22 @@ async fn the_wal_is_read_without_the_state_lock() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_first_of_many_sorted_keys_needs_no_budget() {
+    let shared = filled(12_000);
+    let budget = MemoryBudget::new(1 << 20, Duration::ZERO);
+    let _whole = budget.take(2 << 20).await.unwrap();
+    for sort_order in [SortOrder::Ascend, SortOrder::Descend] {
+        let query = RangeQuery {
+            limit: 1,
+            sort_order,
+            // Most keys have the same version.
+            sort_target: SortTarget::Version,
+            ..all()
+        };
+        let expected = shared.read().store.range(&query).unwrap();
+        let response = read(&shared, &Caller::default(), &query, &budget).await;
+        assert_eq!(response.unwrap().result, expected);
+    }
+}
