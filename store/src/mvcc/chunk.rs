@@ -36,6 +36,11 @@ use crate::backend::{self, Backend, Blob};
 /// billions.
 pub(super) const SPREAD_MAX: i64 = 1 << 31;
 
+/// Each chunk costs the backend the same time and space. So one of larger records than this grows until it has as many
+/// records, up to a multiple of its target size.
+const USUAL_RECORD_BYTES: usize = 256;
+const STRETCH_MAX: usize = 4;
+
 const TOMBSTONE: u8 = 1;
 const LEASE: u8 = 2;
 const CRC_BYTES: usize = 4;
@@ -100,7 +105,9 @@ impl Builder {
     pub(super) fn is_full_for(&self, header: &Header, chunk_bytes: usize) -> bool {
         let grown = self.bytes + header.key.len() + header.value_len;
         let spread = header.rev.main - self.first.main;
-        !self.is_empty() && (grown > chunk_bytes || spread > SPREAD_MAX)
+        let has_few_records = self.count < chunk_bytes / USUAL_RECORD_BYTES;
+        let stretch = if has_few_records { STRETCH_MAX } else { 1 };
+        !self.is_empty() && (grown > chunk_bytes.saturating_mul(stretch) || spread > SPREAD_MAX)
     }
 
     pub(super) fn push(&mut self, header: &Header, value: &[u8]) {
