@@ -16,6 +16,7 @@ mod extents;
 pub(crate) mod files;
 mod lazy;
 mod memory;
+pub(crate) mod original;
 mod page_table;
 mod reserve;
 pub(crate) mod salvage;

@@ -40,7 +40,7 @@ pub(crate) struct Damage {
     finding: Mutex<Option<(FoundBy, String)>>,
     is_halted: AtomicBool,
     wants_snapshot: AtomicBool,
-    was_just_repaired: AtomicBool,
+    has_requested_snapshot: AtomicBool,
     is_beyond_repair: AtomicBool,
 }
 
@@ -71,8 +71,6 @@ impl Damage {
         self.is_halted.store(false, Ordering::SeqCst);
         self.is_beyond_repair.store(false, Ordering::SeqCst);
         self.wants_snapshot.store(false, Ordering::SeqCst);
-        self.was_just_repaired
-            .store(finding.is_some(), Ordering::SeqCst);
         finding.take().is_some()
     }
 
@@ -107,8 +105,14 @@ impl Damage {
         self.is_halted() && self.is_beyond_repair.load(Ordering::SeqCst)
     }
 
-    /// Returns true once after each repair.
-    pub(crate) fn take_just_repaired(&self) -> bool {
-        self.was_just_repaired.swap(false, Ordering::SeqCst)
+    /// Records that a Raft snapshot has arrived.
+    pub(crate) fn received_snapshot(&self) {
+        self.has_requested_snapshot
+            .store(self.wants_snapshot(), Ordering::SeqCst);
+    }
+
+    /// Returns true once after each requested snapshot has arrived.
+    pub(crate) fn take_requested_snapshot(&self) -> bool {
+        self.has_requested_snapshot.swap(false, Ordering::SeqCst)
     }
 }

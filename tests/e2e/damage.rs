@@ -5,7 +5,9 @@
 mod files;
 mod run;
 
-use harness::wait_until;
+use std::process::Command;
+
+use harness::{DEADLINE, wait_until};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use rand::Rng as _;
@@ -187,4 +189,32 @@ async fn a_sole_member_is_healthy_again_without_its_unreadable_keys() {
         .await
         .unwrap();
     wait_until(|| run.get("/health").0 == 200);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_offline_defragmentation_ends_at_a_damaged_value() {
+    let mut run = Run::start(1, 1, &[]);
+    run.fill(false).await;
+    let mut kv = run.kv(VICTIM);
+    let neighbour = pb::DeleteRangeRequest {
+        key: key(2),
+        ..Default::default()
+    };
+    let deleted = kv.delete_range(neighbour).await.unwrap().into_inner();
+    let compaction = pb::CompactionRequest {
+        revision: deleted.header.unwrap().revision,
+        physical: true,
+    };
+    kv.compact(compaction).await.unwrap();
+    run.cluster.kill(VICTIM);
+    run.flip("extents");
+    let mut defrag = Command::new(harness::binary("etcdutl").unwrap());
+    defrag.args(["defrag", "--data-dir"]);
+    defrag.arg(run.cluster.data_dir(VICTIM));
+    let output = harness::output(&mut defrag, DEADLINE).unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        !output.status.success() && said.contains("damaged"),
+        "{said}"
+    );
 }

@@ -68,6 +68,7 @@ const MOVED: &[&str] = &[
     "etcd_mvcc_db_total_size_in_bytes",
     "etcd_mvcc_put_total",
     "etcd_disk_wal_fsync_duration_seconds_count",
+    "etcd_disk_wal_write_duration_seconds_count",
     "process_open_fds",
     "process_resident_memory_bytes",
 ];

@@ -50,6 +50,9 @@ pub struct Machine {
     hashes_running: usize,
     /// The last WAL index at startup; entries up to it are being replayed.
     replay_end: u64,
+    /// The WAL's snapshot mark at startup. A state that is rebuilt from the whole log takes no checkpoint before it,
+    /// which the next start would take for damage.
+    marked: u64,
     /// Bytes of the log applied since the last checkpoint began.
     bytes_since_checkpoint: usize,
     /// Bytes of the log before that, which no durable checkpoint covers yet.
@@ -120,12 +123,18 @@ impl Machine {
             is_hash_waiting: false,
             hashes_running: 0,
             replay_end,
+            marked: 0,
             bytes_since_checkpoint: replayed as usize,
             bytes_in_checkpoint: 0,
             halted: None,
             entries_since_checkpoint: 0,
             checkpoint_entries,
         }
+    }
+
+    /// Takes no checkpoint before the WAL's snapshot mark.
+    pub(crate) fn with_mark(self, marked: u64) -> Self {
+        Self { marked, ..self }
     }
 
     /// Applies entries, which must follow the applied index, under one hold of the state lock. From an entry that meets
@@ -337,7 +346,7 @@ impl Machine {
             return None;
         }
         let mut state = self.state.write();
-        if state.store.is_exporting() || state.applied.0 == 0 {
+        if state.store.is_exporting() || state.applied.0 < self.marked.max(1) {
             return None;
         }
         let meta = Meta::of(&state);
@@ -436,7 +445,12 @@ pub(crate) fn try_execute(
     }
     let (_, caller, command) = Command::decode_by(&entry.data)
         .unwrap_or_else(|error| panic!("log entry {}: {error}", entry.index));
-    let command = if entry.waiter.is_none() && state.store.abridges {
+    // A proposer that has given up has also returned the memory budget of its reply.
+    let is_awaited = entry
+        .waiter
+        .as_ref()
+        .is_some_and(|waiter| !waiter.is_closed());
+    let command = if !is_awaited && state.store.abridges {
         super::cost::without_reply(state, &caller, command)
     } else {
         command

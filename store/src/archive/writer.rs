@@ -109,7 +109,7 @@ impl Drop for Archive {
 }
 
 /// The last entry that a member has archived in a directory; 0 for none.
-fn last_index(directory: &Path, member: u64) -> Result<u64, Error> {
+pub(crate) fn last_index(directory: &Path, member: u64) -> Result<u64, Error> {
     let ending = format!("-{member:016x}{SUFFIX}");
     let mut files = list(directory)?;
     files.retain(|path| path.to_string_lossy().ends_with(&ending));

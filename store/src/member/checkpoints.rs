@@ -16,7 +16,7 @@ use crate::raft::Received;
 use crate::snapshot_transfer::{DiskStaging, Staging};
 
 /// The timeout for readers of a replaced checkpoint to finish.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The directory in which the last damaged checkpoint is kept.
 pub(super) const DAMAGED: &str = "damaged";

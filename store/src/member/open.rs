@@ -8,15 +8,17 @@ use prost::Message;
 
 use super::Error;
 use super::bootstrap::{self, QueryPeer};
-use super::checkpoints::{Checkpoints, read_meta};
+use super::checkpoints::{CLOSE_TIMEOUT, Checkpoints, read_meta};
 use super::replay::Tail;
 use crate::apply::{Identity, Meta, State};
-use crate::backend::{Backend, LazyBackend};
+use crate::archive;
+use crate::backend::original::Original;
+use crate::backend::{Backend, LazyBackend, await_closed};
 use crate::config::Config;
 use crate::datadir;
 use crate::disk::Disk;
 use crate::raft::Boot;
-use crate::snapshot_transfer::{self, DiskStaging};
+use crate::snapshot_transfer::{self, DiskStaging, Staging as _};
 use crate::wal::{self, Wal};
 
 /// The recovered contents of a data directory.
@@ -55,6 +57,8 @@ pub(super) struct Recovery {
     pub(super) summary: wal::Summary,
     pub(super) tail: Tail,
     pub(super) checkpoints: Checkpoints,
+    /// The last entry that the archive has, which gets the later ones only from the apply loop.
+    pub(super) archived: u64,
     wal: Wal,
     log_dir: PathBuf,
     directory: PathBuf,
@@ -110,7 +114,13 @@ impl Recovery {
             staging: Arc::new(DiskStaging::new(&directory)),
             current: Mutex::new(checkpoint(&directory, summary.snapshot.as_ref())?),
         };
+        let archived = match &config.archive_dir {
+            // Starting the archive meets an error again, and reports it.
+            Some(dir) => archive::last_index(dir, identity.member_id).unwrap_or(0),
+            None => u64::MAX,
+        };
         Ok(Self {
+            archived,
             identity,
             summary,
             tail,
@@ -124,7 +134,35 @@ impl Recovery {
     /// Loads the checkpoint, and applies the committed entries that do not fit into memory.
     pub(super) fn load(&mut self) -> Result<State, Error> {
         let path = self.checkpoints.current.lock().clone();
-        let backend: Arc<dyn Backend> = Arc::new(LazyBackend::open(&path)?);
+        let mut state = self.load_or_leave_unchanged(&path)?;
+        let last = self.summary.hard_state.commit.min(self.archived);
+        self.tail
+            .apply_unloaded(&mut state, last, &self.wal.reader(), &path)?;
+        Ok(state)
+    }
+
+    /// Leaves a damaged checkpoint as it was, for salvage.
+    fn load_or_leave_unchanged(&mut self, path: &Path) -> Result<State, Error> {
+        let staging = self.checkpoints.staging.clone();
+        let original = Original::keep(path, &staging.incoming()).unwrap_or_else(|error| {
+            tracing::warn!(%error, path = %path.display(), "failed to copy the checkpoint before opening it");
+            staging.abandon();
+            None
+        });
+        let loaded = self.load_checkpoint(path);
+        if loaded.as_ref().is_err_and(Error::is_checkpoint_damage)
+            && let Some(original) = original
+            && await_closed(path, CLOSE_TIMEOUT).is_ok()
+            && let Err(error) = original.put_back()
+        {
+            tracing::warn!(%error, path = %path.display(), "failed to put the damaged checkpoint back");
+        }
+        staging.abandon();
+        loaded
+    }
+
+    fn load_checkpoint(&mut self, path: &Path) -> Result<State, Error> {
+        let backend: Arc<dyn Backend> = Arc::new(LazyBackend::open(path)?);
         // A sparse copy gets its disk space back: the checkpoint's reserve above, then the log.
         self.wal.check_space();
         let meta = read_meta(&*backend)?.unwrap_or_else(|| Meta::first(&self.identity));
@@ -139,13 +177,9 @@ impl Recovery {
             self.summary.snapshot.as_ref(),
             meta.applied_index,
             self.tail.is_complete(),
-            &path,
+            path,
         )?;
-        let mut state = meta.restore(self.checkpoints.store(&path, backend)?)?;
-        let commit = self.summary.hard_state.commit;
-        self.tail
-            .apply_unloaded(&mut state, commit, &self.wal.reader(), &path)?;
-        Ok(state)
+        Ok(meta.restore(self.checkpoints.store(path, backend)?)?)
     }
 
     /// Prepares Raft's start from `state`.

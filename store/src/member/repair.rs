@@ -60,14 +60,8 @@ pub(super) fn open(
     link: &Link,
     metrics: &Metrics,
 ) -> Result<Opened, RepairError> {
-    // The archive may lack any of the entries, and gets them only from the apply loop.
-    let loaded_bytes_max = if config.archive_dir.is_some() {
-        usize::MAX
-    } else {
-        LOADED_BYTES_MAX
-    };
     let mut recovery =
-        Recovery::begin(config, Arc::new(Real::new()), query_peer, loaded_bytes_max)?;
+        Recovery::begin(config, Arc::new(Real::new()), query_peer, LOADED_BYTES_MAX)?;
     let error = match recovery.load() {
         Err(error) if error.is_checkpoint_damage() => error,
         loaded => return Ok(recovery.finish(loaded?, config)?),
@@ -146,7 +140,9 @@ async fn check_source_and_room(member: &Member, peers: &Peers) -> Result<(), Obs
         return Ok(());
     }
     discard_damaged(member).await;
-    let needed = member.state.read().store.bytes_on_disk() + MARGIN_BYTES;
+    // The state of a halted member may be empty, so the files are measured. An interrupted transfer keeps its space.
+    let (checkpoint, received) = DiskStaging::new(&member.directory).allocated_bytes();
+    let needed = (checkpoint + MARGIN_BYTES).saturating_sub(received);
     match Real::buffered().free_bytes(&member.directory) {
         Ok(free) if free < needed => Err(Obstacle::NoRoom(needed - free)),
         _ => Ok(()),

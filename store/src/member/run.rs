@@ -99,6 +99,7 @@ pub(super) fn start_with(
 ) -> Result<Running, Error> {
     link.disk_space.is_wal_apart.set(is_wal_apart(config));
     let log = opened.wal.reader();
+    let marked = opened.wal.marked_index();
     let scheme = Scheme::parse(&config.auth_token).map_err(Error::AuthToken)?;
     let limits = limits(config);
     let Opened {
@@ -158,7 +159,8 @@ pub(super) fn start_with(
         None => None,
     };
     let worker = Worker {
-        machine: Machine::new(state.clone(), replay_end, checkpoint_entries(config)),
+        machine: Machine::new(state.clone(), replay_end, checkpoint_entries(config))
+            .with_mark(marked),
         tasks,
         desk: apply_queue.clone(),
         raft: raft.clone(),

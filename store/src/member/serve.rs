@@ -119,7 +119,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         .map(|opened| (opened, link))
     })
     .await??;
-    defrag::set_archive_pending(&data, config.archive_dir.is_some());
+    defrag::record_archive(&data, config.archive_dir.as_deref());
     metrics.server.set_id(opened.identity.member_id);
     metrics.server.set_features(&config.gates);
     let staging = opened.checkpoints.staging.clone();
@@ -176,7 +176,6 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         joined = join(&running, &config, &is_hashing) => Ok(joined?),
         end = &mut end => Err(end),
     };
-    let has_joined = joined.is_ok();
     let end = match joined {
         Ok(()) => {
             // The receivers may have been dropped.
@@ -218,9 +217,6 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     // The listeners' task holds the receiver.
     let _ = stop_peers.send(true);
     serving_peers.await?;
-    if stopped.is_ok() && has_joined {
-        defrag::set_archive_pending(&data, false);
-    }
     drop(data);
     stopped?;
     match end {

@@ -22,6 +22,7 @@ use std::time::Duration;
 
 use super::{Error, Staging};
 use crate::backend::{Backend, LazyBackend, await_closed, files};
+use crate::disk::allocated_bytes;
 
 const FIRST: &str = "sled";
 const RECEIVED: &str = "sled-";
@@ -43,8 +44,21 @@ impl DiskStaging {
         }
     }
 
-    fn incoming(&self) -> PathBuf {
+    /// The directory of an unfinished checkpoint, which every start removes.
+    pub(crate) fn incoming(&self) -> PathBuf {
         self.member.join(INCOMING)
+    }
+
+    /// The disk space of the largest complete checkpoint, and that of the unfinished one.
+    pub(crate) fn allocated_bytes(&self) -> (u64, u64) {
+        let bytes = |dir: &PathBuf| -> u64 {
+            let own = files::inventory(dir).files;
+            let found = own.iter().filter_map(|path| path.metadata().ok());
+            found.map(|file| allocated_bytes(&file)).sum()
+        };
+        let complete = candidates(&self.member, u64::MAX).unwrap_or_default();
+        let largest = complete.iter().map(bytes).max();
+        (largest.unwrap_or(0), bytes(&self.incoming()))
     }
 }
 

@@ -28,6 +28,8 @@ pub(crate) struct Remains {
     /// Whether nothing suggests that entries after `last_index` are lost.
     pub(crate) has_end: bool,
     pub(crate) corrected_bits: usize,
+    /// The highest commit index that was read.
+    commit: u64,
 }
 
 /// Reads the segments in `dir`, which may be missing.
@@ -183,13 +185,18 @@ impl Remains {
                         .entries
                         .partition_point(|(other, _)| other.index < entry.index);
                     self.entries.truncate(kept);
-                    self.entries.push((entry.to_entry(), overlaps(lost, data)));
+                    let entry = entry.to_entry();
+                    self.drop_replaced(&entry);
                     self.last_index = entry.index;
+                    self.entries.push((entry, overlaps(lost, data)));
                     // Earlier losses now show as a gap.
                     self.has_end = true;
                 }
                 Record::Snapshot(index, term, _) => self.add_mark(index, term),
-                Record::HardState(state) => self.last_index = self.last_index.max(state.commit),
+                Record::HardState(state) => {
+                    self.commit = self.commit.max(state.commit);
+                    self.last_index = self.last_index.max(state.commit);
+                }
                 Record::Head {
                     format,
                     segment_bytes,
@@ -202,6 +209,19 @@ impl Remains {
             }
         }
         Some(())
+    }
+
+    /// A term begins with an empty entry. If a loss has taken one without leaving a gap before `next`, the lost frames
+    /// may have replaced entries that were not committed.
+    fn drop_replaced(&mut self, next: &Entry) {
+        let skips_beginning = self.entries.last().is_some_and(|(last, _)| {
+            let begins_term = next.term == last.term + 1 && next.data.is_empty();
+            last.index + 1 == next.index && last.term < next.term && !begins_term
+        });
+        if skips_beginning && !self.has_end {
+            let committed = self.commit.max(self.mark);
+            self.entries.retain(|(entry, _)| entry.index <= committed);
+        }
     }
 
     fn add_mark(&mut self, index: u64, term: u64) {
@@ -225,4 +245,49 @@ fn overlaps(ranges: &[Range<usize>], bounds: Range<usize>) -> Vec<Range<usize>> 
         .iter()
         .map(|range| relative(range.start)..relative(range.end));
     parts.filter(|part| !part.is_empty()).collect()
+}
+
+#[test]
+fn entries_that_a_lost_frame_has_replaced_show_as_a_gap() {
+    use super::{Batch, HardState, Options, Wal};
+
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path().join("wal");
+    let options = Options {
+        segment_bytes: 64 << 10,
+        ..Options::default()
+    };
+    let disk = std::sync::Arc::new(Real::new());
+    let mut wal = Wal::create(disk, &dir, b"", options).unwrap();
+    let mut append = |term, indexes: Range<u64>| {
+        let entry = |index| Entry {
+            index,
+            term,
+            kind: 0,
+            data: "command".into(),
+        };
+        let hard_state = HardState {
+            term,
+            vote: 0,
+            commit: 1,
+        };
+        let batch = Batch {
+            entries: indexes.map(entry).collect(),
+            hard_state: Some(hard_state),
+            snapshot: None,
+        };
+        wal.append(&batch).unwrap()[0]
+    };
+    append(1, 1..4);
+    let lost = append(2, 2..4);
+    append(2, 4..5);
+    let file = std::fs::File::options()
+        .write(true)
+        .open(segment::path(&dir, lost.segment));
+    let sector = lost.offset / SECTOR as u64 * SECTOR as u64;
+    std::os::unix::fs::FileExt::write_all_at(&file.unwrap(), &[0; SECTOR], sector).unwrap();
+
+    let entries = read(&dir).unwrap().entries;
+    let indexes = entries.iter().map(|(entry, _)| entry.index);
+    assert_eq!(Vec::from_iter(indexes), [1, 4]);
 }

@@ -139,6 +139,20 @@ fn what_a_start_on_the_damage_has_erased_is_reported() {
 }
 
 #[test]
+fn a_failed_start_leaves_a_damaged_checkpoint_as_it_was() {
+    let dead = Dead::new(false, |client| write_randomly(client, 1, 30), |_| {});
+    dead.damage("sled/db", b"meta/state");
+    let damaged = written(&dead.file("sled/db"));
+    let before = dead.salvage(&["--allow-auth-off"]);
+    let mut options = harness::Options::new(harness::binary("etcd").unwrap());
+    options.dir = dead.data().parent().map(Path::to_owned);
+    assert!(harness::Server::start_with(options).is_err());
+    assert!(written(&dead.file("sled/db")) == damaged);
+    assert!(!dead.file("incoming").exists());
+    assert_eq!(dead.salvage(&["--allow-auth-off"]).list, before.list);
+}
+
+#[test]
 fn unsuitable_directories_are_refused() {
     let directory = tempfile::tempdir().unwrap();
     let empty = tempfile::tempdir().unwrap();

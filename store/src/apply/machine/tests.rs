@@ -216,3 +216,12 @@ fn an_unauthorized_command_is_rejected() {
     // Internal commands need no authorization.
     assert!(run(&anonymous, Command::Publish(pb::Member::default())).is_ok());
 }
+
+#[test]
+fn a_rebuild_takes_no_checkpoint_before_the_mark() {
+    let mut machine = machine().0.with_mark(2);
+    apply(&mut machine, vec![put("1")]);
+    assert!(machine.checkpoint(Rewrite::default()).is_none());
+    apply(&mut machine, vec![put("2")]);
+    assert!(machine.checkpoint(Rewrite::default()).is_some());
+}

@@ -365,3 +365,23 @@ fn checkpointed_entries_are_kept_only_from_a_complete_wal() {
     log_mark(&mut opened, AHEAD + 2);
     assert_eq!(kept(), [AHEAD + 3]);
 }
+
+#[test]
+fn entries_beyond_the_memory_are_applied_unless_the_archive_lacks_them() {
+    let (host, opened) = behind();
+    drop(opened);
+    let archive = format!("--archive-dir={}/archive", host.root.path().display());
+    for (flag, applied) in [(None, ENTRIES), (Some(archive), SAVED)] {
+        await_closed(&host.member().join("sled"), CLOSE_TIMEOUT).unwrap();
+        let mut flags = vec![format!("--data-dir={}", host.root.path().display())];
+        flags.extend(flag);
+        let config = crate::config::parse(&flags, &[]).result.unwrap();
+        let disk = Arc::new(host.disk.fork());
+        let mut recovery = Recovery::begin(&config, disk, &|_, _, _| {}, 0).unwrap();
+        let state = recovery.load().unwrap();
+        assert_eq!(state.store.revision() as u64, applied + 1);
+        let opened = recovery.finish(state, &config).unwrap();
+        let tail = opened.boot.tail.into_iter().map(|(entry, _)| entry.data);
+        assert!(tail.eq((applied + 1..=ENTRIES).map(|index| entry(index).data)));
+    }
+}

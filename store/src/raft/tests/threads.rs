@@ -24,7 +24,7 @@ use crate::raft::persist::RETRY_INTERVAL;
 use crate::raft::{Handle, Nowhere, Outbox, Start, Started, convert, start};
 use crate::responder::Responder;
 use crate::threads::Threads;
-use crate::wal::Wal;
+use crate::wal::{self, SnapshotMark, Wal};
 
 /// So long that no tick can mask a lost wakeup.
 const TICK: Duration = Duration::from_secs(3600);
@@ -33,12 +33,16 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A sole voter.
 fn sole_voter(runtime: &Runtime, disk: Arc<MemoryDisk>) -> (Started, Arc<CombiningQueue<Task>>) {
-    member(runtime, disk, &alone(), Arc::new(Nowhere))
+    member(runtime, new_wal(disk), &alone(), Arc::new(Nowhere))
+}
+
+fn new_wal(disk: Arc<MemoryDisk>) -> Wal {
+    Wal::create(disk, Path::new("/wal"), b"", Default::default()).unwrap()
 }
 
 fn member(
     runtime: &Runtime,
-    disk: Arc<MemoryDisk>,
+    wal: Wal,
     boot: &Boot,
     outbox: Arc<dyn Outbox>,
 ) -> (Started, Arc<CombiningQueue<Task>>) {
@@ -56,7 +60,7 @@ fn member(
         Start {
             settings,
             tick: TICK,
-            wal: Wal::create(disk, Path::new("/wal"), b"", Default::default()).unwrap(),
+            wal,
             desk: apply_queue.clone(),
             outbox,
             answers: Responder::start(runtime.handle(), Threads::for_writers()),
@@ -180,6 +184,68 @@ fn a_full_disk_is_retried_after_a_backoff() {
     apply_queue.push_and_wake(Task::Stop);
 }
 
+#[test]
+fn a_checkpoint_before_the_mark_keeps_the_log_of_a_rebuild() {
+    const LAST: u64 = 12;
+    let runtime = Runtime::new().unwrap();
+    let options = wal::Options {
+        segment_bytes: 16 << 10,
+        ..Default::default()
+    };
+    let mark = |index| SnapshotMark {
+        index,
+        term: 1,
+        conf: Bytes::new(),
+    };
+    let first_entry_after_checkpoint = |index| {
+        let disk = Arc::new(MemoryDisk::new());
+        let dir = Path::new("/wal");
+        let mut log = Wal::create(disk.clone(), dir, b"", options.clone()).unwrap();
+        let mut boot = Boot {
+            term: 1,
+            commit: LAST,
+            ..alone()
+        };
+        for index in 1..=LAST {
+            let entry = wal::Entry {
+                index,
+                term: 1,
+                kind: 0,
+                data: vec![0; 6_000].into(),
+            };
+            let batch = wal::Batch {
+                entries: vec![entry.clone()],
+                ..Default::default()
+            };
+            boot.tail.push((entry, log.append(&batch).unwrap()[0]));
+        }
+        let batch = wal::Batch {
+            snapshot: Some(mark(LAST)),
+            ..Default::default()
+        };
+        log.append(&batch).unwrap();
+        let (started, apply_queue) = member(&runtime, log, &boot, Arc::new(Nowhere));
+        let write = |number| {
+            let (waiter, outcome) = oneshot::channel();
+            let command = Command::DeleteRange(Default::default());
+            started.handle.propose(command.encode(number), waiter);
+            respond(&runtime, outcome);
+        };
+        write(1);
+        started.handle.link().disk_space.wants_short_wal.set(true);
+        started.handle.checkpointed(mark(index));
+        write(2);
+        started.handle.stop();
+        started.driver.join().unwrap();
+        started.persister.join().unwrap().unwrap();
+        apply_queue.push_and_wake(Task::Stop);
+        let (_, replay) = Wal::open(disk, dir, options.clone()).unwrap();
+        replay.entries[0].0.index
+    };
+    assert_eq!(first_entry_after_checkpoint(2), 1);
+    assert!(first_entry_after_checkpoint(LAST) > 1);
+}
+
 /// Reports each index that a follower acknowledges, with the sending thread.
 struct Acknowledged(mpsc::Sender<(u64, ThreadId)>);
 
@@ -206,7 +272,7 @@ fn a_follower_writes_inline_and_acknowledges_only_durable_entries() {
     };
     let (outbox, acknowledged) = mpsc::channel();
     let outbox = Arc::new(Acknowledged(outbox));
-    let (started, apply_queue) = member(&runtime, disk.clone(), &boot, outbox);
+    let (started, apply_queue) = member(&runtime, new_wal(disk.clone()), &boot, outbox);
     let mut last = 0;
     let mut append = || {
         let mut message = Message {
