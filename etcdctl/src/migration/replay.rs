@@ -188,7 +188,10 @@ impl Replay {
             match condense::condense(&mut self.target, first).await? {
                 Condensed::Txn(condensed) => requests = condensed,
                 Condensed::Revoke(id) => {
-                    return leases::revoke(&mut self.target, id).await.map(|()| None);
+                    // A repeated revocation has no effect, so the revision confirms this one.
+                    leases::revoke(&mut self.target, id).await?;
+                    let reached = self.target.header().await?.revision;
+                    return Ok((reached == first.number).then_some(reached));
                 }
             }
         }

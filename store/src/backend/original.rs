@@ -6,6 +6,7 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{Path, PathBuf};
 
 use osutil::fs::{create_private_dir, sync};
@@ -23,7 +24,7 @@ pub(crate) struct Original {
 }
 
 impl Original {
-    /// Keeps the files of `checkpoint` in the new directory `copy`. Returns `None` without a log, room for it, or hard links.
+    /// Keeps the files of `checkpoint` in the new directory `copy`. Returns `None` without a log, or where no exact copy can be made.
     pub(crate) fn keep(checkpoint: &Path, copy: &Path) -> io::Result<Option<Self>> {
         let Ok(log) = fs::metadata(checkpoint.join(DATABASE)) else {
             return Ok(None);
@@ -31,7 +32,13 @@ impl Original {
         if Real::buffered().free_bytes(checkpoint)? < log.len() + MARGIN_BYTES {
             return Ok(None);
         }
+        // `etcdutl` may run as root on the files of another user.
+        let give_back = |path: &Path| chown(path, Some(log.uid()), Some(log.gid()));
         create_private_dir(&copy.join(BLOBS))?;
+        let may_copy = give_back(copy).is_ok() && give_back(&copy.join(BLOBS)).is_ok();
+        if !may_copy {
+            return Ok(None);
+        }
         // Only the log is changed in place. A link fails across file systems, where `put_back` would too.
         for name in engine_files(checkpoint) {
             if name != Path::new(DATABASE)
@@ -41,6 +48,7 @@ impl Original {
             }
         }
         fs::copy(checkpoint.join(DATABASE), copy.join(DATABASE))?;
+        give_back(&copy.join(DATABASE))?;
         Ok(Some(Self {
             checkpoint: checkpoint.to_owned(),
             copy: copy.to_owned(),

@@ -20,7 +20,7 @@ use crate::{peer, wal};
 /// The per-peer timeout for checking that a member of a new cluster is not already bootstrapped.
 const NEW_TIMEOUT: Duration = Duration::from_secs(1);
 /// The per-peer timeout for joining an existing cluster. Both values are etcd's.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 const JOIN_RETRIES: usize = 5;
 const JOIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -53,10 +53,8 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
         }
         ClusterState::Existing => {
             let mut outcome = Err(JoinError::NoAnswer);
-            let mut members = Vec::new();
             query_peer(&initial.others(), JOIN_TIMEOUT, &mut |remote| {
                 outcome = cluster::join(&initial, &remote, config.max_learners);
-                members = remote.members;
                 // A lagging peer may not know the new member yet, so try the others.
                 match outcome.is_ok() {
                     true => ControlFlow::Break(()),
@@ -64,10 +62,7 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
                 }
             });
             let joined = outcome?;
-            let is_voter = |own: &Member| own.id == joined.member_id && !own.is_learner;
-            if members.iter().any(is_voter) {
-                confirm_unstarted(joined.member_id, &initial, query_peer)?;
-            }
+            confirm_unstarted(joined.member_id, &initial, query_peer)?;
             Ok(Identity {
                 cluster_id: joined.cluster_id,
                 member_id: joined.member_id,
@@ -77,7 +72,7 @@ pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Ide
     }
 }
 
-/// Asks all peers whether a voter has run before, which one that lags may not know.
+/// Asks all peers whether the member has run as a voter before, which one that lags may not know.
 fn confirm_unstarted(
     id: u64,
     initial: &Initial,

@@ -109,7 +109,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
                     |responded| {
                         bootstrap::query_peer(&runtime, &query_dialer, urls, timeout, responded)
                     },
-                    || is_patient && !*stopping.borrow(),
+                    || is_patient && timeout == bootstrap::JOIN_TIMEOUT && !*stopping.borrow(),
                     responded,
                 );
             },

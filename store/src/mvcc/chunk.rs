@@ -40,6 +40,8 @@ pub(super) const SPREAD_MAX: i64 = 1 << 31;
 /// records, up to a multiple of its target size.
 const USUAL_RECORD_BYTES: usize = 256;
 const STRETCH_MAX: usize = 4;
+/// With longer values the table and the dictionary would not fit into the first read of a get, or of a salvage.
+const STRETCHED_VALUE_MAX: usize = 2 << 10;
 
 const TOMBSTONE: u8 = 1;
 const LEASE: u8 = 2;
@@ -72,6 +74,7 @@ pub(super) struct Builder {
     last: Revision,
     last_key: Vec<u8>,
     bytes: usize,
+    longest_value: usize,
 }
 
 /// The encoded entries of a finished chunk.
@@ -106,7 +109,12 @@ impl Builder {
         let grown = self.bytes + header.key.len() + header.value_len;
         let spread = header.rev.main - self.first.main;
         let has_few_records = self.count < chunk_bytes / USUAL_RECORD_BYTES;
-        let stretch = if has_few_records { STRETCH_MAX } else { 1 };
+        let has_short_values = self.longest_value.max(header.value_len) <= STRETCHED_VALUE_MAX;
+        let stretch = if has_few_records && has_short_values {
+            STRETCH_MAX
+        } else {
+            1
+        };
         !self.is_empty() && (grown > chunk_bytes.saturating_mul(stretch) || spread > SPREAD_MAX)
     }
 
@@ -128,6 +136,7 @@ impl Builder {
         put_header(&mut self.headers, self.last, &self.last_key, header);
         self.count += 1;
         self.bytes += header.key.len() + value.len();
+        self.longest_value = self.longest_value.max(value.len());
         self.last = header.rev;
         self.last_key.clear();
         self.last_key.extend_from_slice(&header.key);

@@ -90,6 +90,12 @@ impl MemoryBudget {
 }
 
 impl MemoryPermit {
+    /// Notes that the response has only this many of the bytes; the others are freed before it is sent.
+    pub(super) fn for_response(self, bytes: usize) -> Self {
+        let bytes = bytes as u64;
+        Self { bytes, ..self }
+    }
+
     /// Rejects a response that is too large to be converted to JSON.
     pub(super) fn check_json(&self) -> Result<(), Status> {
         self.check_fits(self.bytes * JSON_COPIES)

@@ -130,7 +130,8 @@ pub(super) async fn reserve(
         results += footprint.result();
         scratch = footprint.scratch().max(scratch);
     }
-    budget.take(results + scratch).await
+    let held = budget.take(results + scratch).await?;
+    Ok(held.map(|held| held.for_response(results)))
 }
 
 /// Reads a [`pinned`] query, whose memory is [reserved](reserve).

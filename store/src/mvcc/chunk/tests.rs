@@ -241,3 +241,29 @@ fn mutated_chunks_are_rejected() {
         }
     });
 }
+
+#[test]
+fn only_a_chunk_of_short_values_grows_beyond_its_target() {
+    let records = |first_len: usize, other_len: usize| {
+        let mut builder = Builder::default();
+        for main in 1.. {
+            let value = vec![0; if main == 1 { first_len } else { other_len }];
+            let header = Header {
+                rev: Revision { main, sub: 0 },
+                create: main,
+                value_len: value.len(),
+                ..Header::default()
+            };
+            if builder.is_full_for(&header, 32 << 10) {
+                break;
+            }
+            builder.push(&header, &value);
+        }
+        builder.finish().records
+    };
+    assert_eq!(records(128, 128), 256);
+    assert_eq!(records(512, 512), 128);
+    assert_eq!(records(2048, 2048), 64);
+    assert_eq!(records(4096, 4096), 8);
+    assert_eq!(records(80 << 10, 128), 1);
+}
