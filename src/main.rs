@@ -3,76 +3,20 @@
 //! The role is chosen by the first argument (`pintle etcd …`) or by `argv[0]` (`etcd …`, through a symlink that
 //! `pintle install` creates), so that test harnesses that expect the etcd and Kubernetes binaries find them.
 
-// Commands. None imports another, and every module imports only from its own layer and those below.
-mod cluster;
-mod completion;
-mod doctor;
-mod down;
-mod image;
-mod import;
-mod install;
-mod join;
-mod keys;
-mod kubeconfig;
-mod rootless;
-mod server;
-mod service;
-mod snapshot;
-mod status;
-mod token;
-mod up;
-mod version;
-mod volume;
+// The layers: each uses only those after it, which `cargo xtask structure` checks.
+mod commands;
 
-// Starting and running a server or a joined node.
-mod control_plane;
-mod greeting;
-mod node_addresses;
-mod node_bootstrap;
-mod preflight;
-mod server_process;
-mod systemd;
-mod tunnel_agent;
-mod up_flags;
+mod local_cluster;
 
-// Finding and operating on a cluster; the role table and its users.
-mod admin;
-mod backup;
-mod health;
-mod help;
-mod join_token;
-mod key_rotation;
-mod locate;
-mod members;
-mod node_images;
-mod own_image;
-mod roles;
+mod running;
 
-// This machine's node.
-mod local_node;
+mod operations;
 
-// Settings, identities and files of a cluster.
-mod admin_kubeconfig;
-mod certificates;
-mod config;
-mod data_dir;
-mod metrics;
-mod rbac;
-mod role_label;
-mod settings;
-mod user_kubeconfig;
+mod state;
 
-// The host, the terminal and other utilities.
-mod container;
-mod image_import;
-mod image_source;
-mod ip_family;
-mod machine;
-mod memory;
-mod probe;
-mod progress;
-mod shell;
-mod table;
+mod clients;
+
+mod host;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write};
@@ -81,6 +25,14 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+
+use commands::{
+    cluster, completion, doctor, down, help, image, import, install, join, keys, kubeconfig,
+    rootless, server, service, snapshot, status, token, up, version, volume,
+};
+use host::container;
+use running::{locate, roles, systemd, up_flags};
+use state::config;
 
 #[cfg(feature = "jemalloc")]
 #[global_allocator]

@@ -1,6 +1,6 @@
 //! `pintle snapshot`, scheduled snapshots, and the encryption of Secrets.
 
-#[path = "../../src/backup/s3/mock.rs"]
+#[path = "../../src/operations/backup/s3/mock.rs"]
 pub(crate) mod mock;
 
 use std::fs;

@@ -1,0 +1,5 @@
+//! Clients of other programs. They know nothing of a data directory beyond the credentials in it.
+
+pub(crate) mod image_import;
+pub(crate) mod image_source;
+pub(crate) mod store;

@@ -1,0 +1,104 @@
+//! Takes the worker nodes into a phase, a tenth of them at a time. [`crate::running::node_bootstrap::trust`] is their part.
+
+use std::io::Write;
+
+use kube::Client;
+use reconcile::call::{self, text};
+
+use super::{Progress, Rotate, TimedOut};
+use crate::operations::join_token::objects::annotation;
+use crate::running::node_bootstrap::trust::{DONE, ORDER, Order};
+use crate::state::data_dir::rotation::Rotation;
+
+const NODES: &str = "/api/v1/nodes";
+
+impl Rotate {
+    /// `own` are the servers' nodes. With `--force`, those that do not follow are added to `skipped`.
+    pub(super) async fn advance_nodes(
+        &self,
+        rotation: &Rotation,
+        own: &[String],
+        skipped: &mut Vec<String>,
+        out: &mut dyn Write,
+    ) -> anyhow::Result<()> {
+        let order = Order {
+            step: format!("{}-{:?}", rotation.id, rotation.phase).to_lowercase(),
+            ca: std::fs::read_to_string(self.admin.data_dir.join("pki/ca.crt"))?,
+            endorsements: rotation.endorsements.clone(),
+        };
+        loop {
+            let nodes = self
+                .with_api(async |api| Ok(call::list_metadata(api, NODES).await?))
+                .await?;
+            let behind = nodes
+                .iter()
+                .filter(|it| annotation(it, DONE) != Some(&order.step));
+            let behind = behind.map(|it| text(it, "/metadata/name").to_owned());
+            let behind = behind.filter(|it| !own.contains(it) && !skipped.contains(it));
+            let batch = Vec::from_iter(behind.take(nodes.len().div_ceil(10)));
+            if batch.is_empty() {
+                return Ok(());
+            }
+            let mut left = batch.clone();
+            let followed =
+                self.wait(async || send(&self.admin.api().await?, &order, &mut left).await);
+            match followed.await {
+                Err(error) if !(self.force && error.is::<TimedOut>()) => return Err(error),
+                _ => {}
+            }
+            for name in batch {
+                let outcome = if left.contains(&name) {
+                    " has not followed, skipped"
+                } else {
+                    ""
+                };
+                writeln!(out, "  node {name}{outcome}")?;
+            }
+            skipped.append(&mut left);
+        }
+    }
+}
+
+/// Removes the orders and the responses from all Nodes.
+pub(super) async fn remove_annotations(api: &Client) -> anyhow::Result<()> {
+    let nodes = call::list_metadata(api, NODES).await?;
+    for node in nodes.iter().filter(|it| annotation(it, ORDER).is_some()) {
+        let path = format!("{NODES}/{}", text(node, "/metadata/name"));
+        let removing = call::edit(api, &path, |node| {
+            if let Some(annotations) = node["metadata"]["annotations"].as_object_mut() {
+                annotations.retain(|name, _| name != ORDER && name != DONE);
+            }
+            Ok(true)
+        });
+        removing.await?;
+    }
+    Ok(())
+}
+
+/// Annotates the nodes in `left`, and removes those from it that have followed or are deleted.
+async fn send(api: &Client, order: &Order, left: &mut Vec<String>) -> anyhow::Result<Progress<()>> {
+    let encoded = serde_json::to_string(order)?;
+    for name in left.clone() {
+        let path = format!("{NODES}/{name}");
+        let annotating = call::edit(api, &path, |node| {
+            let before = std::mem::replace(
+                &mut node["metadata"]["annotations"][ORDER],
+                encoded.as_str().into(),
+            );
+            Ok(before != encoded)
+        });
+        if annotating
+            .await?
+            .is_none_or(|node| annotation(&node, DONE) == Some(&order.step))
+        {
+            left.retain(|it| *it != name);
+        }
+    }
+    Ok(match left.is_empty() {
+        true => Progress::Done(()),
+        false => Progress::Waiting(format!(
+            "the node {} has not followed: start `pintle join` of this release there, delete its Node, or pass --force",
+            left.join(", ")
+        )),
+    })
+}

@@ -1,0 +1,40 @@
+//! `pintle snapshot`: saves, lists and restores backups of a cluster.
+
+mod list;
+mod restore;
+mod save;
+
+use std::io::Write;
+
+use clap::Subcommand;
+
+use crate::operations::admin::block_on;
+
+/// The subcommand of `pintle snapshot`.
+#[derive(clap::Args)]
+pub(crate) struct Snapshot {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Save a snapshot of the running cluster: its objects, CAs and keys in one file
+    Save(save::Save),
+    /// List snapshots, and the times that the cluster can be restored to
+    #[command(alias = "ls")]
+    List(list::List),
+    /// Restore a stopped server, or a new one, from a snapshot or to a point in time
+    Restore(restore::Restore),
+}
+
+impl Snapshot {
+    /// Runs the subcommand and prints its result to `out`.
+    pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        match &self.action {
+            Action::Save(save) => block_on(save.run(out)),
+            Action::List(list) => block_on(list.run(out)),
+            Action::Restore(restore) => block_on(restore.run(out)),
+        }
+    }
+}

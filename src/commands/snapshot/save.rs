@@ -1,0 +1,73 @@
+//! `pintle snapshot save`.
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use anyhow::{bail, ensure};
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::host::progress::Progress;
+use crate::operations::admin::Admin;
+use crate::operations::backup::encryption::Recipients;
+use crate::operations::backup::name::Kind;
+use crate::operations::backup::save::{Destination, save};
+use crate::operations::backup::target::Target;
+
+/// The flags of `pintle snapshot save`.
+#[derive(clap::Args)]
+pub(super) struct Save {
+    /// File to create, or a directory to create it in [default: the server's snapshot directory]
+    path: Option<PathBuf>,
+    /// Do not upload the snapshot to the server's S3 bucket
+    #[arg(long, conflicts_with = "s3_bucket")]
+    local: bool,
+    #[command(flatten)]
+    recipients: Recipients,
+    #[command(flatten)]
+    admin: Admin,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Save {
+    pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let (store, data_dir) = (self.admin.store()?, &self.admin.data_dir);
+        let target = self.target.or_recorded(data_dir)?;
+        let s3 = if self.local { None } else { target.s3()? };
+        let destination = match self.path.clone() {
+            None => Destination::Directory(target.dir(data_dir)),
+            Some(path) if path.is_dir() || path.to_string_lossy().ends_with('/') => {
+                Destination::Directory(path)
+            }
+            Some(path) => {
+                ensure!(!path.exists(), "{} exists already", path.display());
+                Destination::File(path)
+            }
+        };
+        let recipients = match self.recipients.keys.is_empty() {
+            true => target.recipients,
+            false => self.recipients.keys.clone(),
+        };
+        let (kind, progress) = (Kind::Manual, Progress::shown());
+        let saved = save(data_dir, store, kind, destination, recipients, &progress).await?;
+        drop(progress);
+        writeln!(out, "saved {}", saved.path.display())?;
+        if let Some(s3) = s3 {
+            let name = saved.manifest.name().to_string();
+            let (mut interrupt, mut terminate) = (
+                signal(SignalKind::interrupt())?,
+                signal(SignalKind::terminate())?,
+            );
+            let progress = Progress::shown();
+            // An upload that is dropped deletes its parts.
+            tokio::select! {
+                uploaded = s3.upload(&saved.path, &name, &progress) => uploaded?,
+                _ = interrupt.recv() => bail!("the upload was interrupted"),
+                _ = terminate.recv() => bail!("the upload was interrupted"),
+            }
+            drop(progress);
+            writeln!(out, "uploaded {}", s3.url(&name))?;
+        }
+        Ok(())
+    }
+}

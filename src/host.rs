@@ -1,0 +1,10 @@
+//! The host and the terminal.
+
+pub(crate) mod container;
+pub(crate) mod ip_family;
+pub(crate) mod machine;
+pub(crate) mod memory;
+pub(crate) mod probe;
+pub(crate) mod progress;
+pub(crate) mod shell;
+pub(crate) mod table;

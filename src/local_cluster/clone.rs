@@ -1,0 +1,237 @@
+//! `pintle cluster clone`. The copy has the same node names, so that pods and local volumes stay where they are.
+//!
+//! ```text
+//! the source's store ─▶ snapshot ─▶ the first server's store, with new keys ─▶ the other nodes rejoin
+//! each node's images and volumes ─────── copied while the source is frozen ──▶ the node of that name
+//! ```
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use apiserver::storage::route;
+use store::snapshot::{Digest, Import};
+use tokio::sync::watch;
+
+use super::cgroup::Cgroup;
+use super::create::Placement;
+use super::state::{Cluster, Name, Node, Spec, StateDir};
+use super::{api, copy, join, note, rekey, relay};
+use crate::clients::store::store_status;
+use crate::host::progress::Progress;
+use crate::operations::backup::install::Installer;
+use crate::operations::backup::save::download;
+use crate::running::server_process::store::{Store, tls_flags};
+use crate::state::data_dir;
+use crate::state::data_dir::cluster_files::ClusterFiles;
+
+#[derive(clap::Args)]
+pub(crate) struct CloneCluster {
+    /// Name of the cluster to copy, running or stopped
+    source: Name,
+    /// Name of the copy, and of its kubectl context
+    name: Name,
+    #[command(flatten)]
+    placement: Placement,
+}
+
+/// Keeps a cluster's processes suspended.
+struct Frozen(Cgroup);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        self.0.thaw();
+    }
+}
+
+impl CloneCluster {
+    pub(crate) async fn run(&self, all: &StateDir, out: &mut dyn Write) -> anyhow::Result<()> {
+        let source = all.lock(&self.source)?;
+        let original = source.spec.clone();
+        let describe = |spec: &mut Spec| {
+            let nodes = original.nodes.iter().map(|node| Node {
+                address: spec.subnet.address(node.address.octets()[3]),
+                is_stopped: false,
+                is_disconnected: false,
+                ..node.clone()
+            });
+            spec.nodes = nodes.collect();
+            spec.nodes.sort_by_key(|it| !it.is_server);
+            spec.ip_family = original.ip_family;
+            spec.has_wireguard = original.has_wireguard;
+            spec.images.clone_from(&original.images);
+            spec.working_dir.clone_from(&original.working_dir);
+            Ok(())
+        };
+        let build = async move |cluster: &mut Cluster| {
+            copy_store(&source, cluster).await?;
+            copy_nodes(&source, cluster).await?;
+            drop(source);
+            relay::start(cluster).await?;
+            let (client, nodes) = (join::found(cluster).await?, cluster.spec.nodes.clone());
+            rekey::move_nodes(&cluster.spec, &client, &nodes).await?;
+            join::begin(cluster, &nodes[0], &nodes[1..]).await?;
+            join::finish(cluster, &client, &nodes).await?;
+            rekey::rewrite_secrets(cluster, &client).await
+        };
+        let (name, arguments) = (&self.name, &original.arguments);
+        self.placement
+            .make(all, name, arguments, describe, build, out)
+            .await
+    }
+}
+
+async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<()> {
+    let installer = Installer::begin(&cluster.home.data_dir(cluster.first_server()))?;
+    let scratch = installer.scratch();
+    let is_running = source.servers().any(|it| source.home.init(it).is_some());
+    let snapshot = match is_running {
+        true => snapshot_of_leader(source, &scratch).await?,
+        false => snapshot_of_latest(source, &scratch).await?,
+    };
+    let database =
+        Import::open(&snapshot, Digest::Required).context("failed to read the snapshot")?;
+    let files = ClusterFiles::read(&source.home.data_dir(source.first_server()))?;
+    let files = rekey::files(&files, &scratch.join("keys"))?;
+    installer
+        .install(&database, files, &rekey::is_omitted)
+        .map(drop)
+}
+
+async fn snapshot_of_leader(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
+    let name = &source.home.name;
+    source.check_running()?;
+    anyhow::ensure!(
+        source.has_quorum(),
+        "a majority of {name}'s servers is down: run `pintle cluster start {name}` or `pintle cluster stop {name}`"
+    );
+    // An interrupted clone may have left it frozen.
+    Cgroup::of(&source.home)?.thaw();
+    loop {
+        for server in source.reachable_servers() {
+            let (data_dir, url) = (source.home.data_dir(server), api::store_url(source, server));
+            let status = store_status(&data_dir, &url).await;
+            if status.is_ok_and(|it| {
+                it.header
+                    .is_some_and(|header| header.member_id == it.leader)
+            }) {
+                let path = scratch.join("snapshot.db");
+                download(join::store(source, server)?, &path, &Progress::shown()).await?;
+                return Ok(path);
+            }
+        }
+        tokio::time::sleep(super::wait::POLL_INTERVAL * 10).await;
+    }
+}
+
+/// The snapshot of the stopped server that has come furthest. Each store is opened on a copy, as its only member.
+async fn snapshot_of_latest(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
+    let mut snapshots = Vec::new();
+    for server in source.servers() {
+        let (data_dir, store) = (source.home.data_dir(server), scratch.join(&server.name));
+        if !data_dir.join(data_dir::MEMBER).exists() {
+            continue;
+        }
+        copy::tree(&data_dir.join(data_dir::MEMBER), &store.join("member")).await?;
+        let any = "https://127.0.0.1:0";
+        let own = vec![
+            format!("--name={}", server.name),
+            format!("--data-dir={}", store.display()),
+            "--force-new-cluster".to_owned(),
+            format!("--listen-client-urls={any}"),
+            format!("--advertise-client-urls={any}"),
+            format!("--listen-peer-urls={any}"),
+        ];
+        let (stop, stopped) = watch::channel(false);
+        let Store {
+            serving, routes, ..
+        } = Store::start(&[own, tls_flags(&data_dir)].concat(), stopped)?;
+        let path = store.with_extension("db");
+        let saving = async {
+            let saved =
+                async { download(route::to_own(routes.await?), &path, &Progress::shown()).await };
+            let saved = saved.await;
+            // The store may have failed already.
+            let _ = stop.send(true);
+            saved
+        };
+        let (served, saved) = tokio::join!(serving, saving);
+        served
+            .and(saved)
+            .with_context(|| format!("failed to read the store of {}", server.name))?;
+        let mut revision = 0;
+        for record in Import::open(&path, Digest::Required)?.records() {
+            revision = revision.max(record?.main);
+        }
+        snapshots.push((revision, path));
+    }
+    let (_, path) = snapshots
+        .into_iter()
+        .max()
+        .context("no server has a store")?;
+    Ok(path)
+}
+
+/// Copies images and volumes as of one instant, so that each volume is as after a power cut.
+async fn copy_nodes(source: &Cluster, cluster: &mut Cluster) -> anyhow::Result<()> {
+    if source.home.images_dir().exists() {
+        copy::links(&source.home.images_dir(), &cluster.home.images_dir()).await?;
+    }
+    let frozen = Frozen(Cgroup::of(&source.home)?);
+    if source
+        .spec
+        .nodes
+        .iter()
+        .any(|it| source.home.init(it).is_some())
+    {
+        frozen.0.freeze().await?;
+    }
+    for node in &source.spec.nodes {
+        let (from, to) = (source.home.data_dir(node), cluster.home.data_dir(node));
+        data_dir::create(&to)?;
+        let images = Path::new("runtime/images");
+        if from.join(images).exists() {
+            copy::links(&from.join(images), &to.join(images)).await?;
+            // The only files there that are used in place.
+            for name in ["lock", "reserve"] {
+                sys::fs::remove_tree(&to.join(images).join(name))?;
+            }
+            // Without these records, private images would be for all pods.
+            let access = Path::new("kubelet/image-access");
+            if from.join(access).exists() {
+                copy::tree(&from.join(access), &to.join(access)).await?;
+            }
+        } else if from
+            .join(crate::running::local_node::storage::IMAGE)
+            .exists()
+        {
+            note(&format!(
+                "{} keeps its images in a disk image: only loaded ones are cloned.",
+                node.name
+            ));
+            cluster.update(&node.name, |it| it.imported = 0)?;
+        }
+        if from.join("volumes").exists() {
+            flush_volumes(source, node);
+            copy::volumes(&from.join("volumes"), &to.join("volumes")).await?;
+        }
+    }
+    drop(frozen);
+    let directory = std::fs::File::open(&cluster.home.path)?;
+    rustix::fs::syncfs(directory).context("failed to write the copy to disk")
+}
+
+/// Has the file systems of a running node's image volumes write out their caches, so that the images hold still.
+fn flush_volumes(source: &Cluster, node: &Node) {
+    let Some(init) = source.home.init(node) else {
+        return;
+    };
+    let volumes =
+        std::fs::read_dir(init.entry(&format!("root{}/volumes", super::mounts::DATA_DIR)));
+    for volume in volumes.into_iter().flatten().flatten() {
+        if let Ok(mounted) = std::fs::File::open(volume.path().join("mount")) {
+            // If it fails, the copy is checked before its first mount, like any image.
+            let _ = rustix::fs::syncfs(mounted);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Starting, stopping and deleting a whole cluster.
+
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context;
+use futures::future::try_join_all;
+use rustix::process::Signal;
+
+use super::cgroup::Cgroup;
+use super::state::{Cluster, DEFAULT_DIR, Home, Name, Node, StateDir};
+use super::wait::{self, Grace, Timeout};
+use super::{api, boot_unit, create, host, images, machine, note, relay};
+use crate::state::user_kubeconfig::UserKubeconfig;
+
+#[derive(clap::Args)]
+pub(crate) struct Start {
+    /// Name of the cluster
+    name: Name,
+    /// Start only the nodes that you have not stopped, and leave the kubeconfig alone; for an init system
+    #[arg(long)]
+    resume: bool,
+    #[command(flatten)]
+    timeout: Timeout,
+}
+
+impl Start {
+    pub(crate) async fn run(&self, all: &StateDir, out: &mut dyn Write) -> anyhow::Result<()> {
+        let (name, mut cluster) = (&self.name, all.lock(&self.name)?);
+        let nodes = cluster.spec.nodes.iter();
+        let wanted = nodes.filter(|it| !(self.resume && it.is_stopped));
+        let wanted: Vec<Node> = wanted.cloned().collect();
+        if wanted.is_empty() {
+            return Ok(writeln!(out, "The cluster {name} stays stopped.")?);
+        }
+        let mut guard = self.timeout.guard()?;
+        Cgroup::of(&cluster.home)?.thaw();
+        if cluster.home.relay().is_none() {
+            // Nodes that have outlived the relay have lost their switch.
+            power_off(&cluster.home).await?;
+            if !self.resume {
+                cluster.spec.environment = create::environment();
+                cluster.save()?;
+            }
+            if let Err(error) = relay::start(&cluster).await {
+                // The error to report is the first one.
+                let _ = power_off(&cluster.home).await;
+                return Err(error);
+            }
+        }
+        guard.run(start_nodes(&mut cluster, &wanted)).await?;
+        if !self.resume {
+            if let Err(error) = boot_unit::install(&cluster.home) {
+                note(&format!("The cluster will not start at boot: {error:#}"));
+            }
+            // The certificate may have been renewed.
+            if cluster.spec.has_context
+                && let Err(error) = api::merge_kubeconfig(&cluster)
+            {
+                note(&format!("The kubectl context was not updated: {error:#}"));
+            }
+        }
+        Ok(writeln!(
+            out,
+            "The cluster {name} is running at {}.",
+            api::url(&cluster)
+        )?)
+    }
+}
+
+/// Starts and connects nodes of a running cluster. Waits for them, unless it lacks a majority of its servers.
+pub(crate) async fn start_nodes(cluster: &mut Cluster, nodes: &[Node]) -> anyhow::Result<()> {
+    for node in nodes {
+        cluster.update(&node.name, |it| {
+            (it.is_stopped, it.is_disconnected) = (false, false)
+        })?;
+        match cluster.home.init(node) {
+            Some(_) => machine::set_connected(cluster, node, true).await?,
+            None => machine::boot(cluster, node).await?,
+        }
+    }
+    if !cluster.has_quorum() {
+        note(
+            "The cluster is unavailable until a majority of its servers is running and connected.",
+        );
+        return Ok(());
+    }
+    machine::await_ready(cluster, nodes).await?;
+    images::distribute(cluster).await?;
+    let client = api::client(cluster, cluster.node_or_first(None)?).await?;
+    api::await_schedulable(&client, nodes).await;
+    Ok(())
+}
+
+pub(crate) async fn stop(cluster: &mut Cluster, grace: Grace) -> anyhow::Result<()> {
+    for node in &mut cluster.spec.nodes {
+        node.is_stopped = true;
+    }
+    cluster.save()?;
+    Cgroup::of(&cluster.home)?.thaw();
+    let nodes = cluster.spec.nodes.iter();
+    try_join_all(nodes.map(|it| machine::halt(cluster, it, grace.grace_period))).await?;
+    power_off(&cluster.home).await
+}
+
+/// Deletes a cluster in any state, and its context.
+pub(crate) async fn delete(all: &StateDir, name: &Name) -> anyhow::Result<()> {
+    let (home, _lock) = all.lock_home(name)?;
+    let mut has_context = true;
+    if let Ok(mut spec) = home.spec() {
+        has_context = spec.has_context;
+        // So that a half-deleted cluster never starts. On a full disk, the deletion matters more.
+        spec.is_complete = false;
+        let _ = home.save(&spec);
+    }
+    destroy(&home).await?;
+    let removed = || UserKubeconfig::locate()?.remove(name.as_str());
+    if has_context && let Err(error) = removed() {
+        note(&format!("The kubectl context was not removed: {error}"));
+    }
+    Ok(())
+}
+
+/// Removes a locked cluster from the kernel and from the disk.
+pub(crate) async fn destroy(home: &Home) -> anyhow::Result<()> {
+    power_off(home).await?;
+    boot_unit::remove(home)?;
+    home.remove()
+        .with_context(|| format!("failed to remove {}", home.path.display()))?;
+    if home.state_dir() == Path::new(DEFAULT_DIR) {
+        let _lock = host::lock()?;
+        // It stays if it has other clusters.
+        let _ = std::fs::remove_dir(DEFAULT_DIR);
+    }
+    Ok(())
+}
+
+/// Kills a cluster's processes, and removes all that it has in the kernel.
+async fn power_off(home: &Home) -> anyhow::Result<()> {
+    let (cgroup, spec) = (Cgroup::of(home)?, home.spec().ok());
+    cgroup.thaw();
+    // By their records, since a process that has just started is not in the cgroup yet.
+    let nodes = spec.iter().flat_map(|it| &it.nodes);
+    let processes = Vec::from_iter(nodes.filter_map(|it| home.init(it)).chain(home.relay()));
+    for process in &processes {
+        process.signal(Signal::KILL);
+    }
+    let are_gone = || processes.iter().all(|it| !it.is_running());
+    wait::within(Duration::from_secs(60), are_gone).await;
+    cgroup.remove().await?;
+    host::disconnect(home, spec.as_ref()).await
+}

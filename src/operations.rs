@@ -1,0 +1,8 @@
+//! What an operator or a server does to a cluster: backup, restore, key rotation, upgrade and membership.
+
+pub(crate) mod admin;
+pub(crate) mod backup;
+pub(crate) mod health;
+pub(crate) mod join_token;
+pub(crate) mod key_rotation;
+pub(crate) mod members;

@@ -1,0 +1,368 @@
+//! Scheduled snapshots of a server, with retention, locally and in S3.
+//!
+//! Each round derives what to do from the files that exist, so that neither a restart nor a failed upload shifts the
+//! schedule or takes an extra snapshot. Every server of a cluster keeps snapshots of its own.
+
+mod ledger;
+#[cfg(test)]
+mod tests;
+
+use std::convert::Infallible;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context, ensure};
+use apiserver::storage::Route;
+use jiff::{SignedDuration, Timestamp};
+use prometheus::{GaugeVec, IntCounterVec};
+use reconcile::metrics::{self, NO_LABELS};
+use tokio::sync::watch;
+
+use super::directory::{self, Local};
+use super::history::{ARCHIVE, Archive};
+use super::name::{self, Kind, Name, store_id};
+use super::policy::PolicyFlags;
+use super::s3::{S3, Unavailable};
+use super::save::{self, Destination};
+use super::target::Target;
+use crate::host::progress::Progress;
+use crate::operations::health::Condition;
+use ledger::Ledger;
+
+/// The longest time between two rounds. Timers stand still while the machine is suspended, and the archive grows.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
+const DEFAULT_RETENTION: usize = 5;
+const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+/// When the archive has grown by this much, a snapshot is taken early, so that retention bounds the archive's size.
+const ARCHIVE_BYTES_PER_SNAPSHOT: u64 = 1 << 30;
+/// An unfinished upload of a manual snapshot of this age belongs to a command that was killed.
+const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
+static FAILURES: LazyLock<IntCounterVec> = LazyLock::new(|| {
+    let help = "Failed attempts to take, upload or prune scheduled snapshots.";
+    metrics::counter("pintle_snapshot_failures_total", help, NO_LABELS)
+});
+static INTERVAL: LazyLock<GaugeVec> = LazyLock::new(|| {
+    let help = "Time between scheduled snapshots; 0 if there are none.";
+    metrics::gauge("pintle_snapshot_interval_seconds", help, NO_LABELS)
+});
+static LAST_SUCCESS: LazyLock<GaugeVec> = LazyLock::new(|| {
+    let help = "Creation time of this server's newest scheduled snapshot in each storage.";
+    metrics::gauge(
+        "pintle_snapshot_last_success_timestamp_seconds",
+        help,
+        &["storage"],
+    )
+});
+
+/// The flags that configure a server's backups.
+#[derive(clap::Args, Clone)]
+pub(crate) struct ScheduleFlags {
+    /// Time between scheduled snapshots; 0 turns them off
+    #[arg(long, default_value = "12h", value_parser = gocompat::duration::parse_non_negative)]
+    snapshot_interval: Duration,
+    /// Archive every write, so that `pintle snapshot restore --to` can restore any time since the oldest scheduled
+    /// snapshot; writes everything to disk twice
+    #[arg(long)]
+    point_in_time_restore: bool,
+    #[command(flatten)]
+    policy: PolicyFlags,
+}
+
+/// The state between rounds.
+struct Schedule<'a> {
+    flags: &'a ScheduleFlags,
+    /// The recorded settings, which the first round reads.
+    target: Target,
+    retention: usize,
+    data_dir: &'a Path,
+    store: Route,
+    /// The Raft index up to which the archive is known to have no gap since the newest snapshot.
+    archived: u64,
+    /// The snapshot that S3 is up to date with.
+    uploaded: Option<Name>,
+    /// Whether the bucket has been listed since the start.
+    has_reached_s3: bool,
+}
+
+impl ScheduleFlags {
+    /// Checks the flags. Unreadable S3 credentials or CAs are only logged: they stop the uploads, not the server.
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        let is_off = self.snapshot_interval.is_zero();
+        ensure!(
+            is_off || self.snapshot_interval >= Duration::from_secs(1),
+            "--snapshot-interval must be 0 or at least 1s"
+        );
+        ensure!(
+            !(is_off && self.point_in_time_restore),
+            "--point-in-time-restore needs scheduled snapshots: omit --snapshot-interval 0"
+        );
+        match self.policy.target.s3() {
+            Err(error) if error.is::<Unavailable>() => {
+                tracing::warn!(
+                    error = format!("{error:#}"),
+                    "failed to set up the S3 client"
+                );
+                Ok(())
+            }
+            checked => checked.map(drop),
+        }
+    }
+
+    /// Records the settings for [`ScheduleFlags::run`], for later starts and for `pintle snapshot`.
+    pub(crate) fn record(&self, data_dir: &Path, is_safe_mode: bool) -> anyhow::Result<()> {
+        match self.policy.record(data_dir) {
+            Err(error) if is_safe_mode => {
+                tracing::warn!(
+                    error = format!("{error:#}"),
+                    "failed to record the backup settings"
+                );
+                Ok(())
+            }
+            recorded => recorded,
+        }
+    }
+
+    /// The store's `--archive-dir`, if it is to have one.
+    pub(crate) fn archive_dir(&self, data_dir: &Path) -> Option<PathBuf> {
+        self.point_in_time_restore.then(|| data_dir.join(ARCHIVE))
+    }
+
+    /// Takes snapshots for as long as it is polled, and publishes the result of each round. The store must be ready.
+    pub(crate) async fn run(
+        &self,
+        data_dir: &Path,
+        store: Route,
+        is_safe_mode: bool,
+        condition: watch::Sender<Condition>,
+    ) -> Infallible {
+        INTERVAL
+            .with_label_values(NO_LABELS)
+            .set(self.snapshot_interval.as_secs_f64());
+        // Snapshots of a cluster under repair must not displace those from before its fault.
+        if self.snapshot_interval.is_zero() || is_safe_mode {
+            condition.send_replace(Condition::Healthy);
+            return std::future::pending().await;
+        }
+        let failures = FAILURES.with_label_values(NO_LABELS);
+        let mut schedule = Schedule {
+            flags: self,
+            target: Target::default(),
+            retention: DEFAULT_RETENTION,
+            data_dir,
+            store,
+            archived: 0,
+            uploaded: None,
+            has_reached_s3: false,
+        };
+        let (mut ledger, mut backoff) = (None, FIRST_BACKOFF);
+        loop {
+            let wait = match schedule.round(&mut ledger).await {
+                Ok(wait) => {
+                    condition.send_replace(Condition::Healthy);
+                    backoff = FIRST_BACKOFF;
+                    wait
+                }
+                Err(error) => {
+                    let error = format!("{error:#}");
+                    tracing::warn!(error, retry_in = ?backoff, "failed to back up the cluster");
+                    failures.inc();
+                    let message = format!("the scheduled backup failed: {error}");
+                    condition.send_replace(Condition::Failing(message));
+                    let wait = backoff;
+                    backoff = (wait * 2).min(CHECK_INTERVAL).min(self.snapshot_interval);
+                    wait
+                }
+            };
+            tokio::time::sleep(wait.min(CHECK_INTERVAL)).await;
+        }
+    }
+}
+
+impl Schedule<'_> {
+    /// Does what is due, and returns the time until the next snapshot. The first round opens the ledger.
+    async fn round(&mut self, ledger: &mut Option<Ledger>) -> anyhow::Result<Duration> {
+        if ledger.is_none() {
+            self.target = Target::recorded(self.data_dir)?;
+            self.retention = self.target.retention.map_or(DEFAULT_RETENTION, usize::from);
+        }
+        let dir = self.target.dir(self.data_dir);
+        let status = save::status(self.store.clone()).await?;
+        let member = store_id(status.header.unwrap_or_default().member_id);
+        let cluster = name::cluster_of(self.data_dir)?.unwrap_or_default();
+        let mut own = directory::list(&dir)?;
+        own.retain(|it| {
+            let name = Name::parse(&directory::file_name(&it.path));
+            name.is_some_and(|name| name.is_scheduled_by(&cluster, &member))
+        });
+        let ledger = match ledger {
+            Some(ledger) => ledger,
+            None => ledger.insert(Ledger::open(self.data_dir, &own, status.raft_index)?),
+        };
+        own.retain(|it| ledger.contains(&it.manifest.name()));
+        self.infer_retention(own.iter().map(|it| it.manifest.name()), ledger);
+        // Snapshots from the future, after the clock was set back, must not delay the next one.
+        let mut newest = own
+            .iter()
+            .rposition(|it| it.manifest.created <= Timestamp::now());
+        let current = newest.map(|at| &own[at]);
+        if let Some(current) = current {
+            note_success("local", current.manifest.created);
+        }
+        if self.remaining(current).is_zero()
+            || self.has_other_recipients(current)?
+            || self.archive_needs_snapshot(current).await?
+        {
+            let (store, to) = (self.store.clone(), Destination::Directory(dir));
+            let (keys, hidden) = (self.target.recipients.clone(), Progress::hidden());
+            let saved =
+                save::save(self.data_dir, store, Kind::Scheduled, to, keys, &hidden).await?;
+            tracing::info!(path = %saved.path.display(), "saved a snapshot");
+            note_success("local", saved.manifest.created);
+            ledger.add(saved.manifest.name(), self.retention);
+            newest = Some(own.len());
+            own.push(saved);
+        }
+        // A store disk that is full must not keep the snapshot from the bucket.
+        let recorded = ledger.save();
+        let newest = newest.map(|at| &own[at]);
+        let pruned = newest.map_or(Ok(()), |newest| self.prune(newest, &own, ledger));
+        self.sync_bucket(newest, ledger)
+            .await
+            .and(recorded)
+            .and(pruned)?;
+        Ok(self.remaining(newest))
+    }
+
+    /// Raises a retention that was never recorded, as by releases up to 0.1.2, to the number of snapshots that earlier
+    /// starts left in one storage. Every listing counts, since a disk may be mounted late.
+    fn infer_retention(&mut self, stored: impl Iterator<Item = Name>, ledger: &Ledger) {
+        if self.target.retention.is_none() {
+            let inherited = stored.filter(|name| ledger.is_inherited(name));
+            self.retention = self.retention.max(inherited.count());
+        }
+    }
+
+    /// Uploads the newest snapshot. Until there is one, it only checks that the bucket can be listed.
+    async fn sync_bucket(&mut self, newest: Option<&Local>, ledger: &Ledger) -> anyhow::Result<()> {
+        let name = newest.map(|it| it.manifest.name());
+        if self.has_reached_s3 && self.uploaded == name {
+            return Ok(());
+        }
+        let Some(s3) = self.target.s3()? else {
+            return Ok(());
+        };
+        let stored: Vec<Name> = s3.list().await?.into_iter().map(|it| it.0).collect();
+        self.infer_retention(stored.iter().cloned(), ledger);
+        if let Some(newest) = newest {
+            upload(&s3, newest, stored, ledger, self.retention).await?;
+        }
+        (self.has_reached_s3, self.uploaded) = (true, name);
+        Ok(())
+    }
+
+    /// The time until the next snapshot is due. Without any, the interval counts from the creation of the store.
+    fn remaining(&self, newest: Option<&Local>) -> Duration {
+        let created = || self.data_dir.join("store").metadata().ok()?.modified().ok();
+        let since = newest
+            .map(|it| SystemTime::from(it.manifest.created))
+            .or_else(created);
+        let age = since.and_then(|since| since.elapsed().ok());
+        age.map_or(Duration::ZERO, |age| {
+            self.flags.snapshot_interval.saturating_sub(age)
+        })
+    }
+
+    /// Whether the newest snapshot is from before the recipients were set or changed, and so must not be uploaded.
+    fn has_other_recipients(&self, newest: Option<&Local>) -> anyhow::Result<bool> {
+        let keys = &self.target.recipients;
+        match newest {
+            Some(newest) if !keys.is_empty() => Ok(directory::recipients(&newest.path)? != *keys),
+            _ => Ok(false),
+        }
+    }
+
+    /// Whether the present cannot be rebuilt from the newest snapshot, or only with too much of the archive.
+    async fn archive_needs_snapshot(&mut self, newest: Option<&Local>) -> anyhow::Result<bool> {
+        let (true, Some(newest)) = (self.flags.point_in_time_restore, newest) else {
+            return Ok(self.flags.point_in_time_restore);
+        };
+        let (archive, index) = (Archive::of(self.data_dir), newest.manifest.store.raft_index);
+        if archive.bytes_after(index)? > ARCHIVE_BYTES_PER_SNAPSHOT {
+            return Ok(true);
+        }
+        let (archived, path, manifest) =
+            (self.archived, newest.path.clone(), newest.manifest.clone());
+        let scan = move || match archived < index {
+            true => archive.continues_from_snapshot(&Local { path, manifest }),
+            false => archive.continues_from(archived),
+        };
+        // A damaged file is a gap like any other.
+        let last = tokio::task::spawn_blocking(scan).await?.ok().flatten();
+        self.archived = last.unwrap_or(0);
+        Ok(last.is_none())
+    }
+
+    fn prune(&self, newest: &Local, own: &[Local], ledger: &Ledger) -> anyhow::Result<()> {
+        let names: Vec<Name> = own.iter().map(|it| it.manifest.name()).collect();
+        let is_complete = ledger.are_last_among(self.retention, &names);
+        let expired = newest.manifest.name().expired(names, self.retention);
+        let is_expired = |it: &&Local| expired.contains(&it.manifest.name());
+        let (expired, kept): (Vec<&Local>, Vec<&Local>) = own.iter().partition(is_expired);
+        for Local { path, .. } in expired {
+            fs::remove_file(path)
+                .with_context(|| format!("failed to remove {}", path.display()))?;
+        }
+        // A missing snapshot may be on a disk that is not mounted yet, and needs its part of the archive.
+        if !is_complete {
+            tracing::warn!("failed to find all retained snapshots, so an archive is not pruned");
+            return Ok(());
+        }
+        let oldest = kept
+            .into_iter()
+            .min_by_key(|it| it.manifest.store.raft_index);
+        Archive::of(self.data_dir).prune(oldest.unwrap_or(newest), self.flags.point_in_time_restore)
+    }
+}
+
+/// Uploads a scheduled snapshot unless it is among the bucket's `names`, and only then applies the retention there.
+async fn upload(
+    s3: &S3,
+    snapshot: &Local,
+    mut names: Vec<Name>,
+    ledger: &Ledger,
+    keep: usize,
+) -> anyhow::Result<()> {
+    let name = snapshot.manifest.name();
+    let is_abandoned = |other: &Name| match other.kind {
+        Kind::Scheduled => ledger.contains(other),
+        Kind::Manual => {
+            (&other.cluster, &other.member) == (&name.cluster, &name.member)
+                && Timestamp::now().duration_since(other.created) > ABANDONED_AFTER
+        }
+    };
+    // The credentials may not allow this.
+    if let Err(error) = s3.abort_uploads(is_abandoned).await {
+        tracing::info!(
+            error = format!("{error:#}"),
+            "failed to clean up unfinished uploads"
+        );
+    }
+    if !names.contains(&name) {
+        let (text, hidden) = (name.to_string(), Progress::hidden());
+        s3.upload(&snapshot.path, &text, &hidden).await?;
+    }
+    note_success("s3", name.created);
+    names.retain(|it| ledger.contains(it));
+    for expired in name.expired(names, keep) {
+        s3.delete(&expired.to_string()).await?;
+    }
+    Ok(())
+}
+
+fn note_success(storage: &str, created: Timestamp) {
+    let gauge = LAST_SUCCESS.with_label_values(&[storage]);
+    gauge.set(created.as_duration().as_secs_f64());
+}

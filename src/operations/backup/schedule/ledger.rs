@@ -1,0 +1,99 @@
+//! The names of the scheduled snapshots that a store has taken. Retention deletes no others.
+//!
+//! The IDs in a name do not prove whose snapshot it is: a store that is founded again with the same CA, or restored
+//! twice by `etcdutl`, gets the same ones. The ledger lies inside the store's directory, so it is lost with the store.
+
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use std::{fs, io};
+
+use anyhow::Context;
+
+use crate::operations::backup::directory::Local;
+use crate::operations::backup::name::Name;
+
+const DIRECTORY: &str = "store/member";
+/// One name on each line, the oldest first.
+const FILE: &str = "pintle.scheduled-snapshots";
+/// Names that are kept beyond the retention, for snapshots in a bucket or on a disk that is unavailable for a while.
+const SPARE_NAMES: usize = 1000;
+
+pub(super) struct Ledger {
+    path: PathBuf,
+    names: Vec<Name>,
+    /// How many of the first names are from before this start.
+    inherited: usize,
+    is_saved: bool,
+}
+
+impl Ledger {
+    /// Reads the ledger. A store of an earlier release has none, and adopts those of `candidates` that fit its history:
+    /// taken after its creation, and not beyond its `raft_index`.
+    pub(super) fn open(
+        data_dir: &Path,
+        candidates: &[Local],
+        raft_index: u64,
+    ) -> anyhow::Result<Self> {
+        let directory = data_dir.join(DIRECTORY);
+        let path = directory.join(FILE);
+        let (names, is_saved): (Vec<Name>, _) = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let born = directory.metadata().and_then(|it| it.created()).ok();
+                let own = candidates.iter().map(|it| &it.manifest).filter(|it| {
+                    born.is_some_and(|born| born <= SystemTime::from(it.created))
+                        && it.store.raft_index <= raft_index
+                });
+                (own.map(|it| it.name()).collect(), false)
+            }
+            bytes => {
+                let bytes = bytes.with_context(|| format!("failed to read {}", path.display()))?;
+                let text = String::from_utf8_lossy(&bytes);
+                (text.lines().filter_map(Name::parse).collect(), true)
+            }
+        };
+        Ok(Self {
+            path,
+            inherited: names.len(),
+            names,
+            is_saved,
+        })
+    }
+
+    pub(super) fn contains(&self, name: &Name) -> bool {
+        self.names.contains(name)
+    }
+
+    /// Whether the store took this snapshot before the ledger was opened.
+    pub(super) fn is_inherited(&self, name: &Name) -> bool {
+        self.names[..self.inherited].contains(name)
+    }
+
+    /// Whether the store's last `count` snapshots are all among `found`.
+    pub(super) fn are_last_among(&self, count: usize, found: &[Name]) -> bool {
+        let mut last = self.names.iter().rev().take(count);
+        last.all(|name| found.contains(name))
+    }
+
+    /// Adds a new snapshot, in memory.
+    pub(super) fn add(&mut self, name: Name, retention: usize) {
+        self.names.push(name);
+        let excess = self.names.len().saturating_sub(retention + SPARE_NAMES);
+        self.names.drain(..excess);
+        self.inherited = self.inherited.saturating_sub(excess);
+        self.is_saved = false;
+    }
+
+    /// Writes the ledger if it has changed.
+    pub(super) fn save(&mut self) -> anyhow::Result<()> {
+        if !self.is_saved {
+            let text: String = self.names.iter().map(|name| format!("{name}\n")).collect();
+            osutil::fs::write_private(&self.path, text.as_bytes())
+                .with_context(|| format!("failed to write {}", self.path.display()))?;
+            self.is_saved = true;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,83 @@
+//! Where snapshots are kept: a local directory, and optionally an S3 bucket.
+//!
+//! A server records its flags in the data directory, and `pintle snapshot` takes them as its defaults. The record holds
+//! no credentials.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use anyhow::Context;
+use serde::{Deserialize, Serialize};
+
+use super::s3::{S3, S3Flags};
+use crate::state::data_dir::SNAPSHOT_TARGET;
+
+/// The flags that say where snapshots are kept.
+#[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Target {
+    /// Directory for snapshots [default: `snapshots` in the data directory]
+    #[arg(long)]
+    pub(super) snapshot_dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) s3: S3Flags,
+    /// The age public keys that the server encrypts to.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) recipients: Vec<String>,
+    /// How many scheduled snapshots the server keeps, if it was told.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) retention: Option<u16>,
+}
+
+impl Target {
+    /// The flags of the server's last start.
+    pub(super) fn recorded(data_dir: &Path) -> anyhow::Result<Self> {
+        let path = data_dir.join(SNAPSHOT_TARGET);
+        let failed = || format!("failed to read {}", path.display());
+        match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
+            bytes => serde_json::from_slice(&bytes.with_context(failed)?).with_context(failed),
+        }
+    }
+
+    /// Records a server's flags, with absolute paths.
+    pub(super) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let path = data_dir.join(SNAPSHOT_TARGET);
+        let write = || {
+            let mut own = self.clone();
+            let paths = own.s3.paths().into_iter().chain([&mut own.snapshot_dir]);
+            for path in paths.flatten() {
+                *path = std::path::absolute(&*path)?;
+            }
+            match Self::recorded(data_dir) {
+                Ok(recorded) if recorded == own => Ok(()),
+                _ => osutil::fs::write_private(&path, &serde_json::to_vec(&own)?),
+            }
+        };
+        write().with_context(|| format!("failed to write {}", path.display()))
+    }
+
+    /// Completes a command's flags with those of the server.
+    pub(crate) fn or_recorded(&self, data_dir: &Path) -> anyhow::Result<Self> {
+        let recorded = Self::recorded(data_dir)?;
+        Ok(Self {
+            snapshot_dir: self.snapshot_dir.clone().or(recorded.snapshot_dir),
+            s3: self.s3.clone().or(recorded.s3),
+            recipients: recorded.recipients,
+            retention: recorded.retention,
+        })
+    }
+
+    /// The local directory.
+    pub(crate) fn dir(&self, data_dir: &Path) -> PathBuf {
+        let default = || data_dir.join("snapshots");
+        self.snapshot_dir.clone().unwrap_or_else(default)
+    }
+
+    /// A client of the bucket, if there is one. It reads the credentials, and sends no request.
+    pub(crate) fn s3(&self) -> anyhow::Result<Option<S3>> {
+        self.s3.client()
+    }
+}

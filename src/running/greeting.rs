@@ -1,0 +1,65 @@
+//! What `pintle up` and `pintle join` print for the person at the terminal: the next steps, and what Ctrl-C leaves.
+
+use std::io::Write;
+use std::path::Path;
+
+use crate::host::{container, shell};
+use crate::running::locate;
+use crate::state::admin_kubeconfig;
+
+const KUBECTL_DOWNLOAD: &str = "https://kubernetes.io/docs/tasks/tools/";
+
+/// The text that begins with the line that scripts wait for. `resource` is what kubectl is to list first.
+pub(crate) fn next_steps(url: &str, data_dir: &Path, resource: &str) -> String {
+    let kubeconfig = shell::path(&admin_kubeconfig::path(data_dir));
+    let export = format!("export KUBECONFIG={kubeconfig}");
+    let mut text = format!("Kubernetes is ready at {url}\n\n");
+    text += &match shell::is_under_sudo() {
+        // The user's kubectl cannot read root's file.
+        true => format!(
+            "    {}\n    kubectl get {resource}\n\nIn a root shell, use instead: {export}",
+            command("kubeconfig --merge", data_dir)
+        ),
+        false => format!("    {export}\n    kubectl get {resource}"),
+    };
+    if !shell::has_program("kubectl") {
+        let whose = if shell::is_under_sudo() {
+            "sudo's "
+        } else {
+            ""
+        };
+        text +=
+            &format!("\n\nkubectl is not on {whose}PATH; to install it, see {KUBECTL_DOWNLOAD}");
+    }
+    text
+}
+
+/// Says, after Ctrl-C, that the node's pods outlive the process.
+pub(crate) fn say_that_pods_go_on(data_dir: &Path) {
+    // They end with the namespaces of a container or of a rootless node.
+    if container::init::is_child() || container::is_rootless() {
+        return;
+    }
+    let down = command("down", data_dir);
+    say(&format!(
+        "\nPintle is stopping. Pods keep running, and the next start adopts them; `{down}` stops them."
+    ));
+}
+
+/// A command for this cluster that works in any directory.
+fn command(words: &str, data_dir: &Path) -> String {
+    let pintle = match shell::is_under_sudo() {
+        true => shell::sudo_pintle(),
+        false => "pintle".to_owned(),
+    };
+    let default = Path::new(crate::state::data_dir::DEFAULT).canonicalize();
+    match default.is_ok_and(|it| data_dir.canonicalize().is_ok_and(|own| own == it)) {
+        true => format!("{pintle} {words}"),
+        false => format!("{pintle} {words} --data-dir {}", shell::path(data_dir)),
+    }
+}
+
+/// Prints a line to stdout, ignoring write errors such as a closed pipe.
+pub(crate) fn say(text: &str) {
+    let _ = writeln!(std::io::stdout(), "{text}");
+}

@@ -1,0 +1,127 @@
+//! The parts of the add-ons that run on every node.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use addons::annotations::NodeAnnotations;
+use addons::host_ports::HostPorts;
+use addons::load_balancer::PortHolder;
+use addons::local_volume::{AgentSettings, VolumeAgent};
+use addons::network_policy::{self, Enforcer};
+use async_trait::async_trait;
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
+use kube::Client;
+use kubelet::pods::VolumeUsage;
+use reconcile::{Controller, supervise};
+use tokio_util::sync::CancellationToken;
+
+use super::node_config::NodeConfig;
+use crate::state::settings::service_cidr::ServiceCidr;
+
+/// The client and settings of a node's agents.
+pub(crate) struct Context {
+    /// Reads the objects that the agents act on.
+    pub(crate) client: Client,
+    pub(crate) annotations: NodeAnnotations,
+    /// If not, the enforcer does not start. If so, it still follows what the leader has published.
+    pub(crate) may_enforce_policies: bool,
+    /// The ports of Pintle itself.
+    pub(crate) reserved_ports: Vec<u16>,
+    pub(crate) port_owners: HostPorts,
+}
+
+struct Agents {
+    client: Client,
+    enforcer: Option<Arc<Enforcer>>,
+    volumes: Arc<VolumeAgent>,
+    kubelet_root: PathBuf,
+}
+
+/// Starts the agents, and returns the kubelet's hooks into them. `kubelet` is the node's own client.
+pub(crate) fn start(
+    context: Context,
+    kubelet: Client,
+    node: &NodeConfig,
+    services: ServiceCidr,
+    stop: &CancellationToken,
+) -> Arc<dyn kubelet::Hooks> {
+    let Context {
+        client,
+        annotations,
+        may_enforce_policies,
+        reserved_ports,
+        port_owners,
+    } = context;
+    let kubelet_root = node.data_dir.join("kubelet");
+    let root = kubelet_root.clone();
+    let settings = AgentSettings {
+        trash_retention: node.trash_retention,
+        is_mounted: Arc::new(move |name| kubelet::volume::is_mounted_by_a_pod(&root, name)),
+        disk_usage: kubelet::volume::disk_usage,
+    };
+    let volumes = Arc::new(VolumeAgent::with_settings(
+        node.name.clone(),
+        node.data_dir.join(crate::state::data_dir::VOLUMES),
+        annotations.clone(),
+        settings,
+    ));
+    let ports = PortHolder {
+        address: node.address,
+        reserved_ports,
+        annotations: annotations.clone(),
+    };
+    let ports = ports.with_secondary(port_owners, node.secondary_address);
+    let mut controllers: Vec<Arc<dyn Controller>> = vec![volumes.clone(), Arc::new(ports)];
+    let enforcer = may_enforce_policies.then(|| {
+        Arc::new(Enforcer::new(node.name.clone(), services.dns()).with_kubelet(kubelet.clone()))
+    });
+    match &enforcer {
+        Some(enforcer) => controllers.push(enforcer.clone()),
+        None => {
+            tokio::task::spawn_blocking(|| {
+                if let Err(error) = network_policy::cleanup() {
+                    tracing::warn!(%error, "failed to remove the rules of NetworkPolicies");
+                }
+            });
+        }
+    }
+    tokio::spawn(supervise(controllers, client.clone(), stop.clone()));
+    let name = node.name.clone();
+    let publishing = async move { annotations.publish(kubelet, &name).await };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(publishing));
+    Arc::new(Agents {
+        client,
+        enforcer,
+        volumes,
+        kubelet_root,
+    })
+}
+
+#[async_trait]
+impl kubelet::Hooks for Agents {
+    async fn prepare_network(&self, pod: &Pod, ips: &[String]) -> Result<(), String> {
+        match &self.enforcer {
+            Some(enforcer) => enforcer.protect(&self.client, pod, ips).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn prepare_volume(
+        &self,
+        pod: &Pod,
+        volume: &PersistentVolume,
+    ) -> Result<Option<PathBuf>, String> {
+        let uid = pod.metadata.uid.as_deref().unwrap_or_default();
+        let user = kubelet::volume::pod_folder(&self.kubelet_root, uid);
+        self.volumes.prepare(volume, user).await
+    }
+
+    fn volume_usage(&self, volume: &str) -> Option<VolumeUsage> {
+        let (used, capacity) = self.volumes.usage(volume)?;
+        Some(VolumeUsage { used, capacity })
+    }
+
+    async fn reclaim_disk(&self) -> bool {
+        self.volumes.reclaim(&self.kubelet_root).await
+    }
+}

@@ -1,0 +1,110 @@
+//! The node ID, which names everything that a node keeps outside its data directory: its state in `/run/pintle` and
+//! its cgroups. It is random, and recorded in the data directory at the first start.
+
+#[cfg(test)]
+mod tests;
+
+use std::hash::Hasher as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Component, Path, PathBuf};
+use std::{fmt, fs, io};
+
+use anyhow::Context;
+use siphasher::sip::SipHasher13;
+
+use super::claim::Record;
+use super::container_runtime::ContainerRuntime;
+use crate::state::data_dir::NODE_ID as NAME;
+
+/// Emptied at boot, and short, as the paths of sockets have to be.
+pub(super) const STATE_ROOT: &str = "/run/pintle";
+
+/// A node ID; 16 hexadecimal digits as text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct NodeId(u64);
+
+impl NodeId {
+    /// The ID of the node in `data_dir`, a canonical path. There is none before a node has started there, nor in a
+    /// copy of a directory whose original still holds the ID.
+    pub(crate) fn find(data_dir: &Path) -> anyhow::Result<Option<Self>> {
+        let id = match Self::recorded(data_dir)? {
+            None => ContainerRuntime::find(data_dir)?.map(|_| Self::legacy(data_dir)),
+            recorded => recorded,
+        };
+        Ok(id.filter(|id| Record::read(*id).is_none_or(|claim| claim.is_of(data_dir))))
+    }
+
+    /// As [`NodeId::find`], but makes an ID if there is none, and records it.
+    pub(crate) fn ensure(data_dir: &Path) -> anyhow::Result<Self> {
+        let id = Self::find(data_dir)?.unwrap_or_else(|| Self(rand::random()));
+        if Self::recorded(data_dir)? != Some(id) {
+            let path = data_dir.join(NAME);
+            osutil::fs::write_private(&path, format!("{id}\n").as_bytes())
+                .with_context(|| format!("failed to write {}", path.display()))?;
+        }
+        Ok(id)
+    }
+
+    /// The ID that release 565fbf1, which recorded none, derived from the path: SipHash-1-3 with a zero key over the
+    /// names in it, followed by a checksum of their lengths. The standard library does not promise to keep that hash.
+    pub(crate) fn legacy(data_dir: &Path) -> Self {
+        let (mut hasher, mut lengths) = (SipHasher13::new(), 0_usize);
+        for component in data_dir.components() {
+            if let Component::Normal(name) = component {
+                hasher.write(name.as_bytes());
+                lengths = lengths.wrapping_add(name.len()).rotate_right(2);
+            }
+        }
+        hasher.write(&lengths.to_ne_bytes());
+        Self(hasher.finish())
+    }
+
+    /// The nodes that have started on this machine since it booted and have not been taken down.
+    pub(crate) fn all() -> Vec<Self> {
+        let entries = fs::read_dir(STATE_ROOT).into_iter().flatten().flatten();
+        let ids = entries.filter_map(|entry| Self::parse(entry.file_name().to_str()?));
+        ids.collect()
+    }
+
+    /// The node's directory in `/run`.
+    pub(crate) fn state_dir(self) -> PathBuf {
+        Path::new(STATE_ROOT).join(self.to_string())
+    }
+
+    /// The socket of the embedded runtime.
+    pub(crate) fn socket(self) -> PathBuf {
+        self.state_dir().join("runtime.sock")
+    }
+
+    /// Where changes to the host's firewall are recorded.
+    pub(crate) fn firewall_dir(self) -> PathBuf {
+        self.state_dir().join("firewall")
+    }
+
+    /// The cgroup that contains all pods of the node.
+    pub(crate) fn cgroup_root(self) -> String {
+        format!("/pintle-{self}")
+    }
+
+    /// The ID in the data directory's file.
+    pub(crate) fn recorded(data_dir: &Path) -> anyhow::Result<Option<Self>> {
+        let path = data_dir.join(NAME);
+        let text = match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            text => text.with_context(|| format!("failed to read {}", path.display()))?,
+        };
+        let damaged = || format!("{} does not hold 16 hexadecimal digits", path.display());
+        Self::parse(text.trim()).with_context(damaged).map(Some)
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let id = Self(u64::from_str_radix(text, 16).ok()?);
+        (id.to_string() == text).then_some(id)
+    }
+}
+
+impl fmt::Display for NodeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}

@@ -1,0 +1,277 @@
+//! The node components of `pintle up` and `pintle join`: container runtime, kubelet, kube-proxy and cluster DNS, each
+//! under its own identity.
+//!
+//! ```text
+//! runtime ◀── CRI socket ── kubelet ──▶ API server ◀── proxy, routes, DNS
+//! ```
+//! Containers keep running when the process exits; the next start adopts them.
+
+use std::future::Future;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use addons::annotations::NodeAnnotations;
+use addons::host_ports::HostPorts;
+use anyhow::{Context, anyhow};
+use apiserver::server::Server;
+use kube::Client;
+use proxy::firewall::Firewall;
+use proxy::uplink::Uplink;
+use proxy::{Proxy, Reserved};
+use reconcile::supervise;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::dns::{self, ZONE};
+use super::identity::NodeId;
+use super::node_config::NodeConfig;
+use super::{addon_agents, daemons, node_name, node_network, standard_paths};
+use crate::state::settings::addons::Addon;
+use crate::state::settings::cluster_cidr::ClusterCidr;
+use crate::state::settings::role_args::path_flag;
+use crate::state::settings::service_cidr::ServiceCidr;
+
+/// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
+const CNI_BRIDGE: &str = "cni0";
+
+/// Hard eviction thresholds. The Kubernetes default of 10% free disk is more than many healthy laptops have.
+const DEFAULT_EVICTION_HARD: &str =
+    "memory.available<100Mi,nodefs.available<1Gi,nodefs.inodesFree<1%,pid.available<5%";
+/// How often the start checks whether the embedded runtime listens.
+pub(super) const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+impl NodeConfig {
+    /// The CRI endpoint, in the form that the kubelet takes.
+    pub(crate) fn endpoint(&self) -> String {
+        let own = || format!("unix://{}", self.id.socket().display());
+        self.runtime.clone().unwrap_or_else(own)
+    }
+
+    /// Whether Pintle gives the pods their addresses.
+    pub(crate) fn has_own_bridge(&self) -> bool {
+        self.network.mode == runtime::network::Mode::Bridge
+    }
+
+    /// The kubelet's HTTPS port.
+    pub(crate) fn kubelet_port(&self) -> anyhow::Result<u16> {
+        Ok(self.roles.kubelet(Vec::new())?.settings.port)
+    }
+
+    fn kubelet(
+        &self,
+        tls: &KubeletTlsConfig,
+        services: ServiceCidr,
+    ) -> anyhow::Result<kubelet::Config> {
+        let mut own = vec![
+            format!("--cluster-dns={}", services.dns()),
+            format!("--cluster-domain={ZONE}"),
+            format!("--eviction-hard={DEFAULT_EVICTION_HARD}"),
+            "--seccomp-default=true".to_owned(),
+        ];
+        own.extend(
+            self.manifests
+                .as_deref()
+                .map(|path| path_flag("pod-manifest-path", path)),
+        );
+        let mut config = self.roles.kubelet(own)?;
+        let mut settings = config.settings;
+        settings
+            .certificate
+            .get_or_insert_with(|| (tls.cert_file.clone(), tls.key_file.clone()));
+        settings
+            .client_ca_file
+            .get_or_insert_with(|| tls.client_ca_file.clone());
+        config.settings = kubelet::Settings {
+            node_name: self.name.clone(),
+            node_ips: self.addresses().values().collect(),
+            runtime_endpoint: self.endpoint(),
+            root_dir: self.data_dir.join("kubelet"),
+            pod_logs_dir: self.data_dir.join("logs"),
+            cgroup_root: self.id.cgroup_root(),
+            ..settings
+        };
+        Ok(config.with_external_ips(self.address_flags.external()))
+    }
+}
+
+/// TLS files of the kubelet's HTTPS server.
+#[derive(Clone, Debug)]
+pub(crate) struct KubeletTlsConfig {
+    /// The serving certificate.
+    pub(crate) cert_file: PathBuf,
+    /// The private key of the serving certificate.
+    pub(crate) key_file: PathBuf,
+    /// The CA that verifies client certificates.
+    pub(crate) client_ca_file: PathBuf,
+}
+
+/// The server that runs in a node's process.
+pub(crate) struct OwnServer {
+    pub(crate) server: Arc<Server>,
+    pub(crate) agents: addon_agents::Context,
+}
+
+/// The settings of a node's embedded runtime, with the built-in bridge.
+pub(crate) fn runtime(data_dir: &Path, id: NodeId) -> runtime::Settings {
+    let mut settings =
+        runtime::Settings::new(id.socket(), data_dir.join("runtime"), id.state_dir());
+    let pods = ClusterCidr::read(data_dir).unwrap_or_default();
+    settings.network.cluster_cidr = Some(pods.to_string());
+    settings.network.cni_conf_dir = PathBuf::new();
+    settings
+}
+
+/// The bridge that a node's pods are attached to.
+pub(crate) fn bridge(embedded: bool) -> String {
+    match embedded {
+        true => runtime::network::Settings::new("").bridge,
+        false => CNI_BRIDGE.to_owned(),
+    }
+}
+
+/// The exceptions that a node needs in the host's firewall, with the default cluster CIDR.
+pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
+    Firewall {
+        interface: bridge(embedded),
+        cluster_cidr: ClusterCidr::default().ranges.primary,
+        state_dir: id.firewall_dir(),
+    }
+}
+
+/// Starts the node's components with the kubelet's and kube-proxy's clients. The returned set
+/// yields an error for the runtime or the kubelet when it exits.
+pub(crate) fn start(
+    client: Client,
+    proxy: Client,
+    own: Option<OwnServer>,
+    tls: &KubeletTlsConfig,
+    node_config: &NodeConfig,
+    services: ServiceCidr,
+    stop: &CancellationToken,
+) -> anyhow::Result<JoinSet<anyhow::Error>> {
+    node_name::record(&node_config.data_dir, &node_config.name)?;
+    let pods = node_config.pods;
+    tokio::spawn(pods.report_exhaustion(client.clone(), node_config.name.clone()));
+    // CNI plugins may route pod addresses that are not known here.
+    let restricts_forwarding = node_config.has_own_bridge() && node_config.firewall_rules;
+    for family in pods.ranges.families().values() {
+        // kube-proxy enables forwarding also for a family whose address is still missing.
+        let address = node_config
+            .addresses()
+            .get(family)
+            .unwrap_or(node_config.address);
+        let range = services
+            .0
+            .get(family)
+            .with_context(|| format!("the Service CIDR {services} lacks {family}"))?;
+        let forwarded = pods.ranges.get(family).filter(|_| restricts_forwarding);
+        let uplink = Uplink::prepare(address, range, forwarded, &node_config.id.firewall_dir())
+            .context("failed to record the state of IP forwarding")?;
+        tokio::spawn(uplink.run(stop.clone()));
+    }
+    node_network::start(node_config, proxy.clone(), client.clone(), stop.clone())?;
+    let mut components = JoinSet::new();
+    if node_config.runtime.is_none() {
+        let mut settings = runtime(&node_config.data_dir, node_config.id);
+        settings.images.registries = Some(node_config.registries.clone());
+        settings.network.cni_conf_dir = node_config.network.conf_dir.clone();
+        let serving = runtime::serve_with_network(
+            settings,
+            node_config.handlers.clone(),
+            node_config.network.mode,
+            stop.clone(),
+        );
+        spawn_component(&mut components, "container runtime", serving);
+        if let Some(directory) = node_config.images.clone() {
+            let importing = super::images_dir::follow(directory, node_config.endpoint());
+            tokio::spawn(stop.clone().run_until_cancelled_owned(importing));
+        }
+    }
+    let (mut config, shutdown) = (
+        node_config.kubelet(tls, services)?,
+        node_config.shutdown.subscribe(),
+    );
+    standard_paths::take(node_config, &mut config);
+    if node_config.has_own_bridge() {
+        let reporting = node_network::report_ignored_plugins(node_config.clone(), client.clone());
+        tokio::spawn(stop.clone().run_until_cancelled_owned(reporting));
+    }
+    let (server, context) = own.map(|it| (it.server, it.agents)).unzip();
+    let mut context = context.unwrap_or_else(|| addon_agents::Context {
+        client: proxy.clone(),
+        annotations: NodeAnnotations::default(),
+        may_enforce_policies: true,
+        reserved_ports: Vec::new(),
+        port_owners: HostPorts::recorded(),
+    });
+    if server.is_none() {
+        context
+            .annotations
+            .set(crate::running::rbac::upgrade::ANNOTATION, Some(&1));
+    }
+    context.reserved_ports.push(config.settings.port);
+    let reserved = Reserved::new(
+        context.reserved_ports.clone(),
+        [services.networks(), pods.networks()].concat(),
+    );
+    let (owners, reader, name) = (
+        context.port_owners.clone(),
+        client.clone(),
+        node_config.name.clone(),
+    );
+    let has_gateway = server.is_some();
+    let restoring = async move { owners.restore(reader, &name, has_gateway).await };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(restoring));
+    if !has_gateway {
+        tokio::spawn(daemons::Kind::Gateway.end(node_config.id));
+    }
+    let hooks = addon_agents::start(context, client.clone(), node_config, services, stop);
+    let serving = config.serve(client, stop.clone(), shutdown, hooks);
+    spawn_component(&mut components, "kubelet", serving);
+    // A server has started it before its store.
+    if node_config.firewall_rules && server.is_none() {
+        tokio::spawn(super::firewall::of(node_config).run_for(
+            node_config.pod_networks(),
+            node_config.other_nodes.subscribe(),
+            stop.clone(),
+        ));
+    }
+    let local_dns = dns::start(proxy.clone(), server, node_config, services, stop);
+    node_network::settle_proxy_rules(node_config)
+        .context("failed to remove the rules of Services")?;
+    if node_config.replaced.has(Addon::KubeProxy) {
+        tokio::spawn(local_dns);
+        return Ok(components);
+    }
+    crate::running::metrics::export_proxy();
+    let [health, metrics] = node_config.roles.proxy_addresses();
+    let ports = proxy::run::serve_ports(proxy.clone(), node_config.name.clone(), health, metrics);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(ports));
+    let rules = Proxy {
+        node: node_config.name.clone(),
+        pods: node_config.pod_networks(),
+        ..node_config.roles.proxy()?
+    };
+    let stop = stop.clone();
+    tokio::spawn(async move {
+        // Rules without an adopted DNS server would take it from the pods.
+        let rules = rules.guarded(local_dns.await, reserved);
+        supervise(vec![Arc::new(rules)], proxy, stop).await;
+    });
+    Ok(components)
+}
+
+/// Spawns a component and turns its exit into an error, which the caller ignores during shutdown.
+fn spawn_component<E: std::error::Error + Send + Sync + 'static>(
+    components: &mut JoinSet<anyhow::Error>,
+    name: &'static str,
+    work: impl Future<Output = Result<(), E>> + Send + 'static,
+) {
+    components.spawn(async move {
+        match work.await {
+            Ok(()) => anyhow!("{name} exited"),
+            Err(error) => anyhow::Error::new(error).context(name),
+        }
+    });
+}

@@ -1,0 +1,181 @@
+//! Finds the data directory that a command acts on when neither a flag nor a config file names one.
+//!
+//! `./pintle-data` comes first, then the installed service's (see [`crate::state::config`]), then that of the cluster which runs
+//! on this machine, that is, in this network namespace. Only the caller's own processes count: a data directory can name
+//! programs to run, so root must not adopt one from another user.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Command};
+
+use crate::host::shell;
+use crate::running::local_node::claim;
+use crate::state::config;
+use crate::state::data_dir::DEFAULT;
+use crate::state::data_dir::lock::{self, Lock};
+
+/// The ID of `--data-dir`.
+const FLAG: &str = "data_dir";
+
+/// Why a command has no data directory that it can use.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{}: permission denied, use sudo (`{} ...`)", .0.display(), shell::sudo_pintle())]
+    Denied(PathBuf),
+    #[error(
+        "the cluster on this machine runs as root: permission denied, use sudo (`{} ...`)",
+        shell::sudo_pintle()
+    )]
+    RunsAsRoot,
+    #[error("several clusters run on this machine: pass --data-dir with one of {}", list(.0))]
+    Several(Vec<PathBuf>),
+    #[error(
+        "there is no ./{DEFAULT}, and a cluster is only deleted or replaced by name: for the running one, pass \
+         --data-dir {}",
+        shell::path(.0)
+    )]
+    NotNamed(PathBuf),
+}
+
+/// What a command does with its data directory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    /// It needs the directory of a server or a node.
+    Cluster,
+    /// It needs the directory of a node.
+    Node,
+    /// It also works without the directory.
+    Optional,
+    /// It destroys data, which takes more than being in the wrong directory.
+    Destroys,
+    /// It may create the directory.
+    Creates,
+}
+
+/// Checks that the command may read its data directory. Returns another directory if that is to replace the default.
+pub(crate) fn data_dir(matches: &ArgMatches) -> Result<Option<PathBuf>, Error> {
+    let (mut words, mut leaf) = (Vec::new(), matches);
+    while let Some((word, below)) = leaf.subcommand() {
+        words.push(word);
+        leaf = below;
+    }
+    let (Some(access), Ok(Some(path))) = (access(&words, leaf), leaf.try_get_one::<PathBuf>(FLAG))
+    else {
+        return Ok(None);
+    };
+    if access != Access::Optional && is_denied(path) {
+        return Err(Error::Denied(path.clone()));
+    }
+    let is_named = path != Path::new(DEFAULT)
+        || leaf.value_source(FLAG) != Some(ValueSource::DefaultValue)
+        || !config::files(leaf).is_empty();
+    if is_named || access == Access::Creates || path.symlink_metadata().is_ok() {
+        return Ok(None);
+    }
+    let mut found = match access {
+        Access::Node => Vec::new(),
+        _ => running(),
+    };
+    if found.is_empty() {
+        // This includes a node whose process has stopped, and whose pods keep running.
+        found.extend(claim::holders().into_iter().map(|(_, it)| it.data_dir));
+    }
+    let is_root = rustix::process::geteuid().is_root();
+    match (access, found.as_slice()) {
+        (Access::Optional, [] | [_, _, ..]) => Ok(None),
+        (_, []) if !is_root && claim::running_node().is_some() => Err(Error::RunsAsRoot),
+        (_, []) => Ok(None),
+        // The pods of a `./pintle-data` that has been deleted.
+        (Access::Destroys, [one]) if !one.exists() => Ok(None),
+        (Access::Destroys, [one]) => Err(Error::NotNamed(one.clone())),
+        (_, [one]) => Ok(Some(one.clone())),
+        _ => Err(Error::Several(found)),
+    }
+}
+
+/// Makes `path` the default of every `--data-dir`.
+pub(crate) fn with_default(command: Command, path: &Path) -> Command {
+    let set = |arg: clap::Arg| match arg.get_id() == FLAG {
+        true => arg.default_value(path.as_os_str().to_owned()),
+        false => arg,
+    };
+    command
+        .mut_args(set)
+        .mut_subcommands(|below| with_default(below, path))
+}
+
+/// None for a command that starts a cluster or has no data directory.
+fn access(words: &[&str], flags: &ArgMatches) -> Option<Access> {
+    let has = |id: &str| flags.try_get_raw(id).is_ok_and(|it| it.is_some());
+    Some(match words {
+        ["image", ..] if has("container_runtime_endpoint") || has("output") => return None,
+        ["down"] if flags.get_flag("purge") => Access::Destroys,
+        ["server", "reset" | "recover"] => Access::Destroys,
+        ["snapshot", "restore"] | ["import"] => Access::Creates,
+        ["snapshot", "list"] if has("s3_bucket") || has("snapshot_dir") => Access::Optional,
+        ["doctor"] => Access::Optional,
+        ["image" | "volume", ..] => Access::Node,
+        [
+            "down" | "keys" | "kubeconfig" | "server" | "snapshot" | "status" | "token",
+            ..,
+        ] => Access::Cluster,
+        _ => return None,
+    })
+}
+
+/// Whether the directory or its files are closed to this process.
+fn is_denied(data_dir: &Path) -> bool {
+    ["pki/ca.crt", crate::state::data_dir::NODE_ID]
+        .iter()
+        .any(|name| {
+            File::open(data_dir.join(name))
+                .is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
+        })
+}
+
+/// The data directories that this user's processes in this network namespace have locked.
+fn running() -> Vec<PathBuf> {
+    // For example `1: FLOCK  ADVISORY  WRITE 4242 fe:00:1234 0 EOF`.
+    let locks = fs::read_to_string("/proc/locks").unwrap_or_default();
+    let pids =
+        locks.lines().filter_map(
+            |line| match line.split_whitespace().collect::<Vec<_>>()[..] {
+                [_, "FLOCK", _, "WRITE", pid, ..] => pid.parse().ok(),
+                _ => None,
+            },
+        );
+    let pids: BTreeSet<u32> = pids.collect();
+    let own = pids.into_iter().filter(|pid| is_own(*pid));
+    own.filter_map(locked_by).collect()
+}
+
+/// Whether a process has this one's user and network namespace.
+fn is_own(pid: u32) -> bool {
+    let identity = |process: &str| {
+        let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+        let uids = status.lines().find(|line| line.starts_with("Uid:"))?;
+        let network = fs::metadata(format!("/proc/{process}/ns/net")).ok()?;
+        Some((uids.to_owned(), network.ino()))
+    };
+    identity(&pid.to_string()).is_some_and(|theirs| Some(theirs) == identity("self"))
+}
+
+fn locked_by(pid: u32) -> Option<PathBuf> {
+    let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
+    let files = descriptors.filter_map(|entry| fs::read_link(entry.path()).ok());
+    let locks = files.filter(|file| file.ends_with(lock::NAME));
+    // In another mount namespace, the path may mean another directory.
+    locks
+        .filter_map(|file| file.parent().map(Path::to_owned))
+        .find(|dir| dir.join("pki").is_dir() && Lock::holder(dir) == Some(pid))
+}
+
+fn list(paths: &[PathBuf]) -> String {
+    let words: Vec<String> = paths.iter().map(|path| shell::path(path)).collect();
+    words.join(", ")
+}

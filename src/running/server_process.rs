@@ -1,0 +1,208 @@
+//! Runs a server, for `pintle up` and for `pintle join` with a server token.
+//!
+//! ```text
+//! certificates ─▶ store (called in-process, no socket) ─▶ API server ─▶ controllers, scheduler,
+//!                                                                       admin.kubeconfig, this machine as a node
+//! ```
+
+mod api_flags;
+mod certificates;
+mod components;
+mod contested;
+mod growth;
+mod monitor;
+mod refusal;
+mod renewal;
+mod runtimes;
+mod safe_mode;
+mod serve;
+pub(crate) mod store;
+pub(crate) mod store_url;
+mod usage;
+
+use std::time::Duration;
+
+use futures::{FutureExt as _, future};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::running::local_node::address::{self, Exit};
+use crate::running::local_node::node_config::NodeConfig;
+use crate::running::local_node::{claim, firewall};
+use crate::running::node_bootstrap::shared_settings;
+use crate::running::up_flags::UpFlags;
+use crate::running::{greeting, metrics};
+use crate::state::data_dir;
+use crate::state::data_dir::lifecycle::Lifecycle;
+use crate::state::data_dir::lock::Lock;
+use crate::state::settings::network::NetworkSettings;
+use crate::state::settings::{addons, encryption, role_args};
+use runtimes::Runtimes;
+use safe_mode::CrashCount;
+
+/// How long node components get at shutdown to send their last updates to the API server.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl UpFlags {
+    /// Runs the server until SIGTERM or SIGINT.
+    pub(crate) fn start(&self) -> anyhow::Result<()> {
+        allocator::start_background_thread();
+        self.log.init();
+        let warnings = self.check_flags()?;
+        data_dir::replacement::recover(&self.data_dir)?;
+        Lifecycle::read(&self.data_dir)?.check_up()?;
+        match claim::running_node().filter(|_| !self.server.no_node) {
+            None => crate::running::preflight::run(self, true)?,
+            // The lock or the claim reports it, and its ports would only be further symptoms.
+            Some(_) if data_dir::exists(&self.data_dir) => {}
+            Some(another_node) => anyhow::bail!(another_node),
+        }
+        let network = self.network()?;
+        let previous = NetworkSettings::read(&self.data_dir)?;
+        let has_run = !data_dir::is_new_cluster(&self.data_dir);
+        self.check_network(network, has_run.then_some(previous))?;
+        let new = refusal::NewDirectories::of(&self.data_dir);
+        data_dir::create(&self.data_dir)?;
+        let _lock = Lock::take(&self.data_dir)?;
+        self.start_locked(network, &warnings).inspect_err(|_| {
+            if let Err(error) = new.remove() {
+                tracing::warn!("failed to remove {}: {error:#}", self.data_dir.display());
+            }
+        })
+    }
+
+    fn start_locked(&self, network: NetworkSettings, warnings: &[String]) -> anyhow::Result<()> {
+        // Another command may have changed the directory before the lock was taken.
+        data_dir::replacement::resume(&self.data_dir)?;
+        let lifecycle = Lifecycle::read(&self.data_dir)?;
+        lifecycle.check_up()?;
+        lifecycle.begin_cluster()?;
+        data_dir::rotation::apply(&self.data_dir)?;
+        self.server.network.settle(&self.data_dir, network)?;
+        self.server.addons.replaced().record(&self.data_dir)?;
+        let node_config = match self.server.no_node {
+            true => None,
+            false => Some(self.node.resolve(&self.data_dir)?),
+        };
+        addons::settle(&self.data_dir)?;
+        encryption::settle(&self.data_dir)?;
+        self.server
+            .snapshots
+            .record(&self.data_dir, self.server.safe_mode)?;
+        metrics::export_certificates(&self.data_dir);
+        let runtimes = Runtimes::start()?;
+        self.node.warn_unused(self.server.no_node);
+        role_args::log(warnings);
+        let crashes = CrashCount::begin(&self.data_dir, self.server.safe_mode);
+        let counting = runtimes.api.spawn(crashes.end_when_stable());
+        let exit = runtimes.api.block_on(async {
+            let exit = self.run_until_signal(node_config, &runtimes).await;
+            counting.abort();
+            let _ = counting.await;
+            exit
+        });
+        exit?.finish()
+    }
+
+    async fn run_until_signal(
+        &self,
+        node_config: Option<NodeConfig>,
+        runtimes: &Runtimes,
+    ) -> anyhow::Result<Exit> {
+        let mut terminate = signal(SignalKind::terminate())?;
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let node_config = node_config.as_ref();
+        let terminated = crate::running::systemd::shutdown::terminated(node_config)?;
+        tokio::pin!(terminated);
+        let _claim = match node_config {
+            Some(node_config) => Some(claim::take(node_config).await?),
+            None => None,
+        };
+        let moved = address::changed(node_config);
+        tokio::pin!(moved);
+        let peer = self.refresh_membership()?;
+        let peer = peer.as_ref();
+        let _firewall = {
+            let _entered = runtimes.node.enter();
+            firewall::start(node_config, peer)
+        };
+        let pki = self.certificates(node_config)?;
+        if let Some(peer) = peer.filter(|peer| peer.is_contested) {
+            let interrupted = async {
+                tokio::select! {
+                    () = &mut moved => Exit::Restart,
+                    () = &mut terminated => Exit::Stop,
+                    _ = interrupt.recv() => Exit::Stop,
+                }
+            };
+            return self.take_over_address(peer, interrupted).await;
+        }
+        let (stop, stopped) = watch::channel(false);
+        let (ready, api_ready) = oneshot::channel();
+        let handles = serve::Handles::default();
+        let serving = self.serve(&pki, node_config, peer, stopped, ready, &handles);
+        tokio::pin!(serving);
+        let starting =
+            self.start_components(&pki, node_config, peer, api_ready, runtimes, &handles);
+        tokio::pin!(starting);
+        let mut running: Option<CancellationToken> = None;
+        let mut components = JoinSet::new();
+        let mut growing = future::pending().boxed_local();
+        let mut rotating = future::pending().boxed_local();
+        let mut following = future::pending().boxed_local();
+        let mut renewing = tokio::time::interval(self.renewal_interval());
+        let ended = loop {
+            tokio::select! {
+                ended = &mut serving => return ended.map(|()| Exit::Stop),
+                () = &mut moved => break Ok(Exit::Restart),
+                started = &mut starting, if running.is_none() => {
+                    let started = started?;
+                    if !self.server.safe_mode {
+                        let urls = Some(self.own_urls(node_config, peer));
+                        following = shared_settings::until_restart(started.admin.clone(), &self.data_dir, urls).boxed_local();
+                    }
+                    growing = self.admit_servers(started.admin, peer).boxed_local();
+                    if let Some(store) = handles.store.get().filter(|_| !self.server.safe_mode) {
+                        let node = node_config.map(|it| it.name.as_str());
+                        rotating = crate::operations::key_rotation::follow::until_restart(store.clone(), &self.data_dir, node).boxed_local();
+                    }
+                    (running, components) = (Some(started.stop), started.components);
+                }
+                () = &mut growing => break Ok(Exit::Restart),
+                () = &mut rotating => break Ok(Exit::Restart),
+                () = &mut following => break Ok(Exit::Restart),
+                Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
+                // Servers read their certificates again when they change.
+                _ = renewing.tick() => self.renew_certificates(node_config),
+                () = &mut terminated => break Ok(Exit::Stop),
+                _ = interrupt.recv() => {
+                    if node_config.is_some() {
+                        greeting::say_that_pods_go_on(&self.data_dir);
+                    }
+                    break Ok(Exit::Stop);
+                }
+            }
+        };
+        drop((rotating, following));
+        // The other components stop first, so that they can still write to the API server.
+        if let Some(running) = running {
+            running.cancel();
+            let all_ended = async { while components.join_next().await.is_some() {} };
+            tokio::select! {
+                served = &mut serving => return served.and(ended),
+                _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, all_ended) => {}
+            }
+        }
+        let _ = stop.send(true);
+        serving.await?;
+        // A signal that arrives during the shutdown cancels a restart.
+        tokio::select! {
+            biased;
+            _ = terminate.recv() => ended.and(Ok(Exit::Stop)),
+            _ = interrupt.recv() => ended.and(Ok(Exit::Stop)),
+            () = std::future::ready(()) => ended,
+        }
+    }
+}

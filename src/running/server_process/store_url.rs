@@ -1,0 +1,101 @@
+//! The handshake by which a joining server learns where the store listens: it creates an empty ConfigMap, and a server
+//! writes its store's URL and its [shared flags](crate::running::up_flags::shared_flags) into it.
+//!
+//! A cluster's only server keeps its store on loopback, and opens its ports when it sees the first request.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{Api, Client};
+use reconcile::informer::wait_for;
+use reconcile::{Error, FailureLog, call};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::running::up_flags::shared_flags::SharedFlags;
+
+const COLLECTION: &str = "/api/v1/namespaces/kube-system/configmaps";
+const NAME: &str = "pintle-store-url";
+/// Long enough for a server with much data to restart.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// What a running server returns.
+pub(crate) struct Response {
+    pub(crate) url: String,
+    /// Empty from release a2a9516.
+    pub(crate) flags: SharedFlags,
+}
+
+/// Requests the URL of a store member, and waits for it.
+pub(crate) async fn request(client: &Client) -> anyhow::Result<Response> {
+    let deadline = Instant::now() + TIMEOUT;
+    // An interrupted join may have left an outdated response. Another join may be restarting the server.
+    while let Err(error) = call::delete(client, &path(), &json!({})).await
+        && !error.is_not_found()
+    {
+        if matches!(error.code(), Some(..500)) || Instant::now() >= deadline {
+            return Err(error).context("failed to reach the API server");
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    let response = loop {
+        // The server restarts meanwhile, so errors are expected.
+        let polled = poll(client).await;
+        match polled {
+            Ok(Some(response)) => break Ok(response),
+            _ if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
+            Ok(None) => break Err(anyhow::anyhow!("no response; see the server's log")),
+            Err(error) => break Err(error.into()),
+        }
+    };
+    withdraw(client).await;
+    response.context("failed to get the store's address from the server")
+}
+
+/// Completes when a request is waiting for its response.
+pub(crate) async fn requested(client: &Client) {
+    let maps: Api<ConfigMap> = Api::namespaced(client.clone(), "kube-system");
+    wait_for(maps, NAME, |map| map?.data.is_none().then_some(())).await;
+}
+
+/// Responds to every request with `url` and `flags`. Never returns.
+pub(crate) async fn respond(client: &Client, url: &str, flags: &SharedFlags) {
+    let flags = json!(flags).to_string();
+    let failures = FailureLog::default();
+    loop {
+        requested(client).await;
+        let edited = call::edit(client, &path(), |map| {
+            let is_open = map["data"]["url"].is_null();
+            map["data"] = json!({"url": url, "flags": flags});
+            Ok(is_open)
+        })
+        .await;
+        if let Some(error) = edited.err().filter(|error| !error.is_not_found()) {
+            failures.warn("respond to a joining server in ConfigMap", NAME, &error);
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// Deletes the request. If that fails, the next join does it.
+async fn withdraw(client: &Client) {
+    let _ = call::delete(client, &path(), &json!({})).await;
+}
+
+async fn poll(client: &Client) -> Result<Option<Response>, Error> {
+    let Some(map) = call::find(client, COLLECTION, NAME).await? else {
+        let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": NAME}});
+        return call::create(client, COLLECTION, &map).await.map(|_| None);
+    };
+    Ok(map["data"]["url"].as_str().map(|url| Response {
+        url: url.to_owned(),
+        flags: serde_json::from_str(call::text(&map, "/data/flags")).unwrap_or_default(),
+    }))
+}
+
+fn path() -> String {
+    format!("{COLLECTION}/{NAME}")
+}

@@ -1,0 +1,126 @@
+//! The built-in add-ons: which are enabled, and where their parts run.
+
+pub(crate) mod replaced;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use clap::ValueEnum;
+
+/// Marks a cluster whose add-ons are enabled by default. Those of release 565fbf1 and imported ones lack it.
+const MARKER: &str = "pki/addons";
+/// A line of the marker. Clusters of release a2a9516 lack it, and their StorageClasses keep giving sparse images.
+const DIRECTORY_VOLUMES: &str = "local volumes are directories by default";
+
+/// A feature that a third-party program can replace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(crate) enum Addon {
+    Dns,
+    GatewayApi,
+    Ingress,
+    KubeProxy,
+    LoadBalancer,
+    LocalStorage,
+    NetworkPolicy,
+    PodNetwork,
+}
+
+impl Addon {
+    /// Whether a cluster does not work without it or a replacement. These are on by default in every cluster.
+    pub(crate) fn is_essential(self) -> bool {
+        matches!(self, Self::Dns | Self::KubeProxy | Self::PodNetwork)
+    }
+
+    pub(crate) fn name(self) -> String {
+        let value = self.to_possible_value();
+        value.map(|it| it.get_name().to_owned()).unwrap_or_default()
+    }
+}
+
+/// The flags that configure the add-ons.
+#[derive(clap::Args)]
+pub(crate) struct AddonFlags {
+    /// Built-in add-ons to turn off; comma-separated or repeated, and the same on all servers
+    #[arg(long, value_name = "ADDON", value_delimiter = ',')]
+    disable: Vec<Addon>,
+    /// Built-in add-ons to turn on in a cluster that was imported, or created by a release without them
+    #[arg(long, value_name = "ADDON", value_delimiter = ',')]
+    enable: Vec<Addon>,
+    /// Directory of manifests to apply at start and when they change [default: manifests in the data directory, if it exists]
+    #[arg(long, value_name = "DIR")]
+    manifests_dir: Option<PathBuf>,
+}
+
+/// The add-ons that a server runs.
+#[derive(Clone)]
+pub(crate) struct Enabled {
+    addons: BTreeSet<Addon>,
+    /// Whether the built-in classes may be the default ones. Otherwise objects without a class would change meaning.
+    pub(crate) has_defaults: bool,
+    /// Whether a local StorageClass without a `type` gives directories.
+    pub(crate) has_directory_volumes: bool,
+}
+
+impl Enabled {
+    pub(crate) fn has(&self, addon: Addon) -> bool {
+        self.addons.contains(&addon)
+    }
+}
+
+impl AddonFlags {
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        if let Some(addon) = self.enable.iter().find(|it| self.disable.contains(it)) {
+            bail!("{} is in both --enable and --disable", addon.name());
+        }
+        check_directory("--manifests-dir", self.manifests_dir.as_deref())
+    }
+
+    pub(crate) fn enabled(&self, data_dir: &Path) -> Enabled {
+        let has_defaults = data_dir.join(MARKER).exists();
+        let marker = std::fs::read_to_string(data_dir.join(MARKER)).unwrap_or_default();
+        let mut addons: BTreeSet<Addon> = Addon::value_variants().iter().copied().collect();
+        addons.retain(|it| {
+            (has_defaults || it.is_essential() || self.enable.contains(it))
+                && !self.disable.contains(it)
+        });
+        Enabled {
+            addons,
+            has_defaults,
+            has_directory_volumes: marker.lines().any(|line| line == DIRECTORY_VOLUMES),
+        }
+    }
+
+    pub(crate) fn replaced(&self) -> replaced::Replaced {
+        self.disable.iter().copied().collect()
+    }
+
+    pub(crate) fn manifests(&self, data_dir: &Path) -> Option<PathBuf> {
+        directory(self.manifests_dir.as_deref(), data_dir.join("manifests"))
+    }
+}
+
+/// The directory of a flag, or the default one if the user has created it.
+pub(crate) fn directory(flag: Option<&Path>, default: PathBuf) -> Option<PathBuf> {
+    flag.map(Path::to_owned)
+        .or(default.is_dir().then_some(default))
+}
+
+pub(crate) fn check_directory(flag: &str, path: Option<&Path>) -> anyhow::Result<()> {
+    match path.filter(|it| !it.is_dir()) {
+        Some(path) => bail!("{flag} {} is not a directory", path.display()),
+        None => Ok(()),
+    }
+}
+
+/// Enables the add-ons by default if the cluster is new.
+pub(crate) fn settle(data_dir: &Path) -> anyhow::Result<()> {
+    if !crate::state::data_dir::is_new_cluster(data_dir) {
+        return Ok(());
+    }
+    let path = data_dir.join(MARKER);
+    let text = format!("enabled by default\n{DIRECTORY_VOLUMES}\n");
+    osutil::fs::create_private_dir(osutil::fs::parent(&path))
+        .and_then(|()| osutil::fs::write_private(&path, text.as_bytes()))
+        .with_context(|| format!("failed to write {}", path.display()))
+}
