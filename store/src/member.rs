@@ -16,6 +16,7 @@ mod local;
 mod metrics_port;
 mod open;
 mod probe;
+mod removal;
 mod repair;
 mod replay;
 mod run;

@@ -10,7 +10,6 @@ use futures::future::BoxFuture;
 use proto::etcdserverpb as pb;
 use proto::peer::{LeaseRenewResponse, MembersResponse};
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
@@ -32,8 +31,8 @@ pub(super) struct Local {
     pub(super) member: Arc<Member>,
     /// Receives Raft snapshots.
     pub(super) inbox: Inbox,
-    /// Notified when a peer reports that this member was removed.
-    pub(super) removed: Arc<Notify>,
+    /// The peers that report that this member was removed.
+    pub(super) removed: super::removal::Reports,
     /// Whether peers' HashKV requests are served. Before its own check, a corrupt member could keep healthy ones from
     /// starting.
     pub(super) is_hashing: Arc<AtomicBool>,
@@ -71,7 +70,11 @@ impl peer::Local for Local {
     }
 
     fn removed(&self) {
-        self.removed.notify_one();
+        self.removed_by(0);
+    }
+
+    fn removed_by(&self, peer: u64) {
+        self.removed.send_modify(|peers| _ = peers.insert(peer));
     }
 
     fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), String> {

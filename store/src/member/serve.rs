@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rustix::mm::MlockAllFlags;
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 use super::clients::{self, Listeners};
 use super::local::Local;
@@ -140,7 +140,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     let mut running =
         run::start_with(&config, opened, link, metrics, peers.clone(), peers.clone())?;
     metrics_port.started(running.member.clone());
-    let removed = Arc::new(Notify::new());
+    let removed = super::removal::Reports::default();
     // As in etcd a member that is new to its cluster has nothing that could differ.
     let is_checking = config.gates.enabled("InitialCorruptCheck") && data.is_initialized();
     let is_hashing = Arc::new(AtomicBool::new(!is_checking));
@@ -354,13 +354,13 @@ async fn end(
     peers: Arc<Peers>,
     mut stop: watch::Receiver<bool>,
     failed: oneshot::Receiver<()>,
-    removed: Arc<Notify>,
+    removed: super::removal::Reports,
 ) -> End {
     let (own, mut members) = (member.identity.member_id, member.members.clone());
     let is_removed = async {
         tokio::select! {
             Ok(_) = members.wait_for(|members| members.is_removed(own)) => {}
-            () = removed.notified() => {}
+            () = super::removal::confirmed(&member, &removed) => {}
         }
     };
     tokio::select! {

@@ -49,6 +49,12 @@ pub trait Local: Send + Sync + 'static {
     /// Called once per peer that reports this member as removed.
     fn removed(&self);
 
+    /// As [`Local::removed`], with the ID of the peer.
+    #[doc(hidden)]
+    fn removed_by(&self, _peer: u64) {
+        self.removed();
+    }
+
     /// Sends a Raft snapshot, with its `MsgSnapshot`, to a peer. Runs on a dedicated thread until the transfer ends.
     ///
     /// # Errors

@@ -306,7 +306,7 @@ impl StreamWriter {
             if rejection == Rejection::Removed
                 && let Some(local) = self.shared.local()
             {
-                local.removed();
+                local.removed_by(self.link.id);
             }
         }
         Disconnect::Rejected(rejection)
