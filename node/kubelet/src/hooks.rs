@@ -1,11 +1,13 @@
 //! Extension points for a program that embeds the kubelet.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Instant;
 
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 
-use crate::pods::VolumeUsage;
+use crate::pods::{Pods, VolumeUsage};
 
 /// Steps in a pod's start. An error becomes an Event of the pod, and the step is retried.
 #[async_trait]
@@ -24,9 +26,32 @@ pub trait Hooks: Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Whether the pod with this UID has been paused at any time `since`. A probe that failed then does not count.
+    #[doc(hidden)]
+    fn was_paused(&self, _uid: &str, _since: Instant) -> bool {
+        false
+    }
+
+    /// Whether an authorized POST to this path is upgraded and passed to [`Hooks::serve`].
+    #[doc(hidden)]
+    fn serves(&self, _path: &str) -> bool {
+        false
+    }
+
+    /// Takes over an upgraded connection.
+    #[doc(hidden)]
+    async fn serve(&self, _connection: hyper::upgrade::Upgraded, _pods: Arc<dyn Pods>) {}
+
     /// The usage of the `local` PersistentVolume of this name, if that of its file system would be misleading.
     fn volume_usage(&self, _volume: &str) -> Option<VolumeUsage> {
         None
+    }
+
+    /// The `local` PersistentVolumes that hold more than their size, on a disk that is short of space. Runs at each check
+    /// for node pressure. Their pods are evicted before [`reclaim_disk`](Self::reclaim_disk) runs.
+    #[doc(hidden)]
+    async fn oversized_volumes(&self, _has_disk_pressure: bool) -> Vec<OversizedVolume> {
+        Vec::new()
     }
 
     /// Runs under disk pressure, before a pod is evicted. Frees some space on the file system of the kubelet's
@@ -36,7 +61,25 @@ pub trait Hooks: Send + Sync + 'static {
     }
 }
 
+/// A `local` PersistentVolume that holds more than its size.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct OversizedVolume {
+    /// The name of the PersistentVolume.
+    pub name: String,
+    /// Its usage and size.
+    pub usage: VolumeUsage,
+    /// Whether its pods are to be evicted even if no threshold is met, since it may have a disk of its own.
+    pub is_disk_nearly_full: bool,
+}
+
 /// The hooks of a kubelet that runs alone.
 pub(crate) struct NoHooks;
 
 impl Hooks for NoHooks {}
+
+impl std::fmt::Debug for dyn Hooks {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Hooks")
+    }
+}

@@ -23,6 +23,7 @@ use crate::budget::{Budget, Exceeded};
 use crate::cri::Cri;
 use crate::events::Recorder;
 use crate::expand::expand;
+use crate::hooks::{Hooks, NoHooks};
 use crate::observed::{RuntimeContainer, RuntimePodStatus, time};
 use crate::pod::{Kind, Member, PodExt};
 use crate::worker_state::ProbeResults;
@@ -62,6 +63,7 @@ pub(crate) struct Probes {
     tasks: HashMap<String, AbortHandle>,
     /// Notified when a probe result changes.
     wake: Arc<Notify>,
+    hooks: Arc<dyn Hooks>,
 }
 
 impl Drop for Probes {
@@ -82,7 +84,15 @@ impl Probes {
             series: Arc::default(),
             tasks: HashMap::new(),
             wake,
+            hooks: Arc::new(NoHooks),
         }
+    }
+
+    /// Ignores the failures of a pod that these hooks have paused.
+    #[must_use]
+    pub(crate) fn with_hooks(mut self, hooks: Arc<dyn Hooks>) -> Self {
+        self.hooks = hooks;
+        self
     }
 
     /// The current probe results.
@@ -137,6 +147,7 @@ impl Probes {
                 verdicts: self.verdicts.clone(),
                 terminating: self.terminating.clone(),
                 wake: self.wake.clone(),
+                hooks: self.hooks.clone(),
                 series: self.series.clone(),
                 pod: pod.clone(),
                 name: found.name().to_owned(),
@@ -180,6 +191,7 @@ struct ContainerProber {
     verdicts: watch::Sender<Results>,
     terminating: CancellationToken,
     wake: Arc<Notify>,
+    hooks: Arc<dyn Hooks>,
     series: Arc<metrics::Series>,
     pod: Arc<Pod>,
     name: String,
@@ -243,6 +255,9 @@ impl ContainerProber {
             let started = std::time::Instant::now();
             let outcome = self.run_probe(member, probe, probe_kind).await;
             let has_passed = outcome.as_ref().ok().map(|it| it.good);
+            if has_passed != Some(true) && self.hooks.was_paused(self.pod.uid(), started) {
+                continue;
+            }
             self.series
                 .record(&self.pod, &self.name, probe_kind, has_passed, started);
             let outcome = match outcome {

@@ -17,6 +17,7 @@ mod accept;
 mod auth;
 mod container;
 mod exec;
+mod extension;
 mod files;
 mod forward;
 mod idle;
@@ -43,6 +44,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
 use crate::credentials::serving::Issued;
+use crate::hooks::Hooks;
 use crate::metrics::HEALTH;
 use crate::pods::Pods;
 use reply::{Reply, Response};
@@ -79,6 +81,8 @@ pub(crate) struct Options {
     pub(crate) stream_idle_timeout: Option<Duration>,
     /// The settings that locate the pods' cgroups, if they have any.
     pub(crate) cgroups: Option<crate::settings::Settings>,
+    /// They may serve further paths.
+    pub(crate) hooks: Option<Arc<dyn Hooks>>,
 }
 
 /// The state shared by request handlers.
@@ -95,6 +99,7 @@ struct Server {
     stats: stats::StatsState,
     stream_idle_timeout: Option<Duration>,
     cgroups: Option<crate::settings::Settings>,
+    hooks: Option<Arc<dyn Hooks>>,
 }
 
 /// Serves until `stop`. `runtime` is the CRI channel, and `client` calls the API server as this node.
@@ -147,6 +152,7 @@ pub(crate) async fn serve_with(
         stats: stats::StatsState::default(),
         stream_idle_timeout: options.stream_idle_timeout,
         cgroups: options.cgroups,
+        hooks: options.hooks,
     });
     if let Some(health) = settings.health {
         tokio::spawn(accept::health(health, stop.clone()));
@@ -171,6 +177,9 @@ impl Server {
             return rejection.into();
         }
         let path = parts.uri.path().to_owned();
+        if let Some(hooks) = self.hooks.as_ref().filter(|it| it.serves(&path)) {
+            return extension::upgrade(self, hooks, &mut parts).unwrap_or_else(Into::into);
+        }
         let result = match Route::of(&parts.method, &path) {
             Err(rejection) => Err(rejection),
             Ok(Route::Healthz) => Ok(reply::text(ping())),

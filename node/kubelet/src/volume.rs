@@ -34,6 +34,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Volume};
 pub use local::is_mounted_by_a_pod;
+#[doc(hidden)]
+pub use local::pods_with_mount;
 #[cfg(test)]
 pub(crate) use mount::tests::in_mount_namespace;
 

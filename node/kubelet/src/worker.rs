@@ -125,7 +125,8 @@ impl Worker {
     ) -> Self {
         Self {
             state: PodWorkerState::new(shared.settings.longest_back_off),
-            probes: Probes::new(shared.cri.clone(), shared.events.clone(), wake.clone()),
+            probes: Probes::new(shared.cri.clone(), shared.events.clone(), wake.clone())
+                .with_hooks(shared.hooks.clone()),
             shared,
             desired,
             wake,

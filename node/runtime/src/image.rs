@@ -8,6 +8,8 @@
 //! An image exists once the image table lists it, which happens only after all of it is verified and on disk.
 
 mod archive;
+#[doc(hidden)]
+pub mod backup;
 mod digest;
 mod error;
 mod import;

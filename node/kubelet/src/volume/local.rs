@@ -36,6 +36,25 @@ pub fn is_mounted_by_a_pod(root: &Path, volume: &str) -> bool {
     mounts(root, volume).next().is_some()
 }
 
+/// The UIDs of the pods that have mounted it.
+#[doc(hidden)]
+#[must_use]
+pub fn pods_with_mount(root: &Path, volume: &str) -> Vec<String> {
+    let pods = root.join("pods");
+    let uid = |target: PathBuf| {
+        Some(
+            target
+                .strip_prefix(&pods)
+                .ok()?
+                .iter()
+                .next()?
+                .to_str()?
+                .to_owned(),
+        )
+    };
+    mounts(root, volume).filter_map(uid).collect()
+}
+
 pub(super) struct LocalVolume<'a> {
     pub(super) path: &'a Path,
     /// Empty means ext4 for a blank device, and whatever it has for another.

@@ -154,6 +154,34 @@ impl StagedLayer {
 }
 
 impl StagedLayer {
+    /// Takes over the directory of an unpacked layer on the same file system.
+    pub(crate) fn adopt(
+        self,
+        source: &Path,
+        digest: &Digest,
+        record: LayerRecord,
+    ) -> Result<Layer, Error> {
+        for name in ["fs", "implied"] {
+            let path = source.join(name);
+            let is_link = source.is_symlink() || path.is_symlink();
+            let moved = if is_link {
+                Err(io::ErrorKind::InvalidData.into())
+            } else {
+                fs::rename(&path, self.directory.join(name))
+            };
+            moved.map_err(Error::io("move", &path))?;
+        }
+        Ok(Layer {
+            digest: digest.clone(),
+            record: LayerRecord {
+                number: self.number,
+                ..record
+            },
+            directory: self.directory,
+            _lock: self.lock,
+        })
+    }
+
     /// Copies a layer, adapting its implied directories to the lower layers, lowest first.
     pub(crate) fn fit(
         self,
@@ -202,7 +230,8 @@ pub(crate) fn clean(root: &Path, keep: impl Fn(u64) -> bool) -> io::Result<()> {
     Ok(())
 }
 
-fn numbers(root: &Path) -> io::Result<Vec<u64>> {
+/// The numbers of all layer directories.
+pub(crate) fn numbers(root: &Path) -> io::Result<Vec<u64>> {
     let mut numbers = Vec::new();
     for entry in fs::read_dir(root)? {
         let name = entry?.file_name();
