@@ -32,8 +32,8 @@ pub(crate) mod runtime {
     }
 }
 
-#[path = "../../../src"]
-pub(crate) mod pintle {
+#[path = "../../../src/state"]
+pub(crate) mod state {
     pub(crate) mod data_dir {
         pub(crate) mod cluster_files;
     }

@@ -18,8 +18,8 @@ use std::fs;
 use std::sync::LazyLock;
 
 // The included modules expect these at the root of their crates.
-use included::pintle::{certificates, data_dir};
 use included::runtime::{mode, rootless};
+use included::state;
 use included::streams::pipe;
 
 /// A parser under test.

@@ -9,11 +9,11 @@
 
 // With a path attribute, rustfmt would look for the modules' tests in the wrong directory.
 #[rustfmt::skip]
-#[path = "../../../src/backup/file.rs"]
+#[path = "../../../src/operations/backup/file.rs"]
 mod file;
 #[rustfmt::skip]
 #[allow(dead_code, reason = "the target uses only the parser")]
-#[path = "../../../src/backup/name.rs"]
+#[path = "../../../src/operations/backup/name.rs"]
 mod name;
 
 use std::io::{self, Cursor};

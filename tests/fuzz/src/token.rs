@@ -3,7 +3,7 @@
 // With a path attribute, rustfmt would look for the module's tests in the wrong directory.
 #[rustfmt::skip]
 #[allow(dead_code, reason = "the target uses only the parser")]
-#[path = "../../../src/join_token/format.rs"]
+#[path = "../../../src/operations/join_token/format.rs"]
 mod format;
 
 use base64::Engine as _;
