@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use tokio::sync::watch;
 
-use super::Member;
+use crate::rpc::Member;
 
 /// For how many election timeouts a leader must be present, or absent, to settle a report.
 const CHECKS: u32 = 10;
