@@ -4,7 +4,6 @@ use std::io::Write;
 use std::path::Path;
 
 use crate::host::{container, shell};
-use crate::running::locate;
 use crate::state::admin_kubeconfig;
 
 const KUBECTL_DOWNLOAD: &str = "https://kubernetes.io/docs/tasks/tools/";

@@ -23,7 +23,7 @@ use super::echo::Echo;
 use super::peer::{Finding, Peer};
 use super::ports;
 use super::route::Route;
-use crate::operations::admin::READ_TIMEOUT;
+use crate::clients::store::READ_TIMEOUT;
 use crate::running::preflight::Status;
 
 /// Normally closed, so that a host responds with a reset even if its kubelet's port is filtered.
