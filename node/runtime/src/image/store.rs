@@ -5,8 +5,11 @@
 //! <root>/configs/<hex>  configurations, by digest
 //! <root>/layers/<n>/    layers
 //! <root>/reserve        disk space that is given up to remove images from a full disk
+//! <root>/lost-layers    after the loss of the table: the boot ID, and the layers that containers may still use
 //! <root>/lock           held while any of these change
 //! ```
+
+mod lost;
 
 use std::collections::{HashMap, HashSet};
 use std::fs::{self, File};
@@ -45,7 +48,7 @@ struct CachedTable {
 }
 
 impl Store {
-    /// Opens or creates the store, and removes incomplete layers.
+    /// Opens or creates the store, and removes incomplete layers. A store with a damaged table starts empty.
     pub(crate) fn open(root: &Path) -> Result<Self, Error> {
         // Processes with other working directories mount these paths.
         let root = std::path::absolute(root).map_err(Error::io("find", root))?;
@@ -61,6 +64,9 @@ impl Store {
             root,
             cached: Mutex::default(),
         };
+        let lock = store.lock(FlockOperation::LockExclusive)?;
+        lost::set_aside_damaged_table(&store.root, &store.path())?;
+        drop(lock);
         store.clean()?;
         Ok(store)
     }
@@ -267,7 +273,10 @@ impl Store {
             Arc::clone(&cached.table)
         };
         let layers = self.layers();
-        let keep = |number| table.layers.values().any(|layer| layer.number == number);
+        let lost = lost::layers(&self.root)?;
+        let keep = |number| {
+            lost.contains(&number) || table.layers.values().any(|layer| layer.number == number)
+        };
         layer::clean(&layers, keep).map_err(Error::io("clean", &layers))?;
         let configs = self.root.join("configs");
         let files = fs::read_dir(&configs).map_err(Error::io("read", &configs))?;

@@ -381,3 +381,24 @@ async fn removed_images_are_kept_while_in_use() {
     assert_eq!(directories(root.path()), 0);
     assert!(!images.remove("a:1").await.unwrap());
 }
+
+#[tokio::test]
+async fn a_lost_table_empties_the_store_and_keeps_its_layers_until_the_next_boot() {
+    let root = tempfile::tempdir().unwrap();
+    let path = root.path().join("a.tar");
+    TestImage::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]).saved(&["a:1"], &path);
+    open(root.path()).await.import(&path).await.unwrap();
+    fs::write(root.path().join("images/images.json"), "").unwrap();
+
+    let images = open(root.path()).await;
+    assert!(images.list().is_empty());
+    images.import(&path).await.unwrap();
+    images.collect().await.unwrap();
+    assert_eq!(directories(root.path()), 2);
+
+    let earlier_boot = "00000000-0000-4000-8000-000000000000\n1";
+    fs::write(root.path().join("images/lost-layers"), earlier_boot).unwrap();
+    images.collect().await.unwrap();
+    assert_eq!(directories(root.path()), 1);
+    assert_eq!(read(&images, "a:1", "a"), "1");
+}

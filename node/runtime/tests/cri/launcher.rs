@@ -57,7 +57,7 @@ async fn shims_share_the_launchers_pages_but_not_the_servers_layout() {
 }
 
 #[tokio::test]
-async fn a_dead_launcher_is_replaced_and_none_outlives_the_server() {
+async fn a_dead_or_frozen_launcher_is_replaced_and_none_outlives_the_server() {
     let mut node = Node::start().await;
     let first = node.pod(node.pod_config("first")).await;
     let launcher = children(&node, "launcher")[0];
@@ -65,9 +65,13 @@ async fn a_dead_launcher_is_replaced_and_none_outlives_the_server() {
     wait_until(|| read(launcher, "stat").is_empty());
     let second = node.pod(node.pod_config("second")).await;
     let launcher = children(&node, "launcher")[0];
+    kill_process(Pid::from_raw(launcher).unwrap(), Signal::STOP).unwrap();
+    let third = node.pod(node.pod_config("third")).await;
+    wait_until(|| read(launcher, "stat").is_empty());
+    let launcher = children(&node, "launcher")[0];
     node.restart().await;
     wait_until(|| read(launcher, "cmdline").is_empty());
-    for pod in [first, second] {
+    for pod in [first, second, third] {
         assert_eq!(node.script(&pod, "echo alive").await.1, "alive\n");
     }
     node.end().await;

@@ -1,12 +1,15 @@
-//! The client of the [launcher](crate::shim::launcher), which is started for the first pod and again after it has died.
+//! The client of the [launcher](crate::shim::launcher), which is started for the first pod and again after it has died
+//! or stopped responding.
 
 use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::Duration;
 
 use rustix::process::{Pid, PidfdFlags, WaitId, WaitIdOptions};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, oneshot};
+use tokio::time::timeout;
 
 use super::Error;
 use crate::message::Done;
@@ -20,49 +23,78 @@ const SMALL: [(&str, &str); 1] = [(
     "percpu_arena:disabled,narenas:1,tcache:false,dirty_decay_ms:0",
 )];
 
+/// How long a launcher may take to start and to fork. All other new pods wait meanwhile.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Starts shims as children of this process.
 #[derive(Debug)]
 pub(crate) struct Launcher {
     /// The binary that has the hidden roles, if it is not this one.
     program: Option<PathBuf>,
-    channel: Mutex<Option<Channel>>,
+    process: Mutex<Option<Process>>,
+}
+
+/// A running launcher. Dropping it kills the process.
+#[derive(Debug)]
+struct Process {
+    channel: Channel,
+    _guard: oneshot::Sender<()>,
 }
 
 impl Launcher {
     pub(crate) fn new(program: Option<PathBuf>) -> Self {
         Self {
             program,
-            channel: Mutex::default(),
+            process: Mutex::default(),
         }
     }
 
     /// Starts a shim that writes its errors to `log`. Returns its PID and the channel on its stdin.
     pub(super) async fn fork(&self, log: BorrowedFd<'_>) -> Result<(i32, Channel), Error> {
-        let (channel, theirs) = Channel::pair()?;
-        self.request(&[theirs.as_fd(), log]).await?;
-        drop(theirs);
+        let channel = match self.request(log).await {
+            Err(Error::Gone(error)) if error.kind() == io::ErrorKind::TimedOut => {
+                tracing::warn!(%error, "failed to start a shim, replacing the launcher");
+                self.request(log).await?
+            }
+            requested => requested?,
+        };
         let (pid, _) = channel.receive::<i32>().await?.ok_or_else(closed)?;
         reap_on_exit(Pid::from_raw(pid).ok_or_else(closed)?)?;
         Ok((pid, channel))
     }
 
-    async fn request(&self, streams: &[BorrowedFd<'_>]) -> Result<(), Error> {
-        let mut slot = self.channel.lock().await;
+    /// Returns the channel to the new shim. Each attempt has its own, since a launcher may have forked before it froze.
+    async fn request(&self, log: BorrowedFd<'_>) -> Result<Channel, Error> {
+        let (channel, theirs) = Channel::pair()?;
+        let streams = [theirs.as_fd(), log];
+        let mut slot = self.process.lock().await;
         let _subreaper = Subreaper::enable()?;
-        let channel = match slot.take() {
-            Some(channel) if channel.send(&(), streams).await.is_ok() => channel,
-            _ => {
-                let channel = self.start()?;
-                channel.send(&(), streams).await?;
-                channel
-            }
-        };
-        let (done, _) = channel.receive::<Done>().await?.ok_or_else(closed)?;
-        *slot = Some(channel);
-        done.map_err(Error::Refused)
+        let exchanged = timeout(RESPONSE_TIMEOUT, self.exchange(slot.take(), &streams)).await;
+        let frozen = |_| io::Error::new(io::ErrorKind::TimedOut, "the launcher timed out");
+        let (process, done) = exchanged.map_err(frozen)??;
+        *slot = Some(process);
+        done.map_err(Error::Refused)?;
+        Ok(channel)
     }
 
-    fn start(&self) -> io::Result<Channel> {
+    async fn exchange(
+        &self,
+        running: Option<Process>,
+        streams: &[BorrowedFd<'_>],
+    ) -> io::Result<(Process, Done)> {
+        let process = match running {
+            Some(process) if process.channel.send(&(), streams).await.is_ok() => process,
+            _ => {
+                let process = self.start()?;
+                process.channel.send(&(), streams).await?;
+                process
+            }
+        };
+        let (done, _) = process.channel.receive().await?.ok_or_else(closed)?;
+        Ok((process, done))
+    }
+
+    fn start(&self) -> io::Result<Process> {
         let (channel, theirs) = Channel::pair()?;
         sys::process::close_descriptors_on_exec()?;
         // The binary may need this to find its libraries.
@@ -78,8 +110,17 @@ impl Launcher {
                 .stdin(Stdio::from(theirs))
                 .stdout(Stdio::null())
                 .spawn()?;
-        tokio::spawn(async move { child.wait().await });
-        Ok(channel)
+        let (guard, dropped) = oneshot::channel();
+        tokio::spawn(async move {
+            tokio::select! {
+                exited = child.wait() => exited.map(drop),
+                _ = dropped => child.kill().await,
+            }
+        });
+        Ok(Process {
+            channel,
+            _guard: guard,
+        })
     }
 }
 
