@@ -116,17 +116,15 @@ impl Image {
                 writeln!(out, "{id}")?;
             }
             Action::Rm { references } => {
-                let mut unknown = Vec::new();
                 for reference in references {
                     if !node.remove(reference).await? {
-                        unknown.push(reference.as_str());
+                        // A failed write to stderr cannot be reported anywhere.
+                        let _ = writeln!(
+                            std::io::stderr(),
+                            "pintle image: no such image: {reference}; see `pintle image ls`"
+                        );
                     }
                 }
-                anyhow::ensure!(
-                    unknown.is_empty(),
-                    "no such image: {}; see `pintle image ls`",
-                    unknown.join(", ")
-                );
             }
         }
         Ok(())

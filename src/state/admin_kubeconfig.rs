@@ -1,8 +1,8 @@
 //! A server's `admin.kubeconfig`, which kubectl edits too.
 //!
-//! It has two contexts for the same administrator. The current one, its cluster and its user are named after the
-//! cluster's ID, so that the files of several clusters can be merged; the other has kubeadm's names. Pintle maintains the
-//! address and the certificates of these entries, and leaves everything else as it finds it.
+//! It has two contexts for the same administrator. One, its cluster and its user are named after the cluster's ID, so
+//! that the files of several clusters can be merged; the other has kubeadm's names. The first is current in a new file.
+//! Pintle maintains the address and the certificates of these entries, and leaves everything else as it finds it.
 
 #[cfg(test)]
 mod tests;
@@ -26,6 +26,7 @@ const CONTEXT: &str = "kubernetes-admin@kubernetes";
 
 const LISTS: [&str; 3] = ["clusters", "contexts", "users"];
 const CA: &str = "certificate-authority-data";
+const CERTIFICATE: &str = "client-certificate-data";
 /// Where a file that cannot be parsed is kept, with the other keys.
 const DAMAGED: &str = "pki/admin.kubeconfig.damaged";
 
@@ -127,7 +128,6 @@ impl Access {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             read => read.with_context(|| format!("failed to read {}", path.display()))?,
         };
-        let unedited = self.unedited();
         let Some(found) = parse(&bytes) else {
             if !bytes.is_empty() {
                 let kept = data_dir.join(DAMAGED);
@@ -137,17 +137,15 @@ impl Access {
                     "{path} is not a valid kubeconfig: moved it to {kept}, and wrote a new one"
                 );
             }
-            return write_private(&path, unedited.as_bytes()).with_context(failed);
+            return write_private(&path, self.unedited().as_bytes()).with_context(failed);
         };
         let mut file = found.clone();
         self.merge_into(&mut file);
-        if file == found {
+        let text = self.with_aliases(&file)?;
+        let count = |text: &str| text.matches(CERTIFICATE).count();
+        if file == found && count(&String::from_utf8_lossy(&bytes)) <= count(&text) {
             return Ok(());
         }
-        let text = match parse(unedited.as_bytes()).as_ref() == Some(&file) {
-            true => unedited,
-            false => render(&file)?,
-        };
         match write_private(&path, text.as_bytes()) {
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(%error, "{}", failed());
@@ -157,7 +155,31 @@ impl Access {
         }
     }
 
-    /// With aliases each value stands on one line only, which scripts that use grep rely on.
+    /// With aliases each value stands on one line only, which scripts that use grep rely on. kubectl expands them
+    /// whenever it edits the file.
+    fn with_aliases(&self, file: &Value) -> anyhow::Result<String> {
+        let is_faithful = |text: &str| parse(text.as_bytes()).as_ref() == Some(file);
+        if is_faithful(&self.unedited()) {
+            return Ok(self.unedited());
+        }
+        let mut text = render(file)?;
+        for (list, key) in [("clusters", "cluster"), ("users", "user")] {
+            let Some(own) = find(file, list, &self.name) else {
+                continue;
+            };
+            let body = serde_norway::to_string(&own[key])?;
+            let body = String::from_iter(body.lines().flat_map(|it| ["    ", it, "\n"]));
+            let block = format!(" {key}:\n{body}");
+            let aliased = text
+                .replacen(&block, &format!(" {key}: &{key}\n{body}"), 1)
+                .replace(&block, &format!(" {key}: *{key}\n"));
+            if is_faithful(&aliased) {
+                text = aliased;
+            }
+        }
+        Ok(text)
+    }
+
     fn unedited(&self) -> String {
         let Self {
             name,
@@ -206,10 +228,7 @@ users:
             }
         }
         let current = file["current-context"].as_str().unwrap_or_default();
-        let plain = json!({"cluster": CLUSTER, "user": USER});
-        let is_users_choice = find(file, "contexts", current).is_some_and(|it| {
-            current != CONTEXT || it["context"] != plain || find(file, "contexts", own).is_some()
-        });
+        let has_current = find(file, "contexts", current).is_some();
         for (context, cluster, user) in [(CONTEXT, CLUSTER, USER), (own, own, own)] {
             let body = entry(file, "clusters", cluster, "cluster");
             if let Some(fields) = body.as_object_mut() {
@@ -225,13 +244,13 @@ users:
                     json!({"cluster": cluster, "user": user});
             }
         }
-        if !is_users_choice {
+        if !has_current {
             file["current-context"] = own.into();
         }
     }
 
     fn user(&self) -> Value {
-        json!({"client-certificate-data": self.cert, "client-key-data": self.key})
+        json!({CERTIFICATE: self.cert, "client-key-data": self.key})
     }
 }
 

@@ -21,18 +21,25 @@ fn released(pki: &pki::Pki) -> String {
 }
 
 #[test]
-fn a_released_file_gets_the_clusters_name_and_keeps_one_line_per_value() {
+fn a_released_file_keeps_its_current_context_and_one_line_per_value() {
     let (dir, pki) = cluster();
-    fs::write(path(dir.path()), released(&pki)).unwrap();
     let access = Access::new(URL.to_owned(), &pki);
-    access.write(dir.path()).unwrap();
-    let file = load(dir.path());
-    assert_eq!(file["current-context"], access.name);
-    assert!(find(&file, "contexts", CONTEXT).is_some());
-    let text = fs::read_to_string(path(dir.path())).unwrap();
-    for key in ["server:", "client-key-data:", CA] {
-        assert_eq!(text.matches(key).count(), 1, "{key}");
-    }
+    let start_with = |text: String| {
+        fs::write(path(dir.path()), text).unwrap();
+        access.write(dir.path()).unwrap();
+        let text = fs::read_to_string(path(dir.path())).unwrap();
+        for key in ["server:", "client-key-data:", CERTIFICATE, CA] {
+            assert_eq!(text.matches(key).count(), 1, "{key}");
+        }
+        load(dir.path())
+    };
+    let mut file = start_with(released(&pki));
+    assert_eq!(file["current-context"], CONTEXT);
+    assert!(find(&file, "contexts", &access.name).is_some());
+
+    // kubectl expands the aliases when it edits the file.
+    entry(&mut file, "contexts", CONTEXT, "context")["namespace"] = "team".into();
+    assert_eq!(start_with(render(&file).unwrap()), file);
 }
 
 #[test]
