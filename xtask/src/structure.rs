@@ -1,6 +1,8 @@
-//! `cargo xtask structure`: finds import cycles, files that no target compiles, and tests that no target runs.
+//! `cargo xtask structure`: finds import cycles, broken layers, files that no target compiles, and tests that no target runs.
 
 mod cycles;
+mod imports;
+mod layers;
 #[cfg(test)]
 mod tests;
 
@@ -11,6 +13,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 
 use crate::source::{self, Module, Tests, tokens};
+
+/// The binary whose top-level modules are layers.
+const LAYERED: &str = "pintle";
 
 /// Fails with a list of all problems in the workspace's structure.
 pub(crate) fn check(workspace: &Path) -> anyhow::Result<()> {
@@ -34,8 +39,18 @@ fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
     for target in source::packages(&root)?.iter().flat_map(|it| &it.targets) {
         let modules = target.modules(Tests::Include)?;
         if target.is("lib") || target.is("bin") {
-            for cycle in cycles::find(&modules) {
-                let file = name(&target.src_path);
+            let file = name(&target.src_path);
+            let imports = imports::find(&modules);
+            let mut cycles = cycles::find(&imports, &[]);
+            if target.is("bin") && target.name == LAYERED {
+                let layers = layers::of(&modules);
+                for layer in &layers {
+                    cycles.extend(cycles::find(&imports, std::slice::from_ref(layer)));
+                }
+                let violations = layers::violations(&imports, &layers);
+                problems.extend(violations.iter().map(|it| format!("in {file}, {it}")));
+            }
+            for cycle in cycles {
                 problems.push(format!("{file} has an import cycle: {cycle}"));
             }
         }

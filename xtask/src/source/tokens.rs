@@ -87,7 +87,7 @@ pub(crate) fn is_punct(token: &TokenTree, character: char) -> bool {
 }
 
 /// The name of the module that an item declares.
-pub(super) fn module_name(item: &[TokenTree]) -> Option<String> {
+pub(crate) fn module_name(item: &[TokenTree]) -> Option<String> {
     let [keyword, name, _] = item.last_chunk()?;
     is_word(keyword, "mod").then(|| name.to_string())
 }

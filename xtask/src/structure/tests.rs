@@ -39,6 +39,43 @@ fn tests_comments_and_aliases_make_no_cycle() {
     }
 }
 
+/// The problems of a `pintle` with the layers `commands` and `state`, where one module has the given code.
+fn with_layers(module: &str, code: &str) -> Vec<String> {
+    let root = "mod commands { mod up { UP } mod down {} }
+        mod state { mod lock { LOCK } mod record { use super::lock; } pub use record::Record; }";
+    let root = root
+        .replace(module, code)
+        .replace("UP", "")
+        .replace("LOCK", "");
+    let settings = "[[bin]]\nname = 'pintle'\npath = 'src/main.rs'";
+    problems(settings, &[("src/main.rs", &root)])
+}
+
+#[test]
+fn a_cycle_within_a_layer_is_found() {
+    for code in [
+        "use super::record;",
+        "use crate::{state::{self, record::X}};",
+        "fn f(_: crate::state::Record) {}",
+    ] {
+        let cycle = "src/main.rs has an import cycle: state::lock -> state::record -> state::lock";
+        assert_eq!(with_layers("LOCK", code), [cycle], "{code}");
+    }
+}
+
+#[test]
+fn only_later_layers_may_be_used_and_no_other_command() {
+    assert_eq!(with_layers("UP", "use crate::state::lock;"), [""; 0]);
+    assert_eq!(
+        with_layers("LOCK", "use crate::commands::down;"),
+        ["in src/main.rs, state::lock uses commands::down, which is in an earlier layer"]
+    );
+    assert_eq!(
+        with_layers("UP", "mod inner { use super::super::down::X; }"),
+        ["in src/main.rs, commands::up uses commands::down, which is another command"]
+    );
+}
+
 #[test]
 fn a_file_without_a_mod_line_is_found() {
     let files = [
