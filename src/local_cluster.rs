@@ -10,6 +10,7 @@
 //! node has a PID namespace, so the end of its [`init`] takes its pods, mounts and network with it.
 
 mod addresses;
+mod allocation;
 pub(crate) mod api;
 mod boot_unit;
 mod cgroup;
@@ -17,6 +18,8 @@ pub(crate) mod clone;
 mod copy;
 pub(crate) mod create;
 mod dns;
+mod environment;
+mod helper;
 mod host;
 pub(crate) mod images;
 pub(crate) mod init;
@@ -29,10 +32,12 @@ mod mounts;
 mod network;
 pub(crate) mod nodes;
 mod process;
+mod ranges;
 mod rekey;
 pub(crate) mod relay;
 pub(crate) mod shell;
 pub(crate) mod state;
+mod tcp;
 pub(crate) mod wait;
 
 use std::io::Write as _;

@@ -1,17 +1,17 @@
 //! `pintle cluster create`, and what a clone has in common with it: a cluster is made completely, or not at all.
 
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Instant;
 
 use anyhow::{Context, bail};
 
-use super::addresses::{Published, Subnet, Taken};
+use super::addresses::{Published, Subnet};
+use super::allocation::Taken;
 use super::network::IpFamily;
 use super::state::{Cluster, MAX_SERVERS, Name, Spec, StateDir};
 use super::wait::{TimedOut, Timeout};
-use super::{api, boot_unit, host, images, join, lifecycle, machine, note, relay};
+use super::{api, boot_unit, environment, host, images, join, lifecycle, machine, note, relay};
 use crate::state::user_kubeconfig::UserKubeconfig;
 
 /// The flags of `up` and `join` that Pintle sets for each node, or that a node cannot work with.
@@ -29,15 +29,6 @@ const RESERVED_FLAGS: [&str; 13] = [
     "--store-port",
     "--token",
     "--token-file",
-];
-/// The variables that nodes inherit, in either case.
-const INHERITED: [&str; 6] = [
-    "HTTP_PROXY",
-    "HTTPS_PROXY",
-    "NO_PROXY",
-    "RUST_LOG",
-    "SSL_CERT_DIR",
-    "SSL_CERT_FILE",
 ];
 
 #[derive(clap::Args)]
@@ -204,7 +195,7 @@ impl Placement {
             nodes: Vec::new(),
             arguments: arguments.to_vec(),
             working_dir: std::env::current_dir().unwrap_or_else(|_| "/".into()),
-            environment: environment(),
+            environment: environment::inherited(),
             images: Vec::new(),
             has_context: !self.no_kubeconfig,
         };
@@ -212,15 +203,6 @@ impl Placement {
         spec.ip_family.check_host()?;
         all.add(name, spec)
     }
-}
-
-/// The variables of this process that nodes inherit.
-pub(crate) fn environment() -> BTreeMap<String, String> {
-    let names = INHERITED
-        .into_iter()
-        .flat_map(|it| [it.to_owned(), it.to_lowercase()]);
-    let set = names.filter_map(|name| Some((name.clone(), std::env::var(name).ok()?)));
-    set.collect()
 }
 
 /// Prints the end of the logs that are about to be deleted.

@@ -32,7 +32,7 @@ pub(crate) async fn start(gateway: IpAddr) -> anyhow::Result<[SocketAddr; 2]> {
         false => Vec::new(),
     };
     tokio::spawn(serve(Arc::new(udp), targets));
-    tokio::spawn(super::relay::forward(tcp, targets));
+    tokio::spawn(super::tcp::forward(tcp, targets));
     Ok(addresses)
 }
 

@@ -14,6 +14,7 @@ use tokio::net::UnixDatagram;
 use tokio::signal::unix::{self, SignalKind, signal};
 
 use super::cgroup::Cgroup;
+use super::helper::START_FAILED;
 use super::mounts::{self, BIN_DIR, CONFIG, DATA_DIR};
 use super::network::{comma_separated, subnet_of};
 use super::state::{Cluster, MAX_SERVERS, Node, Spec};
@@ -22,7 +23,6 @@ use super::state::{Cluster, MAX_SERVERS, Node, Spec};
 pub(crate) const READY: &str = "/run/node/ready";
 /// The kubeconfig with which a node joins, below `/var/lib`. It is deleted afterwards.
 pub(crate) const JOIN_KUBECONFIG: &str = "join.kubeconfig";
-pub(crate) const START_FAILED: &str = "the node failed to start";
 const NOTIFY_SOCKET: &str = "/run/node/notify";
 const RESTART_DELAY: Duration = Duration::from_secs(2);
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use super::cgroup::Cgroup;
 use super::state::{Cluster, DEFAULT_DIR, Home, Name, Node, StateDir};
 use super::wait::{self, Grace, Timeout};
-use super::{api, boot_unit, create, host, images, machine, note, relay};
+use super::{api, boot_unit, environment, host, images, machine, note, relay};
 use crate::state::user_kubeconfig::UserKubeconfig;
 
 #[derive(clap::Args)]
@@ -40,7 +40,7 @@ impl Start {
             // Nodes that have outlived the relay have lost their switch.
             power_off(&cluster.home).await?;
             if !self.resume {
-                cluster.spec.environment = create::environment();
+                cluster.spec.environment = environment::inherited();
                 cluster.save()?;
             }
             if let Err(error) = relay::start(&cluster).await {

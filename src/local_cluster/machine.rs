@@ -15,9 +15,9 @@ use tokio::process::{Child, Command};
 use super::cgroup::Cgroup;
 use super::host::SWITCH;
 use super::links::{self, Links};
-use super::process::{self, Process, on_thread};
+use super::process::{Process, on_thread};
 use super::state::{Cluster, Node};
-use super::{init, relay, wait};
+use super::{helper, init, relay, wait};
 
 const LOG: &str = "init.log";
 /// Entries of `/proc/<pid>/ns`.
@@ -30,7 +30,7 @@ pub(crate) async fn boot(cluster: &Cluster, node: &Node) -> anyhow::Result<()> {
     let network = plug_in(cluster, node).await?;
     let directory = home.node_dir(node);
     fs::create_dir_all(&directory)?;
-    let mut command = process::helper(home, "run-init", &directory.join(LOG))?;
+    let mut command = helper::command(home, "run-init", &directory.join(LOG))?;
     command.arg(&node.name).stdin(Stdio::piped());
     let spawned = on_thread(|| {
         move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))?;
@@ -93,7 +93,7 @@ pub(crate) async fn watching<T>(
     tokio::select! {
         done = work => done,
         node = exited => {
-            bail!("{} failed to start: {}", node.name, process::last_error(&log(cluster, node)))
+            bail!("{} failed to start: {}", node.name, helper::last_error(&log(cluster, node)))
         }
     }
 }
@@ -158,7 +158,7 @@ pub(crate) async fn pintle(
     ensure!(
         output.status.success(),
         "{}",
-        process::last_error(&output.stderr)
+        helper::last_error(&output.stderr)
     );
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

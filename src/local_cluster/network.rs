@@ -10,8 +10,7 @@ use anyhow::{Context, ensure};
 use nftables::Prefix;
 use serde::{Deserialize, Serialize};
 
-use super::addresses::given_ranges;
-use super::state::{Node, Spec};
+use super::ranges::given_ranges;
 
 /// The first 32 bits of the nodes' unique local addresses.
 const ULA: [u16; 2] = [0xfd7c, 0x91e5];
@@ -71,37 +70,6 @@ impl IpFamily {
             );
         }
         Ok(())
-    }
-}
-
-impl Spec {
-    /// The node IPs that Kubernetes sees, the primary one first.
-    pub(crate) fn node_ips(&self, node: &Node) -> Vec<IpAddr> {
-        self.in_cluster(node.address)
-    }
-
-    pub(crate) fn primary_ip(&self, node: &Node) -> IpAddr {
-        self.node_ips(node)[0]
-    }
-
-    /// The host's addresses on the bridge.
-    pub(crate) fn gateways(&self) -> Vec<IpAddr> {
-        self.ip_family.on_link(self.subnet.gateway())
-    }
-
-    /// The nodes' DNS server. Pods with `dnsPolicy: Default` use it too, so it is of the primary family.
-    pub(crate) fn name_server(&self) -> IpAddr {
-        self.in_cluster(self.subnet.gateway())[0]
-    }
-
-    fn in_cluster(&self, address: Ipv4Addr) -> Vec<IpAddr> {
-        let ranges = given_ranges(&self.arguments);
-        let is_ipv6_first = ranges.first().is_some_and(|(_, range)| range.is_ipv6());
-        match self.ip_family {
-            IpFamily::Ipv6 => vec![to_ipv6(address)],
-            IpFamily::Dual if is_ipv6_first => vec![to_ipv6(address), address.into()],
-            family => family.on_link(address),
-        }
     }
 }
 

@@ -1,14 +1,11 @@
 //! The processes that outlive a command, and threads in other namespaces.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
-
-use super::state::Home;
 
 /// A process that was running a moment ago.
 pub(crate) struct Process {
@@ -58,36 +55,6 @@ fn identity(pid: u32) -> Option<String> {
     let (state, started) = (*fields.first()?, fields.get(19)?);
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     (!matches!(state, "Z" | "X")).then(|| format!("{pid} {started} {boot}"))
-}
-
-/// This binary with a hidden subcommand for a cluster, and its stderr in `log`. The previous log is kept beside it.
-pub(crate) fn helper(home: &Home, subcommand: &str, log: &Path) -> anyhow::Result<Command> {
-    // There is none at the first start.
-    let _ = fs::rename(log, log.with_extension("log.1"));
-    let file = File::options().append(true).create(true).open(log);
-    let file = file.with_context(|| format!("failed to write {}", log.display()))?;
-    let mut command = Command::new(std::env::current_exe().context("failed to find this binary")?);
-    command
-        .args(["cluster", "--state-dir"])
-        .arg(home.state_dir());
-    command.args([subcommand, home.name.as_str()]);
-    command.env_clear().current_dir("/");
-    command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
-    command.stdout(file.try_clone()?).stderr(file);
-    Ok(command)
-}
-
-/// The error with which a `pintle` command has ended, in its output.
-pub(crate) fn last_error(output: &[u8]) -> String {
-    let text = String::from_utf8_lossy(output);
-    let errors = text.lines().filter_map(|line| {
-        let (source, message) = line.split_once(": ")?;
-        (source == "error" || source.starts_with("pintle")).then_some(message)
-    });
-    // Those of a node's init follow that of the command that it ran.
-    let mut errors = errors.filter(|it| *it != super::init::START_FAILED);
-    let last = errors.next_back().or_else(|| text.lines().next_back());
-    last.unwrap_or("it printed nothing").to_owned()
 }
 
 /// Runs `work` on a thread of its own, which may change its namespaces. It can open sockets and start processes for

@@ -5,23 +5,19 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Stdio;
-use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 
-use super::addresses::Taken;
+use super::allocation::Taken;
 use super::api::API_PORT;
 use super::cgroup::Cgroup;
-use super::process::{self, Process};
+use super::process::Process;
 use super::state::{Cluster, Home, Node};
-use super::{dns, host};
+use super::tcp::forward;
+use super::{dns, helper, host};
 
 const READY: &str = "ready";
-/// After this, a connection goes to the next target.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// After a failure to accept, as for lack of descriptors.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Sets up the cluster's network and starts its relay. Nothing of an earlier start is left.
 pub(crate) async fn start(cluster: &Cluster) -> anyhow::Result<()> {
@@ -43,7 +39,7 @@ pub(crate) async fn start(cluster: &Cluster) -> anyhow::Result<()> {
     let switch = host::connect(home, &cluster.spec).await?;
     drop(lock);
     let log = home.path.join("relay.log");
-    let mut command = process::helper(home, "run-relay", &log)?;
+    let mut command = helper::command(home, "run-relay", &log)?;
     let spawned = command.stdin(switch).stdout(Stdio::piped()).spawn();
     let mut child = spawned.context("failed to start the relay")?;
     Process::record(&home.path.join("relay.pid"), child.id())?;
@@ -53,7 +49,7 @@ pub(crate) async fn start(cluster: &Cluster) -> anyhow::Result<()> {
     }
     if line.trim() != READY {
         child.wait()?;
-        bail!(process::last_error(&std::fs::read(log)?));
+        bail!(helper::last_error(&std::fs::read(log)?));
     }
     Ok(())
 }
@@ -88,35 +84,6 @@ pub(crate) async fn run(cluster: Cluster, out: &mut dyn Write) -> anyhow::Result
         () = host::repair(&home, &spec, dns) => Ok(()),
         Err(error) = host::maintain_shared(spec.subnet) => Err(error),
     }
-}
-
-/// Joins each connection to the first of the client's `targets` that accepts it.
-pub(crate) async fn forward(
-    listener: TcpListener,
-    targets: impl Fn(SocketAddr) -> Vec<SocketAddr>,
-) {
-    loop {
-        match listener.accept().await {
-            Ok((client, from)) => drop(tokio::spawn(splice(client, targets(from)))),
-            Err(error) => {
-                tracing::warn!(%error, "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-            }
-        }
-    }
-}
-
-async fn splice(mut client: TcpStream, targets: Vec<SocketAddr>) -> std::io::Result<()> {
-    for target in targets {
-        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(target));
-        if let Ok(Ok(mut server)) = connecting.await {
-            client.set_nodelay(true)?;
-            server.set_nodelay(true)?;
-            tokio::io::copy_bidirectional(&mut client, &mut server).await?;
-            break;
-        }
-    }
-    Ok(())
 }
 
 /// A port of the nodes that can be reached now.

@@ -8,6 +8,8 @@
 //! <name>/nodes/<node>/{lib,log}    the node's /var/lib and /var/log; lib/pintle is its data directory
 //! ```
 
+mod ips;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::hash::Hasher as _;

@@ -1,4 +1,5 @@
 use super::*;
+use crate::local_cluster::state::Spec;
 
 const WITHOUT_FAMILY: &str = r#"{
     "isComplete": true, "subnet": "10.213.1.0", "apiPort": 6451, "published": [], "arguments": [],

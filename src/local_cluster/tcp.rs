@@ -1,0 +1,40 @@
+//! Forwards TCP connections.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::net::{TcpListener, TcpStream};
+
+/// After this, a connection goes to the next target.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// After a failure to accept, as for lack of descriptors.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+
+/// Joins each connection to the first of the client's `targets` that accepts it.
+pub(crate) async fn forward(
+    listener: TcpListener,
+    targets: impl Fn(SocketAddr) -> Vec<SocketAddr>,
+) {
+    loop {
+        match listener.accept().await {
+            Ok((client, from)) => drop(tokio::spawn(splice(client, targets(from)))),
+            Err(error) => {
+                tracing::warn!(%error, "failed to accept a connection");
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
+            }
+        }
+    }
+}
+
+async fn splice(mut client: TcpStream, targets: Vec<SocketAddr>) -> std::io::Result<()> {
+    for target in targets {
+        let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(target));
+        if let Ok(Ok(mut server)) = connecting.await {
+            client.set_nodelay(true)?;
+            server.set_nodelay(true)?;
+            tokio::io::copy_bidirectional(&mut client, &mut server).await?;
+            break;
+        }
+    }
+    Ok(())
+}
