@@ -60,9 +60,10 @@ impl Join {
         data_dir::replacement::recover(data_dir)?;
         let lifecycle = Lifecycle::read(data_dir)?;
         let token = self.token(lifecycle.has_cluster())?;
-        if let Some(token) = &token {
-            self.check_cluster(token)?;
-        }
+        let has_new_ca = match &token {
+            Some(token) => self.check_cluster(token, lifecycle.state())?,
+            None => false,
+        };
         let of_server = token.as_ref().filter(|it| it.role() == Role::Server);
         match (lifecycle.state(), of_server) {
             (State::Server, Some(token)) if lifecycle.has_lost_store() => {
@@ -76,7 +77,9 @@ impl Join {
             | (State::JoiningServer, None) => {}
             (State::Node, Some(_)) => lifecycle.check_server_join(None)?,
             (_, Some(token)) => self.join_as_server(token)?,
-            (_, None) => return self.run_node(token.as_ref(), lifecycle.has_cluster(), out),
+            (_, None) => {
+                return self.run_node(token.as_ref(), lifecycle.has_cluster(), has_new_ca, out);
+            }
         }
         self.up.start()
     }
@@ -95,6 +98,7 @@ impl Join {
         &self,
         token: Option<&Token>,
         has_joined: bool,
+        has_new_ca: bool,
         out: &mut dyn Write,
     ) -> anyhow::Result<()> {
         let data_dir = &self.up.data_dir;
@@ -130,7 +134,12 @@ impl Join {
                 server,
                 &self.up.node,
             ))?),
-            None => block_on(enroll::if_needed(data_dir, token, &self.up.node))?,
+            None => block_on(enroll::if_needed(
+                data_dir,
+                token,
+                has_new_ca,
+                &self.up.node,
+            ))?,
         };
         data_dir::create(data_dir)?;
         let _lock = lock.map_or_else(|| Lock::take(data_dir), Ok)?;
@@ -165,24 +174,36 @@ impl Join {
         Ok(token)
     }
 
-    /// Refuses a data directory that holds the CA of another cluster.
-    fn check_cluster(&self, token: &Token) -> anyhow::Result<()> {
+    /// Refuses a data directory that holds the CA of another cluster. Returns whether the token pins a later CA of a
+    /// node's own cluster.
+    fn check_cluster(&self, token: &Token, state: State) -> anyhow::Result<bool> {
         let path = self.up.data_dir.join("pki/ca.crt");
         let failed = || format!("failed to read {}", path.display());
         let ca = match fs::read_to_string(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
             ca => ca.with_context(failed)?,
         };
         let former = data_dir::rotation::former_cas(&self.up.data_dir);
         let mut others = pki::certificates(&ca).chain(pki::certificates(&former));
-        ensure!(
-            Pin::of(&ca).with_context(failed)? == token.pin
-                || others.any(|it| Pin::of(it).is_ok_and(|pin| pin == token.pin)),
+        if Pin::of(&ca).with_context(failed)? == token.pin
+            || others.any(|it| Pin::of(it).is_ok_and(|pin| pin == token.pin))
+        {
+            return Ok(false);
+        }
+        let foreign = format!(
             "{} belongs to another cluster than the token: choose another --data-dir, or take this one out of \
              its cluster with {}",
             self.up.data_dir.display(),
             data_dir::command("server reset", &self.up.data_dir)
         );
-        Ok(())
+        ensure!(state == State::Node && token.role() == Role::Node, foreign);
+        let is_own = block_on(enroll::is_of_cluster(token, &ca)).with_context(|| {
+            let shown = self.up.data_dir.display();
+            format!(
+                "{shown} belongs to another cluster than the token, or has missed a key rotation"
+            )
+        })?;
+        ensure!(is_own, foreign);
+        Ok(true)
     }
 }

@@ -11,6 +11,7 @@ mod backup;
 mod cka;
 mod doctor;
 mod import;
+mod keys;
 mod kubelet_settings;
 #[path = "../operate/cluster/laptop.rs"]
 mod laptop;

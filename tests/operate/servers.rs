@@ -96,8 +96,19 @@ fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
         machine.wait_until_ready();
     }
 
-    // The first server loses its store. Neither a start nor a refused join touches what it has left.
+    // The first server returns to an older disk.
     a.stop();
+    a.shell("cp -a pintle-data/store older");
+    a.respawn();
+    a.wait_until_ready();
+    a.kubectl("create configmap later");
+    a.stop();
+    a.shell("rm -r pintle-data/store && mv older pintle-data/store");
+    let error = a.try_pintle(&["up", "--no-node"]).unwrap_err();
+    let remedy = error.lines().last().unwrap();
+    assert!(remedy.contains("`pintle server reset"), "{error}");
+
+    // The first server loses its store. Neither a start nor a refused join touches what it has left.
     let rows = a.data_dir().join("volumes/pvc-1/rows");
     fs::create_dir_all(rows.parent().unwrap()).unwrap();
     fs::write(&rows, "kept").unwrap();

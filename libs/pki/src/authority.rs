@@ -94,6 +94,16 @@ pub(crate) fn ensure(
     })
 }
 
+/// Issues the certificate of the CA `name` again from its key. What the lost one signed stays valid.
+///
+/// # Errors
+/// The key is malformed, or the name cannot stand in a certificate.
+#[doc(hidden)]
+pub fn reissue_ca(key: &str, name: &str, now: SystemTime) -> Result<String, PkiError> {
+    let key = crate::key::parse(key).map_err(PkiError::make(name))?;
+    make(&key, name, now)
+}
+
 /// Issues a self-signed CA certificate.
 pub(crate) fn make(key: &KeyPair, name: &str, now: SystemTime) -> Result<String, PkiError> {
     let result = params(name, now)?.self_signed(key);

@@ -26,6 +26,8 @@ mod request;
 mod stub;
 mod successor;
 
+#[doc(hidden)]
+pub use authority::reissue_ca;
 pub use ensure::{Pki, SigningKey, ensure, ensure_with_lifetime};
 pub use error::PkiError;
 pub use inspect::{CertificateInfo, certificates, is_signed};

@@ -17,6 +17,8 @@ use crate::running::node_bootstrap::network::Network;
 use crate::running::node_bootstrap::own_node::{self, OwnNode};
 use crate::running::node_bootstrap::servers::Known;
 use crate::running::node_bootstrap::{credentials, removal};
+use crate::state::certificates::cluster_id;
+use crate::state::data_dir::rotation::remember_cas;
 use crate::state::settings::network::NetworkSettings;
 
 /// How long a start waits to learn whether the node was removed. It also starts while no server responds.
@@ -43,6 +45,11 @@ impl Enrollment {
             std::fs::remove_file(&key)
                 .with_context(|| format!("failed to remove {}", key.display()))?;
         }
+        // A service still names a token that pins the CA from before a rotation.
+        let before = credentials::read(&credentials::ca_path(data_dir)).unwrap_or_default();
+        if before != *ca && cluster_id(&before) == cluster_id(ca) {
+            remember_cas(data_dir, &before)?;
+        }
         credentials::write(&credentials::ca_path(data_dir), ca)?;
         credentials::save(data_dir, Kind::Serving, &self.serving, url, ca)?;
         credentials::save(data_dir, Kind::Proxy, &self.proxy, url, ca)?;
@@ -55,14 +62,24 @@ impl Enrollment {
     }
 }
 
-/// Enrolls with the token, unless the data directory has a valid certificate for the node.
+/// Enrolls with the token, unless the data directory has a valid certificate for the node. `has_new_ca` says that the
+/// token pins a CA of this cluster which the node does not know.
 pub(super) async fn if_needed(
     data_dir: &Path,
     token: Option<&Token>,
+    has_new_ca: bool,
     flags: &NodeFlags,
 ) -> anyhow::Result<Option<Enrollment>> {
     if let Some(token) = token.filter(|_| !credentials::exist(data_dir)) {
         return with_token(data_dir, token, flags, None).await.map(Some);
+    }
+    if let Err(damage) = repair(data_dir, token) {
+        let Some(token) = token else {
+            bail!("{damage:#}: pass --token with a new token from `pintle token create`");
+        };
+        let previous = credentials::load(data_dir, Kind::Kubelet).ok();
+        let enrollment = with_token(data_dir, token, flags, previous.as_ref()).await;
+        return enrollment.map(Some).context(format!("{damage:#}"));
     }
     let previous = credentials::load(data_dir, Kind::Kubelet)?;
     let info = previous.info()?;
@@ -74,12 +91,20 @@ pub(super) async fn if_needed(
         data_dir.display(),
         crate::state::data_dir::command("server reset", data_dir)
     );
+    if let Some(token) = token.filter(|_| has_new_ca)
+        && is_retired(&previous, token).await?
+    {
+        let enrollment = with_token(data_dir, token, flags, Some(&previous)).await;
+        return enrollment
+            .map(Some)
+            .context("this node has missed a key rotation");
+    }
     if info.not_after() > SystemTime::now() {
         if !is_rejected(data_dir).await {
             return Ok(None);
         }
-        let rejected =
-            "the cluster rejects this node's certificate, as it does once the Node is deleted";
+        let rejected = "the cluster rejects this node's certificate, as it does once the Node is deleted or a key \
+             rotation has skipped it";
         let Some(token) = token else {
             bail!(
                 "{rejected}: to join again, pass --token with a new token from `pintle token create`"
@@ -88,7 +113,9 @@ pub(super) async fn if_needed(
         // The servers that the token names may be gone.
         let mut token = token.clone();
         token.urls.extend(Known::read(data_dir)?.urls);
-        let enrollment = with_token(data_dir, &token, flags, None).await;
+        // A node that a rotation has skipped still has its Node, and proves that the name is its own.
+        let is_skipped = is_retired(&previous, &token).await.context(rejected)?;
+        let enrollment = with_token(data_dir, &token, flags, is_skipped.then_some(&previous)).await;
         return enrollment.map(Some).context(rejected);
     }
     let expired = Timestamp::try_from(info.not_after())?;
@@ -100,6 +127,11 @@ pub(super) async fn if_needed(
     };
     let enrollment = with_token(data_dir, token, flags, Some(&previous)).await;
     enrollment.map(Some).context(expired)
+}
+
+/// Whether a token is of the cluster with this CA, whose keys may have been rotated since.
+pub(super) async fn is_of_cluster(token: &Token, ca: &str) -> anyhow::Result<bool> {
+    Ok(cluster_id(&discover(token).await?.ca) == cluster_id(ca))
 }
 
 /// Whether a server responds, and does not accept the node's certificate.
@@ -152,6 +184,21 @@ pub(super) async fn as_admin(
         proxy: admin.obtain(Kind::Proxy, None).await?,
         serving: admin.obtain(Kind::Serving, None).await?,
     })
+}
+
+/// Whether the token's cluster no longer trusts the CA of a certificate.
+async fn is_retired(pair: &KeyPair, token: &Token) -> anyhow::Result<bool> {
+    Ok(!pair.is_signed_by(&discover(token).await?.ca))
+}
+
+/// Repairs the node's kubeconfigs where they are damaged.
+fn repair(data_dir: &Path, token: Option<&Token>) -> anyhow::Result<()> {
+    let known = Known::read(data_dir).unwrap_or_default().urls;
+    let url = known.first().or_else(|| token?.urls.first());
+    for kind in [Kind::Kubelet, Kind::Proxy] {
+        credentials::repair(data_dir, kind, url.map(String::as_str))?;
+    }
+    Ok(())
 }
 
 /// The token gets only the kubelet's certificate; the node requests the other two with that.

@@ -7,7 +7,7 @@ use reconcile::call::{self, text};
 
 use super::{Progress, Rotate, TimedOut};
 use crate::operations::join_token::objects::annotation;
-use crate::running::node_bootstrap::trust::{DONE, ORDER, Order};
+use crate::running::node_bootstrap::trust::{DONE, ORDER, Order, SKIPPED};
 use crate::state::data_dir::rotation::Rotation;
 
 const NODES: &str = "/api/v1/nodes";
@@ -59,12 +59,19 @@ impl Rotate {
     }
 }
 
-/// Removes the orders and the responses from all Nodes.
+/// Removes the orders and the responses from all Nodes, and marks those that have not followed.
 pub(super) async fn remove_annotations(api: &Client) -> anyhow::Result<()> {
     let nodes = call::list_metadata(api, NODES).await?;
     for node in nodes.iter().filter(|it| annotation(it, ORDER).is_some()) {
         let path = format!("{NODES}/{}", text(node, "/metadata/name"));
         let removing = call::edit(api, &path, |node| {
+            let order =
+                annotation(node, ORDER).and_then(|it| serde_json::from_str::<Order>(it).ok());
+            if let Some(order) = order.filter(|it| annotation(node, DONE) != Some(&it.step))
+                && annotation(node, SKIPPED).is_none()
+            {
+                node["metadata"]["annotations"][SKIPPED] = order.ca.into();
+            }
             if let Some(annotations) = node["metadata"]["annotations"].as_object_mut() {
                 annotations.retain(|name, _| name != ORDER && name != DONE);
             }

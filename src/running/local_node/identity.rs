@@ -27,9 +27,9 @@ impl NodeId {
     /// The ID of the node in `data_dir`, a canonical path. There is none before a node has started there, nor in a
     /// copy of a directory whose original still holds the ID.
     pub(crate) fn find(data_dir: &Path) -> anyhow::Result<Option<Self>> {
-        let id = match Self::recorded(data_dir)? {
+        let id = match read(data_dir)? {
             None => ContainerRuntime::find(data_dir)?.map(|_| Self::legacy(data_dir)),
-            recorded => recorded,
+            Some(_) => Self::recorded(data_dir)?,
         };
         Ok(id.filter(|id| Record::read(*id).is_none_or(|claim| claim.is_of(data_dir))))
     }
@@ -37,8 +37,12 @@ impl NodeId {
     /// As [`NodeId::find`], but makes an ID if there is none, and records it.
     pub(crate) fn ensure(data_dir: &Path) -> anyhow::Result<Self> {
         let id = Self::find(data_dir)?.unwrap_or_else(|| Self(rand::random()));
-        if Self::recorded(data_dir)? != Some(id) {
+        let recorded = read(data_dir)?.map(|text| Self::parse(&text));
+        if recorded != Some(Some(id)) {
             let path = data_dir.join(NAME);
+            if recorded == Some(None) {
+                tracing::warn!(path = %path.display(), "failed to parse the node ID, writing it again");
+            }
             osutil::fs::write_private(&path, format!("{id}\n").as_bytes())
                 .with_context(|| format!("failed to write {}", path.display()))?;
         }
@@ -86,15 +90,12 @@ impl NodeId {
         format!("/pintle-{self}")
     }
 
-    /// The ID in the data directory's file.
+    /// The ID in the data directory's file. If that is damaged, it is the one under which the directory has run since
+    /// boot; without such a run, nothing depends on the ID any more.
     pub(crate) fn recorded(data_dir: &Path) -> anyhow::Result<Option<Self>> {
-        let path = data_dir.join(NAME);
-        let text = match fs::read_to_string(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            text => text.with_context(|| format!("failed to read {}", path.display()))?,
-        };
-        let damaged = || format!("{} does not hold 16 hexadecimal digits", path.display());
-        Self::parse(text.trim()).with_context(damaged).map(Some)
+        let is_own = |id: &Self| Record::read(*id).is_some_and(|claim| claim.is_of(data_dir));
+        let claimed = || Self::all().into_iter().find(is_own);
+        Ok(read(data_dir)?.and_then(|text| Self::parse(&text).or_else(claimed)))
     }
 
     pub(crate) fn parse(text: &str) -> Option<Self> {
@@ -107,4 +108,14 @@ impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)
     }
+}
+
+/// The text of the data directory's file.
+fn read(data_dir: &Path) -> anyhow::Result<Option<String>> {
+    let path = data_dir.join(NAME);
+    let bytes = match fs::read(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        bytes => bytes.with_context(|| format!("failed to read {}", path.display()))?,
+    };
+    Ok(Some(String::from_utf8_lossy(&bytes).trim().to_owned()))
 }

@@ -27,6 +27,7 @@ use super::csr::{self, ADDRESS, Kind, LABEL, condition};
 use super::{credentials, network, removal};
 use crate::operations::join_token::objects::{self, ONE_TIME, USED_BY, annotation};
 use crate::running::rbac;
+use crate::state::data_dir::rotation::Rotation;
 use policy::{Application, ClusterState};
 
 /// The annotation with the UID of the CSR that used a one-time token, so that its approval can be retried.
@@ -178,6 +179,7 @@ impl Approver {
         let reserved = reserved::names(client, &self.data_dir).await?;
         let state = ClusterState {
             ca: credentials::read(&credentials::ca_path(&self.data_dir))?,
+            rotation: Rotation::read(&self.data_dir)?,
             ranges: reserved::ranges(client, &self.data_dir, &reserved).await?,
             reserved,
             nodes: call::list(client, "/api/v1/nodes").await?,

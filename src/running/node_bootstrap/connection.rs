@@ -30,6 +30,11 @@ impl KeyPair {
         tls::Client::with_identity(self.cert.as_bytes(), self.key.as_bytes(), trust)
     }
 
+    /// Whether a CA of the bundle has signed the certificate.
+    pub(crate) fn is_signed_by(&self, bundle: &str) -> bool {
+        pki::certificates(bundle).any(|ca| pki::is_signed(&self.cert, ca))
+    }
+
     pub(crate) fn info(&self) -> anyhow::Result<pki::CertificateInfo> {
         pki::CertificateInfo::of(&self.cert).map_err(anyhow::Error::msg)
     }

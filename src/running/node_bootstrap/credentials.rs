@@ -30,10 +30,7 @@ pub(crate) fn ca_path(data_dir: &Path) -> PathBuf {
 
 pub(crate) fn load(data_dir: &Path, kind: Kind) -> anyhow::Result<KeyPair> {
     if kind == Kind::Serving {
-        return Ok(KeyPair {
-            cert: read(&path(data_dir, kind, "crt"))?,
-            key: read(&path(data_dir, kind, "key"))?,
-        });
+        return load_files(data_dir, kind);
     }
     let field = |name| {
         let text = kubeconfig_field(data_dir, kind, &format!("/users/0/user/{name}"))?;
@@ -43,6 +40,20 @@ pub(crate) fn load(data_dir: &Path, kind: Kind) -> anyhow::Result<KeyPair> {
         cert: field("client-certificate-data")?,
         key: field("client-key-data")?,
     })
+}
+
+/// Writes a client's damaged kubeconfig again from the copies beside it. The error is that of the kubeconfig.
+pub(crate) fn repair(data_dir: &Path, kind: Kind, url: Option<&str>) -> anyhow::Result<()> {
+    let Err(damage) = load(data_dir, kind).and_then(|pair| pair.info()) else {
+        return Ok(());
+    };
+    let ca = read(&ca_path(data_dir))?;
+    let copy = load_files(data_dir, kind).ok();
+    let Some((pair, url)) = copy.filter(|it| it.tls_client(&ca).is_ok()).zip(url) else {
+        return Err(damage);
+    };
+    tracing::warn!("{damage:#}, writing it again");
+    save(data_dir, kind, &pair, url, &ca)
 }
 
 /// The URL in the kubelet's kubeconfig.
@@ -76,6 +87,13 @@ pub(crate) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     osutil::fs::create_private_dir(osutil::fs::parent(path))
         .and_then(|()| osutil::fs::write_private(path, text.as_bytes()))
         .with_context(|| format!("failed to write {}", path.display()))
+}
+
+fn load_files(data_dir: &Path, kind: Kind) -> anyhow::Result<KeyPair> {
+    Ok(KeyPair {
+        cert: read(&path(data_dir, kind, "crt"))?,
+        key: read(&path(data_dir, kind, "key"))?,
+    })
 }
 
 fn kubeconfig_field(data_dir: &Path, kind: Kind, pointer: &str) -> anyhow::Result<String> {

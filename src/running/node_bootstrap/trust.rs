@@ -21,6 +21,9 @@ use crate::state::data_dir::rotation::remember_cas;
 pub(crate) const ORDER: &str = "pintle.io/key-rotation";
 /// The annotation with the step that the node runs in.
 pub(crate) const DONE: &str = "pintle.io/key-rotation-done";
+/// The annotation of a node that a rotation went on without, with the CAs of that time. Their certificate proves the
+/// node's name when it joins again; the node then removes the annotation.
+pub(crate) const SKIPPED: &str = "pintle.io/skipped-by-rotation";
 /// The last step that this node has taken.
 const RECORD: &str = "pki/rotation-step";
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
@@ -50,10 +53,19 @@ pub(crate) async fn until_restart(rotation: &Rotation, client: &Client) {
         let nodes = Api::<Node>::all(client.clone());
         let order = informer::wait_for(nodes, name, |node| {
             let annotations = node?.metadata.annotations.as_ref()?;
+            if annotations.contains_key(SKIPPED) {
+                return Some(None);
+            }
             let order: Order = serde_json::from_str(annotations.get(ORDER)?).ok()?;
-            (annotations.get(DONE) != Some(&order.step)).then_some(order)
+            (annotations.get(DONE) != Some(&order.step)).then_some(Some(order))
         });
-        let order = order.await;
+        let Some(order) = order.await else {
+            if let Err(error) = unmark(client, name).await {
+                failures.warn("remove the annotation", SKIPPED, format!("{error:#}"));
+            }
+            tokio::time::sleep(MIN_BACKOFF).await;
+            continue;
+        };
         let is_taken = order.step == running;
         let outcome = match is_taken {
             true => respond(client, name, &running).await,
@@ -69,6 +81,17 @@ pub(crate) async fn until_restart(rotation: &Rotation, client: &Client) {
         }
         tokio::time::sleep(backoff).await;
     }
+}
+
+/// Removes [`SKIPPED`]. The request succeeds only once the node has a certificate that the cluster accepts.
+async fn unmark(client: &Client, name: &str) -> anyhow::Result<()> {
+    let path = format!("/api/v1/nodes/{name}");
+    let removing = call::edit(client, &path, |node| {
+        let annotations = node["metadata"]["annotations"].as_object_mut();
+        Ok(annotations.is_some_and(|it| it.remove(SKIPPED).is_some()))
+    });
+    let removed = removing.await.map(drop);
+    removed.context("failed to annotate the Node")
 }
 
 async fn take(rotation: &Rotation, client: &Client, order: &Order) -> anyhow::Result<()> {

@@ -9,7 +9,7 @@ use crate::running::local_node::node_config::NodeConfig;
 use crate::running::up_flags::UpFlags;
 use crate::state::data_dir::lifecycle::Lifecycle;
 use crate::state::data_dir::membership::Membership;
-use crate::state::data_dir::rotation::Rotation;
+use crate::state::data_dir::rotation::{self, Rotation};
 use crate::state::settings::imported;
 use crate::state::settings::service_cidr::ServiceCidr;
 
@@ -23,6 +23,7 @@ impl UpFlags {
     ) -> anyhow::Result<pki::Pki> {
         // Missing keys would be generated, also by a renewal.
         Lifecycle::read(&self.data_dir)?.check_keys()?;
+        rotation::reissue_missing_cas(&self.data_dir)?;
         let host = machine::host_name();
         let peer = Membership::read(&self.data_dir)?.peer;
         let listens = self.listens_at(peer.as_ref());

@@ -1,5 +1,6 @@
 //! Runs the store and the API server of a server. The API server calls the store in-process.
 
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use anyhow::anyhow;
@@ -14,6 +15,7 @@ use crate::running::local_node::node_config::NodeConfig;
 use crate::running::node_addresses::NodeAddresses;
 use crate::running::node_bootstrap::removal::Revoked;
 use crate::running::up_flags::UpFlags;
+use crate::state::data_dir::command;
 use crate::state::data_dir::lifecycle::{self, Lifecycle};
 use crate::state::data_dir::membership::Peer;
 use crate::state::settings::encryption;
@@ -86,7 +88,7 @@ impl UpFlags {
         };
         tokio::select! {
             ended = &mut serving => {
-                ended?;
+                ended.map_err(|error| with_servers_remedy(error, &self.data_dir))?;
                 Err(lifecycle::record_removal(&self.data_dir))
             }
             ended = api => {
@@ -118,4 +120,17 @@ impl UpFlags {
         }
         route
     }
+}
+
+/// The store's own remedy for a lost log is that of a member without Kubernetes, and does not work for a server.
+fn with_servers_remedy(error: anyhow::Error, data_dir: &Path) -> anyhow::Error {
+    if !error.is::<store::raft::LostLog>() {
+        return error;
+    }
+    anyhow!(
+        "store failed: the Raft log of this server was lost: it lacks writes that the server has acknowledged, as \
+         after a return to an older disk. Put the current disk back, or run {} here and `pintle server remove` on \
+         another server, and join with a new server token",
+        command("server reset", data_dir)
+    )
 }

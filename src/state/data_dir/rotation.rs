@@ -97,10 +97,7 @@ impl Rotation {
             .filter(|_| only != Some(Scope::ServiceAccount))
         {
             let (cert, key) = (format!("{stem}.crt"), format!("{stem}.key"));
-            let name = match stem {
-                "ca" => certificates::successor_name(&cluster, &id),
-                _ => format!("{}-{id}", stem.replace('/', "-")),
-            };
+            let name = ca_name(stem, &cluster, &id);
             let next = Successor::new(
                 file(cert.clone())?,
                 file(key.clone())?,
@@ -179,6 +176,19 @@ impl Rotation {
             .collect()
     }
 
+    /// Whether a CA has endorsed one of the cluster's CAs, and so was the cluster's own before.
+    pub(crate) fn descends_from(&self, ca: &str) -> bool {
+        pki::certificates(&self.endorsements).any(|it| pki::is_signed(it, ca))
+    }
+
+    /// The name of a CA after the last rotation that replaced the CAs, if one has.
+    fn latest_ca_name(&self, stem: &str) -> Option<String> {
+        let cluster = certificates::cluster_id(&self.endorsements)?;
+        let latest = CertificateInfo::of(&self.endorsements).ok()?;
+        let (_, id) = latest.common_name.rsplit_once('-')?;
+        Some(ca_name(stem, &cluster, id))
+    }
+
     /// The content of a file in the present phase. The first certificate of a bundle is the one that signs.
     fn content(&self, name: &str, old: &str) -> String {
         let Some(new) = self.new.get(name) else {
@@ -218,6 +228,7 @@ pub(crate) fn apply(data_dir: &Path) -> anyhow::Result<()> {
             trusted += &pki::public_key(key).map_err(anyhow::Error::msg)?;
         }
     }
+    reissue_missing_cas(data_dir)?;
     let path = data_dir.join(TRUSTED_KEYS);
     match trusted.is_empty() {
         true if path.exists() => {
@@ -226,6 +237,28 @@ pub(crate) fn apply(data_dir: &Path) -> anyhow::Result<()> {
         true => Ok(()),
         false => update(&path, &trusted),
     }
+}
+
+/// Issues deleted certificates of rotated CAs again, under the names that the rotation gave them. Other machines find a
+/// certificate's issuer by that name, and the cluster's ID is a part of it.
+pub(crate) fn reissue_missing_cas(data_dir: &Path) -> anyhow::Result<()> {
+    let file = |stem: &str, extension: &str| data_dir.join(format!("pki/{stem}.{extension}"));
+    for stem in CAS.into_iter().filter(|it| !file(it, "crt").exists()) {
+        let Some(rotation) = Rotation::read(data_dir)? else {
+            return Ok(());
+        };
+        let name = format!("{stem}.crt");
+        if let Some(old) = rotation.old.get(&name) {
+            update(&file(stem, "crt"), &rotation.content(&name, old))?;
+        } else if let Some(name) = rotation.latest_ca_name(stem) {
+            let path = file(stem, "key");
+            let key = fs::read_to_string(&path)
+                .with_context(|| format!("failed to read {}", path.display()))?;
+            let certificate = pki::reissue_ca(&key, &name, SystemTime::now())?;
+            update(&file(stem, "crt"), &certificate)?;
+        }
+    }
+    Ok(())
 }
 
 /// The cluster CAs that this machine has trusted before a rotation. A service still names a token that pins one.
@@ -242,6 +275,14 @@ pub(crate) fn remember_cas(data_dir: &Path, bundle: &str) -> anyhow::Result<()> 
         }
     }
     update(&data_dir.join(FORMER_CAS), &all)
+}
+
+/// The name that a rotation gives to the CA with this file name.
+fn ca_name(stem: &str, cluster: &str, rotation: &str) -> String {
+    if stem == "ca" {
+        return certificates::successor_name(cluster, rotation);
+    }
+    format!("{}-{rotation}", stem.replace('/', "-"))
 }
 
 fn read_keys(data_dir: &Path) -> anyhow::Result<BTreeMap<String, String>> {

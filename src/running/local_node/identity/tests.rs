@@ -28,11 +28,12 @@ fn a_node_of_the_release_keeps_its_id_even_when_it_is_moved_later() {
 }
 
 #[test]
-fn a_damaged_id_is_an_error_and_never_a_path() {
+fn a_damaged_id_is_replaced_and_never_a_path() {
     let directory = tempfile::tempdir().unwrap();
     for text in ["", "../../etc", "+123456789abcdef", "12"] {
         fs::write(directory.path().join(NAME), text).unwrap();
-        let error = NodeId::ensure(directory.path()).unwrap_err().to_string();
-        assert!(error.contains(NAME), "{error}");
+        let id = NodeId::ensure(directory.path()).unwrap();
+        let recorded = fs::read_to_string(directory.path().join(NAME)).unwrap();
+        assert_eq!(recorded, format!("{id}\n"));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! | requester | certificate | condition |
 //! |---|---|---|
-//! | node token | kubelet client | the name and the address are free; or the name is that of the requester's expired certificate |
+//! | node token | kubelet client | the name and the address are free; or the name is that of the requester's certificate, which has expired or which a rotation has skipped |
 //! | node | kubelet client | for its own name |
 //! | node | kube-proxy client | |
 //! | node | kubelet serving | for its own name and addresses, none of which is a server's or another Node's |
@@ -34,11 +34,15 @@ use crate::operations::join_token::objects::{USER_PREFIX, annotation, group};
 use crate::running::node_bootstrap::csr::{
     ADDRESS, Kind, NODE_PREFIX, NODES, PREVIOUS, PROXY_USER, SECONDARY_ADDRESS,
 };
+use crate::running::node_bootstrap::trust::SKIPPED;
+use crate::state::data_dir::rotation::Rotation;
 
 /// The state of the cluster that a decision depends on.
 pub(super) struct ClusterState {
     /// The CA certificate, in PEM.
     pub(super) ca: String,
+    /// The latest rotation of the cluster's keys.
+    pub(super) rotation: Option<Rotation>,
     /// The servers' addresses and names; a name may be a wildcard.
     pub(super) reserved: BTreeSet<String>,
     pub(super) nodes: Vec<Value>,
@@ -192,7 +196,11 @@ impl Application {
         let (Ok(info), Ok(created)) = (CertificateInfo::of(previous), created) else {
             return false;
         };
-        pki::certificates(&state.ca).any(|ca| pki::is_signed(previous, ca))
+        // A retired CA may be in other hands, so it counts only for the nodes that have no later certificate.
+        let retired = pki::certificates(annotation(node, SKIPPED).unwrap_or_default());
+        let retired = retired.filter(|ca| state.rotation.iter().any(|it| it.descends_from(ca)));
+        let mut cas = pki::certificates(&state.ca).chain(retired);
+        cas.any(|ca| pki::is_signed(previous, ca))
             && state
                 .removed
                 .is_none_or(|removed| info.issued() > SystemTime::from(removed))

@@ -70,6 +70,28 @@ fn a_scope_leaves_the_other_keys_alone() {
 }
 
 #[test]
+fn deleted_cas_return_under_their_rotated_names() {
+    let directory = tempfile::tempdir().unwrap();
+    let data_dir = directory.path();
+    let first = start(data_dir);
+    let cas = |pki: pki::Pki| [pki.ca, pki.front_proxy_ca, pki.store_ca];
+    let identity = |ca: pki::Pair| {
+        let info = CertificateInfo::of(&ca.cert_pem).unwrap();
+        (info.common_name, info.public_key)
+    };
+    for only in [None, Some(Scope::ServiceAccount)] {
+        let mut rotation = Rotation::generate(data_dir, only).unwrap();
+        assert!(rotation.descends_from(&first.ca.cert_pem));
+        assert!(!rotation.descends_from(&first.store_ca.cert_pem));
+        let before = cas(enter(data_dir, &mut rotation, Phase::Retire));
+        for ca in &before {
+            fs::remove_file(&ca.cert).unwrap();
+        }
+        assert_eq!(cas(start(data_dir)).map(identity), before.map(identity));
+    }
+}
+
+#[test]
 fn format_1_is_read() {
     let text = r#"{"version":1,"id":"0a1b2c3d","phase":"switch","only":"service-account","endorsements":"",
         "old":{"sa.key":"one"},"new":{"sa.key":"two"}}"#;

@@ -32,6 +32,7 @@ fn state(ca: &str, created: &str) -> ClusterState {
     let reserved = ["kubernetes", "10.0.0.1", "*.api.example"];
     ClusterState {
         ca: ca.to_owned(),
+        rotation: None,
         reserved: reserved.map(str::to_owned).into(),
         nodes: vec![json!({
             "metadata": {"name": "old", "creationTimestamp": created},
@@ -128,5 +129,33 @@ fn an_expired_certificate_proves_a_name_only_with_its_key() {
         state.removed = None;
         let verdict = verdict(&csr, &state);
         assert!(verdict.contains(expected), "{cert:?} {key:?}: {verdict}");
+    }
+}
+
+#[test]
+fn a_retired_ca_proves_only_the_name_of_a_skipped_node() {
+    let names = pki::Names {
+        node: "old".to_owned(),
+        ..pki::Names::default()
+    };
+    let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    let [retired, foreign] = folders
+        .each_ref()
+        .map(|it| pki::ensure(&it.path().join("pki"), &names, SystemTime::now()).unwrap());
+    let rotation = Rotation::generate(folders[0].path(), None).unwrap();
+    for (pki, is_skipped, expected) in [
+        (&retired, true, "approved"),
+        (&retired, false, "already exists"),
+        (&foreign, true, "already exists"),
+    ] {
+        let key = Some(&*pki.kubelet.key_pem);
+        let mut csr = usual(TOKEN, Kind::Kubelet, "old", "10.0.0.2", key);
+        csr["metadata"]["annotations"][PREVIOUS] = pki.kubelet.cert_pem.clone().into();
+        let mut state = state("", "2020-01-01T00:00:00Z");
+        state.rotation = Some(rotation.clone());
+        if is_skipped {
+            state.nodes[0]["metadata"]["annotations"][SKIPPED] = pki.ca.cert_pem.clone().into();
+        }
+        assert!(verdict(&csr, &state).contains(expected), "{expected}");
     }
 }
