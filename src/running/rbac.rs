@@ -1,16 +1,19 @@
 //! In-process client identities, and the RBAC roles of the add-ons (cluster DNS, resource metrics), which are not among
 //! the Kubernetes bootstrap roles.
 //!
-//! The roles are created only if they are missing, as the API server's own writes, which no webhook sees. A failure is
-//! retried in the background and holds up no component.
+//! Each start adds what the roles and their bindings lack, as the API server's own writes, which no webhook sees. A
+//! failure is retried in the background and holds up no component.
 
+pub(crate) mod old_nodes;
 pub(crate) mod upgrade;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
+use api::status::Reason;
 use apiserver::authn::User;
+use apiserver::authz::rbac::{self as policy, Change};
 use apiserver::local::Local;
 use apiserver::server::{Gvr, Server};
 use kube::Client;
@@ -20,6 +23,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) const GROUP: &str = "rbac.authorization.k8s.io";
+const AUTO_UPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
 const REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
 /// How many times to poll for a new binding to take effect. Bounded, because an admin may have revoked the permissions.
 const MAX_POLLS: usize = 200;
@@ -108,29 +112,37 @@ pub(crate) async fn usage(server: &Arc<Server>, stop: &CancellationToken) -> Cli
     client(server, USAGE, &[])
 }
 
-/// Creates a ClusterRole or ClusterRoleBinding unless it exists; an edited one is left as it is. `plural` is its
-/// resource.
-pub(crate) async fn create_if_missing(
+/// Creates a ClusterRole or ClusterRoleBinding, or adds what it lacks unless it has [`AUTO_UPDATE`] set to `false`. What
+/// users have added stays. `plural` is its resource.
+pub(crate) async fn ensure(
     server: &Arc<Server>,
     plural: &str,
-    object: Value,
+    wanted: Value,
 ) -> anyhow::Result<()> {
     let admin = client(server, "system:apiserver", &["system:masters"]);
-    let path = format!(
-        "/apis/{GROUP}/v1/{plural}/{}",
-        call::text(&object, "/metadata/name")
-    );
-    match call::get_metadata(&admin, &path).await {
-        Err(error) if error.is_not_found() => {}
-        found => return Ok(found.map(drop)?),
-    }
-    match server
-        .create_own(Gvr::new(GROUP, "v1", plural), object)
-        .await
-    {
-        // A conflict means that another server was faster.
-        Err(status) if status.code != 409 => Err(anyhow!("{status}")),
-        _ => Ok(()),
+    let resource = Gvr::new(GROUP, "v1", plural);
+    let name = call::text(&wanted, "/metadata/name");
+    let path = format!("/apis/{GROUP}/v1/{plural}/{name}");
+    let found = match call::get(&admin, &path).await {
+        Err(error) if error.is_not_found() => None,
+        found => Some(found?),
+    };
+    let written = match policy::reconcile(found.as_ref(), &wanted) {
+        None => Ok(()),
+        Some(Change::Create(object)) => server.create_own(resource, object).await.map(drop),
+        Some(Change::Update(object)) => server.replace_own(resource, object).await,
+        Some(Change::Recreate(object)) => {
+            let found = found.unwrap_or_default();
+            let uid = call::text(&found, "/metadata/uid");
+            let options = call::delete_options(call::Propagation::Background, uid, "");
+            call::delete(&admin, &path, &options).await?;
+            server.create_own(resource, object).await.map(drop)
+        }
+    };
+    match written {
+        // Another server was faster.
+        Err(status) if status.reason == Reason::AlreadyExists => Ok(()),
+        written => written.map_err(|status| anyhow!("{status}")),
     }
 }
 
@@ -165,19 +177,20 @@ async fn try_grant(
     subject: &str,
     rules: &[Value],
 ) -> anyhow::Result<()> {
+    let metadata = json!({"name": name, "annotations": {AUTO_UPDATE: "true"}});
     let role = json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": name},
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": metadata,
         "rules": rules,
     });
     let kind = if subject == NODES { "Group" } else { "User" };
     let binding = json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": name},
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": metadata,
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name},
         "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": subject}],
     });
     let admin = client(server, "system:apiserver", &["system:masters"]);
-    create_if_missing(server, "clusterroles", role).await?;
-    create_if_missing(server, "clusterrolebindings", binding).await?;
+    ensure(server, "clusterroles", role).await?;
+    ensure(server, "clusterrolebindings", binding).await?;
     // A client that starts before the authorizer has seen the binding is denied and backs off, so wait for it.
     let first = &rules[0];
     let review = json!({"spec": {"user": subject, "groups": [subject], "resourceAttributes": {

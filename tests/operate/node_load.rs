@@ -17,6 +17,9 @@ const OBJECTS: &str = "
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: LoadBalancer, ports: [{port: 8080}]}}
 ---
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: web}, spec: {ingress: [{from: [{podSelector: {}}]}]}}";
+/// The annotation in which a node of 0.1.1 reports its volumes.
+const RELEASED_REPORT: &str =
+    r#"pintle.io/local-volumes={"directory":"/v","capacity":1,"volumes":{}}"#;
 const WATCHES: [&str; 12] = [
     "kube-proxy configmaps fieldSelector=metadata.name=kube-dns",
     "kube-proxy configmaps fieldSelector=metadata.name=pintle-addons",
@@ -152,13 +155,21 @@ fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
         "---{OBJECTS}\n---\n{{apiVersion: v1, kind: Node, metadata: {{name: old}}}}"
     ));
     server.kubectl("delete clusterrole,clusterrolebinding system:node-agents");
+    for edit in [
+        r#"clusterrole system:resource-metrics -p {"rules":[]}"#,
+        r#"clusterrolebinding system:resource-metrics -p {"subjects":[{"kind":"User","name":"added"}]}"#,
+        r#"clusterrole system:aggregated-metrics-reader -p {"rules":[],"metadata":{"annotations":{"rbac.authorization.kubernetes.io/autoupdate":"false"}}}"#,
+    ] {
+        server.kubectl(&format!("patch {edit}"));
+    }
     server.kubectl(r#"patch clusterrole system:node-addons --type=json -p [{"op":"add","path":"/rules/1/resources/-","value":"pods"}]"#);
     server.await_kubectl(
         r#"run peer --image=none --overrides={"spec":{"nodeName":"old"}} -o name"#,
         "pod/peer",
     );
-    let node = join(&network, &server);
+    let mut node = join(&network, &server);
     run_pod(&server, &node);
+    an_unused_volume_of_the_release_is_created_once(&server, &mut node);
     let assert_admits_peer_at = |server: &Machine, ip: &str| {
         let status = json!({"status": {"podIP": ip, "podIPs": [{"ip": ip}]}});
         server.kubectl(&format!(
@@ -187,6 +198,12 @@ fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
         "get clusterrolebinding system:node-agents -o jsonpath={.subjects[0].name}",
         "system:nodes",
     );
+    // Roles and bindings regain what they lack, unless they opt out.
+    for user in ["system:resource-metrics", "added"] {
+        server.await_kubectl(&format!("auth can-i list pods --as={user}"), "yes");
+    }
+    let opted_out = server.kubectl("get clusterrole system:aggregated-metrics-reader -o yaml");
+    assert!(!opted_out.contains("verbs"), "{opted_out}");
     assert_admits_peer_at(&server, "10.244.99.2");
     server.kubectl("get pods --as=system:kube-proxy");
     server.kubectl("annotate node old pintle.io/policy-peers=1");
@@ -196,4 +213,59 @@ fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
             .is_err()
     });
     assert_admits_peer_at(&server, "10.244.99.3");
+
+    // A node of 0.1.1 that joins later is reported until an administrator grants the permission.
+    server.kubectl(&format!(
+        "annotate node old pintle.io/policy-peers- {RELEASED_REPORT}"
+    ));
+    let is_reported = || {
+        let status = server.command(&server.program).arg("status").output();
+        String::from_utf8_lossy(&status.unwrap().stdout).contains("node old runs release 0.1.1")
+    };
+    assert!(is_reported());
+    server.await_kubectl(
+        "get events --field-selector=reason=NodeTooOld -o jsonpath={.items[0].involvedObject.name}",
+        "old",
+    );
+    server.kubectl("create clusterrole old-nodes --verb=list,watch --resource=pods");
+    server.kubectl(
+        "create clusterrolebinding old-nodes --clusterrole=old-nodes --user=system:kube-proxy",
+    );
+    wait_until(|| !is_reported());
+}
+
+/// Release 0.1.1 created a volume at its first mount.
+fn an_unused_volume_of_the_release_is_created_once(server: &Machine, node: &mut Machine) {
+    let (name, volume) = (node.name.clone(), node.data_dir().join("volumes/pvc-1"));
+    node.stop();
+    server.kubectl(&format!(
+        "annotate node {name} --overwrite {RELEASED_REPORT}"
+    ));
+    let on_node = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [name]});
+    let released = json!({
+        "apiVersion": "v1", "kind": "PersistentVolume",
+        "metadata": {
+            "name": "pvc-1", "labels": {"pintle.io/local-volume": "true"},
+            "annotations": {"pv.kubernetes.io/provisioned-by": "pintle.io/local", "pintle.io/node": name},
+        },
+        "spec": {
+            "capacity": {"storage": "16Mi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": volume.join("mount/data")},
+            "claimRef": {"namespace": "default", "name": "unused", "uid": "1"},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_node]}]}},
+        },
+    });
+    server.apply(&released.to_string());
+    node.respawn();
+    let report = || {
+        server.kubectl(&format!(
+            "get node {name} -o jsonpath={{.metadata.annotations}}"
+        ))
+    };
+    wait_until(|| volume.join("disk.img").exists() && report().contains("pvc-1"));
+
+    node.stop();
+    fs::rename(&volume, volume.with_file_name("elsewhere")).unwrap();
+    node.respawn();
+    wait_for("a missing volume", report, |it| it.contains("missing"));
+    server.kubectl("delete pv pvc-1");
 }

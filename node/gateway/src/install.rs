@@ -1,5 +1,8 @@
 //! Gateway API's CRDs, and the classes by which objects select this proxy.
 
+#[cfg(test)]
+mod tests;
+
 use addons::class::Class;
 use kube::Client;
 use reconcile::{Error, call};
@@ -14,6 +17,7 @@ pub(crate) const DEFAULT_CLASS: &str = "ingressclass.kubernetes.io/is-default-cl
 /// On the IngressClass: the hosts that all namespaces may use, or `*`.
 pub(crate) const SHARED_HOSTS: &str = "pintle.io/shared-hosts";
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+const BUNDLE_VERSION: &str = "gateway.networking.k8s.io/bundle-version";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /// The standard channel, without descriptions: each CRD by its name. `cargo xtask kinds` generates it.
@@ -44,8 +48,8 @@ const GATEWAY_CLASS: Class = Class {
     default_annotation: None,
 };
 
-/// Creates the CRDs and the GatewayClass `pintle` where they are missing, or deletes that class. A CRD is never changed
-/// or deleted.
+/// Creates the CRDs and the GatewayClass `pintle` where they are missing, or deletes that class. A CRD is never
+/// deleted, and is updated only if Pintle installed an older version that nobody has changed.
 ///
 /// # Errors
 /// If a request fails, which includes the moment before a new CRD is established. It is safe to retry.
@@ -62,16 +66,24 @@ async fn create_crds(client: &Client) -> Result<(), Error> {
         serde_json::from_str(DEFINITIONS).map_err(malformed)?;
     for (name, definition) in definitions {
         let path = format!("{CRDS}/{name}");
-        match call::get_metadata(client, &path).await {
-            Err(error) if error.is_not_found() => {}
-            found => {
-                found?;
-                continue;
-            }
-        }
+        let found = match call::get_metadata(client, &path).await {
+            Err(error) if error.is_not_found() => None,
+            found => Some(found?),
+        };
         let mut crd: Value = serde_json::from_str(definition.get()).map_err(malformed)?;
         crd["metadata"]["labels"] = json!({MANAGED_BY: "pintle"});
-        call::create(client, CRDS, &crd).await?;
+        match found {
+            None => drop(call::create(client, CRDS, &crd).await?),
+            Some(found) if is_outdated(&found, &crd) => {
+                let updated = call::edit(client, &path, |found| Ok(update(found, &crd))).await;
+                // The gateway also works with the older version.
+                if let Err(error) = updated {
+                    tracing::warn!(crd = name, %error, "failed to update the CRD");
+                    continue;
+                }
+            }
+            Some(_) => continue,
+        }
         // Owning only the label lets `kubectl apply --server-side` of another version pass without conflicts.
         let disown = |crd: &mut Value| {
             crd["metadata"]["managedFields"] = json!([{
@@ -83,4 +95,31 @@ async fn create_crds(client: &Client) -> Result<(), Error> {
         call::edit(client, &path, disown).await?;
     }
     Ok(())
+}
+
+/// Whether Pintle installed the CRD from an older bundle, and only Pintle has written more than its status since.
+fn is_outdated(found: &Value, wanted: &Value) -> bool {
+    let mut writers = call::array(found, "/metadata/managedFields").iter();
+    let is_own = found["metadata"]["labels"][MANAGED_BY] == "pintle"
+        && writers.all(|it| it["manager"] == "pintle" || it["subresource"] == "status");
+    is_own && bundle_version(found).is_some_and(|it| Some(it) < bundle_version(wanted))
+}
+
+/// Gives an outdated CRD the wanted spec and annotations, and returns whether it was outdated.
+fn update(found: &mut Value, wanted: &Value) -> bool {
+    if !is_outdated(found, wanted) {
+        return false;
+    }
+    found["spec"] = wanted["spec"].clone();
+    let annotations = wanted["metadata"]["annotations"].as_object();
+    for (key, value) in annotations.into_iter().flatten() {
+        found["metadata"]["annotations"][key] = value.clone();
+    }
+    true
+}
+
+fn bundle_version(crd: &Value) -> Option<Vec<u32>> {
+    let text = crd["metadata"]["annotations"][BUNDLE_VERSION].as_str()?;
+    let numbers = text.strip_prefix('v')?.split('.');
+    numbers.map(|number| number.parse().ok()).collect()
 }

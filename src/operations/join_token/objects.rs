@@ -9,6 +9,7 @@
 use std::time::Duration;
 
 use anyhow::Context;
+use apiserver::authz::rbac::{self, Change};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use credentials::bootstrap::{NAMESPACE, SECRET_TYPE};
@@ -195,14 +196,26 @@ async fn grant(
     ensure(client, &path("rolebindings"), &binding).await
 }
 
+/// Creates a role or a binding, or adds the rules or subjects that it lacks.
 async fn ensure(client: &Client, collection: &str, object: &Value) -> anyhow::Result<()> {
-    let name = call::text(object, "/metadata/name");
+    let path = format!("{collection}/{}", call::text(object, "/metadata/name"));
     match call::create(client, collection, object).await {
-        Err(error) if !error.is_already_exists() => {
-            Err(error).with_context(|| format!("failed to create {collection}/{name}"))
+        Err(error) if error.is_already_exists() => {}
+        created => {
+            return created
+                .map(drop)
+                .with_context(|| format!("failed to create {path}"));
         }
-        _ => Ok(()),
     }
+    let updating = call::edit(client, &path, |found| {
+        let Some(Change::Update(updated)) = rbac::reconcile(Some(found), object) else {
+            return Ok(false);
+        };
+        *found = updated;
+        Ok(true)
+    });
+    let updated = updating.await.map(drop);
+    updated.with_context(|| format!("failed to update {path}"))
 }
 
 fn rule(resource: &str, names: &[&str], verbs: &[&str]) -> Value {

@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::running::local_node::daemons::Kind;
 use crate::running::local_node::identity::NodeId;
+use crate::running::rbac::old_nodes;
 use crate::state::settings::addons::{Addon, Enabled};
 
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
@@ -122,7 +123,8 @@ impl Controllers {
         let controllers: Vec<Arc<dyn Controller>> =
             vec![provisioner, Arc::new(LoadBalancers { is_enabled })];
         let controlling = supervise(controllers, self.client.clone(), term.clone());
-        tokio::join!(term.run_until_cancelled(publishing), controlling);
+        let warning = term.run_until_cancelled(old_nodes::warn(self.client.clone()));
+        tokio::join!(term.run_until_cancelled(publishing), warning, controlling);
         self.leading.send_replace(false);
     }
 

@@ -70,7 +70,7 @@ async fn keep_readers(server: &Arc<Server>) -> anyhow::Result<()> {
         }},
         "rules": [rbac::rule("metrics.k8s.io", &["pods", "nodes"], &["get", "list", "watch"])],
     });
-    rbac::create_if_missing(server, "clusterroles", role).await?;
+    rbac::ensure(server, "clusterroles", role).await?;
     let admin = rbac::client(server, "system:apiserver", &["system:masters"]);
     let roles: Api<ClusterRole> = Api::all(admin);
     let uid = roles.get(READERS).await?.uid();
