@@ -1,5 +1,6 @@
 //! The host and the terminal.
 
+pub(crate) mod clock;
 pub(crate) mod container;
 pub(crate) mod ip_family;
 pub(crate) mod machine;

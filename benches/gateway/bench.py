@@ -187,7 +187,7 @@ def cluster(binary: str, *flags: str) -> Iterator[int]:
             )
             yield pid
     # An adopted daemon would not be the next server's child.
-    subprocess.run([binary, "down"], stdout=subprocess.DEVNULL, check=True)
+    subprocess.run(["env", "PINTLE_STOP_NOW=1", binary, "down"], stdout=subprocess.DEVNULL, check=True)
 
 
 def memory_mib(pid: int) -> float:

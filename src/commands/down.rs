@@ -7,6 +7,8 @@ use std::{fs, io};
 
 use anyhow::{Context, bail, ensure};
 
+use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
+use crate::running::local_node::lasting_data::Purge;
 use crate::running::local_node::{claim, pods};
 use crate::state::data_dir;
 use crate::state::data_dir::lock::Lock;
@@ -25,6 +27,8 @@ pub(crate) struct Down {
     /// With --purge, delete all local volumes of this machine
     #[arg(long, requires = "purge")]
     delete_volumes: bool,
+    #[command(flatten)]
+    grace: GraceFlags,
 }
 
 impl Down {
@@ -55,7 +59,7 @@ impl Down {
         }
         let other = self.missed_node(&path);
         let _lock = Lock::take_over(&path)?;
-        if pods::end(&path)? && other.is_none() {
+        if pods::end(&path, &self.grace(&path, deletion))? && other.is_none() {
             writeln!(out, "ended all pods")?;
         }
         if self.purge {
@@ -70,6 +74,19 @@ impl Down {
             writeln!(out, "{missed}")?;
         }
         Ok(())
+    }
+
+    fn grace(&self, path: &Path, deletion: Deletion) -> Grace {
+        if self.grace.now {
+            Grace::None
+        } else if self.purge {
+            Grace::Outlasting(Purge {
+                data_dir: path.to_owned(),
+                deleted_volumes: removal::volumes_to_delete(path, deletion),
+            })
+        } else {
+            Grace::All
+        }
     }
 
     /// The directory of this machine's node, if `path` is only the default, is stopped, and hides that directory.

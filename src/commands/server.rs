@@ -12,6 +12,7 @@ use std::io::Write;
 use crate::host::table::{self, Format};
 use crate::operations::admin::{self, Admin};
 use crate::operations::members;
+use crate::running::local_node::graceful_stop::GraceFlags;
 
 /// The flags of `pintle server`.
 #[derive(clap::Args)]
@@ -46,6 +47,8 @@ enum Action {
     Reset {
         #[command(flatten)]
         admin: Admin,
+        #[command(flatten)]
+        grace: GraceFlags,
     },
 }
 
@@ -62,7 +65,7 @@ impl Server {
             }
             Action::Remove { server, admin } => admin::block_on(remove::run(admin, server, out)),
             Action::Recover { admin } => recover::run(admin, out),
-            Action::Reset { admin } => reset::run(&admin.data_dir, out),
+            Action::Reset { admin, grace } => reset::run(&admin.data_dir, grace, out),
         }
     }
 }

@@ -18,6 +18,7 @@ use indicatif::ProgressBar;
 use units::files::{File, UNIT_DIR, current, read, write};
 use units::systemctl;
 
+use crate::running::local_node::graceful_stop::Grace;
 use crate::running::local_node::pods;
 use crate::running::systemd::shutdown;
 use crate::state::data_dir::lock::Lock;
@@ -136,7 +137,7 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
             );
         }
         if service.is_none() {
-            crate::running::preflight::run(&plan.up, plan.is_server)?;
+            crate::running::preflight::check(&plan.up, plan.is_server)?;
         }
     }
     let units = units.map(|(name, text)| (Path::new(UNIT_DIR).join(name), Some(text.into_bytes())));
@@ -236,7 +237,7 @@ fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
         let path = fs::canonicalize(&data_dir)
             .with_context(|| format!("failed to find {}", data_dir.display()))?;
         let _lock = Lock::take_over(&path)?;
-        pods::end(&path)?;
+        pods::end(&path, &Grace::All)?;
         writeln!(
             out,
             "The cluster's data is kept; `pintle down --purge --data-dir {data_dir:?}` deletes it."

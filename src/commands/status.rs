@@ -93,6 +93,8 @@ impl Status {
             certificates: certificates::list(data_dir)?,
             ..Report::default()
         };
+        let clock = crate::host::clock::check().err();
+        report.problems.extend(clock.map(|it| it.to_string()));
         let lifecycle = Lifecycle::read(data_dir);
         let state = lifecycle.as_ref().map(Lifecycle::state).ok();
         if report.pid.is_some() && state == Some(State::JoiningServer) {
@@ -157,6 +159,8 @@ impl Status {
             report.nodes = nodes.iter().map(NodeState::of).collect();
             let missing = nodes::missing(&report.nodes, volumes);
             report.problems.extend(missing);
+            let too_old = crate::running::rbac::old_nodes::problems(&client, &nodes).await?;
+            report.problems.extend(too_old);
             report.controller_manager = holder(&client, CONTROLLER_MANAGER).await?;
             report.scheduler = holder(&client, SCHEDULER).await?;
             Ok::<(), reconcile::Error>(())

@@ -88,6 +88,11 @@ pub(crate) fn address() -> anyhow::Result<IpAddr> {
     })
 }
 
+/// Whether the machine is on any network but its pods'.
+pub(crate) fn has_network() -> bool {
+    routes().iter().any(|it| !it.is_for_pods()) || ipv6::address().is_ok()
+}
+
 /// The IPv4 routes of the main table; none if they cannot be read.
 pub(crate) fn routes() -> Vec<Route> {
     let table = std::fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default();

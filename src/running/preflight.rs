@@ -3,6 +3,7 @@
 //! `pintle up` and `pintle join` run the same checks first, except those whose subject the start itself repairs: kernel
 //! modules and firewalls. They stop only on a failure that would stop them anyway.
 
+mod boot;
 pub(crate) mod host;
 pub(crate) mod network;
 mod ports;
@@ -45,8 +46,14 @@ pub(crate) struct Subject<'a> {
     pub(crate) is_starting: bool,
 }
 
-/// Checks the host before a start. Fails on the first finding that prevents it, and logs the others.
+/// Waits for what a machine may lack just after its boot, and then [checks](check) the host.
 pub(crate) fn run(up: &UpFlags, is_server: bool) -> anyhow::Result<()> {
+    boot::wait(up, is_server)?;
+    check(up, is_server)
+}
+
+/// Checks the host before a start. Fails on the first finding that prevents it, and logs the others.
+pub(crate) fn check(up: &UpFlags, is_server: bool) -> anyhow::Result<()> {
     let subject = Subject {
         up,
         is_server,

@@ -28,6 +28,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::host::clock;
 use crate::running::local_node::address::{self, Exit};
 use crate::running::local_node::node_config::NodeConfig;
 use crate::running::local_node::{claim, firewall};
@@ -39,6 +40,7 @@ use crate::state::data_dir::lifecycle::Lifecycle;
 use crate::state::data_dir::lock::Lock;
 use crate::state::settings::network::NetworkSettings;
 use crate::state::settings::{addons, encryption, role_args};
+use renewal::Renewal;
 use runtimes::Runtimes;
 use safe_mode::CrashCount;
 
@@ -120,8 +122,14 @@ impl UpFlags {
             Some(node_config) => Some(claim::take(node_config).await?),
             None => None,
         };
-        let moved = address::changed(node_config);
-        tokio::pin!(moved);
+        let outdated = async {
+            tokio::select! {
+                () = address::changed(node_config) => {}
+                () = clock::set_back() => {}
+            }
+        };
+        tokio::pin!(outdated);
+        self.check_not_a_copy().await?;
         let peer = self.refresh_membership()?;
         let peer = peer.as_ref();
         let _firewall = {
@@ -132,7 +140,7 @@ impl UpFlags {
         if let Some(peer) = peer.filter(|peer| peer.is_contested) {
             let interrupted = async {
                 tokio::select! {
-                    () = &mut moved => Exit::Restart,
+                    () = &mut outdated => Exit::Restart,
                     () = &mut terminated => Exit::Stop,
                     _ = interrupt.recv() => Exit::Stop,
                 }
@@ -156,7 +164,7 @@ impl UpFlags {
         let ended = loop {
             tokio::select! {
                 ended = &mut serving => return ended.map(|()| Exit::Stop),
-                () = &mut moved => break Ok(Exit::Restart),
+                () = &mut outdated => break Ok(Exit::Restart),
                 started = &mut starting, if running.is_none() => {
                     let started = started?;
                     if !self.server.safe_mode {
@@ -175,7 +183,11 @@ impl UpFlags {
                 () = &mut following => break Ok(Exit::Restart),
                 Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
-                _ = renewing.tick() => self.renew_certificates(node_config),
+                _ = renewing.tick() => {
+                    if self.renew_certificates(node_config, &pki) == Renewal::NeedsRestart {
+                        break Ok(Exit::Restart);
+                    }
+                }
                 () = &mut terminated => break Ok(Exit::Stop),
                 _ = interrupt.recv() => {
                     if node_config.is_some() {

@@ -28,6 +28,7 @@ fn run(test: &str, text: &str) {
     let path = format!("{home}:{tools}:{}", std::env::var("PATH").unwrap());
     let pintle = harness::binary("pintle").unwrap();
     let environment = [
+        ("PINTLE_STOP_NOW", "1"),
         ("PATH", path.as_str()),
         ("HOME", dir.to_str().unwrap()),
         ("KUBECONFIG", "kubeconfig"),

@@ -109,7 +109,8 @@ impl Up {
                 .arg(harness::binary("pintle").unwrap())
                 .args(arguments)
                 .arg("--data-dir")
-                .arg(&data_dir);
+                .arg(&data_dir)
+                .env("PINTLE_STOP_NOW", "1");
             command
         };
         let kubeconfig = self.data_dir().join("admin.kubeconfig");
@@ -198,6 +199,7 @@ impl Up {
             ("HOME", dir.to_str().unwrap()),
             ("PINTLE", own.to_str().unwrap()),
             ("DATA", &data),
+            ("PINTLE_STOP_NOW", "1"),
             ("ETCDCTL_ENDPOINTS", "https://127.0.0.1:2379"),
             ("ETCDCTL_CACERT", &ca),
             ("ETCDCTL_CERT", &certificate),
@@ -217,7 +219,8 @@ impl Up {
         let mut command = Command::new(harness::binary("pintle").unwrap());
         command
             .args(["down", "--purge", "--data-dir"])
-            .arg(self.data_dir());
+            .arg(self.data_dir())
+            .env("PINTLE_STOP_NOW", "1");
         let done = output(&mut command, DEADLINE).map_err(|error| error.to_string())?;
         match done.status.success() {
             true => Ok(String::from_utf8_lossy(&done.stdout).into_owned()),

@@ -1,7 +1,7 @@
 //! `pintle token` and `pintle join`.
 
 use harness::machines::{Machine, Network};
-use harness::wait_until;
+use harness::{Signal, wait_until};
 
 pub(crate) fn create(server: &Machine, flags: &[&str]) -> String {
     let printed = server.pintle(&[&["token", "create"], flags].concat());
@@ -18,6 +18,12 @@ pub(crate) fn serve(network: &Network, name: &str, flags: &[&str]) -> Machine {
     let address = format!("--bind-address={}", server.address);
     server.start(&[&["up", "--no-node", &address], flags].concat());
     server
+}
+
+/// Gives a machine the data directory of another.
+pub(crate) fn copy_disk(from: &Machine, to: &Machine) {
+    let from = from.data_dir();
+    to.shell(&format!("cp -ax '{}' .", from.display()));
 }
 
 /// Checks that a join fails with one line that has `cause`, and leaves no data directory.
@@ -177,6 +183,13 @@ fn a_server_joins_once_and_a_node_moves_to_it() {
         ),
         "",
     );
+
+    let copy = network.machine("copy", 1);
+    two.signal(Signal::STOP);
+    copy_disk(&two, &copy);
+    two.signal(Signal::CONT);
+    let error = copy.try_pintle(&["join", "--no-node"]).unwrap_err();
+    assert!(error.contains("server two is already running"), "{error}");
 
     // The node has learned of the second server, and restarts without the one that it joined by.
     node.start(&[

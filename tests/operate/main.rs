@@ -8,6 +8,7 @@
 )]
 
 mod addons;
+mod boot;
 mod chaos;
 mod cluster;
 mod containment;

@@ -207,6 +207,24 @@ fn pods_outlive_a_restart_and_end_gracefully_at_shutdown() {
     fs::write(systemd.join("state"), "stopping\n").unwrap();
     machine.stop();
     assert_eq!(events(), "start term start hook term ");
+
+    // The pod's hostPath outlasts a purge.
+    fs::write(systemd.join("state"), "running\n").unwrap();
+    for (flags, expected) in [
+        ("--now", "start "),
+        ("", "start hook term "),
+        ("--purge", "start hook term "),
+    ] {
+        fs::remove_file(&path).unwrap();
+        machine.respawn();
+        wait_until(|| events() == "start ");
+        let program = machine.program.display();
+        let said = machine.shell(&format!("PINTLE_STOP_NOW= '{program}' down {flags} 2>&1"));
+        assert!(machine.wait());
+        assert_eq!(events(), expected, "{said}");
+        let has_waited = said.contains("up to 30 s") && said.contains("default/a");
+        assert_eq!(has_waited, flags != "--now", "{said}");
+    }
     drop(machine);
     netns::script(&format!("umount -l /etc {}", systemd.display())).unwrap();
 }

@@ -146,6 +146,7 @@ impl Cluster {
             .args(arguments)
             .arg("--data-dir")
             .arg(self.data_dir())
+            .env("PINTLE_STOP_NOW", "1")
             .output()?;
         let output = String::from_utf8_lossy(&done.stderr);
         ensure!(

@@ -134,6 +134,7 @@ fn annotations(pod: &Pod, member: &Member<'_>, attempt: u32) -> HashMap<String, 
     if let Some(grace) = pod.spec().termination_grace_period_seconds {
         all.insert(GRACE.to_owned(), grace.to_string());
     }
+    crate::offline_stop::annotate(pod, member, &mut all);
     all
 }
 

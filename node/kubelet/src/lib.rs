@@ -24,6 +24,8 @@ mod credentials;
 mod evict;
 mod node;
 mod pleg;
+#[doc(hidden)]
+pub mod offline_stop;
 mod plugins;
 mod rotate;
 pub mod server;
@@ -106,6 +108,8 @@ pub mod worker_state;
 pub use clean::{clear, clear_own};
 pub use config::Config;
 pub use hooks::Hooks;
+#[doc(hidden)]
+pub use hooks::OversizedVolume;
 pub use image::docker_config;
 pub use serve::{Error, serve, serve_with_hooks, serve_with_shutdown};
 pub use settings::Settings;

@@ -15,17 +15,17 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::host::memory;
+use crate::host::{clock, memory};
 use crate::running::local_node::address::{self, Exit};
-use crate::running::local_node::claim;
 use crate::running::local_node::node::{self, KubeletTlsConfig};
 use crate::running::local_node::node_config::NodeConfig;
 use crate::running::local_node::readiness::Readiness;
+use crate::running::local_node::{claim, pod_cidr};
 use crate::running::node_bootstrap::csr::{Identity, Kind};
 use crate::running::node_bootstrap::failover::{Connector, Failover};
 use crate::running::node_bootstrap::rotation::{Rotation, opener};
 use crate::running::node_bootstrap::servers::{self, Known};
-use crate::running::node_bootstrap::{credentials, own_node, shared_settings, trust};
+use crate::running::node_bootstrap::{credentials, duplicate, own_node, shared_settings, trust};
 use crate::running::systemd::{notify, shutdown};
 use crate::running::up_flags::UpFlags;
 use crate::state::settings::service_cidr::ServiceCidr;
@@ -55,7 +55,10 @@ async fn run_until_signal(
     let mut interrupt = signal(SignalKind::interrupt())?;
     let _claim = claim::take(node_config).await?;
     let data_dir = &node_config.data_dir;
-    let (kubelet, proxy, rotated) = connect(node_config, known)?;
+    let rotation = Arc::new(rotation(node_config, known)?);
+    let admitted = CancellationToken::new();
+    let (kubelet, proxy, rotated) = connect(&rotation, &admitted);
+    tokio::spawn(pod_cidr::record(kubelet.clone(), node_config.clone()));
     let tls = KubeletTlsConfig {
         cert_file: credentials::path(data_dir, Kind::Serving, "crt"),
         key_file: credentials::path(data_dir, Kind::Serving, "key"),
@@ -76,6 +79,8 @@ async fn run_until_signal(
     let ended = tokio::select! {
         Some(failed) = components.join_next() => Err(failed.unwrap_or_else(anyhow::Error::new)),
         () = address::changed(Some(node_config)) => Ok(Exit::Restart),
+        () = clock::set_back() => Ok(Exit::Restart),
+        Err(error) = admit(node_config, &rotation, &admitted) => Err(error),
         rotated = rotated => rotated.map(|()| Exit::Restart).map_err(Into::into),
         () = own_node::rejected_at_start(data_dir) => Ok(Exit::Restart),
         recorded = replaced => recorded.map(|()| Exit::Restart),
@@ -91,19 +96,27 @@ async fn run_until_signal(
     ended
 }
 
-/// Returns the kubelet's and kube-proxy's clients, and keeps them working for as long as the runtime lasts. The task
-/// completes when a rotation of the cluster's keys needs a restart.
-fn connect(
+/// Lets the node use the API, once no other machine is known to run as this node.
+async fn admit(
     node_config: &NodeConfig,
-    known: Known,
-) -> anyhow::Result<(Client, Client, JoinHandle<()>)> {
+    rotation: &Rotation,
+    admitted: &CancellationToken,
+) -> anyhow::Result<()> {
+    let client = rotation.failover.client(&rotation.kubelet);
+    pod_cidr::use_recorded_until(node_config, duplicate::check(&client, node_config)).await?;
+    admitted.cancel();
+    crate::running::tunnel_agent::start(node_config, &rotation.failover)
+}
+
+/// The node's credentials and its choice of server.
+fn rotation(node_config: &NodeConfig, known: Known) -> anyhow::Result<Rotation> {
     let data_dir = &node_config.data_dir;
     let ca = credentials::read(&credentials::ca_path(data_dir))?;
     let connector = |kind| {
         let pair = credentials::load(data_dir, kind)?;
         anyhow::Ok(Connector::new(opener(&ca, kind, pair)))
     };
-    let rotation = Rotation {
+    Ok(Rotation {
         data_dir: data_dir.clone(),
         node: Identity {
             name: node_config.name.clone(),
@@ -112,13 +125,24 @@ fn connect(
         failover: Failover::new(known),
         kubelet: connector(Kind::Kubelet)?,
         proxy: connector(Kind::Proxy)?,
-    };
-    crate::running::tunnel_agent::start(node_config, &rotation.failover)?;
-    let kubelet = rotation.failover.client(&rotation.kubelet);
-    let proxy = rotation.failover.client(&rotation.proxy);
+    })
+}
+
+/// Returns the kubelet's and kube-proxy's clients, and keeps them working for as long as the runtime lasts. Their
+/// requests wait for `admitted`. The task completes when a rotation of the cluster's keys needs a restart.
+fn connect(
+    rotation: &Arc<Rotation>,
+    admitted: &CancellationToken,
+) -> (Client, Client, JoinHandle<()>) {
+    let client =
+        |connector| duplicate::held_back(rotation.failover.client(connector), admitted.clone());
+    let kubelet = client(&rotation.kubelet);
+    let proxy = client(&rotation.proxy);
     let proxy = reconcile::client::as_kube_proxy(kubelet.clone(), Some(proxy));
-    let (kubelet, proxy) = share_watches(kubelet, proxy, &node_config.name);
-    let (watcher, rotation) = (proxy.clone(), Arc::new(rotation));
+    let (kubelet, proxy) = share_watches(kubelet, proxy, &rotation.node.name);
+    let watcher = proxy.clone();
+    let rotation = rotation.clone();
+    let admitted = admitted.clone();
     let rotated = tokio::spawn({
         let (rotation, client) = (rotation.clone(), kubelet.clone());
         async move { trust::until_restart(&rotation, &client).await }
@@ -126,13 +150,16 @@ fn connect(
     tokio::spawn(async move {
         let failover = &rotation.failover;
         tokio::join!(
-            rotation.run(),
+            async {
+                admitted.cancelled().await;
+                rotation.run().await;
+            },
             failover.monitor(&rotation.kubelet),
             record_servers(failover, &rotation.data_dir),
             follow_servers(failover, watcher),
         )
     });
-    Ok((kubelet, proxy, rotated))
+    (kubelet, proxy, rotated)
 }
 
 /// Makes both clients use one watch of each collection that several of the node's roles need.

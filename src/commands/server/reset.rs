@@ -5,12 +5,13 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
 
+use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
 use crate::running::local_node::pods;
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
 use crate::state::data_dir::lock::Lock;
 use crate::state::data_dir::{self, command, removal};
 
-pub(super) fn run(path: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
+pub(super) fn run(path: &Path, flags: &GraceFlags, out: &mut dyn Write) -> anyhow::Result<()> {
     let shown = path.display();
     ensure!(
         data_dir::exists(path) || Lifecycle::read(path)?.has_cluster(),
@@ -20,7 +21,9 @@ pub(super) fn run(path: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
     let _lock = Lock::take(path).map_err(|error| anyhow!("{error:#}: stop it first"))?;
     // The cluster starts them elsewhere, and would not know of these copies.
     let canonical = path.canonicalize();
-    if pods::end(&canonical.with_context(|| format!("failed to find {shown}"))?)? {
+    let canonical = canonical.with_context(|| format!("failed to find {shown}"))?;
+    let grace = if flags.now { Grace::None } else { Grace::All };
+    if pods::end(&canonical, &grace)? {
         writeln!(out, "ended all pods")?;
     }
     let replaced = removal::reset(path)?;

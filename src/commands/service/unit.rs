@@ -39,7 +39,7 @@ impl Units<'_> {
 [Unit]
 Description=Pintle
 Wants=network-online.target {PODS}
-After=network-online.target containerd.service crio.service {PODS}
+After=network-online.target time-sync.target containerd.service crio.service {PODS}
 RequiresMountsFor={data_dir}
 StartLimitIntervalSec=0
 {MARKER}{json}
@@ -51,7 +51,7 @@ EnvironmentFile=-/etc/pintle/environment
 ExecStart={program} {arguments}
 Restart=on-failure
 RestartSec=5
-# A server waits for its quorum, and a node for a server, however long that takes.
+# A start waits for the clock, the network, a quorum or a server, however long that takes.
 TimeoutStartSec=infinity
 # Pods outlive the process.
 KillMode=process

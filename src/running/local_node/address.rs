@@ -11,6 +11,7 @@ use anyhow::Context;
 use rustix::process::{Pid, WaitOptions, waitpid};
 
 use super::node_config::NodeConfig;
+use super::offline;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// The children of the process before it executed itself again, separated by spaces.
@@ -56,6 +57,9 @@ pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
     let (families, mut warned) = (node_config.pods.ranges.families(), [false; 2]);
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
+        if offline::has_ended() {
+            return tracing::warn!("the network has returned, restarting");
+        }
         for (family, warned) in families.values().zip(&mut warned) {
             let old = node_config.addresses().get(family);
             if old.is_some_and(is_assigned) {

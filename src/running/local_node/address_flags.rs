@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use anyhow::{Context as _, ensure};
 
 use super::address::is_assigned;
+use super::offline;
 use crate::host::ip_family::{self, Family, HasFamily as _, PerFamily};
 use crate::host::machine;
 
@@ -33,10 +34,11 @@ impl AddressFlags {
         self.node_ip?.get(family)
     }
 
-    /// The given or detected address of a family.
+    /// The given or detected address of a family, or else the [last one](offline).
     pub(crate) fn of(self, family: Family) -> anyhow::Result<IpAddr> {
-        self.given(family)
-            .map_or_else(|| machine::address_of(family), Ok)
+        let detect = || machine::address_of(family);
+        let detect = || detect().or_else(|error| offline::address(family).ok_or(error));
+        self.given(family).map_or_else(detect, Ok)
     }
 
     /// The families to assume while the cluster's are not known.

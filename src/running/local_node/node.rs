@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 use super::dns::{self, ZONE};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
-use super::{addon_agents, daemons, node_name, node_network, standard_paths};
+use super::{addon_agents, daemons, node_name, node_network, offline, standard_paths};
 use crate::state::settings::addons::Addon;
 use crate::state::settings::cluster_cidr::ClusterCidr;
 use crate::state::settings::role_args::path_flag;
@@ -151,6 +151,7 @@ pub(crate) fn start(
     stop: &CancellationToken,
 ) -> anyhow::Result<JoinSet<anyhow::Error>> {
     node_name::record(&node_config.data_dir, &node_config.name)?;
+    offline::record(&node_config.data_dir, node_config.address);
     let pods = node_config.pods;
     tokio::spawn(pods.report_exhaustion(client.clone(), node_config.name.clone()));
     // CNI plugins may route pod addresses that are not known here.

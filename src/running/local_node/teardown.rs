@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::claim::{NetworkLock, Record};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
-use super::{daemons, node, standard_paths, storage};
+use super::{daemons, node, offline, standard_paths, storage};
 
 /// The kernel releases the cgroups and interfaces of killed processes asynchronously: how often and at what interval
 /// that is checked.
@@ -101,6 +101,8 @@ pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usiz
         let bridges = [true, false].map(|embedded| node::firewall(id, embedded).interface);
         let uplink = Uplink::clear(&id.firewall_dir(), &[&bridges[0], &bridges[1]]).await;
         uplink.context("failed to restore IP forwarding")?;
+        let released = offline::release().await;
+        released.context("failed to remove the node's address from lo")?;
         let firewall = node::firewall(id, true).clear().await;
         firewall.context("failed to remove the rules in the host firewall")?;
     }

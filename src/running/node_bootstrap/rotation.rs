@@ -15,7 +15,7 @@ use reconcile::call;
 use super::connection::{KeyPair, connect_as};
 use super::csr::{Identity, Kind, Requester};
 use super::failover::{Connector, Failover, Open};
-use super::{credentials, discovery};
+use super::{credentials, discovery, wrong_clock};
 use crate::operations::join_token::format::Pin;
 use crate::operations::join_token::objects::CA_PATH;
 
@@ -131,6 +131,7 @@ impl Rotation {
         };
         let pair = requester.obtain(kind, previous.as_ref()).await?;
         let (ca, (url, _)) = (self.refresh_ca(client).await?, self.failover.current());
+        wrong_clock::keep_previous(&self.data_dir, kind)?;
         credentials::save(&self.data_dir, kind, &pair, &url, &ca)?;
         match kind {
             Kind::Kubelet => self.kubelet.replace(opener(&ca, kind, pair)),

@@ -19,8 +19,6 @@ const CONTROLLERS: [&str; 3] = ["cpu", "memory", "pids"];
 const NODE_MIN_FREE: u64 = 1 << 30;
 /// Space for a few WAL segments.
 const STORE_MIN_FREE: u64 = 256 << 20;
-/// The start of 2025: a clock before that has not been set.
-const EARLIEST: i64 = 1_735_689_600;
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 
 pub(super) fn privileges() -> Check {
@@ -203,10 +201,8 @@ pub(super) fn clock(subject: &Subject<'_>) -> Check {
     const ADVICE: &str = "set the time, for example with `timedatectl set-ntp true`";
     let now = Timestamp::now();
     let shown = now.strftime("%F %T UTC").to_string();
-    if now.as_second() < EARLIEST {
-        let message =
-            format!("the clock reads {shown}, so certificates and tokens are rejected: {ADVICE}");
-        return Check::failure("clock", message);
+    if let Err(error) = crate::host::clock::check() {
+        return Check::failure("clock", error.to_string());
     }
     let started =
         fs::metadata(subject.up.data_dir.join(lock::NAME)).and_then(|file| file.modified());

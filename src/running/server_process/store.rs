@@ -3,12 +3,14 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, ensure};
 use futures::future::LocalBoxFuture;
 use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
+use crate::clients::store::store_status;
 use crate::running::up_flags::UpFlags;
+use crate::state::data_dir::command;
 use crate::state::data_dir::membership::{self, Membership, Peer};
 
 /// A store member that is starting.
@@ -32,7 +34,10 @@ impl Store {
         let (sender, kv) = oneshot::channel();
         let serving = Box::pin(async {
             let served = store::member::serve_embedded(start, sender).await;
-            served.map_err(|error| anyhow!("store failed: {error}"))
+            served.map_err(|error| match error.downcast::<store::raft::LostLog>() {
+                Ok(lost) => anyhow::Error::new(*lost).context("store failed"),
+                Err(error) => anyhow!("store failed: {error}"),
+            })
         });
         Ok(Self {
             serving,
@@ -53,6 +58,29 @@ impl UpFlags {
             others: Vec::new(),
             is_contested: false,
         })
+    }
+
+    /// Refuses a server with a new address whose member still responds at the recorded one.
+    pub(super) async fn check_not_a_copy(&self) -> anyhow::Result<()> {
+        let Membership {
+            store_port, peer, ..
+        } = Membership::read(&self.data_dir)?;
+        let Some(peer) = peer else { return Ok(()) };
+        let recorded = peer.address.ip();
+        if self.peer_address(recorded.is_loopback())?.ip() == recorded {
+            return Ok(());
+        }
+        let url = format!("https://{}", SocketAddr::new(recorded, store_port));
+        let status = store_status(&self.data_dir, &url).await;
+        let responder = status.ok().and_then(|it| Some(it.header?.member_id));
+        ensure!(
+            responder.is_none() || responder != peer.id,
+            "the server {} is already running at {recorded}, and this machine has a copy of its identity, as from a \
+             cloned disk: stop the other machine, or run {} here and join with a new token and another --node-name",
+            peer.name,
+            command("server reset", &self.data_dir)
+        );
+        Ok(())
     }
 
     /// Records the store's addresses for this start, and returns this server's peer entry, if it has one.
@@ -122,7 +150,7 @@ impl UpFlags {
         let ip: IpAddr = match (server.no_node, given, bound) {
             (_, Some(ip), _) | (true, None, Some(ip)) => ip,
             (true, None, None) if on_loopback => Ipv4Addr::LOCALHOST.into(),
-            _ => crate::host::machine::address_of(family)?,
+            _ => flags.of(family)?,
         };
         let port = server.peer_port.or(server.store_port.checked_add(1));
         Ok(SocketAddr::new(ip, port.context("pass --peer-port")?))

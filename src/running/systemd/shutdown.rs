@@ -12,22 +12,24 @@ use std::time::Duration;
 use anyhow::Context;
 use futures::future::join_all;
 use kubelet::cri::Cri;
-use proto::cri::{ContainerState, ListContainersRequest, ListPodSandboxRequest};
+use kubelet::offline_stop::Policy;
+use proto::cri::ListPodSandboxRequest;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio_util::sync::CancellationToken;
 
 use super::notify;
 use crate::running::local_node::container_runtime::ContainerRuntime;
 use crate::running::local_node::identity::NodeId;
 use crate::running::local_node::node_config::NodeConfig;
-use crate::running::local_node::{claim, node};
+use crate::running::local_node::{claim, graceful_stop};
 use crate::state::data_dir::lock::Lock;
 
 /// What the runtime gets beyond the pods' grace period, to kill containers and remove sandboxes.
 const SLACK: Duration = Duration::from_secs(15);
-/// The longest grace period of pods without a kubelet, in seconds.
-const GRACE: i64 = 30;
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// For pods without a kubelet at shutdown. Their hooks would defeat `--shutdown-grace-period=0`.
+const POLICY: Policy = Policy {
+    runs_hooks: false,
+    max_grace: 30,
+};
 
 /// Returns a future that completes after SIGTERM: at once, or when the pods have stopped if the machine shuts down.
 pub(crate) fn terminated(node_config: Option<&NodeConfig>) -> io::Result<impl Future<Output = ()>> {
@@ -80,61 +82,31 @@ async fn is_shutting_down() -> bool {
 }
 
 async fn stop_node(data_dir: &Path, id: NodeId) -> anyhow::Result<usize> {
-    match ContainerRuntime::find(data_dir)? {
-        None => Ok(0),
-        Some(ContainerRuntime::Other(endpoint)) => stop_all(&Cri::new(&endpoint)?, data_dir).await,
-        Some(ContainerRuntime::Embedded) => {
-            let serving = runtime::serve(node::runtime(data_dir, id), CancellationToken::new());
-            let stopping = async {
-                while tokio::net::UnixStream::connect(id.socket()).await.is_err() {
-                    tokio::time::sleep(POLL_INTERVAL).await;
-                }
-                let cri = Cri::new(&format!("unix://{}", id.socket().display()))?;
-                stop_all(&cri, data_dir).await
-            };
-            let stopped = tokio::select! {
-                Err(error) = serving => Err(error.into()),
-                stopped = stopping => stopped,
-            };
-            // Whatever a failure has left must not delay the machine.
-            runtime::end_shims(&id.state_dir()).await;
-            stopped
-        }
+    let Some(container_runtime) = ContainerRuntime::find(data_dir)? else {
+        return Ok(0);
+    };
+    let stop = async |cri: &_| stop_all(cri, data_dir).await;
+    let stopped = graceful_stop::with_runtime(data_dir, id, &container_runtime, stop).await;
+    if container_runtime == ContainerRuntime::Embedded {
+        // Whatever a failure has left must not delay the machine.
+        runtime::end_shims(&id.state_dir()).await;
     }
+    stopped
 }
 
-/// Stops the pods that have a directory in `data_dir`: an external runtime may have others.
+/// Stops the containers and then the sandboxes of the node's pods, and returns the number of the former.
 async fn stop_all(cri: &Cri, data_dir: &Path) -> anyhow::Result<usize> {
-    let pods = data_dir.join("kubelet/pods");
-    let is_own = |uid: Option<&String>| uid.is_some_and(|uid| pods.join(uid).exists());
-    let listed = cri
-        .runtime()
-        .list_containers(ListContainersRequest::default())
-        .await;
-    let mut running = listed
-        .context("failed to list containers")?
-        .into_inner()
-        .containers;
-    running.retain(|it| {
-        it.state() == ContainerState::ContainerRunning
-            && is_own(it.labels.get(kubelet::sandbox::UID))
-    });
-    let stops = running.iter().map(|container| {
-        let own = container.annotations.get(kubelet::container::GRACE);
-        let own = own
-            .and_then(|seconds| seconds.parse().ok())
-            .unwrap_or(GRACE);
-        cri.stop_container(&container.id, GRACE.min(own))
-    });
-    let mut results = join_all(stops).await;
+    let pods = graceful_stop::running(cri, data_dir).await?;
+    let stopped = graceful_stop::stop(cri, &pods, POLICY).await;
     let listed = cri
         .runtime()
         .list_pod_sandbox(ListPodSandboxRequest::default())
         .await;
     let mut sandboxes = listed.context("failed to list pods")?.into_inner().items;
-    sandboxes.retain(|it| is_own(it.labels.get(kubelet::sandbox::UID)));
-    results.extend(join_all(sandboxes.iter().map(|it| cri.stop_sandbox(&it.id))).await);
+    sandboxes.retain(|it| graceful_stop::is_own(data_dir, it.labels.get(kubelet::sandbox::UID)));
+    let results = join_all(sandboxes.iter().map(|it| cri.stop_sandbox(&it.id))).await;
+    stopped?;
     let stopped: Result<(), _> = results.into_iter().collect();
     stopped.context("failed to stop a pod")?;
-    Ok(running.len())
+    Ok(pods.iter().map(Vec::len).sum())
 }

@@ -92,6 +92,13 @@ pub(crate) fn purge(
     remove_if_empty(path)
 }
 
+/// The names of the volumes that [`purge`] would delete; none if it would fail to read them.
+pub(crate) fn volumes_to_delete(path: &Path, deletion: Deletion) -> Vec<String> {
+    let reviewed = volumes::review(path).unwrap_or_default().into_iter();
+    let deleted = reviewed.filter(|(_, keep)| keep.is_none() || deletion == Deletion::All);
+    deleted.map(|(volume, _)| volume.name).collect()
+}
+
 /// Whether a directory without a cluster has volumes, which an earlier purge has kept.
 pub(crate) fn has_kept_volumes(path: &Path) -> bool {
     volumes::exist(path)

@@ -266,6 +266,8 @@ impl Machine {
             .arg(program.as_ref())
             .current_dir(&self.directory)
             .env("HOME", &self.directory)
+            // Unlike `--now`, it does no harm to an older binary.
+            .env("PINTLE_STOP_NOW", "1")
             .env("KUBECONFIG", self.data_dir().join("admin.kubeconfig"));
         for name in ["http_proxy", "https_proxy", "all_proxy"] {
             command.env_remove(name).env_remove(name.to_uppercase());

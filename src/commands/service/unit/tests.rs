@@ -14,6 +14,8 @@ fn paths_are_quoted_and_the_arguments_read_back() {
     let [(_, main), (_, pods)] = units.render().unwrap();
     for line in [
         r#"ExecStart="/opt/my bin%%/pintle" up "--config=/etc/a \"b\"/100%%$$x.yaml""#,
+        "After=network-online.target time-sync.target containerd.service crio.service pintle-pods.service",
+        "TimeoutStartSec=infinity",
         r#"RequiresMountsFor="/srv/50%% full""#,
     ] {
         assert!(main.lines().any(|found| found == line), "{main}");

@@ -1,0 +1,100 @@
+//! A worker's certificates under a clock that is ahead.
+//!
+//! - If only the worker's clock is ahead, its certificates seem to have expired, and so does the server's. It waits.
+//! - If the server's is ahead too, the worker renews early, and gets certificates that are not valid yet once the
+//!   clocks are corrected. It cannot authenticate to get others, so each renewal keeps the pair that it replaces.
+
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use futures::future::join_all;
+use jiff::Timestamp;
+use pki::CertificateInfo;
+
+use super::connection::{KeyPair, unverified_chain};
+use super::credentials;
+use super::csr::Kind;
+use super::own_node::{self, OwnNode};
+use super::servers::Known;
+
+/// The extension of the file with a replaced key and, after it, its certificate.
+const PREVIOUS: &str = "previous";
+const CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// By this machine's clock, even the certificate of a running server has expired.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the clock reads {}, when the certificates of this node and of its server have expired: waiting until the clock of \
+     either machine is corrected",
+    .0.strftime("%F %T UTC")
+)]
+pub(crate) struct Ahead(Timestamp);
+
+/// Whether the node's certificate has only expired because the clock is ahead of its servers'.
+pub(crate) async fn ahead(data_dir: &Path) -> Option<Ahead> {
+    let has_expired = |pem: &str| {
+        CertificateInfo::of(pem).is_ok_and(|info| info.not_after() <= SystemTime::now())
+    };
+    if !has_expired(&credentials::load(data_dir, Kind::Kubelet).ok()?.cert) {
+        return None;
+    }
+    let presented = async |url: &String| {
+        let chain = tokio::time::timeout(TIMEOUT, unverified_chain(url)).await;
+        chain.ok()??.into_iter().next()
+    };
+    let urls = Known::read(data_dir).ok()?.urls;
+    let found = join_all(urls.iter().map(presented)).await;
+    let found: Vec<String> = found.into_iter().flatten().collect();
+    let is_ahead = !found.is_empty() && found.iter().all(|pem| has_expired(pem));
+    is_ahead.then(|| Ahead(Timestamp::now()))
+}
+
+/// Returns to the previous certificates, if the present ones are not valid yet, and a server agrees by rejecting them.
+pub(crate) async fn fall_back(data_dir: &Path) -> anyhow::Result<()> {
+    // The kubelet's is last, so that an interruption is made up for.
+    let kinds = [Kind::Serving, Kind::Proxy, Kind::Kubelet];
+    let better = kinds.map(|kind| Some((kind, better_pair(data_dir, kind)?)));
+    let [.., Some(_)] = &better else {
+        return Ok(());
+    };
+    let response = own_node::read(data_dir, TIMEOUT).await;
+    if !matches!(response, Ok((_, OwnNode::Rejected))) {
+        return Ok(());
+    }
+    let url = credentials::url(data_dir)?;
+    let ca = credentials::read(&credentials::ca_path(data_dir))?;
+    for (kind, pair) in better.into_iter().flatten() {
+        credentials::save(data_dir, kind, &pair, &url, &ca)?;
+        tracing::warn!(
+            certificate = kind.stem(),
+            "the certificate is not valid yet, returning to the previous one"
+        );
+    }
+    Ok(())
+}
+
+/// Keeps a pair that is about to be replaced.
+pub(super) fn keep_previous(data_dir: &Path, kind: Kind) -> anyhow::Result<()> {
+    // A damaged one is of no use later.
+    let Ok(KeyPair { cert, key }) = credentials::load(data_dir, kind) else {
+        return Ok(());
+    };
+    let path = credentials::path(data_dir, kind, PREVIOUS);
+    credentials::write(&path, &format!("{key}{cert}"))
+}
+
+/// The previous pair, if that is valid and the present one is not valid yet.
+fn better_pair(data_dir: &Path, kind: Kind) -> Option<KeyPair> {
+    let now = SystemTime::now();
+    let present = credentials::load(data_dir, kind).ok()?.info().ok()?;
+    let text = credentials::read(&credentials::path(data_dir, kind, PREVIOUS)).ok()?;
+    let (key, cert) = text.split_at(text.find(CERTIFICATE)?);
+    let previous = KeyPair {
+        cert: cert.to_owned(),
+        key: key.to_owned(),
+    };
+    let info = previous.info().ok()?;
+    let is_valid = (info.issued()..info.not_after()).contains(&now);
+    (is_valid && present.issued() > now).then_some(previous)
+}
