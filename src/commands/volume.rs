@@ -7,9 +7,11 @@ mod archive;
 mod cluster;
 mod delete;
 mod export;
+mod generations;
 mod import;
 mod inventory;
 mod list;
+mod partial;
 mod restore;
 
 use std::io::Write;
@@ -40,7 +42,7 @@ enum Action {
     Export(export::Export),
     /// Fill a volume from a tar archive, or move it to this node
     Import(import::Import),
-    /// Bring back a volume from the trash, or give an orphaned one a PersistentVolume
+    /// Bring back a volume from the trash, give an orphaned one a PersistentVolume, or accept an outdated one
     Restore(restore::Restore),
     /// Move orphaned volumes to the trash, or delete volumes in the trash for good
     Delete(delete::Delete),

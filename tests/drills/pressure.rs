@@ -33,7 +33,7 @@ impl Node {
         netns::script(&format!(
             "cd {}
              for disk in nodefs imagefs; do mkdir $disk; mount -t tmpfs -o size=200m,nr_inodes=10000 disk $disk; done
-             for path in nodefs/kubelet nodefs/logs {image_disk}/runtime; do
+             for path in nodefs/kubelet nodefs/logs nodefs/volumes {image_disk}/runtime; do
                  mkdir -p $path pintle-data/${{path#*/}}
                  mount --bind $path pintle-data/${{path#*/}}
              done",
@@ -58,12 +58,31 @@ impl Node {
     }
 
     fn run(&self, name: &str, script: &str) {
+        self.run_with(name, script, &json!({"name": "v", "emptyDir": {}}));
+    }
+
+    fn run_with(&self, name: &str, script: &str, volume: &Value) {
         let mounts = json!([{"name": "v", "mountPath": "/v"}]);
         let container = json!({"name": "c", "image": IMAGE, "command": ["sh", "-ec", script], "volumeMounts": mounts});
-        let spec = json!({"restartPolicy": "Never", "containers": [container], "volumes": [{"name": "v", "emptyDir": {}}]});
+        let spec =
+            json!({"restartPolicy": "Never", "containers": [container], "volumes": [volume]});
         let pod =
             json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec});
         self.machine.apply(&pod.to_string());
+    }
+
+    /// Runs a pod with a new claim of its name and of 16 MiB at /v, and returns the volume's directory.
+    fn run_with_claim(&self, name: &str, script: &str) -> PathBuf {
+        let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "16Mi"}}});
+        let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec});
+        self.machine.apply(&claim.to_string());
+        let volume = json!({"name": "v", "persistentVolumeClaim": {"claimName": name}});
+        self.run_with(name, script, &volume);
+        let get = format!("get pvc {name} -o jsonpath=");
+        self.machine
+            .await_kubectl(&format!("{get}{{.status.phase}}"), "Bound");
+        let volume = self.machine.kubectl(&format!("{get}{{.spec.volumeName}}"));
+        self.machine.data_dir().join("volumes").join(volume)
     }
 
     fn run_quiet(&self, name: &str, script: &str) {
@@ -189,6 +208,38 @@ fn disk_space() {
     );
     node.evicts("volume", "fallocate -l 80M /v/a", "ephemeral-storage");
     node.evicts("log", "head -c 70000000 /dev/zero", "ephemeral-storage");
+}
+
+#[test]
+fn a_volume_that_outgrows_its_claim() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let node = Node::start(
+        &network,
+        "nodefs",
+        &["eviction-hard=nodefs.available<100Mi"],
+    );
+    node.run_with_claim("deleted", "fallocate -l 1M /v/a");
+    node.status("deleted", "Succeeded");
+    node.machine.kubectl("delete pod/deleted pvc/deleted");
+    let volume = node.run_with_claim("large", "fallocate -l 120M /v/a; sleep 9999 & wait");
+    let status = node.status("large", "Failed");
+    let message = status["message"].as_str().unwrap();
+    assert!(message.contains("more than its size of 16Mi"), "{status}");
+    node.await_event("VolumePurgedEarly");
+    node.await_event("VolumeFillsDisk");
+    // Each further attempt to relieve the disk would evict a quiet pod.
+    let attempts = || {
+        let get =
+            "get events --field-selector=reason=EvictionThresholdMet -o jsonpath={.items[0].count}";
+        node.machine.kubectl(get).parse::<u32>().unwrap()
+    };
+    let before = attempts();
+    assert!(harness::eventually(harness::DEADLINE, || attempts() >= before + 2));
+    node.machine.try_pintle(&["status"]).unwrap_err();
+    fs::remove_file(volume.join("data/a")).unwrap();
+    node.recovers();
 }
 
 #[test]

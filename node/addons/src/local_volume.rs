@@ -7,21 +7,27 @@
 //! PVC grown, PV released ───▶ Provisioner ◀── report ◀──── VolumeAgent: grow, move to the trash
 //! ```
 //! Storage is created only for a pending PV, which no pod can use, so an empty volume never replaces a lost one. Data is
-//! deleted only for a PV that is released and has the reclaim policy `Delete`, never because a PV is missing.
+//! deleted only for a PV that is released and has the reclaim policy `Delete`, never because a PV is missing. A move
+//! leaves several copies of a volume, and pods get only the newest.
 
 mod agent;
+mod copies;
 mod disk;
 mod error;
+mod generation;
 mod image;
 mod metrics;
 mod missing_class;
 mod objects;
+mod oversize;
 mod provisioner;
 mod record;
+mod space;
 mod sweeper;
 #[cfg(test)]
 mod tests;
 mod trash;
+mod unused;
 mod volumes;
 mod worker;
 
@@ -36,7 +42,11 @@ use crate::class::Class;
 pub use agent::VolumeAgent;
 pub use disk::{Disk, Locked};
 pub use error::VolumeError;
+#[doc(hidden)]
+pub use objects::{GENERATION, NEWEST_COPY};
 pub use objects::{Placement, SELECTED_NODE, Volume, manifest};
+#[doc(hidden)]
+pub use oversize::Oversized;
 pub use provisioner::Provisioner;
 pub use record::{ReclaimPolicy, Record, VolumeType};
 pub use trash::{Trash, Trashed};
@@ -78,15 +88,39 @@ struct Report {
     /// What is wrong with volumes that are missing, damaged or otherwise unhealthy, by the name of the PV.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     problems: BTreeMap<String, String>,
+    /// The generations above 0 of its copies that are not outdated, by the name of the directory.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    generations: BTreeMap<String, u64>,
+}
+
+impl Report {
+    fn of(node: &Value) -> Self {
+        let text = node["metadata"]["annotations"][ANNOTATION].as_str();
+        serde_json::from_str(text.unwrap_or_default()).unwrap_or_default()
+    }
+}
+
+/// Whether release 0.1.1 wrote the report of a Node. `annotation` looks up one of its annotations.
+#[doc(hidden)]
+#[must_use]
+pub fn has_legacy_report(annotation: impl Fn(&str) -> Option<String>) -> bool {
+    let report = annotation(ANNOTATION).and_then(|it| serde_json::from_str::<Report>(&it).ok());
+    report.is_some_and(|it| !it.supports_types)
 }
 
 /// One message for each volume that a Node, given as JSON, reports as missing, damaged or otherwise unhealthy.
 #[must_use]
 pub fn reported_problems(node: &Value) -> Vec<String> {
-    let text = node["metadata"]["annotations"][ANNOTATION].as_str();
-    let report: Report = serde_json::from_str(text.unwrap_or_default()).unwrap_or_default();
+    let report = Report::of(node);
     let describe = |(name, problem)| format!("volume {name}: {problem}");
     report.problems.into_iter().map(describe).collect()
+}
+
+/// The generation that a Node, given as JSON, reports for its copy of a volume's directory.
+#[doc(hidden)]
+#[must_use]
+pub fn reported_generation(node: &Value, directory: &str) -> u64 {
+    Report::of(node).generations.remove(directory).unwrap_or(0)
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

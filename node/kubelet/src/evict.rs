@@ -5,6 +5,7 @@
 //!    ▲                                                                                       │
 //!    └─────────────────────────────── once it is cleaned up ◀────────────────────────────────┘
 //! ```
+//! The pods of [`oversized`] volumes are evicted before the hooks reclaim anything.
 //!
 //! Source of the rules: "Node-pressure Eviction" in Kubernetes' documentation.
 
@@ -13,6 +14,7 @@ mod images;
 mod manager;
 mod message;
 mod monitor;
+mod oversized;
 mod rank;
 mod signals;
 mod usage;

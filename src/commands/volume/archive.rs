@@ -22,6 +22,10 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// A tar archive ends with at least this many zero bytes.
 const END_MARKER: usize = 1024;
+/// What tar prints with `--block-number` if it finds the end marker in place of a header. The zeros may also be a file's.
+const END_REPORT: &str = "** Block of NULs **";
+/// How much of an archive is searched for the manifest of a snapshot.
+const HEAD_SIZE: u64 = 64 << 10;
 const BUFFER_SIZE: usize = 256 << 10;
 
 /// Writes the files of `directory` to `out`. If it `is_live`, files may change meanwhile.
@@ -66,15 +70,28 @@ pub(super) fn extract(
         true => Box::new(MultiGzDecoder::new(input)),
         false => Box::new(input),
     };
+    let mut head = Vec::new();
+    let read = input.by_ref().take(HEAD_SIZE).read_to_end(&mut head);
+    read.context("failed to read the archive")?;
+    ensure!(
+        !is_snapshot(&head),
+        "the file is a snapshot of a cluster, which has its keys but no volume: see `pintle snapshot restore`"
+    );
     let mut command = tar(directory);
     command.args(["--extract", "--same-owner", "--same-permissions"]);
-    let mut child = spawn(command.stdin(Stdio::piped()))?;
-    let fed = feed(&mut input, &mut child);
-    drop(child.stdin.take());
-    let status = child.wait().context("failed to wait for tar")?;
-    let is_complete = fed.context("failed to read the archive")?;
-    ensure!(status.success(), "tar failed with {status}");
-    ensure!(is_complete, "the archive is incomplete");
+    // Unlike LC_ALL, this changes the messages but not the encoding of names.
+    command.arg("--block-number").env("LANGUAGE", "C");
+    let mut child = spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
+    let fed = feed(&mut head.as_slice().chain(input), &mut child);
+    let output = child.wait_with_output();
+    let output = output.context("failed to wait for tar")?;
+    let ends_with_zeros = fed.context("failed to read the archive")?;
+    ensure!(output.status.success(), "tar failed with {}", output.status);
+    let has_end_marker = String::from_utf8_lossy(&output.stdout).contains(END_REPORT);
+    ensure!(
+        ends_with_zeros && has_end_marker,
+        "the archive is incomplete"
+    );
     let synced = File::open(directory).and_then(|it| Ok(rustix::fs::syncfs(it)?));
     synced.context("failed to write the files to the disk")
 }
@@ -102,6 +119,17 @@ fn feed(input: &mut dyn Read, tar: &mut Child) -> io::Result<bool> {
             return Ok(false);
         }
     }
+}
+
+/// Whether the uncompressed start of a file is that of a cluster's snapshot, plain or encrypted.
+fn is_snapshot(head: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(head);
+    if text.starts_with("age-encryption.org/") {
+        return text.contains("-> pintle-snapshot");
+    }
+    text.starts_with("manifest.json\0")
+        && text.contains("\"store.db\"")
+        && text.contains("\"pki/ca.key\"")
 }
 
 fn tar(directory: &Path) -> Command {

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use addons::local_volume::{
-    CLASS, Disk, PROVISIONER, Placement, Record, SELECTED_NODE, Volume, manifest,
+    self, CLASS, Disk, GENERATION, Locked, PROVISIONER, Placement, Record, SELECTED_NODE, Volume,
+    Volumes, manifest,
 };
 use anyhow::{Context as _, anyhow, bail, ensure};
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume};
@@ -114,6 +115,31 @@ impl Cluster {
         self.find(name).filter(|it| it.node != self.node)
     }
 
+    /// The highest generation of the PVs of a directory, on any node.
+    pub(super) fn generation(&self, directory: &str) -> u64 {
+        let all = self.provisioned.iter();
+        let own = all.filter(|it| it.directory == directory);
+        own.map(|it| it.generation).max().unwrap_or(0)
+    }
+
+    /// The highest generation that a Node reports for a directory. A restored PV may have a lower one.
+    pub(super) async fn reported_generation(&self, directory: &str) -> anyhow::Result<u64> {
+        let nodes = call::list(&self.client, "/api/v1/nodes").await;
+        let nodes = nodes.context("failed to list the Nodes")?;
+        let reported = |node| local_volume::reported_generation(node, directory);
+        Ok(nodes.iter().map(reported).max().unwrap_or(0))
+    }
+
+    /// One message for each PV that leads to the wrong copy, as far as this node's `volumes` tell.
+    pub(super) fn conflicts(&self, volumes: &Volumes) -> Vec<String> {
+        let needed = self.provisioned.iter().filter(|it| !it.is_released);
+        let conflict = |volume: &Volume| {
+            let error = volumes.check_copy(volume, &self.node).err()?;
+            Some(format!("{}: {error}", volume.record.persistent_volume))
+        };
+        needed.filter_map(conflict).collect()
+    }
+
     /// Has a claim that waits for its first pod provisioned on this node.
     pub(super) async fn provision(&self, claim: &str) -> anyhow::Result<Volume> {
         self.check_admin()?;
@@ -177,10 +203,16 @@ impl Cluster {
         Ok(())
     }
 
-    /// Creates the PV of a volume on this node, in place of one of that name. Returns what the user must do next.
+    /// Creates the PV of a volume on this node, in place of one of that name, and gives both `generation`. Returns
+    /// what the user must do next.
     ///
     /// If it is interrupted, the volume is an orphan whose record has all that a second call needs.
-    pub(super) async fn adopt(&self, disk: &Disk, record: &Record) -> anyhow::Result<String> {
+    pub(super) async fn adopt(
+        &self,
+        disk: &Locked,
+        record: &Record,
+        generation: u64,
+    ) -> anyhow::Result<String> {
         let (name, claim_name) = (&record.persistent_volume, &record.claim);
         let node =
             call::get_metadata(&self.client, &format!("/api/v1/nodes/{}", self.node)).await?;
@@ -204,6 +236,9 @@ impl Cluster {
             ..ObjectReference::default()
         };
         let mut object = manifest(record, &placement, &reference);
+        if generation > 0 {
+            object["metadata"]["annotations"][GENERATION] = generation.to_string().into();
+        }
         let old = call::find(&self.client, VOLUMES, name).await?;
         if let Some(old) = &old {
             keep_settings(&mut object, old);
@@ -213,6 +248,7 @@ impl Cluster {
             Err(error) if !error.is_already_exists() => return Err(error.into()),
             _ => {}
         }
+        disk.set_generation(generation)?;
         if let Some(old) = &old {
             self.remove(old).await?;
         }

@@ -22,7 +22,7 @@ impl Delete {
         for entry in entries.collect::<anyhow::Result<Vec<_>>>()? {
             let name = entry.disk.name();
             let Some(trashed) = &entry.trashed else {
-                let trashed = trash.put(&mut entry.disk.lock()?)?;
+                let trashed = trash.discard(&mut entry.disk.lock()?)?;
                 writeln!(out, "Moved {name} to the trash as {trashed}.")?;
                 continue;
             };

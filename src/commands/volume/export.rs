@@ -7,6 +7,7 @@ use anyhow::{Context as _, ensure};
 
 use super::archive;
 use super::inventory::{Inventory, Status, with_files};
+use super::partial::Partial;
 
 #[derive(clap::Args)]
 pub(super) struct Export {
@@ -22,7 +23,7 @@ pub(super) struct Export {
 impl Export {
     pub(super) fn run(&self, node: &Inventory, out: &mut dyn Write) -> anyhow::Result<()> {
         // A backup of a claim must not quietly get the data that the claim once had.
-        let is_current = |it| !matches!(it, Status::Orphaned | Status::Released | Status::Trashed);
+        let is_current = |it: Status| !it.is_detached();
         let entry = node.find(&self.volume, is_current)?;
         let (disk, name) = (entry.disk.lock()?, entry.disk.name());
         let is_used = node.is_used(&disk, &entry.record);
@@ -45,15 +46,9 @@ impl Export {
             "{shown} already exists"
         );
         let failed = || format!("failed to write {shown}");
-        let mut partial = tempfile::Builder::new()
-            .prefix(&format!("{name}."))
-            .suffix(".partial")
-            .tempfile_in(osutil::fs::parent(&self.file))
-            .with_context(failed)?;
-        write(&mut partial)?;
-        partial.as_file().sync_all().with_context(failed)?;
-        partial.persist(&self.file).with_context(failed)?;
-        osutil::fs::sync_name(&self.file).with_context(failed)?;
+        let mut partial = Partial::create(&self.file).with_context(failed)?;
+        write(&mut partial.file)?;
+        partial.finish().with_context(failed)?;
         Ok(writeln!(out, "Exported {name} to {shown}.")?)
     }
 }

@@ -8,6 +8,7 @@ use addons::local_volume::{Record, Volume};
 use anyhow::{Context as _, ensure};
 
 use super::archive;
+use super::generations::Generations;
 use super::inventory::{Inventory, Status, with_files};
 
 #[derive(clap::Args)]
@@ -38,12 +39,17 @@ impl Import {
             node.cluster()?.check_move(volume, self.moves).await?;
         }
         let (name, record) = self.target(node).await?;
+        let generation = Generations::read(node, &name).await?.next(moved.is_some());
         let old = node.lock_for_replacement(&name, self.replace)?;
         let new = node.volumes.stage(&record)?;
         if let Err(error) = with_files(&new, |files| archive::extract(input, length, files)) {
             // Otherwise the node's agent removes it.
             _ = new.remove();
             return Err(error.context("nothing was imported"));
+        }
+        // A moved copy is the newest only once it gets the PV.
+        if moved.is_none() {
+            new.set_generation(generation)?;
         }
         node.replace(&name, new, old, self.replace, out)?;
         writeln!(out, "Imported {name}.")?;
@@ -53,9 +59,8 @@ impl Import {
         let moving = async {
             // A pod may have started on the other node meanwhile.
             node.cluster()?.check_move(volume, true).await?;
-            node.cluster()?
-                .adopt(&node.volumes.disk(&name), &record)
-                .await
+            let disk = node.volumes.disk(&name).lock()?;
+            node.cluster()?.adopt(&disk, &record, generation).await
         };
         let next = moving.await.with_context(|| {
             format!("failed to move the PersistentVolume; finish with `pintle volume restore {name} --move`")

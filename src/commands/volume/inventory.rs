@@ -16,6 +16,8 @@ pub(super) enum Status {
     /// A pod has mounted it.
     InUse,
     Unused,
+    /// Its PV is on this node, but a newer copy is known.
+    Outdated,
     /// Its PV has no claim any more.
     Released,
     /// No PV leads to it.
@@ -29,12 +31,32 @@ pub(super) enum Status {
     Unknown,
 }
 
+impl Status {
+    /// Whether it has data that its claim does not get.
+    pub(super) fn is_detached(self) -> bool {
+        matches!(
+            self,
+            Self::Outdated | Self::Released | Self::Orphaned | Self::Trashed
+        )
+    }
+}
+
 /// One volume.
 pub(super) struct Entry {
     pub(super) disk: Disk,
     pub(super) record: Record,
     pub(super) status: Status,
     pub(super) trashed: Option<Trashed>,
+    /// Whether this node's disk or a PV tells of a newer copy.
+    pub(super) is_outdated: bool,
+}
+
+impl Entry {
+    /// The name that it has outside the trash.
+    pub(super) fn directory(&self) -> &str {
+        let trashed = self.trashed.as_ref();
+        trashed.map_or(self.disk.name(), |it| &it.name)
+    }
 }
 
 /// The volumes of this machine's node.
@@ -172,12 +194,18 @@ impl Inventory {
                 ..volume.record.clone()
             };
         }
+        let directory = trashed.as_ref().map_or(disk.name(), |it| &it.name);
+        let is_outdated = match self.is_outdated(&disk, directory) {
+            Ok(is_outdated) => is_outdated,
+            Err(error) => return self.unreadable.push(error),
+        };
         let status = match &self.cluster {
             _ if trashed.is_some() => Status::Trashed,
             _ if self.is_used(&disk, &record) => Status::InUse,
             Err(_) => Status::Unknown,
             Ok(cluster) if cluster.leading_to(&disk).is_none() => Status::Orphaned,
             Ok(_) if own.is_some_and(|it| it.is_released) => Status::Released,
+            Ok(_) if own.is_some() && is_outdated => Status::Outdated,
             Ok(_) => Status::Unused,
         };
         self.entries.push(Entry {
@@ -185,7 +213,14 @@ impl Inventory {
             record,
             status,
             trashed,
+            is_outdated,
         });
+    }
+
+    fn is_outdated(&self, copy: &Disk, directory: &str) -> Result<bool, VolumeError> {
+        let on_disk = self.volumes.highest_generation(directory)?;
+        let in_cluster = self.cluster().map_or(0, |it| it.generation(directory));
+        Ok(copy.generation()? < on_disk.max(in_cluster))
     }
 
     fn add_missing(&mut self) {
@@ -200,6 +235,7 @@ impl Inventory {
                         false => Status::Missing,
                     },
                     trashed: None,
+                    is_outdated: false,
                 });
             }
         }

@@ -26,6 +26,7 @@ struct Row<'a> {
     record: &'a Record,
     status: Status,
     damaged: bool,
+    outdated: bool,
     /// The bytes that it takes on the node's disk.
     disk_usage: Option<u64>,
     path: String,
@@ -50,6 +51,11 @@ impl List {
                 "missing and orphaned volumes are not recognized: {error}"
             ));
         }
+        if let Ok(cluster) = node.cluster() {
+            for conflict in cluster.conflicts(&node.volumes) {
+                warn(&conflict);
+            }
+        }
         for error in &node.unreadable {
             warn(&error.to_string());
         }
@@ -73,6 +79,7 @@ impl<'a> Row<'a> {
             record,
             status: entry.status,
             damaged: exists && disk.is_damaged(record.volume_type),
+            outdated: entry.is_outdated,
             disk_usage: used.flatten().map(i64::unsigned_abs),
             path: disk.path().display().to_string(),
             deleted: deleted.as_ref().map(Timestamp::to_string),

@@ -6,7 +6,9 @@ use addons::local_volume::Record;
 use anyhow::{bail, ensure};
 
 use super::cluster::split_claim;
+use super::generations::Generations;
 use super::inventory::{Entry, Inventory, Status};
+use crate::host::progress::warn;
 
 #[derive(clap::Args)]
 pub(super) struct Restore {
@@ -21,28 +23,27 @@ pub(super) struct Restore {
     /// If its PersistentVolume is on another node, replace it with one on this node; the data there stays
     #[arg(long = "move")]
     moves: bool,
+    /// Use this copy although the volume has a newer one, which then counts as outdated
+    #[arg(long)]
+    accept_outdated: bool,
 }
 
 impl Restore {
     pub(super) async fn run(&self, node: &Inventory, out: &mut dyn Write) -> anyhow::Result<()> {
         let cluster = node.cluster()?;
-        let is_lost = |it| matches!(it, Status::Trashed | Status::Orphaned | Status::Released);
-        let entry = node.find(&self.volume, is_lost)?;
+        let entry = node.find(&self.volume, Status::is_detached)?;
         match entry.status {
             Status::Missing | Status::Pending => bail!(
                 "{} has no data on this node: name a volume in the trash, or use `pintle volume import`",
                 self.volume
             ),
             status => ensure!(
-                is_lost(status),
+                status.is_detached() || entry.is_outdated,
                 "{} has its PersistentVolume and needs no restore",
                 self.volume
             ),
         }
-        let name = entry
-            .trashed
-            .as_ref()
-            .map_or(entry.disk.name(), |it| &it.name);
+        let name = entry.directory();
         let existing = cluster.find(name);
         ensure!(
             existing.is_none_or(|it| !it.is_deletable),
@@ -67,14 +68,32 @@ impl Restore {
         if let Some(volume) = moved {
             cluster.check_move(volume, self.moves).await?;
         }
+        let generations = Generations::read(node, name).await?;
+        if entry.disk.generation()? < generations.highest && !self.accept_outdated {
+            ensure!(
+                moved.is_some(),
+                "{} is outdated, since the volume was moved: restore the newest copy on its node, or pass \
+                 --accept-outdated to use this one",
+                entry.disk.name()
+            );
+            warn("this copy is not known to have the volume's newest data");
+        }
+        let generation = generations.next(moved.is_some());
         if entry.trashed.is_some() {
             let restored = entry.disk.lock()?;
             let old = node.lock_for_replacement(name, self.replace)?;
+            if !needs_adoption {
+                restored.set_generation(generation)?;
+            }
             node.replace(name, restored, old, self.replace, out)?;
+        } else if !needs_adoption {
+            entry.disk.lock()?.set_generation(generation)?;
         }
-        let next = match needs_adoption {
-            true => cluster.adopt(&node.volumes.disk(name), &record).await?,
-            false => format!("The claim {} has it.", record.claim),
+        let next = if needs_adoption {
+            let disk = node.volumes.disk(name).lock()?;
+            cluster.adopt(&disk, &record, generation).await?
+        } else {
+            format!("The claim {} has it.", record.claim)
         };
         Ok(writeln!(out, "Restored {name}. {next}")?)
     }

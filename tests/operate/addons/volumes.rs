@@ -193,16 +193,58 @@ fn a_volume_moves_to_the_server(server: &Machine, node: &Machine) {
     await_status(node, &files, "Unused");
     assert_refused(node, &format!("delete {files}"), "delete its claim");
     assert_refused(node, &import, "pass --replace");
+    let snapshot = server.directory().join("snapshot").display().to_string();
+    server.pintle(&["snapshot", "save", &snapshot]);
+    let mistaken = format!("import default/files {snapshot} --move");
+    assert_refused(server, &mistaken, "is a snapshot of a cluster");
     assert_refused(server, &import, "pass --move");
+    let before = server.kubectl(&format!("get pv {files} -o json"));
     volume_command(server, &format!("{import} --move")).unwrap();
     apply(server, &[files_pod("server")]);
     server.await_kubectl("exec files -- cat /data/key", "files");
 
     await_status(node, &files, "Orphaned");
+    an_older_pv_does_not_get_the_outdated_copy(server, node, &before);
     volume_command(node, &format!("delete {files}")).unwrap();
     let trashed = await_status(node, &files, "Trashed");
     volume_command(node, &format!("delete {trashed}")).unwrap();
     assert!(!volume_command(node, "list").unwrap().contains(&files));
+}
+
+/// Puts the PV from before the move back, as a restore of the cluster does.
+fn an_older_pv_does_not_get_the_outdated_copy(server: &Machine, node: &Machine, before: &str) {
+    let files = volume_of(server, "files");
+    let mut volume: Value = serde_json::from_str(before).unwrap();
+    volume["metadata"]["uid"].take();
+    volume["metadata"]["resourceVersion"].take();
+    server.kubectl("delete pod files");
+    server.kubectl(&format!("delete pv {files} --wait=false"));
+    server.kubectl(&format!(
+        r#"patch pv {files} -p {{"metadata":{{"finalizers":null}}}}"#
+    ));
+    apply(server, &[volume]);
+    server.await_kubectl("get pvc files -o jsonpath={.status.phase}", "Bound");
+    apply(server, &[files_pod("node")]);
+    await_event(
+        server,
+        r#""data" : the volume's newest copy is on node server"#,
+    );
+    await_event(server, "this node has the volume's newest copy");
+    await_status(node, &files, "Outdated");
+    server.try_pintle(&["status"]).unwrap_err();
+    assert_refused(node, &format!("restore {files}"), "--accept-outdated");
+    server.kubectl("delete pod files");
+
+    let generation = format!(
+        r"get pv {files} -o jsonpath={{.metadata.annotations.pintle\.io/volume-generation}}"
+    );
+    volume_command(node, &format!("restore {files} --accept-outdated")).unwrap();
+    server.await_kubectl(&generation, "2");
+    await_status(node, &files, "Unused");
+    volume_command(server, &format!("restore {files} --move")).unwrap();
+    server.await_kubectl(&generation, "3");
+    apply(server, &[files_pod("server")]);
+    server.await_kubectl("exec files -- cat /data/key", "files");
 }
 
 fn a_deleted_volume_is_restored(server: &Machine, node: &Machine) {
@@ -235,6 +277,13 @@ fn a_deleted_volume_is_restored(server: &Machine, node: &Machine) {
     );
     server.await_kubectl("exec db -- cat /data/rows", "db");
     server.await_kubectl("exec files -- cat /data/key", "files");
+
+    // This claim was bound, and never handed to the provisioner.
+    apply(server, &[named_claim("files", claim("48Mi"))]);
+    server.await_kubectl(
+        "get pvc files -o jsonpath={.status.capacity.storage}",
+        "48Mi",
+    );
 }
 
 #[test]

@@ -7,15 +7,16 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume};
+use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::{Api, Client};
 use parking_lot::Mutex;
-use reconcile::{Controller, Error, informer, run::until};
+use reconcile::{Controller, Error, FailureLog, informer, run::until};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::error::VolumeError;
-use super::objects::Volume;
+use super::objects::{Volume, node_reference};
+use super::oversize::{Guard, Oversized};
 use super::record::{ReclaimPolicy, Record};
 use super::sweeper::Sweeper;
 use super::volumes::Volumes;
@@ -41,6 +42,7 @@ pub struct VolumeAgent {
     node: String,
     annotations: NodeAnnotations,
     shared: Shared,
+    guard: Guard,
     sweeper: Sweeper,
     /// Only if no settings say what is mounted.
     users: Option<Users>,
@@ -80,8 +82,10 @@ impl VolumeAgent {
             settings,
             statuses: watch::Sender::default(),
         };
+        let guard = Guard::new(shared.clone());
         Self {
-            sweeper: Sweeper::new(node.clone(), shared.clone()),
+            sweeper: Sweeper::new(node.clone(), shared.clone(), guard.clone()),
+            guard,
             node,
             annotations,
             shared,
@@ -114,7 +118,10 @@ impl VolumeAgent {
                 .map_err(|error| error.to_string())?;
         }
         let shared = self.shared.clone();
+        let guard = self.guard.clone();
         let prepared = blocking(move || {
+            shared.volumes.check_copy(&volume, &volume.node)?;
+            guard.check(&volume)?;
             let disk = shared.volumes.disk(&volume.directory).lock()?;
             disk.prepare(volume.record.size, shared.is_used(&volume))
         });
@@ -141,6 +148,13 @@ impl VolumeAgent {
     /// Purges the oldest volume of the trash if that is on the file system of `path`. Returns whether it has.
     pub async fn reclaim(&self, path: &Path) -> bool {
         self.sweeper.reclaim(path).await
+    }
+
+    /// The volumes that hold more than their size, if their disk is short of space. `pressure` is a path on the disk that
+    /// the kubelet finds short, if it does.
+    #[doc(hidden)]
+    pub async fn oversized(&self, pressure: Option<&Path>) -> Vec<Oversized> {
+        self.guard.find(pressure).await
     }
 
     /// Waits until the PV records that the volume exists. Data written earlier could be replaced by an empty volume.
@@ -172,12 +186,15 @@ impl VolumeAgent {
             all.filter(|it| it.node == self.node).collect::<Vec<_>>()
         };
         let mut workers = Workers::new(&own());
+        workers.unused = super::unused::find(&client, &self.node, &self.shared, own()).await?;
         let mut statuses = self.shared.statuses.subscribe();
         let (mut warnings, mut warned) = (Warnings::new(&client, self.name()), Instant::now());
+        let failures = FailureLog::default();
         loop {
             let volumes = own();
             workers.update(&volumes, &self.shared, &client);
             let current = statuses.borrow_and_update().clone();
+            let all = cache.all().into_iter().map(|(_, it)| it).collect();
             let (disk, known) = (
                 self.shared.volumes.clone(),
                 current.keys().cloned().collect(),
@@ -191,6 +208,7 @@ impl VolumeAgent {
                 )
             })
             .await;
+            let (current, generations) = self.review(all, current, &failures).await;
             let report = Report {
                 directory: self.shared.volumes.path().to_owned(),
                 capacity,
@@ -200,6 +218,7 @@ impl VolumeAgent {
                     .filter_map(|it| state(it, &current))
                     .collect(),
                 problems: current.values().filter_map(problem).collect(),
+                generations,
             };
             self.annotations.set(ANNOTATION, Some(&report));
             if warned.elapsed() >= WARNING_INTERVAL {
@@ -213,6 +232,40 @@ impl VolumeAgent {
                 _ = statuses.changed() => {}
             }
         }
+    }
+
+    /// Compares the disk with `all` PVs. Returns the statuses with the problems that no worker sees, and the generations
+    /// to report.
+    async fn review(
+        &self,
+        all: Vec<Arc<Option<Volume>>>,
+        mut statuses: BTreeMap<String, Status>,
+        failures: &FailureLog,
+    ) -> (BTreeMap<String, Status>, BTreeMap<String, u64>) {
+        let volumes = self.shared.volumes.clone();
+        let guard = self.guard.clone();
+        let node = self.node.clone();
+        let (mut statuses, review) = blocking(move || {
+            guard.mark(statuses.values_mut());
+            let all = all.iter().filter_map(|it| it.as_ref().as_ref());
+            (statuses, volumes.review(all, &node))
+        })
+        .await;
+        failures.track("list the volumes of", &self.node, &review);
+        let Ok(review) = review else {
+            return (statuses, BTreeMap::new());
+        };
+        let recorded = review.failure.map_or(Ok(()), Err);
+        failures.track("record a volume's generation on", &self.node, &recorded);
+        self.sweeper.remember(review.awaited);
+        for (volume, message) in review.misplaced {
+            statuses.entry(volume.directory.clone()).or_insert(Status {
+                problem: Some(("VolumeOutdated", message)),
+                volume: Some(volume),
+                ..Status::default()
+            });
+        }
+        (statuses, review.generations)
     }
 
     fn warn(
@@ -232,12 +285,7 @@ impl VolumeAgent {
             }
         }
         if is_overcommitted {
-            let node = ObjectReference {
-                kind: Some("Node".to_owned()),
-                name: Some(self.node.clone()),
-                uid: Some(self.node.clone()),
-                ..ObjectReference::default()
-            };
+            let node = node_reference(&self.node);
             let message = "Sparse volume images may grow by more than the disk has free, and lose writes if it fills \
                            up: see `pintle volume list`";
             warnings.add(&node, "VolumesOvercommitted", message.to_owned());
@@ -266,12 +314,15 @@ pub(super) struct Workers {
     channels: BTreeMap<String, watch::Sender<Volume>>,
     /// The directories of all PVs without a type that this agent has seen.
     legacy: BTreeSet<String>,
+    /// The directories that [may never have been created](super::unused).
+    unused: Vec<String>,
 }
 
 impl Workers {
     pub(super) fn new(existing: &[Volume]) -> Self {
         Self {
             channels: BTreeMap::new(),
+            unused: Vec::new(),
             legacy: existing.iter().map(|it| it.directory.clone()).collect(),
         }
     }
@@ -304,7 +355,8 @@ impl Workers {
                 continue;
             }
             let (channel, desired) = watch::channel(volume.clone());
-            let is_new = self.is_new(volume, Timestamp::now());
+            let is_new = self.is_new(volume, Timestamp::now()) || self.unused.contains(name);
+            self.unused.retain(|it| it != name);
             tokio::spawn(shared.clone().work(client.clone(), desired, is_new));
             self.channels.insert(name.clone(), channel);
         }

@@ -1,8 +1,9 @@
 //! One volume on a node's disk. All functions block.
 //!
 //! ```text
-//! <name>/volume.json  its record
-//! <name>/data         what pods get, or else the files of an image
+//! <name>/volume.json      its record
+//! <name>/generation.json  which copy it is, if the volume has been moved or deleted
+//! <name>/data             what pods get, or else the files of an image
 //! ```
 //! A change of a volume requires an exclusive `flock` on its directory, so the agent and `pintle volume` take turns.
 

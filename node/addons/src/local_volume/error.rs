@@ -14,6 +14,70 @@ pub enum VolumeError {
         .0.display()
     )]
     Missing(PathBuf),
+    /// Its PV is on this node, and its newest copy on another.
+    #[doc(hidden)]
+    #[error(
+        "the volume's newest copy is on node {node}: stop the pods that wait for it, and run `pintle volume restore \
+         {volume} --move --kubeconfig ADMIN-KUBECONFIG` there{}",
+        copy.as_deref().map(or_accept).unwrap_or_default()
+    )]
+    Moved {
+        /// The name of its directory.
+        volume: String,
+        /// Where the newest copy is.
+        node: String,
+        /// The name of the outdated copy on this node.
+        copy: Option<String>,
+    },
+    /// This node had a newer copy than the one that it has.
+    #[doc(hidden)]
+    #[error(
+        "the volume's newest copy is no longer on its node: mount its disk, or put a backup there with `pintle volume \
+         import --replace`{}",
+        or_accept(copy)
+    )]
+    Outdated {
+        /// The name of the outdated copy.
+        copy: String,
+    },
+    /// Its newest copy is on this node, and its PV on another.
+    #[doc(hidden)]
+    #[error(
+        "this node has the volume's newest copy, but its PersistentVolume is on node {node}: stop its pods, and run \
+         `pintle volume restore {copy} --move --kubeconfig ADMIN-KUBECONFIG` on this node; to give up the newest data, \
+         run `pintle volume delete {copy}`"
+    )]
+    Misplaced {
+        /// The name of the copy.
+        copy: String,
+        /// The node of the PV.
+        node: String,
+    },
+    /// Its copy was deleted on request.
+    #[doc(hidden)]
+    #[error(
+        "the volume's data was deleted with `pintle volume delete`: to get it back, run `pintle volume restore {copy}` \
+         on its node"
+    )]
+    Deleted {
+        /// Its name in the trash.
+        copy: String,
+    },
+    /// It holds more than its size, and its disk is short of space.
+    #[doc(hidden)]
+    #[error(
+        "the volume of the claim {claim} holds more than its size of {size}, and no pod can use it while its disk is \
+         short of space: delete files in {} on its node, or free other space on that disk",
+        path.display()
+    )]
+    FillsDisk {
+        /// `namespace/name`.
+        claim: String,
+        /// As a quantity.
+        size: String,
+        /// Where its files are.
+        path: PathBuf,
+    },
     /// Its PV is still pending.
     #[error("the volume has not been created yet: {0}")]
     NotCreated(String),
@@ -72,4 +136,10 @@ pub(super) fn failed_to<E: Into<io::Error>>(
         path: path.to_owned(),
         cause: cause.into(),
     }
+}
+
+fn or_accept(copy: &str) -> String {
+    format!(
+        "; to use this node's outdated copy instead, run `pintle volume restore {copy} --accept-outdated` on this node"
+    )
 }

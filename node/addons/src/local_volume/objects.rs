@@ -15,6 +15,12 @@ use super::{LABEL, PROVISIONER};
 
 /// The annotation of a PVC with the node for which it is provisioned.
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+/// The annotation of a PV with the generation of its newest copy. Without it, that is 0.
+#[doc(hidden)]
+pub const GENERATION: &str = "pintle.io/volume-generation";
+/// The annotation of a restored PV with the name of the node that has the copy of its [`GENERATION`].
+#[doc(hidden)]
+pub const NEWEST_COPY: &str = "pintle.io/newest-copy-on";
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 const CLAIM_PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
 /// The annotation of a PV with the name of its node.
@@ -41,6 +47,11 @@ pub struct Volume {
     pub is_deletable: bool,
     /// Its storage may not exist yet.
     pub is_pending: bool,
+    /// Its [`GENERATION`].
+    #[doc(hidden)]
+    pub generation: u64,
+    /// Its [`NEWEST_COPY`].
+    pub(super) newest_copy: Option<String>,
     /// No claim is bound to it any more, and the user has deleted it or its policy is `Delete`.
     pub(super) is_finished: bool,
     /// When a server of release a2a9516 provisioned it, in Unix seconds.
@@ -78,6 +89,7 @@ impl Volume {
         let created = volume.creation_timestamp().map(|it| it.0.as_second());
         let volume_type = annotations.get(TYPE).and_then(|it| VolumeType::parse(it));
         let path = spec.local.as_ref().map(|it| Path::new(&it.path));
+        let generation = annotations.get(GENERATION).and_then(|it| it.parse().ok());
         Some(Self {
             node: annotations.get(NODE)?.clone(),
             directory: path.and_then(Disk::name_in).unwrap_or(&name).to_owned(),
@@ -96,6 +108,8 @@ impl Volume {
             is_released: phase == Some("Released"),
             is_deletable: is_finished && deletes,
             is_pending: annotations.contains_key(PENDING),
+            generation: generation.unwrap_or(0),
+            newest_copy: annotations.get(NEWEST_COPY).cloned(),
             is_finished,
             legacy_creation: created.filter(|_| is_original && !annotations.contains_key(TYPE)),
             reference: volume.object_ref(&()),
@@ -137,11 +151,21 @@ pub fn manifest(record: &Record, placement: &Placement<'_>, claim: &ObjectRefere
     })
 }
 
+/// A Node as the object of an Event.
+pub(super) fn node_reference(name: &str) -> ObjectReference {
+    ObjectReference {
+        kind: Some("Node".to_owned()),
+        name: Some(name.to_owned()),
+        uid: Some(name.to_owned()),
+        ..ObjectReference::default()
+    }
+}
+
 pub(super) fn quantity(bytes: u64) -> String {
     Quantity::new(bytes.try_into().unwrap_or(i64::MAX), Format::BinarySi).to_string()
 }
 
-/// A PVC that was handed to this provisioner.
+/// A PVC that was handed to this provisioner, or that names a volume, which may be a local one.
 #[derive(Debug, PartialEq)]
 pub(super) struct Claim {
     pub(super) reference: ObjectReference,
@@ -157,16 +181,18 @@ pub(super) struct Claim {
 }
 
 impl Claim {
-    /// `None` for the claims of others, and for those that are being deleted.
+    /// `None` for the unbound claims of others, and for those that are being deleted.
     pub(super) fn of(claim: PersistentVolumeClaim) -> Option<Self> {
         let annotations = claim.annotations();
-        annotations
-            .get(CLAIM_PROVISIONER)
-            .filter(|it| *it == PROVISIONER)?;
         let spec = claim
             .spec
             .as_ref()
             .filter(|_| claim.metadata.deletion_timestamp.is_none())?;
+        let volume = spec.volume_name.clone().filter(|it| !it.is_empty());
+        let provisioner = annotations.get(CLAIM_PROVISIONER);
+        if volume.is_none() && provisioner.is_none_or(|it| it != PROVISIONER) {
+            return None;
+        }
         let access_modes = spec.access_modes.clone().unwrap_or_default();
         let unsupported = [
             (
@@ -194,7 +220,7 @@ impl Claim {
             reference: claim.object_ref(&()),
             class: class.or(spec.storage_class_name.as_ref())?.clone(),
             selected_node: annotations.get(SELECTED_NODE).cloned(),
-            volume: spec.volume_name.clone().filter(|it| !it.is_empty()),
+            volume,
             access_modes,
             request: storage(spec.resources.as_ref().and_then(|it| it.requests.as_ref())),
             size: storage(claim.status.as_ref().and_then(|it| it.capacity.as_ref())),

@@ -1,5 +1,7 @@
 //! Creates, resizes and deletes the PersistentVolumes of local claims.
 
+use std::collections::BTreeMap;
+
 use api::quantity::Quantity;
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -13,7 +15,8 @@ use tokio_util::sync::CancellationToken;
 use super::disk::Disk;
 use super::missing_class::{self, ForeignClaim};
 use super::objects::{
-    Claim, FINALIZER, PENDING, Placement, SELECTED_NODE, Volume, manifest, quantity,
+    Claim, FINALIZER, GENERATION, NEWEST_COPY, PENDING, Placement, SELECTED_NODE, Volume, manifest,
+    quantity,
 };
 use super::record::{ReclaimPolicy, Record, VolumeType};
 use super::{ANNOTATION, CLASS, LABEL, PROVISIONER, Report, State};
@@ -77,7 +80,8 @@ async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error
     volumes.synced().await;
     loop {
         let claims = claims.all();
-        let is_used = !volumes.is_empty() || claims.iter().any(|(_, it)| it.1.is_some());
+        let mut own = claims.iter().filter_map(|(_, it)| it.1.as_ref());
+        let is_used = !volumes.is_empty() || own.any(|it| it.volume.is_none());
         let start = || changes.watch(Api::all(client.clone()), in_process(), NodeInfo::of);
         let foreign = Vec::from_iter(claims.iter().filter_map(|(_, it)| it.0.as_ref()));
         let warned = missing_class::warn(&client, &foreign, &mut warnings).await;
@@ -91,6 +95,7 @@ async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error
                 nodes,
                 volumes: &volumes,
                 warnings: &mut warnings,
+                generations: BTreeMap::new(),
             };
             for (key, claim) in &claims {
                 let Some(claim) = &claim.1 else { continue };
@@ -106,7 +111,11 @@ async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error
                     Some(it) if it.is_pending => {
                         ("update PersistentVolume", pass.confirm(&key.name, it).await)
                     }
-                    _ => continue,
+                    Some(it) => (
+                        "update PersistentVolume",
+                        pass.raise_generation(&key.name, it).await,
+                    ),
+                    None => continue,
                 };
                 failures.track(action, key, &synced);
                 has_failed |= synced.is_err();
@@ -124,6 +133,8 @@ struct Pass<'a> {
     nodes: &'a Informer<NodeInfo>,
     volumes: &'a Informer<Option<Volume>>,
     warnings: &'a mut Warnings,
+    /// Those of the reports that were decoded for them, by the name of the Node.
+    generations: BTreeMap<String, BTreeMap<String, u64>>,
 }
 
 impl Pass<'_> {
@@ -134,8 +145,12 @@ impl Pass<'_> {
         );
         let own = format!("pvc-{}", claim.reference.uid.as_deref().unwrap_or_default());
         let name = claim.volume.as_ref().unwrap_or(&own);
+        let is_bound = |volume: &Volume| {
+            let bound = volume.claim.as_ref();
+            bound.is_some_and(|it| it.uid == claim.reference.uid)
+        };
         match self.volumes.get(&cluster_scoped(name)).as_deref() {
-            Some(Some(volume)) if (1..claim.request).contains(&claim.size) => {
+            Some(Some(volume)) if is_bound(volume) && (1..claim.request).contains(&claim.size) => {
                 self.expand(&path, claim, name, volume).await
             }
             None if claim.volume.is_none() => self.provision(&path, claim, name).await,
@@ -224,6 +239,35 @@ impl Pass<'_> {
         };
         let path = format!("{VOLUMES}/{name}");
         call::edit(self.client, &path, confirm).await.map(drop)
+    }
+
+    /// Raises a PV's generation to that of the copy on its node, as after a restore of the cluster or an import.
+    async fn raise_generation(&mut self, name: &str, volume: &Volume) -> Result<(), Error> {
+        if !self.generations.contains_key(&volume.node) {
+            let report = self.report(&volume.node).unwrap_or_default();
+            self.generations
+                .insert(volume.node.clone(), report.generations);
+        }
+        let reported = self.generations[&volume.node].get(&volume.directory);
+        let Some(generation) = reported.filter(|it| **it > volume.generation) else {
+            return Ok(());
+        };
+        let raise = |object: &mut Value| {
+            let metadata = &mut object["metadata"];
+            // The PV may have been replaced or raised meanwhile.
+            let current = metadata["annotations"][GENERATION].as_str();
+            let current: u64 = current.and_then(|it| it.parse().ok()).unwrap_or(0);
+            let is_same = metadata["uid"].as_str() == volume.reference.uid.as_deref()
+                && volume.generation == current;
+            let Some(annotations) = metadata["annotations"].as_object_mut() else {
+                return Ok(false);
+            };
+            annotations.insert(GENERATION.to_owned(), generation.to_string().into());
+            annotations.remove(NEWEST_COPY);
+            Ok(is_same)
+        };
+        let path = format!("{VOLUMES}/{name}");
+        call::edit(self.client, &path, raise).await.map(drop)
     }
 
     /// Has the scheduler choose a node again.

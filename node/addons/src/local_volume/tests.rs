@@ -242,7 +242,10 @@ fn an_image_is_allocated_and_takes_writes_on_a_full_disk() {
 fn the_trash_is_emptied_by_age_and_oldest_first_on_a_full_disk() {
     on_small_disk(|agent| {
         let trash = agent.volumes.trash();
-        let sweep = |now| trash.sweep(DAY, now, Some(&[])).unwrap();
+        let sweep = |now| {
+            trash.remove_leftovers().unwrap();
+            trash.expire(DAY, now, &[]).unwrap();
+        };
         for (name, time) in [
             ("old", "20200101T000000.000Z"),
             ("b", "20200102T120000.000Z"),
@@ -258,11 +261,12 @@ fn the_trash_is_emptied_by_age_and_oldest_first_on_a_full_disk() {
             .stage(&pv("c", VolumeType::Directory, bound).record)
             .unwrap();
         let now = "2020-01-03T00:00:00Z".parse().unwrap();
-        // Nothing expires before the PVs are known, or while one of them needs it.
-        for awaited in [None, Some(&["old".to_owned()][..])] {
-            trash.sweep(DAY, now, awaited).unwrap();
-            assert_eq!(trashed(agent), ["old", "b", "a"]);
-        }
+        // Nothing expires while a PV needs it.
+        let review = agent
+            .volumes
+            .review([&pv("old", VolumeType::Directory, bound)], "node");
+        trash.expire(DAY, now, &review.unwrap().awaited).unwrap();
+        assert_eq!(trashed(agent), ["old", "b", "a"]);
         sweep(now);
         assert_eq!(trashed(agent), ["b", "a"]);
         let leftover = Disk::clone(&staged);
@@ -271,9 +275,17 @@ fn the_trash_is_emptied_by_age_and_oldest_first_on_a_full_disk() {
         sweep(now);
         assert!(!leftover.path().exists());
 
-        shell("cat /dev/zero > $0/../other || true", agent.volumes.path());
-        sweep(now);
+        // While the PVs are unknown, only a full disk is relieved.
+        shell("head -c 45M /dev/zero > $0/../other", agent.volumes.path());
+        assert!(space::is_nearly_full(&trash.0));
+        assert!(sweeper::purge_oldest(&trash, None).unwrap().is_none());
+        shell("cat /dev/zero >> $0/../other || true", agent.volumes.path());
+        sweeper::purge_oldest(&trash, None).unwrap();
         assert_eq!(trashed(agent), ["a"]);
+        sweeper::purge_oldest(&trash, Some(vec!["a".to_owned()])).unwrap();
+        assert_eq!(trashed(agent), ["a"]);
+        sweeper::purge_oldest(&trash, Some(Vec::new())).unwrap();
+        assert!(trashed(agent).is_empty());
     });
 }
 
@@ -297,6 +309,128 @@ fn replaced_data_never_stands_in_for_a_missing_volume() {
         drop(old);
         assert_eq!(trashed(agent), ["a"]);
         assert!(matches!(sync(agent, &volume), Err(VolumeError::Missing(_))));
+    });
+}
+
+/// The PV of the directory volume `a` on a node, with a generation and perhaps the node of its newest copy.
+fn pv_on(node: &str, generation: u64, newest_copy: Option<&str>) -> Volume {
+    pv("a", VolumeType::Directory, |object| {
+        let annotations = &mut object["metadata"]["annotations"];
+        annotations["pintle.io/node"] = node.into();
+        annotations[GENERATION] = generation.to_string().into();
+        if let Some(newest_copy) = newest_copy {
+            annotations[NEWEST_COPY] = newest_copy.into();
+        }
+    })
+}
+
+#[test]
+fn an_outdated_copy_is_not_used_until_it_is_accepted() {
+    on_small_disk(|agent| {
+        let (restored, _) = create(agent, "a", VolumeType::Directory);
+        let is_moved = |volume: &Volume| matches!(sync(agent, volume), Err(VolumeError::Moved { node, .. }) if node == "other");
+        assert!(is_moved(&pv_on("node", 1, Some("other"))));
+        let raised = sync(agent, &pv_on("node", 1, None));
+        assert!(matches!(raised, Err(VolumeError::Outdated { .. })));
+
+        // The copy remembers the move, also in the trash.
+        let trash = agent.volumes.trash();
+        trash
+            .put(&mut agent.volumes.disk("a").lock().unwrap())
+            .unwrap();
+        let review = agent
+            .volumes
+            .review([&pv_on("other", 1, None)], "node")
+            .unwrap();
+        assert!(review.misplaced.is_empty() && review.awaited.is_empty());
+        assert!(is_moved(&restored));
+        assert!(is_moved(&pv("a", VolumeType::Directory, pending)));
+        assert_eq!(trashed(agent), ["a"]);
+        assert_eq!(agent.volumes.highest_generation("a").unwrap(), 1);
+
+        let copy = trash.find("a").unwrap().unwrap().disk;
+        copy.lock().unwrap().set_generation(2).unwrap();
+        sync(agent, &restored).unwrap();
+        assert!(has_rows(agent, &restored));
+    });
+}
+
+#[test]
+fn the_newest_copy_is_reported_and_kept_while_its_pv_is_elsewhere() {
+    on_small_disk(|agent| {
+        create(agent, "a", VolumeType::Directory);
+        let disk = agent.volumes.disk("a");
+        disk.lock().unwrap().set_generation(1).unwrap();
+        let review = |volume: Volume| agent.volumes.review([&volume], "node").unwrap();
+        assert_eq!(review(pv_on("node", 0, None)).generations["a"], 1);
+        assert!(review(pv_on("other", 1, None)).misplaced.is_empty());
+        assert_eq!(review(pv_on("other", 0, None)).misplaced.len(), 1);
+        assert_eq!(review(pv_on("other", 1, Some("node"))).misplaced.len(), 1);
+        agent
+            .volumes
+            .trash()
+            .put(&mut disk.lock().unwrap())
+            .unwrap();
+        assert_eq!(review(pv_on("other", 0, None)).awaited, ["a"]);
+    });
+}
+
+#[test]
+fn a_discarded_copy_does_not_return_by_itself() {
+    on_small_disk(|agent| {
+        let (volume, _) = create(agent, "a", VolumeType::Directory);
+        let disk = agent.volumes.disk("a");
+        agent
+            .volumes
+            .trash()
+            .discard(&mut disk.lock().unwrap())
+            .unwrap();
+        assert!(matches!(
+            sync(agent, &volume),
+            Err(VolumeError::Deleted { .. })
+        ));
+        assert_eq!(trashed(agent), ["a"]);
+    });
+}
+
+#[test]
+fn a_generation_file_of_version_1_is_read_and_a_newer_one_is_refused() {
+    let root = tempfile::tempdir().unwrap();
+    let volumes = Volumes::new(root.path().to_owned());
+    let disk = volumes.disk("a");
+    fs::create_dir(disk.path()).unwrap();
+    let file = disk.path().join("generation.json");
+    let fixture = r#"{"deleted": true, "generation": 1, "newest": {"generation": 3, "node": "b"}, "version": 1}"#;
+    fs::write(&file, fixture).unwrap();
+    assert_eq!(disk.generation().unwrap(), 1);
+    assert_eq!(volumes.highest_generation("a").unwrap(), 3);
+    assert!(disk.lineage().unwrap().is_deleted);
+    fs::write(&file, r#"{"version": 2}"#).unwrap();
+    assert!(matches!(
+        disk.generation(),
+        Err(VolumeError::NewerFormat(_))
+    ));
+}
+
+#[test]
+fn an_oversized_volume_is_refused_only_while_its_disk_is_short() {
+    on_small_disk(|agent| {
+        let (volume, files) = create(agent, "a", VolumeType::Directory);
+        let mut agent = agent.clone();
+        agent.settings.disk_usage = |path| Ok(fs::metadata(path.join("rows"))?.len().cast_signed());
+        let guard = oversize::Guard::new(agent);
+        shell("head -c 20M /dev/zero > $0/rows", &files);
+        guard.check(&volume).unwrap();
+        shell("cat /dev/zero > $0/rows || true", &files);
+        assert!(matches!(
+            guard.check(&volume),
+            Err(VolumeError::FillsDisk { .. })
+        ));
+        shell(
+            "echo > $0/rows; cat /dev/zero > $0/../other || true",
+            &files,
+        );
+        guard.check(&volume).unwrap();
     });
 }
 

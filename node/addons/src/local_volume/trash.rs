@@ -1,7 +1,7 @@
 //! The trash of a node's volumes. All functions block.
 //!
 //! ```text
-//! .trash/<name>@<time>           a deleted volume; it returns if its PV does
+//! .trash/<name>@<time>           a deleted volume; it returns if its PV does, unless it is outdated or was discarded
 //! .trash/<name>@<time>.replaced  data that was replaced; it returns only on request
 //! .trash/.<anything>             a volume that is being created or purged; removed once it is unlocked
 //! ```
@@ -20,9 +20,6 @@ use super::error::{VolumeError, failed_to};
 /// In UTC, and without the colons that some file systems reject.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
 const REPLACED: &str = ".replaced";
-/// A disk is nearly full below 5% of its size, but no earlier than this. The kubelet empties the trash sooner if it is
-/// on the kubelet's disk.
-const MIN_FREE_BYTES: u64 = 512 << 20;
 
 /// The directory of deleted volumes.
 pub struct Trash(pub(super) PathBuf);
@@ -40,7 +37,7 @@ pub struct Trashed {
 }
 
 impl Trashed {
-    fn is_expired(&self, retention: Duration, now: Timestamp) -> bool {
+    pub(super) fn is_expired(&self, retention: Duration, now: Timestamp) -> bool {
         let age = Duration::try_from(now.duration_since(self.time));
         age.is_ok_and(|it| it >= retention)
     }
@@ -74,7 +71,20 @@ impl Trash {
     /// # Errors
     /// If it cannot be unmounted or moved.
     pub fn put(&self, volume: &mut Locked) -> Result<String, VolumeError> {
+        // Release 0.1.2 restores a discarded volume without removing the mark.
+        _ = volume.set_deleted(false);
         self.put_as(volume, "")
+    }
+
+    /// As [`put`](Self::put), for a volume that is to return only on request.
+    ///
+    /// # Errors
+    /// If it cannot be unmounted or moved.
+    #[doc(hidden)]
+    pub fn discard(&self, volume: &mut Locked) -> Result<String, VolumeError> {
+        // The suffix has the same effect, and needs no space.
+        let suffix = volume.set_deleted(true).map_or(REPLACED, |()| "");
+        self.put_as(volume, suffix)
     }
 
     /// Deletes a volume for good.
@@ -114,13 +124,6 @@ impl Trash {
         }
     }
 
-    /// Whether a sweep would purge a volume, if no PV needs it.
-    pub(super) fn is_due(&self, retention: Duration, now: Timestamp) -> bool {
-        let entries = self.list().unwrap_or_default();
-        let oldest = entries.first();
-        oldest.is_some_and(|it| it.is_expired(retention, now) || self.is_nearly_full())
-    }
-
     /// Its volumes, oldest first, without those that would return under one of the `awaited` names.
     pub(super) fn purgeable(&self, awaited: &[String]) -> Result<Vec<Trashed>, VolumeError> {
         let mut entries = self.list()?;
@@ -132,29 +135,24 @@ impl Trash {
         Ok(entries)
     }
 
-    /// Purges leftovers, volumes older than `retention`, and the oldest others while the disk is nearly full. It keeps
-    /// the `awaited` ones. While those are unknown, no volume expires.
-    pub(super) fn sweep(
+    /// Removes what interrupted creations and purges have left.
+    pub(super) fn remove_leftovers(&self) -> Result<(), VolumeError> {
+        let mut leftovers = subdirectories(&self.0)?;
+        leftovers.retain(|it| it.name().starts_with('.'));
+        let remove = |disk: &Disk| disk.try_lock().and_then(Locked::remove);
+        first_failure(leftovers.iter().map(remove).collect())
+    }
+
+    /// Purges the volumes that are older than `retention`, except for the `awaited` ones.
+    pub(super) fn expire(
         &self,
         retention: Duration,
         now: Timestamp,
-        awaited: Option<&[String]>,
+        awaited: &[String],
     ) -> Result<(), VolumeError> {
-        let mut results = Vec::new();
-        for disk in subdirectories(&self.0)? {
-            if disk.name().starts_with('.') {
-                results.push(disk.try_lock().and_then(Locked::remove));
-            }
-        }
-        for entry in self.purgeable(awaited.unwrap_or_default())? {
-            if awaited.is_some() && entry.is_expired(retention, now) {
-                results.push(self.purge(&entry));
-            } else if self.is_nearly_full() {
-                results.push(self.purge_early(&entry));
-            }
-        }
-        results.retain(|it| !matches!(it, Err(VolumeError::Busy(_) | VolumeError::Missing(_))));
-        results.into_iter().collect()
+        let mut entries = self.purgeable(awaited)?;
+        entries.retain(|it| it.is_expired(retention, now));
+        first_failure(entries.iter().map(|it| self.purge(it)).collect())
     }
 
     /// Purges a volume because its space is needed.
@@ -183,13 +181,6 @@ impl Trash {
     fn hidden(&self, name: &str) -> Disk {
         Disk::at(self.0.join(format!(".{name}")))
     }
-
-    fn is_nearly_full(&self) -> bool {
-        rustix::fs::statvfs(&self.0).is_ok_and(|disk| {
-            let min_blocks = (disk.f_blocks / 20).min(MIN_FREE_BYTES / disk.f_frsize.max(1));
-            disk.f_bavail < min_blocks || disk.f_favail < disk.f_files / 200
-        })
-    }
 }
 
 pub(super) fn is_disk_full(error: &VolumeError) -> bool {
@@ -205,4 +196,10 @@ pub(super) fn subdirectories(parent: &Path) -> Result<Vec<Disk>, VolumeError> {
     let entries = entries.map_err(failed_to("read", parent))?;
     let paths = entries.iter().map(std::fs::DirEntry::path);
     Ok(paths.filter(|it| it.is_dir()).map(Disk::at).collect())
+}
+
+/// A volume that another process has locked or removed is no failure.
+fn first_failure(mut results: Vec<Result<(), VolumeError>>) -> Result<(), VolumeError> {
+    results.retain(|it| !matches!(it, Err(VolumeError::Busy(_) | VolumeError::Missing(_))));
+    results.into_iter().collect()
 }

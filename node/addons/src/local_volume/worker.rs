@@ -128,7 +128,8 @@ impl Shared {
     fn publish(&self, volume: Volume, synced: Result<Status, VolumeError>) {
         let synced = synced.unwrap_or_else(|error| {
             let reason = match error {
-                VolumeError::Missing(_) => Some("VolumeMissing"),
+                VolumeError::Missing(_) | VolumeError::Deleted { .. } => Some("VolumeMissing"),
+                VolumeError::Moved { .. } | VolumeError::Outdated { .. } => Some("VolumeOutdated"),
                 // The provisioner reports it.
                 _ if volume.is_deletable => None,
                 _ if volume.is_pending => Some("ProvisioningFailed"),
@@ -154,6 +155,7 @@ impl Shared {
             status.state = Some(State::Deleted);
             return Ok(status);
         }
+        self.volumes.check_copy(volume, &volume.node)?;
         let disk = self.locate(volume, is_new || volume.is_pending)?;
         let recorded = disk.update(&volume.record);
         let size = volume.record.size;

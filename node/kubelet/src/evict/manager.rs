@@ -17,8 +17,9 @@ use super::message::message;
 use super::monitor::{Breach, Monitor};
 use super::signals::{Levels, Observer, condition};
 use super::usage::{Meter, Usage};
-use super::{PERIOD, containers, rank};
+use super::{PERIOD, containers, oversized, rank};
 use crate::evicted::{GRACE, REASON};
+use crate::hooks::OversizedVolume;
 use crate::pod::{PodExt, is_critical};
 use crate::pod_files::EMPTY_DIRS;
 use crate::pods::Pods as _;
@@ -72,6 +73,11 @@ pub(crate) async fn run(shared: &Shared, workers: &Workers) {
                 Err(error) => shared.failures.warn("relieve node pressure", node, error),
             }
         }
+        let mut volumes = oversized::find(shared).await;
+        volumes.retain(|it| it.is_disk_nearly_full);
+        if manager.evict_user_of(&volumes).await {
+            continue;
+        }
         if collected.elapsed() >= gc_period {
             collected = Instant::now();
             let disk = levels
@@ -120,11 +126,21 @@ impl Manager<'_> {
         );
         // Taken first: a pod that finishes after the reclaim still has its files.
         let mut pods = shared.table.all();
-        pods.retain(|pod| {
-            !pod.is_terminal() && !is_critical(pod) && !self.evicted.contains(pod.uid())
-        });
+        pods.retain(|pod| self.is_evictable(pod));
         if condition(signal) == Kind::Disk && self.reclaim_disk(signal).await? {
             return Ok(false);
+        }
+        let mut volumes = Vec::new();
+        if condition(signal) == Kind::Disk && self.observer.has_pod_files(signal) {
+            if signal.is_bytes() {
+                volumes = oversized::find(shared).await;
+            }
+            if self.evict_user_of(&volumes).await {
+                return Ok(true);
+            }
+            if self.reclaim_through_hooks(signal).await {
+                return Ok(false);
+            }
         }
         if condition(signal) == Kind::Disk
             && breach.since.elapsed() < CLEANUP_TIMEOUT
@@ -138,7 +154,7 @@ impl Manager<'_> {
             signal,
             containers: containers::list(shared).await?,
         };
-        let Some((pod, usage)) = choose(&meter, pods, &breach).await else {
+        let Some((pod, usage)) = choose(&meter, pods, &breach, &volumes).await else {
             return Ok(false);
         };
         let Some(breach) = self.confirm(signal).await else {
@@ -170,12 +186,34 @@ impl Manager<'_> {
                 .warn("garbage collect images", &shared.settings.node_name, error);
         }
         tokio::time::sleep(SETTLE_TIME).await;
+        Ok(self.confirm(signal).await.is_none())
+    }
+
+    /// Has the hooks free space, and returns whether that has ended the pressure.
+    async fn reclaim_through_hooks(&mut self, signal: Signal) -> bool {
         while self.confirm(signal).await.is_some() {
-            if !self.observer.has_pod_files(signal) || !shared.hooks.reclaim_disk().await {
-                return Ok(false);
+            if !self.shared.hooks.reclaim_disk().await {
+                return false;
             }
         }
-        Ok(true)
+        true
+    }
+
+    fn is_evictable(&self, pod: &Pod) -> bool {
+        !pod.is_terminal() && !is_critical(pod) && !self.evicted.contains(pod.uid())
+    }
+
+    /// Evicts one pod that has mounted one of `volumes`, and returns whether there is one.
+    async fn evict_user_of(&mut self, volumes: &[OversizedVolume]) -> bool {
+        let users = volumes
+            .iter()
+            .flat_map(|it| oversized::users(self.shared, it));
+        let users = Vec::from_iter(users);
+        let Some((pod, message)) = users.into_iter().find(|it| self.is_evictable(&it.0)) else {
+            return false;
+        };
+        self.stop(&pod, message, Signal::NodeBytes, GRACE).await;
+        true
     }
 
     async fn evict(&mut self, breach: &Breach, pod: &Pod, usage: &Usage) {
@@ -186,14 +224,19 @@ impl Manager<'_> {
             ..0 => own,
             limit => own.min(limit),
         };
-        let grace = grace.max(GRACE);
-        self.evicted.insert(pod.uid().to_owned());
         let message = message(breach, pod, usage);
+        self.stop(pod, message, breach.signal, grace.max(GRACE))
+            .await;
+    }
+
+    async fn stop(&mut self, pod: &Pod, message: String, signal: Signal, grace: i64) {
+        let shared = self.shared;
+        self.evicted.insert(pod.uid().to_owned());
         tracing::warn!(pod = pod.full_name(), message, "evicting pod");
         shared
             .events
             .pod(pod, None, EventType::Warning, REASON, message.clone());
-        metrics::evicted(breach.signal.name());
+        metrics::evicted(signal.name());
         let failure = Failure::new(REASON, message);
         self.workers.evict(pod.uid(), failure.clone(), grace);
         self.await_cleanup(pod, &failure, grace).await;
@@ -228,6 +271,7 @@ async fn choose(
     meter: &Meter<'_>,
     pods: Vec<Arc<Pod>>,
     breach: &Breach,
+    volumes: &[OversizedVolume],
 ) -> Option<(Arc<Pod>, Usage)> {
     let measuring = Vec::from_iter(pods.into_iter().map(|pod| meter.measure(pod)));
     let measuring = futures::stream::iter(measuring).buffer_unordered(CONCURRENT_MEASUREMENTS);
@@ -241,7 +285,9 @@ async fn choose(
         return None;
     }
     let rank = |(pod, usage): &(Arc<Pod>, Usage)| rank::rank(pod, breach.signal, usage.total);
-    let (pod, mut usage) = measured.into_iter().max_by_key(rank)?;
+    let min_usage = oversized::min_usage(volumes, breach);
+    let large = measured.into_iter().filter(|it| it.1.total >= min_usage);
+    let (pod, mut usage) = large.max_by_key(rank)?;
     meter.itemize(&pod, &mut usage).await;
     Some((pod, usage))
 }

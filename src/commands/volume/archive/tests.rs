@@ -58,3 +58,24 @@ fn an_archive_that_is_cut_off_or_corrupt_is_refused() {
         import(bad).unwrap_err();
     }
 }
+
+#[test]
+fn zeros_at_the_end_of_a_file_are_no_end_marker() {
+    let mut builder = tar::Builder::new(Vec::new());
+    let mut header = tar::Header::new_gnu();
+    header.set_size(4096);
+    header.set_mode(0o600);
+    header.set_uid(0);
+    header.set_gid(0);
+    header.set_mtime(1000);
+    builder
+        .append_data(&mut header, "zeros", &[0; 4096][..])
+        .unwrap();
+    let cut = builder.get_ref().clone();
+    let import = |archive: &[u8]| extract(archive, None, tempfile::tempdir().unwrap().path());
+    import(&builder.into_inner().unwrap()).unwrap();
+    assert_eq!(
+        import(&cut).unwrap_err().to_string(),
+        "the archive is incomplete"
+    );
+}

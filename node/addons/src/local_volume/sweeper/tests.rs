@@ -19,3 +19,15 @@ async fn a_slow_api_server_is_heard_except_just_after_an_outage() {
     assert!(is_heard(Duration::ZERO).await);
     assert!(is_heard(slow).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_clock_is_steady_only_since_the_start_or_its_last_step() {
+    let year = Duration::from_secs(365 * 24 * 60 * 60);
+    let mut now = Timestamp::UNIX_EPOCH + year;
+    let mut clock = Clock::new(now);
+    assert_eq!(clock.steady_for(now), Duration::ZERO);
+    tokio::time::advance(CLOCK_SETTLE_TIME).await;
+    now += CLOCK_SETTLE_TIME;
+    assert_eq!(clock.steady_for(now), CLOCK_SETTLE_TIME);
+    assert_eq!(clock.steady_for(now + year), Duration::ZERO);
+}
