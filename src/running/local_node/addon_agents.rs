@@ -6,11 +6,12 @@ use std::sync::Arc;
 use addons::annotations::NodeAnnotations;
 use addons::host_ports::HostPorts;
 use addons::load_balancer::PortHolder;
-use addons::local_volume::{AgentSettings, VolumeAgent};
+use addons::local_volume::{AgentSettings, Oversized, VolumeAgent};
 use addons::network_policy::{self, Enforcer};
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use kube::Client;
+use kubelet::OversizedVolume;
 use kubelet::pods::VolumeUsage;
 use reconcile::{Controller, supervise};
 use tokio_util::sync::CancellationToken;
@@ -119,6 +120,20 @@ impl kubelet::Hooks for Agents {
     fn volume_usage(&self, volume: &str) -> Option<VolumeUsage> {
         let (used, capacity) = self.volumes.usage(volume)?;
         Some(VolumeUsage { used, capacity })
+    }
+
+    async fn oversized_volumes(&self, has_disk_pressure: bool) -> Vec<OversizedVolume> {
+        let pressure = has_disk_pressure.then_some(self.kubelet_root.as_path());
+        let convert = |volume: Oversized| OversizedVolume {
+            name: volume.name,
+            usage: VolumeUsage {
+                used: volume.used,
+                capacity: volume.size,
+            },
+            is_disk_nearly_full: volume.is_disk_nearly_full,
+        };
+        let found = self.volumes.oversized(pressure).await;
+        found.into_iter().map(convert).collect()
     }
 
     async fn reclaim_disk(&self) -> bool {
