@@ -1,5 +1,6 @@
 //! The commands: their arguments and their output. None imports another.
 
+pub(crate) mod upgrade;
 pub(crate) mod cluster;
 pub(crate) mod completion;
 pub(crate) mod doctor;

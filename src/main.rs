@@ -28,7 +28,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use commands::{
     cluster, completion, doctor, down, help, image, import, install, join, keys, kubeconfig,
-    rootless, server, service, snapshot, status, token, up, version, volume,
+    rootless, server, service, snapshot, status, token, up, upgrade, version, volume,
 };
 use host::container;
 use running::{locate, roles, systemd, up_flags};
@@ -80,6 +80,8 @@ enum Command {
     Snapshot(snapshot::Snapshot),
     /// List, export, import, restore and delete this node's volumes
     Volume(volume::Volume),
+    /// Replace this machine's binary under running pods, or roll that back
+    Upgrade(upgrade::Upgrade),
     /// Take over a kubeadm cluster from its etcd data and PKI
     Import(import::Import),
     /// Run `up` and the commands for its node as an ordinary user, in a user namespace
@@ -133,6 +135,7 @@ fn main() -> ExitCode {
         Command::Down(down) => end("down", down.run(&mut std::io::stdout())),
         Command::Snapshot(snapshot) => end("snapshot", snapshot.run(&mut std::io::stdout())),
         Command::Volume(volume) => end("volume", volume.run(&mut std::io::stdout())),
+        Command::Upgrade(upgrade) => end("upgrade", upgrade.run(&mut std::io::stdout())),
         Command::Import(import) => end("import", import.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
         Command::Kubeconfig(it) => end("kubeconfig", it.run(&mut std::io::stdout())),

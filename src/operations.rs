@@ -1,5 +1,8 @@
 //! What an operator or a server does to a cluster: backup, restore, key rotation, upgrade and membership.
 
+pub(crate) mod volumes;
+pub(crate) mod volume_backup;
+pub(crate) mod cluster_record;
 pub(crate) mod admin;
 pub(crate) mod backup;
 pub(crate) mod health;

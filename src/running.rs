@@ -1,5 +1,6 @@
 //! A running server or node: its flags, its start, the parts that it runs, and how a command finds it.
 
+pub(crate) mod report;
 pub(crate) mod control_plane;
 pub(crate) mod greeting;
 pub(crate) mod local_node;

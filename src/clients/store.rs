@@ -1,5 +1,7 @@
 //! Clients of a cluster's store, with the certificate in a server's data directory.
 
+use std::io;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -7,6 +9,8 @@ use anyhow::Context as _;
 use apiserver::storage::{Route, route};
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{StatusRequest, StatusResponse};
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
 
 /// For requests that a store member serves from its own state.
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(3);
@@ -34,4 +38,23 @@ pub(crate) async fn store_status(data_dir: &Path, url: &str) -> anyhow::Result<S
     let mut client = MaintenanceClient::new(store_at(data_dir, &[url.to_owned()])?);
     let response = tokio::time::timeout(READ_TIMEOUT, client.status(StatusRequest {})).await;
     Ok(response??.into_inner())
+}
+
+/// Why TLS fails with the store at `url`, if that runs. A member without a leader may accept a connection and say
+/// nothing, which is no failure.
+pub(crate) async fn handshake_failure(data_dir: &Path, url: &str) -> Option<String> {
+    let address: SocketAddr = url.strip_prefix("https://")?.parse().ok()?;
+    let attempt = async {
+        let socket = TcpStream::connect(address).await.ok()?;
+        let handshake = async {
+            let mut stream = store_tls(data_dir)?.connect(&address.ip().to_string(), socket).await?;
+            // TLS 1.3 rejects the client's certificate only after the client has finished.
+            match stream.read(&mut [0]).await {
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.into()),
+                _ => anyhow::Ok(()),
+            }
+        };
+        handshake.await.err().map(|error| format!("{error:#}"))
+    };
+    tokio::time::timeout(READ_TIMEOUT, attempt).await.ok()?
 }

@@ -24,7 +24,7 @@ const COMMANDS: [(&str, &str); 4] = [
     ("Use it", "kubeconfig image status doctor"),
     (
         "Operate it",
-        "token join server keys snapshot volume import",
+        "token join server keys snapshot volume upgrade import",
     ),
     ("Other", "install completion version"),
 ];
@@ -34,10 +34,10 @@ const COMMANDS: [(&str, &str); 4] = [
 const FLAGS: [(&str, &str); 7] = [
     ("Network", "api-port store-port peer-port bind-address advertise-address ip-family service-cidr cluster-cidr node-cidr-mask-size* node-ip node-external-ip wireguard* cni-conf-dir no-firewall-rules"),
     ("Certificates", "tls-san certificate-lifetime"),
-    ("Node", "node-name node-monitor-grace-period default-toleration-seconds pod-manifest-path shutdown-grace-period volume-*"),
+    ("Node", "node-name node-monitor-grace-period default-toleration-seconds pod-manifest-path shutdown-grace-period volume-trash-*"),
     ("Images", "container-runtime-endpoint default-runtime runtime-handler registry-config-dir images-dir"),
     ("Add-ons", "disable enable manifests-dir"),
-    ("Backup", "snapshot-* no-snapshot-* point-in-time-restore s3-*"),
+    ("Backup", "snapshot-* no-snapshot-* point-in-time-restore s3-* volume-backup-* no-volume-backup"),
     ("Flags of the roles", "etcd-arg kube-* kubelet-arg"),
 ];
 
@@ -45,7 +45,7 @@ const FLAGS: [(&str, &str); 7] = [
 const COMMON_FLAGS: &str = "api-port node-name node-ip tls-san disable";
 
 /// Commands and their examples.
-const EXAMPLES: [(&str, &str); 12] = [
+const EXAMPLES: [(&str, &str); 13] = [
     (
         "pintle",
         "sudo pintle up                      # one node, in this terminal
@@ -98,7 +98,15 @@ sudo pintle service install join --token TOKEN",
     (
         "snapshot",
         "sudo pintle snapshot save
-sudo pintle snapshot list",
+sudo pintle snapshot list
+sudo pintle snapshot verify
+sudo pintle snapshot restore-volume default/data-db-0 --replace",
+    ),
+    (
+        "upgrade",
+        "sudo pintle upgrade ./pintle        # servers first, one at a time
+sudo pintle upgrade --rollback
+sudo pintle upgrade --finalize      # when all machines run it",
     ),
     ("status", "sudo pintle status -o json"),
     (

@@ -9,7 +9,6 @@
 //! readable in the store.
 
 mod nodes;
-mod objects;
 mod servers;
 
 use std::io::Write;
@@ -19,6 +18,7 @@ use anyhow::{bail, ensure};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::operations::admin::{self, Admin};
+use crate::operations::key_rotation::objects;
 use crate::operations::key_rotation::plan::{Plan, Plans};
 use crate::state::data_dir::rotation::{Phase, Rotation, Scope};
 
@@ -196,7 +196,8 @@ impl Rotate {
         self.wait(clear).await?;
         writeln!(
             out,
-            "The old keys are retired. Take a snapshot: a restore of an earlier one brings them back."
+            "The old keys are retired. Take a snapshot: a restore of an earlier one brings them back, unless you pass \
+             --keep-keys."
         )?;
         if rotation.replaces_cas() {
             writeln!(

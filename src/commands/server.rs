@@ -42,6 +42,12 @@ enum Action {
     Recover {
         #[command(flatten)]
         admin: Admin,
+        /// Recover although something at another server's address accepts connections and does not tell its state
+        #[arg(long)]
+        force: bool,
+        /// Only check, and say what the recovery would do
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Take this stopped server or node out of its cluster, so that it can join again; ends its pods, keeps its volumes
     Reset {
@@ -64,7 +70,7 @@ impl Server {
                 }
             }
             Action::Remove { server, admin } => admin::block_on(remove::run(admin, server, out)),
-            Action::Recover { admin } => recover::run(admin, out),
+            Action::Recover { admin, force, dry_run } => recover::run(admin, *force, *dry_run, out),
             Action::Reset { admin, grace } => reset::run(&admin.data_dir, grace, out),
         }
     }

@@ -2,7 +2,11 @@
 
 mod list;
 mod restore;
+mod restore_volume;
 mod save;
+mod source;
+mod verify;
+mod volumes;
 
 use std::io::Write;
 
@@ -26,6 +30,10 @@ enum Action {
     List(list::List),
     /// Restore a stopped server, or a new one, from a snapshot or to a point in time
     Restore(restore::Restore),
+    /// Restore the volume of one claim from its backup, while the cluster runs
+    RestoreVolume(restore_volume::RestoreVolume),
+    /// Read a snapshot and the backups of its volumes back, and check them
+    Verify(verify::Verify),
 }
 
 impl Snapshot {
@@ -35,6 +43,8 @@ impl Snapshot {
             Action::Save(save) => block_on(save.run(out)),
             Action::List(list) => block_on(list.run(out)),
             Action::Restore(restore) => block_on(restore.run(out)),
+            Action::RestoreVolume(restore) => block_on(restore.run(out)),
+            Action::Verify(verify) => block_on(verify.run(out)),
         }
     }
 }

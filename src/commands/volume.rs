@@ -4,7 +4,6 @@
 //! running or stopped.
 
 mod archive;
-mod cluster;
 mod delete;
 mod export;
 mod generations;

@@ -7,6 +7,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 const SPINNER: &str = "{spinner} {msg} {elapsed}";
+const COUNTER: &str = "{spinner} {msg} {bytes} {bytes_per_sec} {elapsed}";
 const BAR: &str = "{msg} {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}";
 
 /// The display of one step after another; cleared on drop.
@@ -40,6 +41,16 @@ impl Progress {
         self.0.set_length(total);
         self.begin(BAR, message);
         &self.0
+    }
+
+    /// Begins a step that moves an unknown number of bytes.
+    pub(crate) fn counter(&self, message: &'static str) {
+        self.begin(COUNTER, message);
+    }
+
+    /// Counts bytes of the present step.
+    pub(crate) fn add(&self, bytes: u64) {
+        self.0.inc(bytes);
     }
 
     fn begin(&self, template: &str, message: &'static str) {

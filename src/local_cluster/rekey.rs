@@ -46,6 +46,7 @@ pub(crate) fn is_omitted(key: &[u8]) -> bool {
         false => key == entry.as_bytes(),
     };
     OMITTED.into_iter().any(is_match)
+        || key == crate::state::cluster_record::KEY.as_bytes()
         || (key.starts_with(b"/registry/configmaps/") && key.ends_with(b"/kube-root-ca.crt"))
 }
 

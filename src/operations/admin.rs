@@ -8,7 +8,7 @@ use anyhow::Context;
 use apiserver::storage::Route;
 use kube::{Client, Config};
 
-use crate::clients::store::{store_at, store_status};
+use crate::clients::store::{handshake_failure, store_at, store_status};
 use crate::state::admin_kubeconfig;
 use crate::state::data_dir::lifecycle::Lifecycle;
 use crate::state::data_dir::membership::Membership;
@@ -51,14 +51,30 @@ impl Admin {
     }
 }
 
-/// The store URL of another server of this one's cluster that knows a leader, if one responds.
-pub(crate) async fn other_server_with_leader(data_dir: &Path) -> Option<String> {
+/// Why a server must not be made a cluster of its own.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Obstacle {
+    #[error("the server at {0} has a leader")]
+    HasLeader(String),
+    #[error(
+        "the server at {url} runs and may have a majority, but the TLS handshake fails ({cause}): check this \
+         machine's clock and certificates, stop that server, or pass --force"
+    )]
+    Unverified { url: String, cause: String },
+}
+
+/// Another server of this one's cluster that has a leader, or that runs and cannot be asked.
+pub(crate) async fn other_server_in_the_way(data_dir: &Path) -> Option<Obstacle> {
     let others = Membership::read(data_dir).ok()?.peer?.others;
-    let states = others.iter().map(|url| store_status(data_dir, url));
-    let states = futures::future::join_all(states).await;
-    let mut others = others.into_iter().zip(states);
-    let found = others.find(|(_, status)| status.as_ref().is_ok_and(|it| it.leader != 0));
-    found.map(|(url, _)| url)
+    let check = async |url: &String| match store_status(data_dir, url).await {
+        Ok(status) => (status.leader != 0).then(|| Obstacle::HasLeader(url.clone())),
+        Err(_) => {
+            let cause = handshake_failure(data_dir, url).await?;
+            Some(Obstacle::Unverified { url: url.clone(), cause })
+        }
+    };
+    let found = futures::future::join_all(others.iter().map(check)).await;
+    found.into_iter().flatten().min_by_key(|it| matches!(it, Obstacle::Unverified { .. }))
 }
 
 /// Runs the asynchronous part of a command.

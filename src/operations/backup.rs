@@ -10,10 +10,11 @@ pub(crate) mod directory;
 pub(crate) mod encryption;
 pub(crate) mod file;
 pub(crate) mod history;
+pub(crate) mod succession;
 pub(crate) mod install;
 pub(crate) mod name;
 mod policy;
-mod s3;
+pub(crate) mod s3;
 pub(crate) mod save;
 mod schedule;
 pub(crate) mod target;
@@ -22,7 +23,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-pub(crate) use schedule::ScheduleFlags;
+pub(crate) use schedule::{ScheduleFlags, Taken};
 use target::Target;
 
 /// A cluster's newest local snapshot.
@@ -38,6 +39,9 @@ pub(crate) fn latest(data_dir: &Path) -> anyhow::Result<Option<Latest>> {
     let cluster = name::cluster_of(data_dir)?;
     let mut found = directory::list(&Target::recorded(data_dir)?.dir(data_dir))?;
     found.retain(|it| Some(&it.manifest.cluster) == cluster.as_ref());
+    // Those from the future were taken while the clock was wrong.
+    let now = Timestamp::now();
+    found.sort_by_key(|it| it.manifest.created <= now);
     Ok(found.pop().map(|it| Latest {
         time: it.manifest.created,
         path: it.path,

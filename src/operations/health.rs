@@ -49,6 +49,15 @@ impl Reason {
 }
 
 impl Condition {
+    /// Failing if either is.
+    pub(crate) fn and(self, other: &Self) -> Self {
+        match (self, other) {
+            (Self::Failing(one), Self::Failing(other)) => Self::Failing(format!("{one}; {other}")),
+            (_, Self::Failing(_)) | (Self::Healthy, _) => other.clone(),
+            (this, _) => this,
+        }
+    }
+
     /// Failing if there is any message.
     pub(crate) fn of(messages: &[String]) -> Self {
         match messages {

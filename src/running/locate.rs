@@ -118,10 +118,11 @@ fn access(words: &[&str], flags: &ArgMatches) -> Option<Access> {
         ["server", "reset" | "recover"] => Access::Destroys,
         ["snapshot", "restore"] | ["import"] => Access::Creates,
         ["snapshot", "list"] if has("s3_bucket") || has("snapshot_dir") => Access::Optional,
+        ["snapshot", "verify"] if has("snapshot") => Access::Optional,
         ["doctor"] => Access::Optional,
         ["image" | "volume", ..] => Access::Node,
         [
-            "down" | "keys" | "kubeconfig" | "server" | "snapshot" | "status" | "token",
+            "down" | "keys" | "kubeconfig" | "server" | "snapshot" | "status" | "token" | "upgrade",
             ..,
         ] => Access::Cluster,
         _ => return None,

@@ -1,6 +1,7 @@
 //! Both sides of a node's membership: it finds the servers and requests and renews its certificates, which the
 //! servers approve and revoke.
 
+pub(crate) mod epoch;
 pub(crate) mod approver;
 pub(crate) mod connection;
 pub(crate) mod credentials;

@@ -11,6 +11,7 @@ mod components;
 mod contested;
 mod growth;
 mod monitor;
+mod record_keeper;
 mod refusal;
 mod renewal;
 mod runtimes;
@@ -80,6 +81,7 @@ impl UpFlags {
         data_dir::replacement::resume(&self.data_dir)?;
         let lifecycle = Lifecycle::read(&self.data_dir)?;
         lifecycle.check_up()?;
+        crate::state::cluster_record::check_release(&self.data_dir)?;
         lifecycle.begin_cluster()?;
         data_dir::rotation::apply(&self.data_dir)?;
         self.server.network.settle(&self.data_dir, network)?;
@@ -93,6 +95,9 @@ impl UpFlags {
         self.server
             .snapshots
             .record(&self.data_dir, self.server.safe_mode)?;
+        if !self.server.safe_mode {
+            self.server.volume_backups.record(&self.data_dir)?;
+        }
         metrics::export_certificates(&self.data_dir);
         let runtimes = Runtimes::start()?;
         self.node.warn_unused(self.server.no_node);

@@ -1,5 +1,6 @@
 //! The flags of `pintle up`, which `join`, `doctor` and `service install` accept too.
 
+pub(crate) mod arguments;
 mod network;
 pub(crate) mod server_flags;
 pub(crate) mod shared_flags;
@@ -28,6 +29,7 @@ impl UpFlags {
     /// Checks the flags for snapshots and for the roles, and returns the warnings about them.
     pub(crate) fn check_flags(&self) -> anyhow::Result<Vec<String>> {
         self.server.snapshots.check()?;
+        self.server.volume_backups.check(&self.data_dir)?;
         self.server.addons.check()?;
         Ok([self.server.roles.check()?, self.node.roles.check()?].concat())
     }

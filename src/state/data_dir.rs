@@ -35,10 +35,18 @@ pub(crate) const NODE_ID: &str = "pintle.id";
 pub(crate) const NODE_NAME: &str = "pintle.node";
 /// Records where the server keeps its snapshots. A purge leaves the snapshots themselves.
 pub(crate) const SNAPSHOT_TARGET: &str = "pintle.snapshots";
+/// Records where the server keeps the backups of volumes, and the file with their password.
+pub(crate) const VOLUME_BACKUPS: &str = "pintle.volume-backups";
+/// A server's copy of the cluster's record.
+pub(crate) const CLUSTER_RECORD: &str = "pintle.cluster";
+/// Records an upgrade that can still be rolled back.
+pub(crate) const UPGRADE: &str = "pintle.upgrade";
 /// Records the last `--volume-trash-retention`.
 pub(crate) const TRASH_RETENTION: &str = "pintle.trash-retention";
 /// Counts the starts in a row that have crashed, and the present one.
 pub(crate) const CRASHES: &str = "pintle.crashes";
+/// Holds the PID of a server that has started in safe mode.
+pub(crate) const SAFE_MODE: &str = "pintle.safe-mode";
 /// The node's private WireGuard key, which never leaves the machine.
 pub(crate) const WIREGUARD_KEY: &str = "pki/wireguard.key";
 /// The store member's files.
@@ -67,8 +75,12 @@ const CLUSTER_ENTRIES: &[&str] = &[
     membership::NAME,
     NODE_NAME,
     SNAPSHOT_TARGET,
+    VOLUME_BACKUPS,
+    CLUSTER_RECORD,
+    UPGRADE,
     TRASH_RETENTION,
     CRASHES,
+    SAFE_MODE,
     lifecycle::NAME,
     PREEXISTING,
     lock::NAME,
@@ -103,6 +115,11 @@ pub(crate) fn exists(path: &Path) -> bool {
 /// Whether a directory is a server's, whether or not that can start.
 pub(crate) fn is_server(path: &Path) -> bool {
     Lifecycle::read(path).is_ok_and(|lifecycle| lifecycle.is_server())
+}
+
+/// Whether the server with this PID runs in safe mode.
+pub(crate) fn is_in_safe_mode(path: &Path, pid: u32) -> bool {
+    fs::read_to_string(path.join(SAFE_MODE)).is_ok_and(|it| it == pid.to_string())
 }
 
 /// Whether a server that starts on a directory generates a cluster's keys and settings.

@@ -24,6 +24,7 @@ mod problems;
 mod servers;
 mod store_set;
 mod upgrade;
+mod volume_backup;
 
 mod certificates;
 mod failover;

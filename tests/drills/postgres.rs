@@ -1,5 +1,6 @@
 //! The drills of docs/databases.md: PostgreSQL keeps every acknowledged row.
 
+mod bucket;
 mod database;
 mod disk;
 

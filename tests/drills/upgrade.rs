@@ -1,12 +1,13 @@
-//! The upgrade of docs/high-availability.md. It starts from the release in `PINTLE_RELEASED_BINARY`.
+//! The upgrades of docs/upgrades.md. They start from the release in `PINTLE_RELEASED_BINARY`.
 //!
 //! The restart test takes the same steps from a copy of this build, so it cannot find an incompatibility.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use harness::machines::{IMAGE, Machine, Network};
-use harness::wait_until;
+use harness::machines::{IMAGE, Machine, Network, result};
+use harness::{DEADLINE, output, wait_until};
 
 use crate::backup::token;
 use crate::servers::{await_voters, controllers_run};
@@ -59,27 +60,31 @@ fn released_servers(network: &Network, program: &Path) -> [Machine; 3] {
     servers
 }
 
-/// Restarts a server with this build, while ConfigMaps are created through another. `written` counts them.
-fn upgrade(server: &mut Machine, other: &Machine, written: &mut usize) {
+/// Runs `work` while ConfigMaps are created through a server. `written` counts them.
+fn while_writing<T>(server: &Machine, written: &mut usize, work: impl FnOnce() -> T) -> T {
     let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         // Every write must succeed: a stopping leader hands over first.
         scope.spawn(|| {
             while !is_done.load(Ordering::Relaxed) {
-                other.kubectl(&format!("create configmap write-{written}"));
+                server.kubectl(&format!("create configmap write-{written}"));
                 *written += 1;
             }
         });
-        let upgrading = scope.spawn(|| {
-            server.stop();
-            server.program = harness::binary("pintle").unwrap();
-            server.respawn();
-            server.wait_until_ready();
-            await_voters(server, &SERVERS);
-        });
-        let upgraded = upgrading.join();
+        let done = catch_unwind(AssertUnwindSafe(work));
         is_done.store(true, Ordering::Relaxed);
-        upgraded.unwrap();
+        done.unwrap_or_else(|panic| resume_unwind(panic))
+    })
+}
+
+/// Restarts a server with this build, while another takes writes.
+fn upgrade(server: &mut Machine, other: &Machine, written: &mut usize) {
+    while_writing(other, written, || {
+        server.stop();
+        server.program = harness::binary("pintle").unwrap();
+        server.respawn();
+        server.wait_until_ready();
+        await_voters(server, &SERVERS);
     });
     wait_until(|| server.try_pintle(&["status"]).is_ok());
 }
@@ -101,6 +106,83 @@ fn three_servers_with_pods_and_volumes_are_restarted_one_by_one() {
     let copy = network.directory().join("pintle");
     std::fs::copy(harness::binary("pintle").unwrap(), &copy).unwrap();
     replace_servers(&network, &copy);
+}
+
+#[test]
+fn three_servers_and_a_node_go_forward_back_and_forward_again() {
+    let Some(released) = harness::released_binary() else {
+        return;
+    };
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let build = harness::binary("pintle").unwrap();
+    let mut machines = ["one", "three", "two", "node"].map(|name| network.machine(name, 0));
+    for machine in &mut machines {
+        machine.program = machine.directory().join("pintle");
+        std::fs::copy(&released, &machine.program).unwrap();
+    }
+    let [first, others @ ..] = &mut machines;
+    first.start(&["up"]);
+    for (machine, role) in others.iter_mut().zip(["server", "server", "node"]) {
+        machine.start(&["join", "--token", &token(first, role)]);
+    }
+    await_voters(first, &SERVERS);
+    controllers_run(first, "released");
+    let [one, three, two, node] = &machines;
+    for machine in &machines {
+        machine.import_image();
+        apply_pod(one, &machine.name, &machine.name);
+        write(one, &machine.name, "released");
+    }
+    one.kubectl("wait --for=condition=Ready pods --all --timeout=2m");
+    let containers = CONTAINERS.replace(" one three two", "");
+    let before = one.kubectl(&containers);
+    // The release has no `pintle upgrade`, so this build runs the command.
+    let command = |machine: &Machine, argument: &str| {
+        result(output(machine.command(&build).args(["upgrade", argument]), DEADLINE * 2).unwrap())
+    };
+    let mut written = 0;
+    let mut step = |machine: &Machine, argument: &str| {
+        wait_until(|| machine.try_pintle(&["status"]).is_ok());
+        let other = if machine.name == "one" { two } else { one };
+        let printed = while_writing(other, &mut written, || command(machine, argument));
+        println!("{}: {printed:?}", machine.name);
+        printed
+    };
+    let new = build.to_str().unwrap();
+    assert!(step(node, new).unwrap_err().contains("servers go before nodes"));
+    let crashing = network.directory().join("crashing");
+    std::fs::write(&crashing, "#!/bin/sh\n[ \"$1\" = --version ] && echo pintle 99.0.0\n").unwrap();
+    assert!(step(two, crashing.to_str().unwrap()).unwrap_err().contains("rolled back"));
+    for machine in &machines {
+        step(machine, new).unwrap();
+    }
+    for machine in [node, two, three, one] {
+        step(machine, "--rollback").unwrap();
+        assert_eq!(machine.program.metadata().unwrap().len(), released.metadata().unwrap().len());
+    }
+    controllers_run(one, "rolled-back");
+    // The release restores a snapshot that this build has written.
+    let file = network.directory().join("new.snapshot");
+    result(output(one.command(&build).args(["snapshot", "save"]).arg(&file), DEADLINE).unwrap()).unwrap();
+    node.pintle(&["snapshot", "restore", "--data-dir=elsewhere", file.to_str().unwrap()]);
+    assert!(step(one, new).unwrap().contains("Upgrade t"));
+    assert!(command(one, "--finalize").unwrap_err().contains("upgrade three, two first"));
+    for machine in [three, two, node] {
+        step(machine, new).unwrap();
+    }
+    for machine in &machines {
+        command(machine, "--finalize").unwrap();
+        let read = format!("exec {} -- cat /data/released", machine.name);
+        one.await_kubectl(&read, &machine.name);
+    }
+    controllers_run(one, "upgraded");
+    assert_eq!(one.kubectl(&containers), before);
+    for server in [one, two, three] {
+        assert_eq!(server.kubectl("get configmaps -o name").matches("/write-").count(), written);
+    }
+    println!("{written} writes");
 }
 
 fn replace_servers(network: &Network, old: &Path) {

@@ -83,6 +83,7 @@ const PACKAGES: [(&str, &str); 29] = [
     ("/usr/bin/jq", "jq"),
     ("/usr/bin/faketime", "faketime"),
     ("/usr/bin/age", "age"),
+    ("/usr/bin/restic", "restic"),
     ("/usr/bin/shellcheck", "shellcheck"),
     ("/usr/bin/readelf", "binutils"),
     ("/usr/bin/slirp4netns", "slirp4netns"),

@@ -169,6 +169,8 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
     peers::api_server(workspace)?;
     let postgres = crate::images::applications::write_postgres(workspace)?;
     let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
+    let with_s3 = conda::path_with(workspace, "seaweedfs=4.18", "weed")?;
+    let path = std::env::join_paths(std::env::split_paths(&path).chain(std::env::split_paths(&with_s3).last()))?;
     let mut drills = cargo_test(workspace, "drills")?;
     drills.arg("--").args(filters);
     drills

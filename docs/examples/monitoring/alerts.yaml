@@ -43,6 +43,16 @@ spec:
             summary: Two scheduled snapshots in a row are missing.
             description: >-
               The newest {{ $labels.storage }} snapshot of server {{ $labels.instance }} is {{ $value | humanizeDuration }} old.
+        - alert: PintleVolumeBackupStale
+          expr: >-
+            time() - max by (namespace, persistentvolumeclaim) (pintle_volume_backup_last_success_timestamp_seconds)
+            > 2 * scalar(max(pintle_snapshot_interval_seconds > 0))
+          for: 1h
+          labels: {severity: critical}
+          annotations:
+            summary: A local volume has missed two backups in a row, or has never had one.
+            description: >-
+              PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has no recent backup. `pintle status` has the cause.
         - alert: PintleVolumeUnhealthy
           expr: pintle_volume_problem{reason!="VolumeSizeExceeded"} == 1
           for: 5m

@@ -11,7 +11,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use apiserver::storage::Route;
 use kube::Client;
 use kube::config::Kubeconfig;
@@ -30,6 +30,7 @@ use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::lifecycle::{self, Lifecycle, State};
 use crate::state::data_dir::membership::{self, Membership, Peer};
 use crate::state::data_dir::rollback::Rollback;
+use crate::state::key_digests::{self, KeyDigests};
 use crate::state::settings::network::NetworkSettings;
 
 /// How long to wait for another server to finish joining, and for all members to be connected.
@@ -90,7 +91,10 @@ async fn add(up: &UpFlags, api_url: &str, mut peer: Peer) -> anyhow::Result<()> 
     let pki = pki::ensure(&up.data_dir.join("pki"), &names, SystemTime::now())?;
     let client = admin_client(api_url, &pki).await?;
     check_network(up, &client).await?;
-    let Response { url, flags } = store_url::request(&client).await?;
+    let Response { url, flags, keys } = store_url::request(&client).await?;
+    if let Some(keys) = &keys {
+        check_keys(up, keys)?;
+    }
     check_flags(up, &peer, &url, &flags)?;
     node_name::check_free(&client, &up.data_dir, &peer.name, peer.address.ip()).await?;
     let route = store_at(&up.data_dir, std::slice::from_ref(&url))?;
@@ -189,6 +193,22 @@ async fn check_network(up: &UpFlags, client: &Client) -> anyhow::Result<()> {
         .join(crate::state::data_dir::WIREGUARD_KEY)
         .exists();
     up.check_network(settings, has_run.then_some(settings))
+}
+
+/// Compares the keys, which are as old as the token, with those of a running server.
+fn check_keys(up: &UpFlags, theirs: &KeyDigests) -> anyhow::Result<()> {
+    let own = KeyDigests::of(&ClusterFiles::read(&up.data_dir)?);
+    let mut changed = own.other_signing_keys(theirs);
+    if !own.reads_all_of(theirs) || !own.writes_like(theirs) {
+        changed.push(key_digests::ENCRYPTION);
+    }
+    ensure!(
+        changed.is_empty(),
+        "the cluster's keys ({}) have changed since the token was made: create a new one with \
+         `pintle token create --role server`",
+        changed.join(", ")
+    );
+    Ok(())
 }
 
 /// Compares this server's flags with those of the one whose store is at `url`.

@@ -10,11 +10,18 @@ use serde_json::json;
 
 use crate::host::progress::warn;
 use crate::host::table::{self, Format};
+use super::volumes;
 use crate::operations::admin::Admin;
+use crate::operations::backup::file::Standing;
+use crate::operations::backup::s3::S3;
+use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::backup::directory::{self, Local};
 use crate::operations::backup::history::{self, Times};
 use crate::operations::backup::name::{Kind, Name};
 use crate::operations::backup::target::Target;
+
+/// Enough of a snapshot for its manifest.
+const HEAD_BYTES: u64 = 64 << 10;
 
 /// The flags of `pintle snapshot list`.
 #[derive(clap::Args)]
@@ -25,6 +32,14 @@ pub(super) struct List {
     /// Do not list the server's S3 bucket
     #[arg(long, conflicts_with = "s3_bucket")]
     local: bool,
+    /// Add each snapshot's epoch and revision to the table, and whether a majority of the servers confirmed it
+    #[arg(long)]
+    wide: bool,
+    /// List the backups of volumes and images instead
+    #[arg(long, conflicts_with_all = ["local", "wide"])]
+    volumes: bool,
+    #[command(flatten)]
+    password: PasswordFlag,
     #[command(flatten)]
     admin: Admin,
     #[command(flatten)]
@@ -42,12 +57,20 @@ struct Row {
     storage: &'static str,
     /// The path or URL.
     location: String,
+    /// These three are unknown for the snapshots of earlier releases.
+    epoch: Option<u64>,
+    revision: Option<i64>,
+    confirmed: Option<bool>,
 }
 
 impl List {
     pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let target = self.target.or_recorded(data_dir)?;
+        if self.volumes {
+            let catalog = volumes::open(&self.password.required(data_dir)?, &target, data_dir)?;
+            return volumes::list(&catalog, self.output, out).await;
+        }
         let dir = target.dir(data_dir);
         let s3 = if self.local { None } else { target.s3()? };
         if s3.is_none() && !dir.exists() {
@@ -71,6 +94,9 @@ impl List {
                 size: path.metadata().map_or(0, |it| it.len()),
                 storage: "local",
                 location: path.display().to_string(),
+                epoch: manifest.standing.epoch,
+                revision: manifest.standing.revision,
+                confirmed: manifest.standing.confirmed,
             });
         }
         if let Some(s3) = &s3 {
@@ -83,6 +109,8 @@ impl List {
                     ..
                 } = name;
                 let location = s3.url(&text);
+                let is_shown = self.wide || matches!(self.output, Format::Json);
+                let standing = if is_shown { standing(s3, &text).await } else { Standing::default() };
                 rows.push(Row {
                     name: text,
                     created,
@@ -91,17 +119,23 @@ impl List {
                     size,
                     storage: "s3",
                     location,
+                    epoch: standing.epoch,
+                    revision: standing.revision,
+                    confirmed: standing.confirmed,
                 });
             }
         }
         rows.sort_by_key(|row| row.created);
+        for row in rows.iter().filter(|it| it.confirmed == Some(false)) {
+            warn(&format!("no majority confirmed {}, so it may lack earlier writes", row.location));
+        }
         let spans = history::spans(data_dir, &snapshots).unwrap_or_else(|error| {
             warn(&format!("{error:#}"));
             Vec::new()
         });
         let times = history::merge(&spans);
         match self.output {
-            Format::Table => print_table(&rows, &times, out)?,
+            Format::Table => print_table(&rows, &times, self.wide, out)?,
             Format::Json => {
                 table::write_json(out, &json!({"snapshots": rows, "restorable": times}))?
             }
@@ -110,7 +144,14 @@ impl List {
     }
 }
 
-fn print_table(rows: &[Row], times: &[Times], out: &mut dyn Write) -> std::io::Result<()> {
+/// What the beginning of an object says. A damaged one, or one that the credentials may only list, says nothing.
+async fn standing(s3: &S3, name: &str) -> Standing {
+    let head = s3.read(name, Some(0..HEAD_BYTES)).await.ok().flatten();
+    let manifest = head.and_then(|it| directory::manifest(std::io::Cursor::new(it)).ok());
+    manifest.map(|it| it.standing).unwrap_or_default()
+}
+
+fn print_table(rows: &[Row], times: &[Times], is_wide: bool, out: &mut dyn Write) -> std::io::Result<()> {
     if rows.is_empty() {
         return writeln!(
             out,
@@ -126,11 +167,20 @@ fn print_table(rows: &[Row], times: &[Times], out: &mut dyn Write) -> std::io::R
             row.name.clone(),
         ]
     };
-    table::write(
-        out,
-        ["CREATED", "KIND", "SIZE", "STORAGE", "NAME"],
-        rows.iter().map(cells),
-    )?;
+    let wide_cells = |row: &Row| {
+        let [created, kind, size, storage, name] = cells(row);
+        let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        let epoch = or_dash(row.epoch.map(|it| it.to_string()));
+        let revision = or_dash(row.revision.map(|it| it.to_string()));
+        let confirmed = or_dash(row.confirmed.map(|it| if it { "yes" } else { "no" }.to_owned()));
+        [created, kind, size, storage, epoch, revision, confirmed, name]
+    };
+    if is_wide {
+        let header = ["CREATED", "KIND", "SIZE", "STORAGE", "EPOCH", "REVISION", "CONFIRMED", "NAME"];
+        table::write(out, header, rows.iter().map(wide_cells))?;
+    } else {
+        table::write(out, ["CREATED", "KIND", "SIZE", "STORAGE", "NAME"], rows.iter().map(cells))?;
+    }
     if !times.is_empty() {
         let times = history::describe(times);
         writeln!(

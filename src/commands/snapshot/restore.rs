@@ -1,6 +1,7 @@
 //! `pintle snapshot restore`.
 
-use std::fs::File;
+mod plan;
+
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -8,31 +9,54 @@ use anyhow::{Context, bail, ensure};
 use jiff::Timestamp;
 use store::snapshot::{Digest, Import};
 
-use crate::host::progress::Progress;
-use crate::operations::admin::{self, Admin};
-use crate::operations::backup::file::{self, Manifest};
+use super::source::{locate, unpack};
+use crate::host::progress::{Progress, warn};
+use crate::operations::admin::{self, Admin, Obstacle};
+use crate::operations::backup::file::Manifest;
 use crate::operations::backup::install::Installer;
 use crate::operations::backup::target::Target;
-use crate::operations::backup::{directory, encryption, history, name};
+use crate::operations::backup::{directory, history, name};
+use crate::operations::volume_backup::policy::PasswordFlag;
+use crate::state::cluster_record;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::membership::Membership;
+use crate::state::data_dir::{self, replacement};
+use plan::Plan;
 
 /// The flags of `pintle snapshot restore`.
 #[derive(clap::Args)]
 pub(super) struct Restore {
     /// A snapshot file, or a name from `pintle snapshot list`
-    #[arg(required_unless_present = "to")]
+    #[arg(required_unless_present_any = ["to", "undo"])]
     snapshot: Option<PathBuf>,
     /// Restore to a point in time: a duration ago (10m), an RFC 3339 time, or `latest`. The server must have run with
     /// --point-in-time-restore
     #[arg(long, value_name = "TIME", conflicts_with = "snapshot", value_parser = parse_time)]
     to: Option<Time>,
-    /// Restore even if the data directory holds another cluster than the snapshot's, or its other servers are running
+    /// Bring back the cluster that the last restore has replaced
+    #[arg(long, conflicts_with_all = ["snapshot", "to", "keep_keys", "volumes", "replace_node"])]
+    undo: bool,
+    /// Restore even if the data directory holds another cluster than the snapshot's, its other servers are running, or some
+    /// backups of volumes cannot be read
     #[arg(long)]
     force: bool,
+    /// Only check, and say what the restore would undo
+    #[arg(long)]
+    dry_run: bool,
+    /// Keep the cluster's present CAs and keys instead of the snapshot's, as --to does
+    #[arg(long)]
+    keep_keys: bool,
+    /// Restore the volumes and images that nodes lack from their backups; implied by --volume-backup-password-file
+    #[arg(long)]
+    volumes: bool,
+    /// Restore the volumes and images of a lost node on the node with another name, and drop the lost one; repeatable
+    #[arg(long, value_name = "LOST=NEW", value_parser = parse_replacement)]
+    replace_node: Vec<(String, String)>,
     /// File with the age private key of an encrypted snapshot
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
+    #[command(flatten)]
+    password: PasswordFlag,
     #[command(flatten)]
     admin: Admin,
     #[command(flatten)]
@@ -50,6 +74,10 @@ struct Source {
     database: PathBuf,
     files: ClusterFiles,
     time: Timestamp,
+    /// With `--to`, that of the snapshot onto which the archive was replayed.
+    manifest: Manifest,
+    /// The keys that its file is encrypted to.
+    recipients: Vec<String>,
 }
 
 impl Restore {
@@ -57,46 +85,67 @@ impl Restore {
         let data_dir = &self.admin.data_dir;
         let target = self.target.or_recorded(data_dir)?;
         let installer = Installer::begin(data_dir)?;
-        if !self.force
-            && let Some(url) = admin::other_server_with_leader(data_dir).await
-        {
-            bail!(
-                "the server at {url} still serves the cluster, which a restore here would split in two: stop all \
-                 servers first, or pass --force; to repair this server alone, remove it with `pintle server remove` \
-                 there, run {} here, and join again",
-                crate::state::data_dir::command("server reset", data_dir)
-            );
+        if !self.force {
+            check_alone(data_dir).await?;
+        }
+        if self.undo {
+            return self.go_back(installer, out);
         }
         let progress = Progress::shown();
         let source = match (&self.snapshot, self.to) {
             (Some(snapshot), _) => self.fetch(snapshot, &target, &installer, &progress).await?,
-            (None, to) => {
-                self.rebuild(to.unwrap_or(Time::Latest), &target, &installer, &progress)?
-            }
+            (None, to) => self.rebuild(to.unwrap_or(Time::Latest), &target, &installer, &progress)?,
         };
-        progress.step("restoring the store");
         let database = Import::open(&source.database, Digest::Required);
         let database = database.context("the snapshot's store.db is invalid")?;
+        progress.step("comparing it with the present cluster");
+        let plan = Plan::new(self, &source, &database, &target).await?;
+        drop(progress);
+        plan.warnings.iter().for_each(|text| warn(text));
+        let state = if source.manifest.standing.confirmed == Some(false) {
+            format!("as a server without a majority had it at {:.3}", source.time)
+        } else {
+            format!("as it was at {:.3}", source.time)
+        };
+        if self.dry_run {
+            return Ok(writeln!(out, "would restore the cluster {state}; nothing was changed")?);
+        }
         // Servers may have joined since the snapshot.
         let peer = Membership::read(data_dir).ok().and_then(|it| it.peer);
         let has_others = peer.is_some_and(|peer| !peer.others.is_empty());
-        let replaced = installer.install(&database, source.files, &|_| false)?;
+        let progress = Progress::shown();
+        progress.step("restoring the store");
+        let replaced = installer.install(&database, plan.files.clone(), &plan)?;
         drop(progress);
-        writeln!(out, "restored the cluster as it was at {:.3}", source.time)?;
+        writeln!(out, "restored the cluster {state}")?;
         if let Some(path) = replaced {
             writeln!(out, "the replaced data is in {}", path.display())?;
         }
-        let start = format!("pintle up --data-dir {}", data_dir.display());
-        writeln!(
-            out,
-            "\nStart the server with its service, or with `{start}`. Add its usual flags, which no snapshot holds."
-        )?;
+        plan.finish(self, out)?;
         if has_others || database.description().members.len() > 1 {
             writeln!(
                 out,
                 "It is the cluster's only server. On each of the others, run `pintle server reset` first, which \
                  keeps their volumes, and join it again afterwards."
             )?;
+        }
+        Ok(())
+    }
+
+    fn go_back(&self, installer: Installer, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        let name = replacement::predecessor(data_dir)?;
+        if self.dry_run {
+            return Ok(writeln!(out, "would bring back the cluster that was replaced at {name}; nothing was changed")?);
+        }
+        let replaced = installer.undo()?;
+        writeln!(out, "brought back the cluster that was replaced at {name}")?;
+        writeln!(out, "the replaced data is in {}", replaced.display())?;
+        let start = cluster_record::start_command(data_dir);
+        writeln!(out, "\nStart the server with its service, or with `{start}`.")?;
+        if Membership::read(data_dir)?.peer.is_some_and(|it| !it.others.is_empty()) {
+            let recover = data_dir::command("server recover", data_dir);
+            writeln!(out, "Start its other servers too. If they have been reset, run {recover} first.")?;
         }
         Ok(())
     }
@@ -124,11 +173,7 @@ impl Restore {
                 data_dir.display()
             );
         }
-        Ok(Source {
-            database,
-            files,
-            time: manifest.created,
-        })
+        Ok(Source { database, files, time: manifest.created, manifest, recipients: directory::recipients(&path).unwrap_or_default() })
     }
 
     fn rebuild(
@@ -165,61 +210,31 @@ impl Restore {
         progress.step("replaying the archive");
         let rebuilt = span.rebuild(&base, time, &database);
         rebuilt.context("failed to replay the archive")?;
-        // An encryption key may have been added since the snapshot.
-        let files = match name::cluster_of(data_dir)? == Some(manifest.cluster) {
-            true => ClusterFiles::read(data_dir)?,
-            false if self.force || !installer.has_cluster()? => files,
-            false => bail!(
-                "{time:.3} is in the history of another cluster: pass --force to replace the present one"
-            ),
-        };
-        Ok(Source {
-            database,
-            files,
-            time,
-        })
+        ensure!(
+            name::cluster_of(data_dir)?.as_ref() == Some(&manifest.cluster) || self.force || !installer.has_cluster()?,
+            "{time:.3} is in the history of another cluster: pass --force to replace the present one"
+        );
+        Ok(Source { database, files, time, manifest, recipients: Vec::new() })
     }
 }
 
-/// Finds a snapshot: as a path, in the snapshot directory, or in the bucket, from where it is downloaded.
-async fn locate(
-    snapshot: &Path,
-    target: &Target,
-    data_dir: &Path,
-    scratch: &Path,
-    progress: &Progress,
-) -> anyhow::Result<PathBuf> {
-    let (name, dir) = (snapshot.to_string_lossy(), target.dir(data_dir));
-    if snapshot.exists() {
-        return Ok(snapshot.to_owned());
+/// A restore beside a working majority would split the cluster in two.
+async fn check_alone(data_dir: &Path) -> anyhow::Result<()> {
+    match admin::other_server_in_the_way(data_dir).await {
+        Some(Obstacle::HasLeader(url)) => bail!(
+            "the server at {url} still serves the cluster, which a restore here would split in two: stop all \
+             servers first, or pass --force; to repair this server alone, remove it with `pintle server remove` \
+             there, run {} here, and join again",
+            data_dir::command("server reset", data_dir)
+        ),
+        Some(obstacle) => Err(obstacle.into()),
+        None => Ok(()),
     }
-    ensure!(
-        !name.starts_with("s3://"),
-        "give the snapshot's name alone, with --s3-bucket and --s3-prefix"
-    );
-    ensure!(!name.contains('/'), "{name} does not exist");
-    if dir.join(snapshot).exists() {
-        return Ok(dir.join(snapshot));
-    }
-    let Some(s3) = target.s3()? else {
-        bail!("there is no snapshot {name}, here or in {}", dir.display());
-    };
-    let path = scratch.join("download");
-    s3.download(&name, &path, progress).await?;
-    Ok(path)
 }
 
-fn unpack(
-    path: &Path,
-    identity: Option<&Path>,
-    database: &Path,
-    progress: &Progress,
-) -> anyhow::Result<(Manifest, ClusterFiles)> {
-    ensure!(!path.is_dir(), "it is a directory");
-    let input = File::open(path)?;
-    let bar = progress.transfer("verifying", input.metadata()?.len());
-    let input = encryption::read(bar.wrap_read(input), identity)?;
-    file::read(input, &mut File::create(database)?)
+fn parse_replacement(text: &str) -> Result<(String, String), &'static str> {
+    let names = text.split_once('=').filter(|it| !it.0.is_empty() && !it.1.is_empty() && it.0 != it.1);
+    names.map(|it| (it.0.to_owned(), it.1.to_owned())).ok_or("expected the names of two nodes, as LOST=NEW")
 }
 
 fn parse_time(text: &str) -> Result<Time, String> {

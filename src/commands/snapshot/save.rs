@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use anyhow::{bail, ensure};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::host::progress::Progress;
+use super::volumes;
+use crate::host::progress::{Progress, warn};
+use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::admin::Admin;
 use crate::operations::backup::encryption::Recipients;
 use crate::operations::backup::name::Kind;
@@ -21,6 +23,11 @@ pub(super) struct Save {
     /// Do not upload the snapshot to the server's S3 bucket
     #[arg(long, conflicts_with = "s3_bucket")]
     local: bool,
+    /// Do not back up the volumes and images, although the server does
+    #[arg(long)]
+    no_volumes: bool,
+    #[command(flatten)]
+    password: PasswordFlag,
     #[command(flatten)]
     recipients: Recipients,
     #[command(flatten)]
@@ -34,6 +41,9 @@ impl Save {
         let (store, data_dir) = (self.admin.store()?, &self.admin.data_dir);
         let target = self.target.or_recorded(data_dir)?;
         let s3 = if self.local { None } else { target.s3()? };
+        let skips_volumes = self.no_volumes || (self.local && target.has_bucket());
+        let policy = if skips_volumes { None } else { self.password.or_recorded(data_dir)? };
+        let catalog = policy.map(|it| volumes::open(&it, &target, data_dir)).transpose()?;
         let destination = match self.path.clone() {
             None => Destination::Directory(target.dir(data_dir)),
             Some(path) if path.is_dir() || path.to_string_lossy().ends_with('/') => {
@@ -52,22 +62,34 @@ impl Save {
         let saved = save(data_dir, store, kind, destination, recipients, &progress).await?;
         drop(progress);
         writeln!(out, "saved {}", saved.path.display())?;
+        if saved.manifest.standing.confirmed == Some(false) {
+            warn("no majority of the servers confirms that this one is up to date, so the snapshot may lack writes");
+        }
         if let Some(s3) = s3 {
             let name = saved.manifest.name().to_string();
-            let (mut interrupt, mut terminate) = (
-                signal(SignalKind::interrupt())?,
-                signal(SignalKind::terminate())?,
-            );
             let progress = Progress::shown();
             // An upload that is dropped deletes its parts.
-            tokio::select! {
-                uploaded = s3.upload(&saved.path, &name, &progress) => uploaded?,
-                _ = interrupt.recv() => bail!("the upload was interrupted"),
-                _ = terminate.recv() => bail!("the upload was interrupted"),
-            }
+            interruptible("the upload", s3.upload(&saved.path, &name, &progress)).await?;
             drop(progress);
             writeln!(out, "uploaded {}", s3.url(&name))?;
         }
-        Ok(())
+        match catalog {
+            Some(catalog) => {
+                let name = saved.manifest.name();
+                interruptible("the backup of the volumes", volumes::save(&self.admin, &catalog, &name, out)).await
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// Awaits `work`, and drops it at SIGINT or SIGTERM.
+async fn interruptible(what: &str, work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    tokio::select! {
+        done = work => done,
+        _ = interrupt.recv() => bail!("{what} was interrupted"),
+        _ = terminate.recv() => bail!("{what} was interrupted"),
     }
 }

@@ -7,7 +7,8 @@ use addons::local_volume::{Disk, Locked, Record, Trashed, Volume, VolumeError, V
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Serialize;
 
-use super::cluster::Cluster;
+use crate::operations::volumes::{Cluster, is_named};
+use crate::running::local_node::node_name;
 use crate::state::data_dir::VOLUMES;
 
 /// The state of a volume.
@@ -84,7 +85,7 @@ impl Inventory {
             volumes,
             entries: Vec::new(),
             unreadable: Vec::new(),
-            cluster: Cluster::connect(&data_dir, kubeconfig).await,
+            cluster: Cluster::connect(&data_dir, node_name::recorded(&data_dir), kubeconfig).await,
             kubelet_root: data_dir.join("kubelet"),
         };
         for disk in disks {
@@ -240,11 +241,6 @@ impl Inventory {
             }
         }
     }
-}
-
-/// Whether `name` is a volume's PV, or its claim as `namespace/name`.
-pub(super) fn is_named(record: &Record, name: &str) -> bool {
-    !name.is_empty() && (record.persistent_volume == name || record.claim == name)
 }
 
 /// Calls `work` with the directory of a volume's files. An image is mounted for that time, unless it already is.

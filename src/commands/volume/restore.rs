@@ -5,7 +5,7 @@ use std::io::Write;
 use addons::local_volume::Record;
 use anyhow::{bail, ensure};
 
-use super::cluster::split_claim;
+use crate::operations::volumes::split_claim;
 use super::generations::Generations;
 use super::inventory::{Entry, Inventory, Status};
 use crate::host::progress::warn;

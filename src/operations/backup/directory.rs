@@ -39,15 +39,17 @@ pub(crate) fn recipients(path: &Path) -> anyhow::Result<Vec<String>> {
 
 /// Reads the manifest of one file.
 pub(crate) fn open(path: PathBuf) -> anyhow::Result<Local> {
-    let read = || {
-        let input = File::open(&path)?;
-        match encryption::header(&input)? {
-            Some(header) => Ok(header.manifest),
-            None => file::manifest(input),
-        }
-    };
+    let read = || manifest(File::open(&path)?);
     let manifest = read().with_context(|| format!("failed to read {}", path.display()))?;
     Ok(Local { path, manifest })
+}
+
+/// Reads the manifest from the beginning of a snapshot, encrypted or not.
+pub(crate) fn manifest(mut input: impl io::Read + io::Seek) -> anyhow::Result<Manifest> {
+    match encryption::header(&mut input)? {
+        Some(header) => Ok(header.manifest),
+        None => file::manifest(input),
+    }
 }
 
 /// The snapshots whose manifest can be read, oldest first.

@@ -51,7 +51,23 @@ pub(crate) struct Manifest {
     /// The version of Pintle.
     pub(super) version: String,
     pub(crate) store: Position,
+    #[serde(flatten)]
+    pub(crate) standing: Standing,
     pub(crate) files: BTreeMap<String, Checksum>,
+}
+
+/// How current a snapshot is. Those of releases up to 0.1.2 do not say.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Standing {
+    /// The store's revision.
+    pub(crate) revision: Option<i64>,
+    /// The cluster's epoch.
+    pub(crate) epoch: Option<u64>,
+    /// Whether a quorum confirmed that it has every write from before it was begun.
+    pub(crate) confirmed: Option<bool>,
+    /// A digest of the cluster's keys.
+    pub(crate) keys: Option<String>,
 }
 
 /// Where in the history of which store a snapshot was taken.
@@ -59,7 +75,7 @@ pub(crate) struct Manifest {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Position {
     pub(super) cluster_id: String,
-    pub(super) member_id: String,
+    pub(crate) member_id: String,
     pub(super) raft_index: u64,
 }
 

@@ -10,10 +10,12 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::{Context, anyhow};
+use bytes::Bytes;
 use jiff::Timestamp;
+use proto::mvccpb::KeyValue;
 use osutil::fs::{create_private_dir, missing_ancestors};
 use store::cluster::Initial;
-use store::snapshot::{Auth, Digest, Import, Restore};
+use store::snapshot::{Auth, Digest, Import, Record, Restore};
 
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::gitignore;
@@ -29,6 +31,29 @@ const ALONE: (&str, &str) = ("pintle", "https://127.0.0.1:0");
 const REVISIONS_PER_MILLISECOND: i64 = 100;
 /// The bump of a revision that is ahead of the clock.
 const FALLBACK_BUMP: u64 = 1_000_000_000;
+
+/// How a store's snapshot is changed as it is installed.
+pub(crate) trait Edit {
+    /// The value that a key gets in place of `value`, in each of its revisions. `None` omits it.
+    fn value(&self, key: &[u8], value: Bytes) -> Option<Bytes>;
+
+    /// The keys to add, with their values. They have to be omitted too.
+    fn additions(&self) -> Vec<(Bytes, Bytes)> {
+        Vec::new()
+    }
+
+    /// Writes further files into the directory of the new member, with which they are installed.
+    fn complete(&self, _member: &Path) -> anyhow::Result<()> {
+        Ok(())
+    }
+}
+
+/// A function omits the keys for which it is true.
+impl<F: Fn(&[u8]) -> bool> Edit for F {
+    fn value(&self, key: &[u8], value: Bytes) -> Option<Bytes> {
+        (!self(key)).then_some(value)
+    }
+}
 
 /// A locked data directory with a staging directory for a new store. Dropping it before [`Installer::install`] removes
 /// all traces.
@@ -72,30 +97,38 @@ impl Installer {
         Ok(Lifecycle::read(&self.data_dir)?.has_cluster())
     }
 
-    /// Installs a store's snapshot, without the keys for which `omit` is true, as a cluster of one server. Returns where
+    /// Installs a store's snapshot, as `edit` changes it, as a cluster of one server. Returns where
     /// the replaced data is, if there was any.
     pub(crate) fn install(
         mut self,
         database: &Import,
         files: ClusterFiles,
-        omit: &dyn Fn(&[u8]) -> bool,
+        edit: &dyn Edit,
     ) -> anyhow::Result<Option<PathBuf>> {
-        let replaced = self.commit(database, files, omit)?;
+        let replaced = self.commit(database, files, edit)?;
         resume(&self.data_dir)?;
         Ok(Some(replaced).filter(|path| path.exists()))
+    }
+
+    /// Brings back the cluster that the last restore has replaced. Returns where the present one goes.
+    pub(crate) fn undo(mut self) -> anyhow::Result<PathBuf> {
+        let replaced = replacement::commit_return(&self.data_dir)?;
+        self.created.clear();
+        resume(&self.data_dir)?;
+        Ok(replaced)
     }
 
     fn commit(
         &mut self,
         database: &Import,
         files: ClusterFiles,
-        omit: &dyn Fn(&[u8]) -> bool,
+        edit: &dyn Edit,
     ) -> anyhow::Result<PathBuf> {
         let (partial, scratch) = (self.data_dir.join(PARTIAL), self.scratch());
         check_keys(&files, &scratch)?;
         let file = scratch.join("filtered.db");
         let revision =
-            filter(database, omit, &file).context("failed to copy the store's snapshot")?;
+            filter(database, edit, &file).context("failed to copy the store's snapshot")?;
         let (name, url) = ALONE;
         let urls = store::config::Url::parse_list(url).map_err(anyhow::Error::msg)?;
         // The token gives the store new IDs, so that members of the old cluster cannot mix their data with it.
@@ -109,6 +142,7 @@ impl Installer {
             bump_revision: bump(revision, Timestamp::now()),
         };
         restore.run().context("failed to build the store")?;
+        edit.complete(&partial.join(data_dir::MEMBER))?;
         fs::remove_dir_all(&scratch)
             .with_context(|| format!("failed to remove {}", scratch.display()))?;
         let replaced = replacement::commit(&self.data_dir, files)?;
@@ -128,7 +162,7 @@ impl Drop for Installer {
 }
 
 /// Checks that a server can start with the CAs and keys, by issuing certificates with a copy of them.
-fn check_keys(files: &ClusterFiles, scratch: &Path) -> anyhow::Result<()> {
+pub(crate) fn check_keys(files: &ClusterFiles, scratch: &Path) -> anyhow::Result<()> {
     files.write(scratch)?;
     let (dir, names) = (scratch.join("pki"), pki::Names::default());
     pki::ensure(&dir, &names, SystemTime::now()).map_err(|error| {
@@ -140,9 +174,9 @@ fn check_keys(files: &ClusterFiles, scratch: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Copies a store's snapshot without the omitted keys, and returns its revision. Alarms and the store's users are left
+/// Copies a store's snapshot with its edits, and returns its revision. Alarms and the store's users are left
 /// out too: they would block the API server.
-fn filter(database: &Import, omit: &dyn Fn(&[u8]) -> bool, to: &Path) -> anyhow::Result<i64> {
+fn filter(database: &Import, edit: &dyn Edit, to: &Path) -> anyhow::Result<i64> {
     let mut description = database.description().clone();
     description.alarms.clear();
     description.auth = Auth {
@@ -157,10 +191,22 @@ fn filter(database: &Import, omit: &dyn Fn(&[u8]) -> bool, to: &Path) -> anyhow:
     store::snapshot::export(&description, out, |records| {
         for record in database.records() {
             let record = record?;
-            if !omit(&record.decode()?.key) {
-                revision = revision.max(record.main);
+            let mut pair = record.decode()?;
+            let Some(value) = edit.value(&pair.key, pair.value.clone()) else {
+                continue;
+            };
+            revision = revision.max(record.main);
+            if record.tombstone || value == pair.value {
                 records.put(&record)?;
+            } else {
+                pair.value = value;
+                records.put(&Record::new(record.main, record.sub, false, &pair))?;
             }
+        }
+        for (key, value) in edit.additions() {
+            revision += 1;
+            let pair = KeyValue { key, value, create_revision: revision, mod_revision: revision, version: 1, lease: 0 };
+            records.put(&Record::new(revision, 0, false, &pair))?;
         }
         anyhow::Ok(())
     })?;

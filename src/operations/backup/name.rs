@@ -40,7 +40,7 @@ pub(crate) struct Name {
     pub(crate) kind: Kind,
     pub(crate) cluster: String,
     /// A restored server has a new one, so that it never deletes the snapshots of the original.
-    pub(super) member: String,
+    pub(crate) member: String,
 }
 
 impl Name {
@@ -66,11 +66,10 @@ impl Name {
         self.kind == Kind::Scheduled && self.cluster == cluster && self.member == member
     }
 
-    /// Selects the names that retention deletes, given that `self` is the server's current scheduled snapshot. That one
-    /// always stays, even if others are dated later because the clock was set back.
+    /// Selects the names that retention deletes, given that `self` is the server's current scheduled snapshot, and that
+    /// `names` are in the order in which they were taken. Their times are only as good as the clock was.
     pub(super) fn expired(&self, mut names: Vec<Self>, keep: usize) -> Vec<Self> {
         names.retain(|it| it != self && it.is_scheduled_by(&self.cluster, &self.member));
-        names.sort_by_key(|it| it.created);
         names.truncate(names.len().saturating_sub(keep.saturating_sub(1)));
         names
     }

@@ -5,6 +5,7 @@ mod flags;
 #[cfg(test)]
 pub(super) mod mock;
 mod multipart;
+mod objects;
 mod request;
 mod responses;
 #[cfg(test)]
@@ -57,13 +58,19 @@ impl S3 {
 
     /// The objects that are named like snapshots, with their sizes.
     pub(crate) async fn list(&self) -> anyhow::Result<Vec<(Name, u64)>> {
+        let objects = self.list_below(name::PREFIX, "").await?.into_iter();
+        Ok(objects.filter_map(|(name, size)| Some((Name::parse(&name)?, size))).collect())
+    }
+
+    /// The names that begin with `start`, with their sizes. An error names `shown`.
+    async fn list_below(&self, start: &str, shown: &str) -> anyhow::Result<Vec<(String, u64)>> {
         let (mut found, mut token) = (Vec::new(), None::<String>);
-        let failed = || self.failed("list", "");
+        let failed = || self.failed("list", shown);
         let bucket = self.bucket().await.with_context(failed)?;
         loop {
             let mut action = bucket.list_objects_v2(Some(&self.credentials));
             action.query_mut().remove("encoding-type");
-            action.with_prefix(self.key(name::PREFIX));
+            action.with_prefix(self.key(start));
             if let Some(token) = token.take() {
                 action.with_continuation_token(token);
             }
@@ -77,8 +84,7 @@ impl S3 {
                 .context("the response is no S3 listing")
                 .with_context(failed)?;
             found.extend(page.objects.iter().filter_map(|(key, size)| {
-                let name = Name::parse(key.strip_prefix(&self.prefix)?)?;
-                Some((name, *size))
+                Some((key.strip_prefix(&self.prefix)?.to_owned(), *size))
             }));
             token = page.next;
             if token.is_none() {
@@ -129,7 +135,7 @@ impl S3 {
     }
 
     /// Deletes an object.
-    pub(super) async fn delete(&self, name: &str) -> anyhow::Result<()> {
+    pub(crate) async fn delete(&self, name: &str) -> anyhow::Result<()> {
         let (key, failed) = (self.key(name), || self.failed("delete", name));
         let bucket = self.bucket().await.with_context(failed)?;
         let action = bucket.delete_object(Some(&self.credentials), &key);

@@ -13,10 +13,13 @@ use tokio::io::AsyncWriteExt as _;
 
 use super::directory::{self, Local};
 use super::encryption::{self, Header};
-use super::file::{self, FORMAT, Manifest, Position};
+use super::file::{self, FORMAT, Manifest, Position, Standing};
 use super::name::{self, Kind, store_id};
 use super::target::Target;
 use crate::host::machine;
+use crate::operations::{cluster_record, members};
+use crate::state::data_dir::rotation::Rotation;
+use crate::state::key_digests::KeyDigests;
 use crate::host::progress::Progress;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 
@@ -27,7 +30,12 @@ pub(crate) enum Destination {
     File(PathBuf),
 }
 
-/// Saves a snapshot. The file appears only when it is complete and durable.
+/// A scheduled snapshot is not taken, since it would be dated after writes that it lacks.
+#[derive(Debug, thiserror::Error)]
+#[error("no majority of the servers confirms that this one is up to date")]
+struct NoQuorum;
+
+/// Saves a snapshot. The file appears only when it is complete and durable. Only a manual one may be unconfirmed.
 pub(crate) async fn save(
     data_dir: &Path,
     store: Route,
@@ -40,6 +48,13 @@ pub(crate) async fn save(
     let cluster = files.get("ca.crt").and_then(name::cluster_id);
     let cluster = cluster.context("pki/ca.crt holds no certificate")?;
     let member = status(store.clone()).await?.header.unwrap_or_default();
+    let is_confirmed = is_up_to_date(store.clone()).await;
+    if kind == Kind::Scheduled && !is_confirmed {
+        return Err(NoQuorum.into());
+    }
+    // It still trusts the old keys, and so must differ from those that are taken afterwards.
+    let keys = if Rotation::is_unfinished(data_dir)? { "rotating".to_owned() } else { KeyDigests::of(&files).summary() };
+    let epoch = cluster_record::read(store.clone()).await.ok().map(|it| it.record.epoch);
     let dir = match &destination {
         Destination::File(path) => osutil::fs::parent(path).to_owned(),
         Destination::Directory(dir) => {
@@ -75,6 +90,12 @@ pub(crate) async fn save(
                 member_id: store_id(member.member_id),
                 raft_index: import.description().consistent_index,
             },
+            standing: Standing {
+                revision: Some(revision(&import)?),
+                epoch,
+                confirmed: Some(is_confirmed),
+                keys: Some(keys),
+            },
             files: Default::default(),
         };
         let path = match destination {
@@ -98,6 +119,24 @@ pub(crate) async fn save(
         Ok(Local { path, manifest })
     };
     tokio::task::spawn_blocking(pack).await?
+}
+
+/// The revision of a store's snapshot.
+pub(crate) fn revision(database: &Import) -> anyhow::Result<i64> {
+    let description = database.description();
+    let compacted = description.scheduled_compaction.max(description.finished_compaction);
+    let mut revision = compacted.unwrap_or(1);
+    for record in database.records() {
+        revision = revision.max(record?.main);
+    }
+    Ok(revision)
+}
+
+/// Whether the member has every write that has been acknowledged so far. The only member has them even if its disk is
+/// full, and it serves no linearizable read.
+async fn is_up_to_date(store: Route) -> bool {
+    let is_alone = members::read(store.clone()).await.is_ok_and(|it| it.members.len() == 1);
+    is_alone || !matches!(cluster_record::read_with_quorum(store).await, Err(cluster_record::Error::Store(_)))
 }
 
 /// Gets the store's status, whose header has the IDs of its member and cluster.

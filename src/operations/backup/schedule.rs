@@ -29,10 +29,17 @@ use super::save::{self, Destination};
 use super::target::Target;
 use crate::host::progress::Progress;
 use crate::operations::health::Condition;
+use crate::state::data_dir::cluster_files::ClusterFiles;
+use crate::state::data_dir::rotation::Rotation;
+use crate::state::key_digests::KeyDigests;
 use ledger::Ledger;
 
 /// The longest time between two rounds. Timers stand still while the machine is suspended, and the archive grows.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// A new or restored cluster has this long to settle before its first snapshot.
+const FIRST_SNAPSHOT_AFTER: Duration = Duration::from_secs(2 * 60);
+/// That of `--snapshot-interval`.
+const DEFAULT_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 const DEFAULT_RETENTION: usize = 5;
 const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 /// When the archive has grown by this much, a snapshot is taken early, so that retention bounds the archive's size.
@@ -71,6 +78,15 @@ pub(crate) struct ScheduleFlags {
     policy: PolicyFlags,
 }
 
+/// The scheduled snapshots that a store has taken.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Taken {
+    /// The first taken first, with those that have been deleted.
+    pub(crate) names: Vec<Name>,
+    /// How many are kept.
+    pub(crate) retention: usize,
+}
+
 /// The state between rounds.
 struct Schedule<'a> {
     flags: &'a ScheduleFlags,
@@ -85,6 +101,8 @@ struct Schedule<'a> {
     uploaded: Option<Name>,
     /// Whether the bucket has been listed since the start.
     has_reached_s3: bool,
+    /// Tells the backup of volumes what to follow.
+    taken: watch::Sender<Taken>,
 }
 
 impl ScheduleFlags {
@@ -125,6 +143,14 @@ impl ScheduleFlags {
         }
     }
 
+    /// The flags that differ from their defaults and that no later start remembers, as arguments.
+    pub(crate) fn arguments(&self) -> Vec<String> {
+        let is_default = self.snapshot_interval == DEFAULT_INTERVAL;
+        let interval = (!is_default).then(|| format!("--snapshot-interval={}s", self.snapshot_interval.as_secs_f64()));
+        let archive = self.point_in_time_restore.then(|| "--point-in-time-restore".to_owned());
+        interval.into_iter().chain(archive).collect()
+    }
+
     /// The store's `--archive-dir`, if it is to have one.
     pub(crate) fn archive_dir(&self, data_dir: &Path) -> Option<PathBuf> {
         self.point_in_time_restore.then(|| data_dir.join(ARCHIVE))
@@ -137,6 +163,7 @@ impl ScheduleFlags {
         store: Route,
         is_safe_mode: bool,
         condition: watch::Sender<Condition>,
+        taken: watch::Sender<Taken>,
     ) -> Infallible {
         INTERVAL
             .with_label_values(NO_LABELS)
@@ -156,6 +183,7 @@ impl ScheduleFlags {
             archived: 0,
             uploaded: None,
             has_reached_s3: false,
+            taken,
         };
         let (mut ledger, mut backoff) = (None, FIRST_BACKOFF);
         loop {
@@ -202,17 +230,20 @@ impl Schedule<'_> {
             None => ledger.insert(Ledger::open(self.data_dir, &own, status.raft_index)?),
         };
         own.retain(|it| ledger.contains(&it.manifest.name()));
+        own.sort_by_cached_key(|it| {
+            let name = it.manifest.name();
+            ledger.names().iter().position(|taken| *taken == name)
+        });
         self.infer_retention(own.iter().map(|it| it.manifest.name()), ledger);
-        // Snapshots from the future, after the clock was set back, must not delay the next one.
-        let mut newest = own
-            .iter()
-            .rposition(|it| it.manifest.created <= Timestamp::now());
+        // One from the future, after the clock was set back, counts as overdue.
+        let mut newest = own.len().checked_sub(1);
         let current = newest.map(|at| &own[at]);
         if let Some(current) = current {
             note_success("local", current.manifest.created);
         }
         if self.remaining(current).is_zero()
             || self.has_other_recipients(current)?
+            || self.has_other_keys(current)?
             || self.archive_needs_snapshot(current).await?
         {
             let (store, to) = (self.store.clone(), Destination::Directory(dir));
@@ -228,6 +259,10 @@ impl Schedule<'_> {
         // A store disk that is full must not keep the snapshot from the bucket.
         let recorded = ledger.save();
         let newest = newest.map(|at| &own[at]);
+        if newest.is_some() {
+            let taken = Taken { names: ledger.names().to_vec(), retention: self.retention };
+            self.taken.send_if_modified(|before| std::mem::replace(before, taken.clone()) != taken);
+        }
         let pruned = newest.map_or(Ok(()), |newest| self.prune(newest, &own, ledger));
         self.sync_bucket(newest, ledger)
             .await
@@ -263,16 +298,27 @@ impl Schedule<'_> {
         Ok(())
     }
 
-    /// The time until the next snapshot is due. Without any, the interval counts from the creation of the store.
+    /// The time until the next snapshot is due. The first one is due soon after the creation of the store.
     fn remaining(&self, newest: Option<&Local>) -> Duration {
         let created = || self.data_dir.join("store").metadata().ok()?.modified().ok();
         let since = newest
             .map(|it| SystemTime::from(it.manifest.created))
             .or_else(created);
         let age = since.and_then(|since| since.elapsed().ok());
-        age.map_or(Duration::ZERO, |age| {
-            self.flags.snapshot_interval.saturating_sub(age)
-        })
+        let interval = match newest {
+            Some(_) => self.flags.snapshot_interval,
+            None => self.flags.snapshot_interval.min(FIRST_SNAPSHOT_AFTER),
+        };
+        age.map_or(Duration::ZERO, |age| interval.saturating_sub(age))
+    }
+
+    /// Whether the cluster's keys have been replaced since the newest snapshot, whose restore would undo that.
+    fn has_other_keys(&self, newest: Option<&Local>) -> anyhow::Result<bool> {
+        let Some(keys) = newest.and_then(|it| it.manifest.standing.keys.as_ref()) else {
+            return Ok(false);
+        };
+        let present = KeyDigests::of(&ClusterFiles::read(self.data_dir)?);
+        Ok(*keys != present.summary() && !Rotation::is_unfinished(self.data_dir)?)
     }
 
     /// Whether the newest snapshot is from before the recipients were set or changed, and so must not be uploaded.
@@ -331,7 +377,7 @@ impl Schedule<'_> {
 async fn upload(
     s3: &S3,
     snapshot: &Local,
-    mut names: Vec<Name>,
+    names: Vec<Name>,
     ledger: &Ledger,
     keep: usize,
 ) -> anyhow::Result<()> {
@@ -355,8 +401,7 @@ async fn upload(
         s3.upload(&snapshot.path, &text, &hidden).await?;
     }
     note_success("s3", name.created);
-    names.retain(|it| ledger.contains(it));
-    for expired in name.expired(names, keep) {
+    for expired in name.expired(ledger.order(&names), keep) {
         s3.delete(&expired.to_string()).await?;
     }
     Ok(())

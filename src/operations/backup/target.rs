@@ -33,7 +33,7 @@ pub(crate) struct Target {
 
 impl Target {
     /// The flags of the server's last start.
-    pub(super) fn recorded(data_dir: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn recorded(data_dir: &Path) -> anyhow::Result<Self> {
         let path = data_dir.join(SNAPSHOT_TARGET);
         let failed = || format!("failed to read {}", path.display());
         match fs::read(&path) {
@@ -70,10 +70,33 @@ impl Target {
         })
     }
 
+    /// Gives a data directory without backup settings these, completed with those of a lost server. Files on that
+    /// server are not expected here. Returns whether it has.
+    pub(crate) fn inherit(&self, mut lost: Self, data_dir: &Path) -> anyhow::Result<bool> {
+        for path in lost.s3.paths() {
+            path.take_if(|it| !it.exists());
+        }
+        let inherited = Self {
+            snapshot_dir: self.snapshot_dir.clone(),
+            s3: self.s3.clone().or(lost.s3),
+            ..lost
+        };
+        if Self::recorded(data_dir)? != Self::default() || inherited == Self::default() {
+            return Ok(false);
+        }
+        inherited.record(data_dir)?;
+        Ok(true)
+    }
+
     /// The local directory.
     pub(crate) fn dir(&self, data_dir: &Path) -> PathBuf {
         let default = || data_dir.join("snapshots");
         self.snapshot_dir.clone().unwrap_or_else(default)
+    }
+
+    /// Whether snapshots are uploaded.
+    pub(crate) fn has_bucket(&self) -> bool {
+        self.s3 != S3Flags::default()
     }
 
     /// A client of the bucket, if there is one. It reads the credentials, and sends no request.

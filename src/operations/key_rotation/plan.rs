@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::parcel::Parcel;
 use crate::state::data_dir::rotation::{Phase, Rotation};
 
-const PREFIX: &str = "/pintle/rotation/v1/";
+pub(crate) const PREFIX: &str = "/pintle/rotation/v1/";
 const PREFIX_END: &str = "/pintle/rotation/v10";
 const PLAN: &str = "/pintle/rotation/v1/plan";
 const REPORTS: &str = "/pintle/rotation/v1/reports/";

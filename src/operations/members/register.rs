@@ -17,6 +17,7 @@ use proto::etcdserverpb::{self as pb};
 use tokio::time::{Instant, sleep};
 
 use crate::clients::store::store_at;
+use crate::operations::admin::{self, Obstacle};
 use crate::operations::members;
 use crate::state::data_dir::membership::{Membership, Peer};
 
@@ -52,15 +53,32 @@ pub(crate) async fn at_any_other(data_dir: &Path, peer: &Peer) {
 
 async fn attempt_at_others(data_dir: &Path, peer: &Peer, warned: &mut Instant) -> bool {
     if warned.elapsed() >= WARNING_INTERVAL {
+        warn_of_wait(data_dir, peer).await;
         *warned = Instant::now();
-        tracing::warn!(
-            others = peer.others.join(","),
-            "waiting for a majority of the servers; if they are lost for good, or all servers have new addresses, \
-             stop this one and run `pintle server recover`"
-        );
     }
     sleep(LEADER_WAIT).await;
     at_others(data_dir, peer, Promote::No).await.is_ok()
+}
+
+/// A recovery is advised only if no other server shows signs of life.
+async fn warn_of_wait(data_dir: &Path, peer: &Peer) {
+    let others = peer.others.join(",");
+    match admin::other_server_in_the_way(data_dir).await {
+        Some(Obstacle::Unverified { url, cause }) => tracing::warn!(
+            url,
+            cause,
+            "failed to connect to a running server; check this machine's clock and certificates"
+        ),
+        Some(Obstacle::HasLeader(_)) => tracing::warn!(
+            others,
+            "the other servers have a leader, which does not reach this one; allow the peer port between them"
+        ),
+        None => tracing::warn!(
+            others,
+            "waiting for a majority of the servers; if they are lost for good, or all servers have new addresses, \
+             stop this one and run `pintle server recover`"
+        ),
+    }
 }
 
 /// Returns once the local member is a voter with the right peer URL.

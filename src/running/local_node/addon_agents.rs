@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use addons::annotations::NodeAnnotations;
 use addons::host_ports::HostPorts;
@@ -12,11 +13,14 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use kube::Client;
 use kubelet::OversizedVolume;
-use kubelet::pods::VolumeUsage;
+use kubelet::pods::{Pods, VolumeUsage};
 use reconcile::{Controller, supervise};
 use tokio_util::sync::CancellationToken;
 
+use super::backup;
 use super::node_config::NodeConfig;
+use crate::operations::volume_backup::order;
+use crate::state::release::{self, Release};
 use crate::state::settings::service_cidr::ServiceCidr;
 
 /// The client and settings of a node's agents.
@@ -35,6 +39,7 @@ struct Agents {
     client: Client,
     enforcer: Option<Arc<Enforcer>>,
     volumes: Arc<VolumeAgent>,
+    backups: Arc<backup::Agent>,
     kubelet_root: PathBuf,
 }
 
@@ -87,6 +92,7 @@ pub(crate) fn start(
         }
     }
     tokio::spawn(supervise(controllers, client.clone(), stop.clone()));
+    annotations.set(release::ANNOTATION, Some(&Release::own()));
     let name = node.name.clone();
     let publishing = async move { annotations.publish(kubelet, &name).await };
     tokio::spawn(stop.clone().run_until_cancelled_owned(publishing));
@@ -94,6 +100,7 @@ pub(crate) fn start(
         client,
         enforcer,
         volumes,
+        backups: backup::Agent::start(node),
         kubelet_root,
     })
 }
@@ -115,6 +122,18 @@ impl kubelet::Hooks for Agents {
         let uid = pod.metadata.uid.as_deref().unwrap_or_default();
         let user = kubelet::volume::pod_folder(&self.kubelet_root, uid);
         self.volumes.prepare(volume, user).await
+    }
+
+    fn was_paused(&self, uid: &str, since: Instant) -> bool {
+        self.backups.was_paused(uid, since)
+    }
+
+    fn serves(&self, path: &str) -> bool {
+        path == order::PATH
+    }
+
+    async fn serve(&self, connection: hyper::upgrade::Upgraded, pods: Arc<dyn Pods>) {
+        self.backups.serve(connection, pods).await;
     }
 
     fn volume_usage(&self, volume: &str) -> Option<VolumeUsage> {

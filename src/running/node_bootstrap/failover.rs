@@ -7,6 +7,7 @@
 //! - All of a node's clients use the same server. A switch ends its requests and watches, so informers list again.
 //! - A request is resent only if it is a GET, or if its connection was refused.
 //! - If no other server is ready, nothing is interrupted.
+//! - A server of another [epoch] is followed only while none of the node's own is ready.
 
 #[cfg(test)]
 mod tests;
@@ -25,9 +26,10 @@ use kube::Client;
 use kube::client::Body;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::epoch;
 use super::servers::Known;
 
 /// These three add up to the longest time on a server that hangs.
@@ -37,6 +39,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const HEAD_START: Duration = Duration::from_millis(200);
 /// How long one search for a ready server lasts, and a failed request waits for its outcome.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often a current server that never fails is asked for its epoch.
+const EPOCH_INTERVAL: Duration = Duration::from_secs(60);
 /// The least time between two checks.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -48,7 +52,7 @@ pub(crate) struct Failover {
     /// The first URL is the current server.
     known: watch::Sender<Known>,
     /// Cancelled and replaced at each switch.
-    epoch: Mutex<CancellationToken>,
+    tenure: Mutex<CancellationToken>,
     /// How many servers the cluster advertises, or how many URLs are known until it has said so.
     count: Mutex<usize>,
     /// For the tunnel agent, which a switch does not concern.
@@ -103,7 +107,7 @@ impl Failover {
                 advertised: Vec::new(),
             }),
             known: watch::Sender::new(known),
-            epoch: Mutex::default(),
+            tenure: Mutex::default(),
             check_now: Notify::new(),
         })
     }
@@ -114,11 +118,11 @@ impl Failover {
         let service = tower::service_fn(move |request| {
             let (this, connector) = (this.clone(), connector.clone());
             async move {
-                let (response, epoch) = this.send(&connector, request).await?;
+                let (response, tenure) = this.send(&connector, request).await?;
                 Ok::<_, kube::Error>(response.map(|body| {
                     // Only a watch is ever pending: other responses have been buffered.
                     let (mut frames, mut left) =
-                        (BodyStream::new(body), Box::pin(epoch.cancelled_owned()));
+                        (BodyStream::new(body), Box::pin(tenure.cancelled_owned()));
                     StreamBody::new(poll_fn(move |context| {
                         match frames.poll_next_unpin(context) {
                             Poll::Pending => left.as_mut().poll(context).map(|()| None),
@@ -143,8 +147,8 @@ impl Failover {
 
     /// The current server, and the token that is cancelled when it is left.
     pub(super) fn current(&self) -> (String, CancellationToken) {
-        let epoch = self.epoch.lock();
-        (self.known.borrow().urls[0].clone(), epoch.clone())
+        let tenure = self.tenure.lock();
+        (self.known.borrow().urls[0].clone(), tenure.clone())
     }
 
     /// Takes in the servers that the cluster advertises, and `all` their URLs, which include the external ones.
@@ -168,48 +172,112 @@ impl Failover {
 
     /// Checks the current server and switches if needed, for as long as it is polled.
     pub(crate) async fn monitor(&self, connector: &Connector) {
+        let mut failing_since = None;
+        let mut epoch_due = Instant::now();
         loop {
+            if Instant::now() >= epoch_due && self.check_epoch(connector).await {
+                epoch_due = Instant::now() + EPOCH_INTERVAL;
+            }
             let is_probing = *self.count.lock() > 1;
             tokio::select! {
                 () = self.check_now.notified() => {}
                 () = sleep(PROBE_INTERVAL - MIN_CHECK_INTERVAL), if is_probing => {}
             }
-            if let Some(url) = self.better_server(connector).await {
-                self.switch(&url);
+            if self.is_current_ready(connector).await {
+                failing_since = None;
+            } else {
+                // It may come back restored or recovered.
+                epoch_due = Instant::now();
+                let failing_for = failing_since.get_or_insert_with(Instant::now).elapsed();
+                if let Some((url, epoch)) = self.better_server(connector, failing_for).await {
+                    self.follow_epoch(epoch);
+                    self.switch(&url);
+                    failing_since = None;
+                }
             }
             sleep(MIN_CHECK_INTERVAL).await;
         }
     }
 
-    /// A ready server, if the current one is not.
-    async fn better_server(&self, connector: &Connector) -> Option<String> {
+    /// The only known server counts as ready, since there is no other choice.
+    async fn is_current_ready(&self, connector: &Connector) -> bool {
         let urls = self.known.borrow().urls.clone();
-        let (current, others) = urls.split_first().filter(|(_, rest)| !rest.is_empty())?;
-        if timeout(PROBE_TIMEOUT, is_ready(connector.current(current))).await == Ok(true) {
-            return None;
-        }
-        let ready = |url: &String| {
-            let (url, client) = (url.clone(), connector.fresh(url));
-            Box::pin(async move { is_ready(client).await.then_some(url).ok_or(()) })
-        };
+        urls.len() == 1 || timeout(PROBE_TIMEOUT, is_ready(connector.current(&urls[0]))).await == Ok(true)
+    }
+
+    /// A ready server and its epoch, unless the current one has become ready.
+    async fn better_server(&self, connector: &Connector, failing_for: Duration) -> Option<(String, u64)> {
+        let current = self.known.borrow().urls[0].clone();
         let other = async {
-            let (url, _) = select_ok(others.iter().map(ready)).await.ok()?;
+            let found = self.other_server(connector, failing_for).await?;
             sleep(HEAD_START).await;
-            Some(url)
+            Some(found)
         };
         tokio::select! {
             biased;
-            Ok(_) = ready(current) => None,
-            url = timeout(SEARCH_TIMEOUT, other) => url.ok().flatten(),
+            true = is_ready(connector.fresh(&current)) => None,
+            found = timeout(SEARCH_TIMEOUT, other) => found.ok().flatten(),
+        }
+    }
+
+    /// The first of the other servers that is ready, and whose epoch may be followed after `failing_for`.
+    async fn other_server(&self, connector: &Connector, failing_for: Duration) -> Option<(String, u64)> {
+        let known = self.known.borrow().clone();
+        let check = |url: &String| {
+            let url = url.clone();
+            let client = connector.fresh(&url);
+            Box::pin(async move {
+                let client = client.map_err(drop)?;
+                if !is_ready(Ok(client.clone())).await {
+                    return Err(());
+                }
+                let found = epoch::read(&client).await.map_err(drop)?;
+                let patience = epoch::patience(known.epoch, found);
+                if failing_for < patience {
+                    return Err(());
+                }
+                if !patience.is_zero() {
+                    // One of the node's own epoch comes first, if it has just returned.
+                    sleep(PROBE_TIMEOUT).await;
+                }
+                Ok((url, found))
+            })
+        };
+        let others = known.urls.get(1..).filter(|it| !it.is_empty())?;
+        Some(select_ok(others.iter().map(check)).await.ok()?.0)
+    }
+
+    /// Leaves a current server that has begun another epoch, if the node's own has a ready server, and otherwise
+    /// follows it. Returns whether the server responded.
+    async fn check_epoch(&self, connector: &Connector) -> bool {
+        let Ok(client) = connector.current(&self.current().0) else {
+            return false;
+        };
+        let Ok(Ok(found)) = timeout(PROBE_TIMEOUT, epoch::read(&client)).await else {
+            return false;
+        };
+        if found == self.known.borrow().epoch {
+            return true;
+        }
+        match timeout(SEARCH_TIMEOUT, self.other_server(connector, Duration::ZERO)).await {
+            Ok(Some((url, _))) => self.switch(&url),
+            _ => self.follow_epoch(found),
+        }
+        true
+    }
+
+    fn follow_epoch(&self, epoch: u64) {
+        if self.known.send_if_modified(|known| std::mem::replace(&mut known.epoch, epoch) != epoch) {
+            tracing::info!(epoch, "following the cluster's restore or recovery");
         }
     }
 
     fn switch(&self, url: &str) {
-        let mut epoch = self.epoch.lock();
+        let mut tenure = self.tenure.lock();
         let from = self.known.borrow().urls[0].clone();
         tracing::warn!(%from, to = %url, "API server is not ready, switching to another");
         self.known.send_modify(|known| known.prefer(url));
-        std::mem::take(&mut *epoch).cancel();
+        std::mem::take(&mut *tenure).cancel();
     }
 
     /// Sends a request, and once more after a switch if that is safe. The token ends the response's body.
@@ -222,17 +290,17 @@ impl Failover {
         let body = body.collect_bytes().await?;
         let mut may_resend = true;
         loop {
-            let (url, epoch) = self.current();
+            let (url, tenure) = self.current();
             let client = connector.current(&url);
             let client = client.map_err(|error| kube::Error::Service(error.into()))?;
             let request = Request::from_parts(parts.clone(), body.clone().into());
-            let outcome = epoch.run_until_cancelled(client.send(request)).await;
+            let outcome = tenure.run_until_cancelled(client.send(request)).await;
             let error = match outcome.unwrap_or_else(|| Err(abandoned(&url))) {
                 Ok(response) => {
                     if response.status().is_server_error() {
                         self.check_now.notify_one();
                     }
-                    return Ok((response, epoch));
+                    return Ok((response, tenure));
                 }
                 Err(error) => error,
             };
@@ -240,7 +308,7 @@ impl Failover {
             let is_safe = parts.method == Method::GET || is_refused(&error);
             let has_others = self.known.borrow().urls.len() > 1;
             if !(std::mem::take(&mut may_resend) && is_safe && has_others)
-                || timeout(SEARCH_TIMEOUT, epoch.cancelled()).await.is_err()
+                || timeout(SEARCH_TIMEOUT, tenure.cancelled()).await.is_err()
             {
                 return Err(error);
             }

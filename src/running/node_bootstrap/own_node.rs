@@ -49,6 +49,20 @@ pub(crate) async fn read(data_dir: &Path, timeout: Duration) -> anyhow::Result<(
     Ok((name.to_owned(), node))
 }
 
+/// A client with one of the node's certificates, of whichever known server is first to respond.
+pub(crate) async fn client(data_dir: &Path, kind: Kind) -> anyhow::Result<kube::Client> {
+    let ca = credentials::read(&credentials::ca_path(data_dir))?;
+    let pair = credentials::load(data_dir, kind)?;
+    let reach = async |url: &String| {
+        let client = connect(url, &ca, pair.auth())?;
+        call::within(POLL_TIMEOUT, call::get(&client, "/version")).await?;
+        anyhow::Ok(client)
+    };
+    let urls = Known::read(data_dir)?.urls;
+    let first = futures::future::select_ok(urls.iter().map(|url| Box::pin(reach(url)))).await;
+    Ok(first.map_err(|error| anyhow!("failed to reach a server: {error}"))?.0)
+}
+
 /// Completes if the node is rejected before it has registered. Its start may have reached no server, or one that had
 /// not learned of the removal yet; the next start joins again, or says that it needs a token.
 pub(crate) async fn rejected_at_start(data_dir: &Path) {

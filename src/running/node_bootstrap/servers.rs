@@ -50,12 +50,15 @@ pub(crate) struct Known {
     /// The ID of the last token whose URLs were taken in.
     #[serde(default)]
     token: String,
+    /// The [epoch](super::epoch) that the node follows.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) epoch: u64,
 }
 
 impl Known {
     pub(crate) fn new(urls: Vec<String>) -> Self {
         let token = String::new();
-        Self { urls, token }
+        Self { urls, token, epoch: 0 }
     }
 
     /// Forgets all servers but one.
@@ -130,4 +133,8 @@ impl Known {
 
 fn path(data_dir: &Path) -> PathBuf {
     data_dir.join("pki/api-servers")
+}
+
+fn is_zero(epoch: &u64) -> bool {
+    *epoch == 0
 }

@@ -18,6 +18,8 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::host::machine;
+use crate::operations::backup::Taken;
+use crate::operations::volume_backup;
 use crate::operations::health::membership::View;
 use crate::operations::health::{Condition, Reason, disk, record};
 use crate::running::rbac;
@@ -64,13 +66,16 @@ impl UpFlags {
     ) -> (oneshot::Sender<Ready>, impl Future<Output = Infallible>) {
         let (api_ready, is_api_ready) = oneshot::channel::<Ready>();
         let (backup_sender, backup) = watch::channel(Condition::Unknown);
+        let (taken_sender, taken) = watch::channel(Taken::default());
         let data_dir = &self.data_dir;
         let backing_up = self.server.snapshots.run(
             data_dir,
             store.clone(),
             self.server.safe_mode,
             backup_sender,
+            taken_sender,
         );
+        let (volumes_sender, volume_backup) = watch::channel(Condition::Healthy);
         let monitoring = async move {
             let Ok(api) = is_api_ready.await else {
                 return std::future::pending().await;
@@ -88,21 +93,28 @@ impl UpFlags {
                 .unwrap_or_else(|_| machine::host_name());
             let monitor = Monitor {
                 data_dir,
-                store,
+                store: store.clone(),
                 kv,
                 events: Recorder::on_node(&client, "pintle", &node),
                 node,
                 reported: BTreeMap::new(),
                 servers: Vec::new(),
             };
-            monitor.run(backup).await
+            if self.server.safe_mode {
+                return monitor.run(backup, volume_backup).await;
+            }
+            tokio::select! {
+                never = monitor.run(backup, volume_backup) => never,
+                never = volume_backup::schedule::run(data_dir, taken, volumes_sender) => never,
+                never = self.keep_record(store, client) => never,
+            }
         };
         (api_ready, async { tokio::join!(backing_up, monitoring).0 })
     }
 }
 
 impl Monitor<'_> {
-    async fn run(mut self, mut backup: watch::Receiver<Condition>) -> Infallible {
+    async fn run(mut self, mut backup: watch::Receiver<Condition>, volume_backup: watch::Receiver<Condition>) -> Infallible {
         let failures = FailureLog::default();
         let (mut membership, mut membership_due) = (Condition::Unknown, Instant::now());
         loop {
@@ -112,8 +124,9 @@ impl Monitor<'_> {
                 membership_due = Instant::now() + MEMBERSHIP_INTERVAL;
             }
             let disks = self.check_disks().await;
+            let backups = backup.borrow_and_update().clone().and(&volume_backup.borrow());
             let conditions = [
-                (Reason::BackupFailed, backup.borrow_and_update().clone()),
+                (Reason::BackupFailed, backups),
                 (Reason::DiskFull, disks),
                 (Reason::SplitMembership, membership.clone()),
             ];

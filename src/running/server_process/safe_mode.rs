@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use apiserver::flags::Options;
 
-use crate::state::data_dir::{self, CRASHES};
+use crate::state::data_dir::{self, CRASHES, SAFE_MODE};
 
 /// The admission plugins that run what users have stored.
 const PLUGINS: [&str; 4] = [
@@ -40,7 +40,7 @@ pub(super) fn restrict(options: &mut Options) {
 pub(super) struct CrashCount(PathBuf);
 
 impl CrashCount {
-    /// Suggests safe mode if the previous starts have crashed.
+    /// Suggests safe mode if the previous starts have crashed, and tells `pintle status` of this one's.
     pub(super) fn begin(data_dir: &Path, is_safe_mode: bool) -> Self {
         let path = data_dir.join(CRASHES);
         let recorded = fs::read_to_string(&path).unwrap_or_default();
@@ -54,6 +54,8 @@ impl CrashCount {
         }
         // A full disk must not stop the start.
         let _ = fs::write(&path, crashes.saturating_add(1).to_string());
+        let marker = data_dir.join(SAFE_MODE);
+        let _ = if is_safe_mode { fs::write(marker, std::process::id().to_string()) } else { fs::remove_file(marker) };
         Self(path)
     }
 

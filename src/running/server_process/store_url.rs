@@ -1,5 +1,6 @@
 //! The handshake by which a joining server learns where the store listens: it creates an empty ConfigMap, and a server
-//! writes its store's URL and its [shared flags](crate::running::up_flags::shared_flags) into it.
+//! writes its store's URL, its [shared flags](crate::running::up_flags::shared_flags) and the digests of its keys into
+//! it.
 //!
 //! A cluster's only server keeps its store on loopback, and opens its ports when it sees the first request.
 
@@ -14,6 +15,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::running::up_flags::shared_flags::SharedFlags;
+use crate::state::key_digests::KeyDigests;
 
 const COLLECTION: &str = "/api/v1/namespaces/kube-system/configmaps";
 const NAME: &str = "pintle-store-url";
@@ -27,6 +29,8 @@ pub(crate) struct Response {
     pub(crate) url: String,
     /// Empty from release a2a9516.
     pub(crate) flags: SharedFlags,
+    /// `None` from releases up to 0.1.2.
+    pub(crate) keys: Option<KeyDigests>,
 }
 
 /// Requests the URL of a store member, and waits for it.
@@ -61,15 +65,16 @@ pub(crate) async fn requested(client: &Client) {
     wait_for(maps, NAME, |map| map?.data.is_none().then_some(())).await;
 }
 
-/// Responds to every request with `url` and `flags`. Never returns.
-pub(crate) async fn respond(client: &Client, url: &str, flags: &SharedFlags) {
+/// Responds to every request with `url`, `flags` and `keys`. Never returns.
+pub(crate) async fn respond(client: &Client, url: &str, flags: &SharedFlags, keys: Option<KeyDigests>) {
     let flags = json!(flags).to_string();
+    let keys = json!(keys).to_string();
     let failures = FailureLog::default();
     loop {
         requested(client).await;
         let edited = call::edit(client, &path(), |map| {
             let is_open = map["data"]["url"].is_null();
-            map["data"] = json!({"url": url, "flags": flags});
+            map["data"] = json!({"url": url, "flags": flags, "keys": keys});
             Ok(is_open)
         })
         .await;
@@ -93,6 +98,7 @@ async fn poll(client: &Client) -> Result<Option<Response>, Error> {
     Ok(map["data"]["url"].as_str().map(|url| Response {
         url: url.to_owned(),
         flags: serde_json::from_str(call::text(&map, "/data/flags")).unwrap_or_default(),
+        keys: serde_json::from_str(call::text(&map, "/data/keys")).unwrap_or_default(),
     }))
 }
 

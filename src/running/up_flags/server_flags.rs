@@ -54,6 +54,8 @@ pub(crate) struct ServerFlags {
     #[command(flatten)]
     pub(crate) snapshots: crate::operations::backup::ScheduleFlags,
     #[command(flatten)]
+    pub(crate) volume_backups: crate::operations::volume_backup::policy::PolicyFlags,
+    #[command(flatten)]
     pub(crate) roles: ServerArgs,
 }
 

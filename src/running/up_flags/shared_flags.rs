@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::ensure;
-use clap::ValueEnum as _;
+use clap::{Args as _, FromArgMatches as _, ValueEnum as _};
 use serde::{Deserialize, Serialize};
 
 use super::server_flags::ServerFlags;
@@ -39,6 +39,12 @@ const TOLERATED: [&str; 5] = [
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct SharedFlags(BTreeMap<String, String>);
+
+impl From<BTreeMap<String, String>> for SharedFlags {
+    fn from(values: BTreeMap<String, String>) -> Self {
+        Self(values)
+    }
+}
 
 impl SharedFlags {
     /// Those of a server whose data directory has the cluster's files.
@@ -90,6 +96,25 @@ impl SharedFlags {
             .into_iter()
             .map(|(flag, value)| (flag.to_owned(), value));
         Self(own.chain(of_api_server).collect())
+    }
+
+    /// The flags that differ from their defaults, as arguments.
+    pub(crate) fn arguments(&self, data_dir: &Path) -> Vec<String> {
+        let matches = ServerFlags::augment_args(clap::Command::new("up")).get_matches_from(["up"]);
+        let defaults = ServerFlags::from_arg_matches(&matches).expect("every flag has a default");
+        let defaults = Self::of(&defaults, data_dir);
+        let given = self.0.iter().filter(|(flag, value)| defaults.0.get(*flag) != Some(value));
+        given.map(|(flag, value)| format!("{flag}={value}")).collect()
+    }
+
+    pub(crate) fn into_values(self) -> BTreeMap<String, String> {
+        self.0
+    }
+
+    /// As [`SharedFlags::check`], for servers that may share a machine.
+    pub(crate) fn check_ignoring_port(mut self, cluster: &Self) -> anyhow::Result<Vec<String>> {
+        self.ignore_port();
+        self.check(cluster)
     }
 
     /// Leaves out the API port, which servers that share a machine cannot have in common.

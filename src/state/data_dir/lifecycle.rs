@@ -300,7 +300,8 @@ pub(crate) fn record_removal(data_dir: &Path) -> anyhow::Error {
 
 fn removed(data_dir: &Path) -> anyhow::Error {
     anyhow!(
-        "this server was removed from its cluster: run {}, which keeps its volumes; it can then join again",
+        "this server was removed from its cluster: run {}, which keeps its volumes; it can then join again. If \
+         a server was recovered by mistake, start the others instead, and then this one again",
         command("server reset", data_dir)
     )
 }

@@ -30,6 +30,8 @@ pub(crate) const REPLACED: &str = "store/replaced";
 pub(crate) const PARTIAL: &str = "store/restore.partial";
 pub(crate) const READY: &str = "store/restore.ready";
 const PLAN: &str = "plan.json";
+/// In a restored member's directory: the name in [`REPLACED`] of what it has replaced.
+const PREDECESSOR: &str = "pintle.predecessor";
 
 /// What remains to be done after the commit.
 #[derive(Serialize, Deserialize)]
@@ -37,13 +39,41 @@ struct Plan {
     files: ClusterFiles,
     /// The name of the directory in [`REPLACED`].
     replaced: String,
+    /// The name of the directory in [`REPLACED`] whose cluster returns, in place of a new store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    returning: Option<String>,
 }
+
+/// There is nothing to go back to.
+#[derive(Debug, thiserror::Error)]
+#[error("{} has no store that a restore has replaced", .0.display())]
+pub(crate) struct NothingReplaced(PathBuf);
 
 /// Commits to the store in [`PARTIAL`] and these files, for [`resume`] to install. Returns where the old cluster will go.
 pub(crate) fn commit(data_dir: &Path, files: ClusterFiles) -> anyhow::Result<PathBuf> {
-    let (partial, replaced) = (data_dir.join(PARTIAL), new_name());
-    let plan = Plan { files, replaced };
+    commit_plan(data_dir, Plan { files, replaced: new_name(), returning: None })
+}
+
+/// As [`commit`], for the cluster that the present store has replaced.
+pub(crate) fn commit_return(data_dir: &Path) -> anyhow::Result<PathBuf> {
+    let name = predecessor(data_dir)?;
+    let files = ClusterFiles::read(&data_dir.join(REPLACED).join(&name))?;
+    commit_plan(data_dir, Plan { files, replaced: new_name(), returning: Some(name) })
+}
+
+/// The name of the directory in [`REPLACED`] with the cluster that the present store has replaced.
+pub(crate) fn predecessor(data_dir: &Path) -> Result<String, NothingReplaced> {
+    let name = fs::read_to_string(data_dir.join(MEMBER).join(PREDECESSOR)).ok();
+    name.filter(|it| data_dir.join(REPLACED).join(it).join(MEMBER).exists())
+        .ok_or_else(|| NothingReplaced(data_dir.to_owned()))
+}
+
+fn commit_plan(data_dir: &Path, plan: Plan) -> anyhow::Result<PathBuf> {
+    let partial = data_dir.join(PARTIAL);
     let commit = || {
+        if plan.returning.is_none() {
+            write_private(&partial.join(MEMBER).join(PREDECESSOR), plan.replaced.as_bytes())?;
+        }
         write_private(&partial.join(PLAN), &serde_json::to_vec(&plan)?)?;
         fs::rename(&partial, data_dir.join(READY))?;
         sync(&data_dir.join("store"))
@@ -116,9 +146,17 @@ pub(super) fn set_aside(data_dir: &Path, replaced: &Path) -> io::Result<()> {
 /// are overwritten only after that.
 fn finish(data_dir: &Path, ready: &Path) -> anyhow::Result<()> {
     let plan: Plan = serde_json::from_slice(&fs::read(ready.join(PLAN))?)?;
-    if ready.join(MEMBER).exists() {
+    let source = plan.returning.as_ref().map_or_else(|| ready.to_owned(), |it| data_dir.join(REPLACED).join(it));
+    if source.join(MEMBER).exists() {
         set_aside(data_dir, &data_dir.join(REPLACED).join(&plan.replaced))?;
-        rename(&ready.join(MEMBER), &data_dir.join(MEMBER))?;
+        rename(&source.join(MEMBER), &data_dir.join(MEMBER))?;
+    }
+    // Only a cluster that returns has these.
+    if source.join(ARCHIVE).exists() {
+        rename(&source.join(ARCHIVE), &data_dir.join(ARCHIVE))?;
+    }
+    if source.join(membership::NAME).exists() {
+        write_private(&data_dir.join(membership::NAME), &fs::read(source.join(membership::NAME))?)?;
     }
     plan.files.write(data_dir)?;
     lifecycle::record(data_dir, State::Server)

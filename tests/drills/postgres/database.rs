@@ -77,9 +77,14 @@ impl Database {
 
     /// The output of psql, or its error.
     pub(super) fn query(&self, server: &Machine, sql: &str) -> Result<String, String> {
+        result(output(&mut self.exec(server, &["psql", "-Atc", sql]), DEADLINE).unwrap())
+    }
+
+    /// A command in its container.
+    pub(super) fn exec(&self, server: &Machine, arguments: &[&str]) -> Command {
         let mut exec = self.kubectl(server);
-        exec.args(["exec", "db-0", "-c", "postgres", "--", "psql", "-Atc", sql]);
-        result(output(&mut exec, DEADLINE).unwrap())
+        exec.args(["exec", "db-0", "-c", "postgres", "--"]).args(arguments);
+        exec
     }
 
     fn await_result(&self, server: &Machine, sql: &str, expected: &str) {

@@ -88,13 +88,13 @@ fn postgres_files() -> anyhow::Result<Blob> {
             "root:x:0:0::/root:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\n",
         )
         .program("usr/bin/perl", 0o755, "/usr/bin/perl");
-    for name in ["initdb", "pg_isready", "postgres", "psql"] {
+    for name in ["initdb", "pg_amcheck", "pg_isready", "pgbench", "postgres", "psql"] {
         let path = format!("{home}/bin/{name}");
         layer = layer
             .program(&path, 0o755, &path)
             .symlink(&format!("usr/bin/{name}"), &path);
     }
-    for name in ["dict_snowball.so", "plpgsql.so"] {
+    for name in ["amcheck.so", "dict_snowball.so", "plpgsql.so"] {
         let path = format!("{home}/lib/{name}");
         layer = layer.program(&path, 0o755, &path);
     }

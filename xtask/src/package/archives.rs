@@ -30,7 +30,7 @@ pub(super) fn deb(contents: &Contents, staging: &Path) -> anyhow::Result<String>
     let depends = binary.debian_dependencies()?.join(", ");
     let control = format!(
         "Package: pintle\nVersion: {VERSION}\nArchitecture: {architecture}\nMaintainer: The Pintle project\n\
-         Installed-Size: {kibibytes}\nDepends: {depends}\nRecommends: ca-certificates\n\
+         Installed-Size: {kibibytes}\nDepends: {depends}\nRecommends: ca-certificates, restic\n\
          Suggests: slirp4netns, uidmap\nSection: admin\n\
          Priority: optional\nDescription: etcd-compatible store and Kubernetes in one binary\n \
          Runs a whole Kubernetes node and control plane in one process, or any of\n \

@@ -23,6 +23,7 @@ pub(in crate::operations::backup) fn manifest() -> Manifest {
             member_id: "2".into(),
             raft_index: 3,
         },
+        standing: Default::default(),
         files: Default::default(),
     }
 }

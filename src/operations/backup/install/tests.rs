@@ -41,7 +41,7 @@ fn a_committed_restore_is_finished_wherever_it_was_interrupted() {
         let old = new_cluster(data_dir);
         let mut installer = Installer::begin(data_dir).unwrap();
         let replaced = installer
-            .commit(&database, files.clone(), &|_| false)
+            .commit(&database, files.clone(), &|_: &[u8]| false)
             .unwrap();
         drop(installer);
         match obstacle {
@@ -95,7 +95,7 @@ fn an_uncommitted_restore_changes_nothing() {
         .iter()
         .map(|(name, _)| (name.to_owned(), swap(name).to_owned()));
     let installer = Installer::begin(&data_dir.join("new/data")).unwrap();
-    let error = installer.install(&empty_database(data_dir), files.collect(), &|_| false);
+    let error = installer.install(&empty_database(data_dir), files.collect(), &|_: &[u8]| false);
     let error = error.unwrap_err().to_string();
     assert!(
         error.ends_with("used: ca.key: private key does not match the certificate"),

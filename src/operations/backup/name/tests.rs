@@ -25,10 +25,11 @@ fn only_exact_names_parse() {
 #[test]
 fn retention_selects_only_the_oldest_scheduled_snapshots_of_the_same_server() {
     let own = |day| name(day, "scheduled-c-m");
-    let mut names = vec![own(5), own(3), own(6), own(4)];
+    let mut names = vec![own(3), own(4), own(5), own(6)];
     names.extend(["manual-c-m", "scheduled-other-m", "scheduled-c-other"].map(|it| name(1, it)));
     assert_eq!(own(6).expired(names.clone(), 2), [own(3), own(4)]);
     assert_eq!(own(6).expired(names.clone(), 4), []);
-    // The clock was set back.
-    assert_eq!(own(3).expired(names, 2), [own(4), own(5)]);
+    // The clock was ahead for the first two.
+    let names = vec![own(20), own(21), own(3), own(4)];
+    assert_eq!(own(4).expired(names, 2), [own(20), own(21)]);
 }

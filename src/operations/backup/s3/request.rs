@@ -1,5 +1,6 @@
 //! One S3 request: its signature and checksum, and which of its failures are worth a retry.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -73,8 +74,19 @@ impl From<reqwest::Error> for Error {
 pub(super) async fn send<'a, A: S3Action<'a>>(
     http: &Client,
     region: &str,
+    action: A,
+    body: Bytes,
+) -> Result<Response, Error> {
+    send_for(http, region, action, body, None).await
+}
+
+/// As [`send`], optionally for a range of the object, which must not be empty.
+pub(super) async fn send_for<'a, A: S3Action<'a>>(
+    http: &Client,
+    region: &str,
     mut action: A,
     body: Bytes,
+    range: Option<&Range<u64>>,
 ) -> Result<Response, Error> {
     let method = Method::from_bytes(A::METHOD.to_str().as_bytes());
     let method = method.expect("S3's methods are valid");
@@ -86,6 +98,9 @@ pub(super) async fn send<'a, A: S3Action<'a>>(
     let mut request = http.request(method.clone(), action.sign(SIGNATURE_VALIDITY));
     if let Some(checksum) = checksum {
         request = request.header("content-md5", checksum);
+    }
+    if let Some(range) = range {
+        request = request.header("range", format!("bytes={}-{}", range.start, range.end - 1));
     }
     if [Method::PUT, Method::POST].contains(&method) {
         request = request.header("content-length", body.len()).body(body);

@@ -66,6 +66,16 @@ impl Ledger {
         self.names.contains(name)
     }
 
+    /// The names, the first taken first.
+    pub(super) fn names(&self) -> &[Name] {
+        &self.names
+    }
+
+    /// Those of `names` that it has, in its own order.
+    pub(super) fn order(&self, names: &[Name]) -> Vec<Name> {
+        self.names.iter().filter(|it| names.contains(it)).cloned().collect()
+    }
+
     /// Whether the store took this snapshot before the ledger was opened.
     pub(super) fn is_inherited(&self, name: &Name) -> bool {
         self.names[..self.inherited].contains(name)

@@ -47,6 +47,7 @@ async fn kept_in_bucket(retention: Option<u16>) -> usize {
         archived: 0,
         uploaded: None,
         has_reached_s3: false,
+        taken: watch::Sender::default(),
     };
     let mut ledger = Ledger::open(data_dir, &[], 0).unwrap();
     let newest = snapshot(8);

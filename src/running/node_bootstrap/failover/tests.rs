@@ -45,13 +45,19 @@ impl Cluster {
                     if state == State::Killed {
                         return Err(io::Error::from(io::ErrorKind::ConnectionRefused));
                     }
+                    let asks_epoch = request.uri().path().ends_with("/pintle-network");
                     let line = format!("{url} {} {}", request.method(), request.uri());
-                    cluster.seen.lock().push(line);
+                    cluster.seen.lock().extend((!asks_epoch).then_some(line));
                     if state == State::Paused {
                         std::future::pending::<()>().await;
                     }
                     let body: UnsyncBoxBody<Bytes, Infallible> = match request.uri().path() {
                         "/watch" => StreamBody::new(futures::stream::pending()).boxed_unsync(),
+                        _ if asks_epoch => {
+                            let epoch = if url == "recovered" { "1" } else { "0" };
+                            let object = serde_json::json!({"metadata": {"annotations": {"pintle.io/epoch": epoch}}});
+                            Full::new(Bytes::from(object.to_string())).boxed_unsync()
+                        }
                         _ => Full::new(Bytes::from(url)).boxed_unsync(),
                     };
                     let status = if state == State::Ready { 200 } else { 500 };
@@ -131,4 +137,21 @@ async fn a_single_server_is_not_probed_until_a_request_fails() {
     cluster.set("name", State::Killed);
     let server = client.request_text(request(Method::GET, "/x")).await;
     assert_eq!(server.unwrap(), "a");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_recovered_server_is_followed_only_while_no_other_is_ready() {
+    let (cluster, failover, _client) = start(&["a", "recovered", "b"]);
+    let set = |url: &str, state| cluster.states.lock().insert(url.to_owned(), state);
+    set("a", State::Killed);
+    set("b", State::Killed);
+    sleep(Duration::from_secs(5)).await;
+    set("b", State::Ready);
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(failover.current().0, "b");
+
+    set("b", State::Killed);
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(failover.current().0, "recovered");
+    assert_eq!(failover.subscribe().borrow().epoch, 1);
 }

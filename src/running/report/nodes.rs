@@ -10,14 +10,18 @@ use reconcile::call::{array, text};
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::state::release::Release;
+
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct NodeState {
-    pub(super) name: String,
-    pub(super) is_ready: bool,
+pub(crate) struct NodeState {
+    pub(crate) name: String,
+    pub(crate) is_ready: bool,
     has_disk_pressure: bool,
-    pub(super) address: String,
-    pub(super) version: String,
+    pub(crate) address: String,
+    pub(crate) version: String,
+    #[serde(skip)]
+    pub(super) release: Option<Release>,
     #[serde(skip)]
     volume_problems: Vec<String>,
 }
@@ -35,6 +39,7 @@ impl NodeState {
             has_disk_pressure: has("DiskPressure"),
             address: address.map_or("", |it| text(it, "/address")).to_owned(),
             version: text(node, "/status/nodeInfo/kubeletVersion").to_owned(),
+            release: Release::of_node(node),
             volume_problems: local_volume::reported_problems(node),
         }
     }

@@ -17,7 +17,7 @@ const EXTENSION_TRUST: &str =
     "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
 
 /// Revokes the server tokens, which hold the old keys, and optionally the node tokens, which pin the old CA.
-pub(super) async fn revoke_tokens(api: &Client, includes_nodes: bool) -> anyhow::Result<()> {
+pub(crate) async fn revoke_tokens(api: &Client, includes_nodes: bool) -> anyhow::Result<()> {
     let path = format!("{SECRETS}?fieldSelector=type%3D{}", bootstrap::SECRET_TYPE);
     for secret in call::list(api, &path)
         .await
@@ -33,11 +33,25 @@ pub(super) async fn revoke_tokens(api: &Client, includes_nodes: bool) -> anyhow:
 
 /// Removes the tokens of `old_key` from their Secrets, so that the token controller issues new ones. Returns the
 /// Secrets that are immutable.
-pub(super) async fn reissue_tokens(api: &Client, old_key: &str) -> anyhow::Result<Vec<String>> {
+pub(crate) async fn reissue_tokens(api: &Client, old_key: &str) -> anyhow::Result<Vec<String>> {
     let old = SigningKey::parse(old_key)?;
-    let is_old = |secret: &Value| {
-        Jwt::parse(&secret_data(secret, "token")).is_some_and(|it| it.is_signed_by(old.public()))
-    };
+    reissue_where(api, |token| token.is_signed_by(old.public())).await
+}
+
+/// Does for objects that were restored from before a rotation what the rotation has done for the ones of its time.
+pub(crate) async fn fit_to_keys(api: &Client, data_dir: &Path) -> anyhow::Result<()> {
+    let path = data_dir.join("pki/sa.key");
+    let key = std::fs::read_to_string(&path).with_context(|| format!("failed to read {}", path.display()))?;
+    let key = SigningKey::parse(&key)?;
+    for name in reissue_where(api, |token| !token.is_signed_by(key.public())).await? {
+        tracing::warn!(secret = name, "the token in an immutable Secret is of a retired key: create it again");
+    }
+    revoke_tokens(api, false).await?;
+    withdraw_cas(api, data_dir).await
+}
+
+async fn reissue_where(api: &Client, is_stale: impl Fn(&Jwt) -> bool) -> anyhow::Result<Vec<String>> {
+    let is_old = |secret: &Value| Jwt::parse(&secret_data(secret, "token")).is_some_and(|it| is_stale(&it));
     let (secrets, mut immutable) = (call::list(api, TOKEN_SECRETS).await?, Vec::new());
     for secret in secrets.iter().filter(|it| is_old(it)) {
         let (namespace, name) = (
@@ -64,7 +78,7 @@ pub(super) async fn reissue_tokens(api: &Client, old_key: &str) -> anyhow::Resul
 }
 
 /// Leaves extension API servers with the present CAs. API servers only ever add theirs to this ConfigMap.
-pub(super) async fn withdraw_cas(api: &Client, data_dir: &Path) -> anyhow::Result<()> {
+pub(crate) async fn withdraw_cas(api: &Client, data_dir: &Path) -> anyhow::Result<()> {
     let read = |name| std::fs::read_to_string(data_dir.join("pki").join(name));
     let (cluster, front_proxy) = (read("ca.crt")?, read("front-proxy-ca.crt")?);
     let replacing = call::edit(api, EXTENSION_TRUST, |map| {

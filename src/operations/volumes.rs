@@ -1,4 +1,4 @@
-//! The PVs of the cluster, and the changes that make one lead to a volume on this node.
+//! The PVs of the cluster, and the changes that make one lead to a volume on a given node, which is "this node" here.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,19 +15,17 @@ use reconcile::call::{self, Propagation};
 use reconcile::discovery::Resource;
 use serde_json::{Value, json};
 
-use super::inventory::is_named;
-
 const VOLUMES: &str = "/api/v1/persistentvolumes";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const PROVISION_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A client, and the PVs as they were when it connected.
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     client: Client,
     /// Otherwise the client has the node's credentials, which may only read PVs.
     is_admin: bool,
-    /// The name of this machine's Node.
+    /// The name of the Node.
     node: String,
     provisioned: Vec<Volume>,
     /// The names and paths of all other `local` and `hostPath` PVs.
@@ -36,11 +34,11 @@ pub(super) struct Cluster {
 
 impl Cluster {
     /// Connects to a server of the node's cluster, with the credentials in `kubeconfig` if that is given.
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         data_dir: &Path,
+        node: Option<String>,
         kubeconfig: Option<&Path>,
     ) -> anyhow::Result<Self> {
-        let node = crate::running::local_node::node_name::recorded(data_dir);
         let node = node.with_context(|| format!("{} has no node", data_dir.display()))?;
         let admin = data_dir.join("admin.kubeconfig");
         let is_server = admin.exists();
@@ -67,6 +65,29 @@ impl Cluster {
         let first = futures::future::select_ok(attempts).await;
         // Its text has the causes already.
         let ((client, all), _) = first.map_err(|error| anyhow!("{error}"))?;
+        Ok(Self::with(client, is_server || kubeconfig.is_some(), node, all))
+    }
+
+    /// Acts for any node, with an administrator's client.
+    pub(crate) async fn of(client: Client, node: &str) -> anyhow::Result<Self> {
+        let all = call::within(CONNECT_TIMEOUT, call::list(&client, VOLUMES)).await;
+        Ok(Self::with(client, true, node.to_owned(), all.context("failed to list the PersistentVolumes")?))
+    }
+
+    /// Reads the PVs again.
+    pub(crate) async fn reread(self) -> anyhow::Result<Self> {
+        Self::of(self.client, &self.node).await
+    }
+
+    pub(crate) fn node(&self) -> &str {
+        &self.node
+    }
+
+    pub(crate) async fn has_claim(&self, claim: &str) -> anyhow::Result<bool> {
+        Ok(self.claim(claim).await?.is_some())
+    }
+
+    fn with(client: Client, is_admin: bool, node: String, all: Vec<Value>) -> Self {
         let (mut provisioned, mut others) = (Vec::new(), Vec::new());
         for object in all {
             match decode(&object) {
@@ -79,51 +100,45 @@ impl Cluster {
         }
         // Several PVs can have one claim or directory, and lookups take the first.
         provisioned.sort_by_key(|it| (it.is_deletable, it.is_released, it.node != node));
-        Ok(Self {
-            client,
-            is_admin: is_server || kubeconfig.is_some(),
-            node,
-            provisioned,
-            others,
-        })
+        Self { client, is_admin, node, provisioned, others }
     }
 
-    pub(super) fn on_this_node(&self) -> impl Iterator<Item = &Volume> {
+    pub(crate) fn on_this_node(&self) -> impl Iterator<Item = &Volume> {
         self.provisioned.iter().filter(|it| it.node == self.node)
     }
 
     /// The provisioned PV of a directory of this node.
-    pub(super) fn own(&self, directory: &str) -> Option<&Volume> {
+    pub(crate) fn own(&self, directory: &str) -> Option<&Volume> {
         self.on_this_node().find(|it| it.directory == directory)
     }
 
     /// The name of any PV that leads to a directory of this node.
-    pub(super) fn leading_to(&self, disk: &Disk) -> Option<&str> {
+    pub(crate) fn leading_to(&self, disk: &Disk) -> Option<&str> {
         let own = self.own(disk.name()).map(|it| &it.record.persistent_volume);
         let other = self.others.iter().find(|it| it.1.starts_with(disk.path()));
         own.or(other.map(|it| &it.0)).map(String::as_str)
     }
 
     /// The PV with this name, or that this claim has or is to get, on any node.
-    pub(super) fn find(&self, name: &str) -> Option<&Volume> {
+    pub(crate) fn find(&self, name: &str) -> Option<&Volume> {
         let is_former = |it: &Volume| it.is_released && it.record.claim == name;
         let mut all = self.provisioned.iter();
         all.find(|it| (it.directory == name || is_named(&it.record, name)) && !is_former(it))
     }
 
-    pub(super) fn find_elsewhere(&self, name: &str) -> Option<&Volume> {
+    pub(crate) fn find_elsewhere(&self, name: &str) -> Option<&Volume> {
         self.find(name).filter(|it| it.node != self.node)
     }
 
     /// The highest generation of the PVs of a directory, on any node.
-    pub(super) fn generation(&self, directory: &str) -> u64 {
+    pub(crate) fn generation(&self, directory: &str) -> u64 {
         let all = self.provisioned.iter();
         let own = all.filter(|it| it.directory == directory);
         own.map(|it| it.generation).max().unwrap_or(0)
     }
 
     /// The highest generation that a Node reports for a directory. A restored PV may have a lower one.
-    pub(super) async fn reported_generation(&self, directory: &str) -> anyhow::Result<u64> {
+    pub(crate) async fn reported_generation(&self, directory: &str) -> anyhow::Result<u64> {
         let nodes = call::list(&self.client, "/api/v1/nodes").await;
         let nodes = nodes.context("failed to list the Nodes")?;
         let reported = |node| local_volume::reported_generation(node, directory);
@@ -131,7 +146,7 @@ impl Cluster {
     }
 
     /// One message for each PV that leads to the wrong copy, as far as this node's `volumes` tell.
-    pub(super) fn conflicts(&self, volumes: &Volumes) -> Vec<String> {
+    pub(crate) fn conflicts(&self, volumes: &Volumes) -> Vec<String> {
         let needed = self.provisioned.iter().filter(|it| !it.is_released);
         let conflict = |volume: &Volume| {
             let error = volumes.check_copy(volume, &self.node).err()?;
@@ -141,7 +156,7 @@ impl Cluster {
     }
 
     /// Has a claim that waits for its first pod provisioned on this node.
-    pub(super) async fn provision(&self, claim: &str) -> anyhow::Result<Volume> {
+    pub(crate) async fn provision(&self, claim: &str) -> anyhow::Result<Volume> {
         self.check_admin()?;
         let found = self.claim(claim).await?;
         let found = found.with_context(|| format!("there is no claim {claim}: create it first"))?;
@@ -172,7 +187,7 @@ impl Cluster {
     }
 
     /// Checks that [`adopt`](Self::adopt) may replace the PV of a volume that is on another node.
-    pub(super) async fn check_move(
+    pub(crate) async fn check_move(
         &self,
         volume: &Volume,
         is_requested: bool,
@@ -207,11 +222,22 @@ impl Cluster {
     /// what the user must do next.
     ///
     /// If it is interrupted, the volume is an orphan whose record has all that a second call needs.
-    pub(super) async fn adopt(
+    pub(crate) async fn adopt(
         &self,
         disk: &Locked,
         record: &Record,
         generation: u64,
+    ) -> anyhow::Result<String> {
+        self.place(disk, record, generation, || Ok(disk.set_generation(generation)?)).await
+    }
+
+    /// As [`adopt`](Self::adopt), for a volume on any machine. `mark` runs before the old PV is removed.
+    pub(crate) async fn place(
+        &self,
+        disk: &Disk,
+        record: &Record,
+        generation: u64,
+        mark: impl FnOnce() -> anyhow::Result<()>,
     ) -> anyhow::Result<String> {
         let (name, claim_name) = (&record.persistent_volume, &record.claim);
         let node =
@@ -248,7 +274,7 @@ impl Cluster {
             Err(error) if !error.is_already_exists() => return Err(error.into()),
             _ => {}
         }
-        disk.set_generation(generation)?;
+        mark()?;
         if let Some(old) = &old {
             self.remove(old).await?;
         }
@@ -266,7 +292,7 @@ impl Cluster {
         })
     }
 
-    pub(super) fn check_admin(&self) -> anyhow::Result<()> {
+    pub(crate) fn check_admin(&self) -> anyhow::Result<()> {
         ensure!(
             self.is_admin,
             "this node may not change PersistentVolumes: pass --kubeconfig with a copy of a server's admin.kubeconfig"
@@ -305,8 +331,13 @@ impl Cluster {
     }
 }
 
+/// Whether `name` is a volume's PV, or its claim as `namespace/name`.
+pub(crate) fn is_named(record: &Record, name: &str) -> bool {
+    !name.is_empty() && (record.persistent_volume == name || record.claim == name)
+}
+
 /// Splits `namespace/name`.
-pub(super) fn split_claim(claim: &str) -> anyhow::Result<(&str, &str)> {
+pub(crate) fn split_claim(claim: &str) -> anyhow::Result<(&str, &str)> {
     let is_name = |name: &str| name.starts_with(char::is_alphanumeric) && !name.contains('/');
     let parts = claim
         .split_once('/')

@@ -1,0 +1,129 @@
+//! `pintle snapshot verify`.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use store::snapshot::{Digest, Import};
+
+use super::source::{locate, unpack};
+use crate::host::progress::{Progress, warn};
+use crate::operations::admin::Admin;
+use crate::operations::backup::succession::Contents;
+use crate::operations::backup::target::Target;
+use crate::operations::backup::{self, directory, install, save};
+use crate::operations::volume_backup::catalog::Catalog;
+use crate::operations::volume_backup::policy::PasswordFlag;
+use crate::operations::volume_backup::{exclusively, restore};
+use crate::operations::backup::file::Manifest;
+use crate::operations::backup::name::Kind;
+use crate::state::data_dir::lock::Lock;
+
+/// The flags of `pintle snapshot verify`.
+#[derive(clap::Args)]
+pub(super) struct Verify {
+    /// A snapshot file, or a name from `pintle snapshot list` [default: this server's last]
+    snapshot: Option<PathBuf>,
+    /// File with the age private key of an encrypted snapshot
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
+    #[command(flatten)]
+    password: PasswordFlag,
+    #[command(flatten)]
+    admin: Admin,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Verify {
+    pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        let target = self.target.or_recorded(data_dir)?;
+        let snapshot = match &self.snapshot {
+            Some(snapshot) => snapshot.clone(),
+            None => backup::latest(data_dir)?.context("this server has no snapshot")?.path,
+        };
+        let temporary = tempfile::tempdir().context("failed to create a temporary directory")?;
+        let scratch = temporary.path().join("private");
+        osutil::fs::create_private_dir(&scratch)?;
+        let progress = Progress::shown();
+        let path = locate(&snapshot, &target, data_dir, &scratch, &progress).await?;
+        let name = directory::file_name(&snapshot);
+        let check = || {
+            let (manifest, files) = unpack(&path, self.identity.as_deref(), &scratch.join("store.db"), &progress)?;
+            install::check_keys(&files, &scratch)?;
+            let database = Import::open(&scratch.join("store.db"), Digest::Required)?;
+            anyhow::Ok((manifest, Contents::read(&database)?, save::revision(&database)?))
+        };
+        let (manifest, contents, revision) = check().with_context(|| format!("{name} cannot be restored"))?;
+        drop(progress);
+        writeln!(out, "{name} is intact: the cluster at {:.3}, revision {revision}", manifest.created)?;
+        self.verify_upload(&target, &manifest.name().to_string(), &path, &scratch, out).await?;
+        let Some(policy) = self.password.or_recorded(data_dir)? else {
+            if contents.record.servers.values().any(|it| it.backs_up_volumes) {
+                warn("the backups of its volumes were not verified: pass --volume-backup-password-file");
+            }
+            return Ok(());
+        };
+        let catalog = Catalog::open(&policy, &target, data_dir, &manifest.cluster)?;
+        let verifying = verify_volumes(&catalog, &contents, &manifest, out);
+        if Lock::holder(data_dir).is_none() {
+            return verifying.await;
+        }
+        // The server's retention must not rewrite a repository meanwhile.
+        exclusively(&self.admin.api().await?, verifying).await
+    }
+
+    /// Verifies the copy of a local snapshot in the bucket, which is the one that outlasts the machine.
+    async fn verify_upload(
+        &self,
+        target: &Target,
+        name: &str,
+        path: &Path,
+        scratch: &Path,
+        out: &mut dyn Write,
+    ) -> anyhow::Result<()> {
+        let Some(s3) = target.s3()?.filter(|_| !path.starts_with(scratch)) else {
+            return Ok(());
+        };
+        if s3.objects(name).await?.is_empty() {
+            warn("the bucket has no copy of it");
+            return Ok(());
+        }
+        let copy = scratch.join("download");
+        let progress = Progress::shown();
+        s3.download(name, &copy, &progress).await?;
+        let unpacked = unpack(&copy, self.identity.as_deref(), &scratch.join("store.db"), &progress);
+        drop(progress);
+        unpacked.with_context(|| format!("{} cannot be restored", s3.url(name)))?;
+        Ok(writeln!(out, "{} is intact", s3.url(name))?)
+    }
+}
+
+async fn verify_volumes(catalog: &Catalog, contents: &Contents, manifest: &Manifest, out: &mut dyn Write) -> anyhow::Result<()> {
+    let selection = restore::select(catalog, contents, manifest.created, &BTreeMap::new()).await?;
+    let mut faults = selection.unreadable;
+    faults.extend(selection.missing.iter().map(|claim| format!("{claim} has no backup")));
+    for backup in &selection.backups {
+        let label = backup.label();
+        let progress = Progress::shown();
+        progress.step("reading a backup");
+        let verified = catalog.verify(&backup.repository).await;
+        drop(progress);
+        match verified {
+            Ok(()) => writeln!(out, "the backup {} of {label} is intact: {:.0}", backup.short_id(), backup.time)?,
+            Err(error) => faults.push(format!("{label}: {error:#}")),
+        }
+        if backup.snapshot.created < manifest.created {
+            let stale = format!("the last backup of {label} is older than the snapshot");
+            match manifest.kind {
+                Kind::Scheduled => faults.push(stale),
+                // It may have been taken without the volumes.
+                Kind::Manual => warn(&stale),
+            }
+        }
+    }
+    ensure!(faults.is_empty(), "{}", faults.join("; "));
+    Ok(())
+}

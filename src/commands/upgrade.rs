@@ -1,0 +1,222 @@
+//! `pintle upgrade`: replaces the binary of this machine's server or node, whose pods keep running.
+//!
+//! ```text
+//! checks ─▶ snapshot ─▶ keep the old binary ─▶ replace it ─▶ restart ─▶ ready ─▶ --finalize, or --rollback
+//!                                                               └─ not ready ─▶ the old binary again
+//! ```
+
+mod binary;
+mod checks;
+mod launch;
+mod ready;
+mod record;
+mod systemctl;
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow, ensure};
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::host::progress::{Progress, warn};
+use crate::operations::admin::{self, Admin};
+use crate::operations::backup::name::Kind;
+use crate::operations::backup::save::{self, Destination};
+use crate::operations::backup::target::Target;
+use crate::operations::cluster_record::{self, member_key};
+use crate::running::report::Report;
+use crate::state::cluster_record::{ClusterRecord, LocalCopy};
+use crate::state::data_dir::{self, lock::Lock};
+use crate::state::release::Release;
+use launch::Launch;
+use record::Record;
+
+/// The flags of `pintle upgrade`.
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("action").required(true))]
+pub(crate) struct Upgrade {
+    /// The new pintle binary; it is copied over the one that runs
+    #[arg(group = "action")]
+    binary: Option<PathBuf>,
+    /// Go back to the binary that the last upgrade has replaced
+    #[arg(long, group = "action")]
+    rollback: bool,
+    /// Delete the replaced binary; on a server, also rule out earlier releases for all servers
+    #[arg(long, group = "action")]
+    finalize: bool,
+    /// Go on although the cluster has problems, another machine should go first, or the binary is older
+    #[arg(long)]
+    force: bool,
+    /// Time for the machine to become ready
+    #[arg(long, default_value = "5m", value_parser = gocompat::duration::parse_non_negative)]
+    timeout: Duration,
+    /// Shell command that restarts pintle, for a supervisor other than systemd
+    #[arg(long, value_name = "COMMAND")]
+    restart_command: Option<String>,
+    #[command(flatten)]
+    admin: Admin,
+}
+
+impl Upgrade {
+    /// Runs the command and reports on `out`.
+    pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        data_dir::check_found(data_dir)?;
+        ensure!(data_dir::exists(data_dir), "{} is not the data directory of a server or node", data_dir.display());
+        let _lock = record::lock(data_dir)?;
+        // The restarted process outlives this command, and must not hold its caller's pipes and locks.
+        sys::process::close_descriptors_on_exec()?;
+        admin::block_on(async {
+            match &self.binary {
+                Some(binary) => self.upgrade(binary, out).await,
+                None if self.rollback => self.roll_back(out).await,
+                None => self.finish(out).await,
+            }
+        })
+    }
+
+    async fn upgrade(&self, source: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        let launch = Launch::find(data_dir, self.restart_command.clone())?;
+        let launch = launch.context("pintle is not running here: replace its binary, and start it")?;
+        let staged = binary::stage(source, &launch.executable)?;
+        let to = binary::release(&staged).with_context(|| format!("{} cannot be used", source.display()))?;
+        let from = binary::release(&launch.running())?;
+        if binary::are_equal(&staged, &launch.running())? {
+            return Ok(writeln!(out, "This machine runs that binary already.")?);
+        }
+        checks::not_finalized(&self.admin, to).await?;
+        if !self.force {
+            checks::may_upgrade(&self.admin, from, to).await.context("nothing was changed, and --force goes on anyway")?;
+        }
+        if data_dir::is_server(data_dir) {
+            match self.take_snapshot().await {
+                Ok(path) => writeln!(out, "saved {}", path.display())?,
+                Err(error) if self.force => warn(&format!("failed to take a snapshot: {error:#}")),
+                Err(error) => return Err(error.context("failed to take a snapshot, so nothing was changed")),
+            }
+        }
+        let _signals = ignore_signals()?;
+        let earlier = Record::read(data_dir)?;
+        let record = Record::new(&launch, from, to)?;
+        record.write(data_dir)?;
+        binary::install(staged, &launch.executable)?;
+        let Err(cause) = self.restart(&launch, true).await else {
+            earlier.inspect(Record::delete_binary);
+            self.withdraw_entry(to).await?;
+            writeln!(out, "upgraded this machine from {from} to {to}")?;
+            return self.say_what_is_next(out).await;
+        };
+        warn(&format!("release {to} did not become ready, so {from} is put back"));
+        self.put_back(&record, Some(&launch)).await.with_context(|| format!("release {to} failed ({cause:#}), and so did the rollback"))?;
+        record.delete_binary();
+        earlier.map_or_else(|| Record::remove(data_dir), |it| it.write(data_dir))?;
+        Err(anyhow!("rolled back to {from}, since {to} did not become ready: {cause:#}"))
+    }
+
+    async fn roll_back(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        let record = Record::read(data_dir)?.context("this machine has no upgrade that is not finalized")?;
+        checks::not_finalized(&self.admin, record.from).await?;
+        let launch = Launch::find(data_dir, self.restart_command.clone())?;
+        if !self.force {
+            let checked = checks::keeps_quorum(&self.admin).await;
+            let checked = checked.and_then(|()| checks::keeps_backup_settings(data_dir, record.from));
+            checked.context("nothing was changed, and --force goes on anyway")?;
+        }
+        if record.from <= Release::UNRECORDED {
+            warn(&format!("move no volume to another node while {} runs: it does not mark the old copy", record.from));
+        }
+        let _signals = ignore_signals()?;
+        // The earlier release may reject a flag that has been added since, and has no command to come back with.
+        let present = binary::stage(&record.executable, &record.executable)?;
+        if let Err(cause) = self.put_back(&record, launch.as_ref()).await {
+            let Some(launch) = launch.filter(|_| Lock::holder(data_dir).is_none()) else {
+                return Err(cause);
+            };
+            binary::install(present, &record.executable)?;
+            self.restart(&launch, false).await.with_context(|| format!("neither release starts ({cause:#})"))?;
+            return Err(cause.context(format!("release {} does not start, so {} runs again", record.from, record.to)));
+        }
+        record.delete_binary();
+        Record::remove(data_dir)?;
+        writeln!(out, "rolled this machine back from {} to {}", record.to, record.from)?;
+        if launch.is_none() {
+            writeln!(out, "It was not running: start it.")?;
+        }
+        Ok(())
+    }
+
+    async fn finish(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        if data_dir::is_server(data_dir) {
+            let release = checks::common_release(&self.admin).await?;
+            let raise = |record: &mut ClusterRecord| record.finalized = record.finalized.max(Some(release));
+            cluster_record::update(self.admin.store()?, raise).await?;
+            writeln!(out, "The cluster's servers stay at {release} or later.")?;
+        }
+        if let Some(record) = Record::read(data_dir)? {
+            Record::remove(data_dir)?;
+            record.delete_binary();
+            writeln!(out, "Deleted this machine's binary of {}.", record.from)?;
+        }
+        Ok(())
+    }
+
+    async fn put_back(&self, record: &Record, launch: Option<&Launch>) -> anyhow::Result<()> {
+        binary::install(binary::stage(&record.previous, &record.executable)?, &record.executable)?;
+        let Some(launch) = launch else {
+            return Ok(());
+        };
+        self.restart(launch, false).await?;
+        self.withdraw_entry(record.from).await
+    }
+
+    /// A release that does not know the cluster's record cannot correct this server's entry.
+    async fn withdraw_entry(&self, running: Release) -> anyhow::Result<()> {
+        let copy = LocalCopy::of_present_cluster(&self.admin.data_dir);
+        if copy.is_some() && running <= Release::UNRECORDED {
+            let store = self.admin.store()?;
+            let member = member_key(cluster_record::read(store.clone()).await?.member);
+            cluster_record::update(store, |it| drop(it.servers.remove(&member))).await?;
+        }
+        Ok(())
+    }
+
+    /// A process that `is_trial` is ended if it does not become ready. Any other may still get there.
+    async fn restart(&self, launch: &Launch, is_trial: bool) -> anyhow::Result<()> {
+        let progress = Progress::shown();
+        progress.step("restarting");
+        let mut started = launch.restart()?;
+        progress.step("waiting until the machine is ready");
+        let waited = ready::wait(&self.admin, &mut started, launch.has_node, self.timeout).await;
+        waited.and_then(|()| launch.check_running()).inspect_err(|_| {
+            if is_trial {
+                started.abandon();
+            }
+        })
+    }
+
+    async fn take_snapshot(&self) -> anyhow::Result<PathBuf> {
+        let data_dir = &self.admin.data_dir;
+        let target = Target::recorded(data_dir)?;
+        let destination = Destination::Directory(target.dir(data_dir));
+        let saved = save::save(data_dir, self.admin.store()?, Kind::Manual, destination, target.recipients, &Progress::shown()).await?;
+        Ok(saved.path)
+    }
+
+    async fn say_what_is_next(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let data_dir = &self.admin.data_dir;
+        if let Some(next) = Report::collect(&self.admin).await.ok().and_then(|it| it.next_upgrade) {
+            writeln!(out, "Upgrade {next} next.")?;
+        }
+        let [rollback, finalize] = ["upgrade --rollback", "upgrade --finalize"].map(|it| data_dir::command(it, data_dir));
+        Ok(writeln!(out, "{rollback} undoes this, until you run {finalize}.")?)
+    }
+}
+
+/// From here on the command has to finish, also if its terminal goes away.
+fn ignore_signals() -> std::io::Result<Vec<tokio::signal::unix::Signal>> {
+    [SignalKind::hangup(), SignalKind::interrupt(), SignalKind::terminate()].into_iter().map(signal).collect()
+}

@@ -1,0 +1,50 @@
+//! Backups of local volumes and imported images, as restic repositories beside a server's snapshots.
+//!
+//! ```text
+//! server                                               node
+//!   save, restore ── order, through the API server ──▶ agent: pauses pods, runs restic
+//!   storage ◀── rest: only the order's repositories ◀── restic's requests, on the same connection
+//! ```
+//!
+//! Each volume has a repository of its own, and so have the images of each node. A node never gets the bucket's
+//! credentials, reaches only the repositories of its order, and can delete nothing.
+
+pub(crate) mod catalog;
+pub(crate) mod order;
+pub(crate) mod policy;
+mod rest;
+pub(crate) mod restore;
+pub(crate) mod save;
+pub(crate) mod schedule;
+mod session;
+mod storage;
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use kube::Client;
+use reconcile::election::Election;
+use tokio_util::sync::CancellationToken;
+
+/// The annotation of a PV with the time at which its last backup began.
+pub(crate) const LAST_BACKUP: &str = "pintle.io/last-backup";
+const VOLUMES: &str = "/api/v1/persistentvolumes";
+const NODES: &str = "/api/v1/nodes";
+/// For one request to the API server.
+const API_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Runs `work` once no other server or command works on the backups. They may share the repositories.
+pub(crate) async fn exclusively<T>(api: &Client, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let identity = format!("{}_{:08x}", crate::host::machine::host_name(), rand::random::<u32>());
+    let election = Election::new("kube-system", "pintle-volume-backup", &identity);
+    let mut result = None;
+    let lead = |_| async { result = Some(work.await) };
+    election.run(api, &CancellationToken::new(), lead).await;
+    result.context("the API server was unreachable for too long")?
+}
+
+/// Whether a Node, given as JSON, is ready.
+fn is_ready(node: &serde_json::Value) -> bool {
+    let mut conditions = reconcile::call::array(node, "/status/conditions").iter();
+    conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+}

@@ -1,0 +1,129 @@
+//! Whether a server backs volumes up, and with which password. The setting lasts from one start to the next.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use anyhow::{Context as _, ensure};
+use serde::{Deserialize, Serialize};
+
+use crate::clients::restic;
+use crate::state::data_dir::VOLUME_BACKUPS;
+
+/// The flags of a server that change the setting.
+#[derive(clap::Args, Clone)]
+#[group(id = "volume_backups")]
+pub(crate) struct PolicyFlags {
+    /// Back up the local volumes and imported images of all nodes with each scheduled snapshot, encrypted with the
+    /// password in this file; needs restic, and later starts remember it
+    #[arg(long, value_name = "FILE")]
+    volume_backup_password_file: Option<PathBuf>,
+    /// Forget the --volume-backup-password-file of earlier starts
+    #[arg(long, conflicts_with = "volume_backup_password_file")]
+    no_volume_backup: bool,
+}
+
+/// The flag of a command that reads or writes backups of volumes.
+#[derive(clap::Args, Clone)]
+pub(crate) struct PasswordFlag {
+    /// File with the password of the volumes' backups [default: the server's]
+    #[arg(long, value_name = "FILE")]
+    volume_backup_password_file: Option<PathBuf>,
+}
+
+/// The content of the record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Policy {
+    password_file: PathBuf,
+}
+
+impl PolicyFlags {
+    /// Checks a setting that is new. With the recorded one a server starts anyway, and reports failing backups.
+    pub(crate) fn check(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let Some(given) = Policy::of(self.volume_backup_password_file.as_deref())? else {
+            return Ok(());
+        };
+        if Policy::recorded(data_dir).ok().flatten().as_ref() != Some(&given) {
+            given.password()?;
+            restic::version()?;
+        }
+        Ok(())
+    }
+
+    /// Applies the flags to the data directory's record.
+    pub(crate) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let path = data_dir.join(VOLUME_BACKUPS);
+        if self.no_volume_backup && path.exists() {
+            fs::remove_file(&path).with_context(|| format!("failed to remove {}", path.display()))?;
+        }
+        let given = Policy::of(self.volume_backup_password_file.as_deref())?;
+        given.map_or(Ok(()), |it| it.record(data_dir))
+    }
+}
+
+impl PasswordFlag {
+    pub(crate) fn is_given(&self) -> bool {
+        self.volume_backup_password_file.is_some()
+    }
+
+    /// The given setting, or else the server's.
+    pub(crate) fn or_recorded(&self, data_dir: &Path) -> anyhow::Result<Option<Policy>> {
+        match Policy::of(self.volume_backup_password_file.as_deref())? {
+            None => Policy::recorded(data_dir),
+            given => Ok(given),
+        }
+    }
+
+    /// As [`PasswordFlag::or_recorded`], for a command that cannot do without.
+    pub(crate) fn required(&self, data_dir: &Path) -> anyhow::Result<Policy> {
+        self.or_recorded(data_dir)?.context("this server does not back volumes up: pass --volume-backup-password-file")
+    }
+}
+
+impl Policy {
+    /// The setting of a server, if it backs volumes up.
+    pub(crate) fn recorded(data_dir: &Path) -> anyhow::Result<Option<Self>> {
+        let path = data_dir.join(VOLUME_BACKUPS);
+        let failed = || format!("failed to read {}", path.display());
+        match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            bytes => serde_json::from_slice(&bytes.with_context(failed)?).with_context(failed),
+        }
+    }
+
+    pub(crate) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
+        if Self::recorded(data_dir).is_ok_and(|it| it.as_ref() == Some(self)) {
+            return Ok(());
+        }
+        let path = data_dir.join(VOLUME_BACKUPS);
+        osutil::fs::write_private(&path, &serde_json::to_vec(self)?)
+            .with_context(|| format!("failed to write {}", path.display()))
+    }
+
+    /// Reads the password as `restic --password-file` does.
+    pub(super) fn password(&self) -> anyhow::Result<String> {
+        let shown = self.password_file.display();
+        let text = fs::read_to_string(&self.password_file).with_context(|| format!("failed to read {shown}"))?;
+        let password = text.trim_start_matches('\u{feff}').trim();
+        ensure!(!password.is_empty() && !password.contains('\0'), "{shown} holds no password");
+        Ok(password.to_owned())
+    }
+
+    fn of(file: Option<&Path>) -> io::Result<Option<Self>> {
+        let file = file.map(std::path::absolute).transpose()?;
+        Ok(file.map(|password_file| Self { password_file }))
+    }
+}
+
+#[test]
+fn the_setting_lasts_until_it_is_turned_off() {
+    let directory = tempfile::tempdir().unwrap();
+    let data_dir = directory.path();
+    fs::write(data_dir.join(VOLUME_BACKUPS), r#"{"passwordFile":"/etc/key"}"#).unwrap();
+    let start = |no_volume_backup| {
+        PolicyFlags { volume_backup_password_file: None, no_volume_backup }.record(data_dir).unwrap();
+        Policy::recorded(data_dir).unwrap().map(|it| it.password_file)
+    };
+    assert_eq!(start(false), Some("/etc/key".into()));
+    assert_eq!(start(true), None);
+}

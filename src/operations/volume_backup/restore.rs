@@ -1,0 +1,285 @@
+//! Restores volumes and images from their backups: one claim on request, or all after a restore of the cluster.
+//!
+//! The nodes of a restored cluster join one by one, so that restore leaves a list of jobs in the new store's
+//! directory, and its server does each job when the node is ready. A job never replaces data that a node has.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, io};
+
+use addons::local_volume::{Record, Volumes};
+use anyhow::Context as _;
+use jiff::Timestamp;
+use reconcile::call;
+use serde::{Deserialize, Serialize};
+
+use super::catalog::{self, Backup, Catalog, IMAGES};
+use super::order::{Content, Existing, Order, RestoreTask, Restored};
+use super::rest::Access;
+use super::save::counting;
+use super::session::Nodes;
+use super::{API_TIMEOUT, NODES, exclusively, is_ready};
+use crate::host::progress::Progress;
+use crate::operations::admin::Admin;
+use crate::operations::backup::succession::Contents;
+use crate::operations::volumes::Cluster;
+use crate::state::data_dir::MEMBER;
+
+/// The list's name in the member's directory.
+const JOBS: &str = "pintle.restores";
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+const MAX_BACKOFF: Duration = Duration::from_secs(5 * 60);
+
+/// One backup that has yet to be restored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Job {
+    pub(crate) repository: String,
+    id: String,
+    /// Its claim, or the name of its repository.
+    pub(crate) label: String,
+    pub(crate) node: String,
+    /// What it does or waits for.
+    pub(crate) state: String,
+}
+
+/// The backups that belong to a snapshot.
+pub(crate) struct Selection {
+    pub(crate) jobs: Vec<Job>,
+    /// The backups of the jobs.
+    pub(crate) backups: Vec<Backup>,
+    /// The claims that have none.
+    pub(crate) missing: Vec<String>,
+    /// Why some repositories cannot be read.
+    pub(crate) unreadable: Vec<String>,
+}
+
+/// The restore of one volume.
+pub(crate) struct Request<'a> {
+    pub(crate) repository: &'a str,
+    pub(crate) id: &'a str,
+    /// The name of the volume's directory, and the settings of its PV.
+    pub(crate) directory: &'a str,
+    pub(crate) record: &'a Record,
+    pub(crate) existing: Existing,
+}
+
+/// Chooses the backups for a snapshot of `time`. This opens each repository, so a wrong password shows here.
+pub(crate) async fn select(
+    catalog: &Catalog,
+    contents: &Contents,
+    time: Timestamp,
+    renamed: &BTreeMap<String, String>,
+) -> anyhow::Result<Selection> {
+    anyhow::ensure!(
+        !contents.has_encrypted_volumes,
+        "the snapshot's PVs are encrypted: restore it alone, and then each claim with `pintle snapshot restore-volume`"
+    );
+    let known = catalog.repositories().await?;
+    let volumes = contents.volumes.iter().filter(|it| !it.1.is_pending && !it.1.is_deletable);
+    let volumes = volumes.map(|(name, it)| (format!("{}{name}", catalog::VOLUMES), &it.node, Some(&it.record.claim)));
+    // Images come first: a pod that waits for its volume needs them too.
+    let images = contents.nodes.iter().map(|node| (format!("{IMAGES}{node}"), node, None));
+    let mut selection = Selection { jobs: Vec::new(), backups: Vec::new(), missing: Vec::new(), unreadable: Vec::new() };
+    for (repository, node, claim) in Vec::from_iter(images.chain(volumes)) {
+        let listed = if known.contains(&repository) { catalog.backups(&repository).await } else { Ok(Vec::new()) };
+        let backups = match listed {
+            Ok(backups) => catalog::up_to(backups, contents.record.epoch),
+            Err(error) => {
+                selection.unreadable.push(format!("{error:#}"));
+                continue;
+            }
+        };
+        let Some(backup) = catalog::for_time(&backups, time) else {
+            selection.missing.extend(claim.filter(|it| !contents.excluded.contains(it)).cloned());
+            continue;
+        };
+        selection.jobs.push(Job {
+            repository,
+            id: backup.id.clone(),
+            label: backup.label().to_owned(),
+            node: renamed.get(node).unwrap_or(node).clone(),
+            state: "waiting for the server".to_owned(),
+        });
+        selection.backups.push(backup.clone());
+    }
+    Ok(selection)
+}
+
+/// The jobs of a server.
+pub(crate) fn pending(data_dir: &Path) -> anyhow::Result<Vec<Job>> {
+    let path = path(data_dir);
+    let failed = || format!("failed to read {}", path.display());
+    match fs::read(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        bytes => serde_json::from_slice(&bytes.with_context(failed)?).with_context(failed),
+    }
+}
+
+impl Job {
+    /// Whether a pod may be waiting for it. Nothing waits for the images of a node that never returns.
+    pub(crate) fn is_awaited(&self, nodes: &[&str]) -> bool {
+        !self.repository.starts_with(IMAGES) || nodes.contains(&self.node.as_str())
+    }
+}
+
+/// Writes the list into a member's directory.
+pub(crate) fn record(member: &Path, jobs: &[Job]) -> anyhow::Result<()> {
+    let path = member.join(JOBS);
+    let written = match jobs {
+        [] if path.exists() => fs::remove_file(&path),
+        [] => Ok(()),
+        jobs => osutil::fs::write_private(&path, &serde_json::to_vec(jobs)?),
+    };
+    written.with_context(|| format!("failed to write {}", path.display()))
+}
+
+/// Restores a volume on the node of `cluster`, and makes its PV lead there. Returns what the user has to know.
+pub(crate) async fn volume(
+    admin: &Admin,
+    catalog: &Catalog,
+    cluster: &Cluster,
+    request: &Request<'_>,
+    progress: &Progress,
+) -> anyhow::Result<Vec<String>> {
+    let Request { directory, record, .. } = *request;
+    let is_in_place = cluster.own(directory).is_some_and(|it| !it.is_released || request.existing == Existing::Keep);
+    let mut generation = cluster.generation(directory).max(cluster.reported_generation(directory).await?);
+    if !is_in_place {
+        // The copies on other nodes are outdated from now on.
+        generation += 1;
+    }
+    let task = RestoreTask {
+        content: Content::Volume { directory: directory.to_owned(), record: record.clone(), generation },
+        id: request.id.to_owned(),
+        existing: request.existing,
+    };
+    let restored = order(admin, catalog, cluster.node(), request.repository, task, progress).await?;
+    let mut notes = Vec::from_iter(restored.trashed.map(|name| format!("The previous files are in the trash as {name}.")));
+    if !is_in_place {
+        let disk = Volumes::new(restored.volumes).disk(directory);
+        notes.push(cluster.place(&disk, record, restored.generation, || Ok(())).await?);
+    }
+    Ok(notes)
+}
+
+/// Does the jobs of a server, for as long as it is polled.
+pub(super) async fn finish_pending(admin: &Admin) -> Infallible {
+    let mut backoff = POLL_INTERVAL;
+    loop {
+        match attempt_all(admin).await {
+            Ok(Progressed::Finished) => return std::future::pending().await,
+            Ok(Progressed::Waiting) => backoff = POLL_INTERVAL,
+            Ok(Progressed::Failing) => backoff = MAX_BACKOFF.min(backoff * 2),
+            Err(error) => {
+                tracing::warn!(error = format!("{error:#}"), "failed to restore the volumes");
+                backoff = MAX_BACKOFF.min(backoff * 2);
+            }
+        }
+        tokio::time::sleep(backoff).await;
+    }
+}
+
+enum Progressed {
+    Finished,
+    /// For nodes.
+    Waiting,
+    Failing,
+}
+
+async fn attempt_all(admin: &Admin) -> anyhow::Result<Progressed> {
+    let mut jobs = pending(&admin.data_dir)?;
+    if jobs.is_empty() {
+        return Ok(Progressed::Finished);
+    }
+    let api = admin.api().await?;
+    let nodes = call::within(API_TIMEOUT, call::list(&api, NODES)).await?;
+    let mut progressed = Progressed::Waiting;
+    for job in jobs.clone() {
+        // `None` removes the job.
+        let mut set_state = |state: Option<String>| {
+            let before = jobs.clone();
+            jobs.retain_mut(|it| it.repository != job.repository || state.clone().map(|state| it.state = state).is_some());
+            if jobs == before { Ok(()) } else { record(&admin.data_dir.join(MEMBER), &jobs) }
+        };
+        if is_obsolete(&api, &job).await? {
+            set_state(None)?;
+            continue;
+        }
+        if !nodes.iter().any(|it| it["metadata"]["name"] == job.node && is_ready(it)) {
+            set_state(Some(format!("waiting for node {}", job.node)))?;
+            continue;
+        }
+        set_state(Some(format!("being restored on node {}", job.node)))?;
+        match attempt(admin, &api, &job).await {
+            Ok(()) => {
+                tracing::info!(of = job.label, node = job.node, "finished a restore from a backup");
+                set_state(None)?;
+            }
+            Err(error) => {
+                let error = format!("{error:#}");
+                tracing::warn!(of = job.label, error, "failed to restore a backup");
+                set_state(Some(error))?;
+                progressed = Progressed::Failing;
+            }
+        }
+    }
+    Ok(progressed)
+}
+
+/// Whether a job's PV is gone, or the operator has put it on another node.
+async fn is_obsolete(api: &kube::Client, job: &Job) -> anyhow::Result<bool> {
+    let Some(name) = job.repository.strip_prefix(catalog::VOLUMES) else {
+        return Ok(false);
+    };
+    match Cluster::of(api.clone(), &job.node).await?.find(name) {
+        Some(volume) if volume.node == job.node => Ok(false),
+        Some(volume) => Ok(call::find(api, NODES, &volume.node).await?.is_some()),
+        None => Ok(true),
+    }
+}
+
+async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result<()> {
+    let catalog = super::schedule::catalog(&admin.data_dir)?;
+    let hidden = Progress::hidden();
+    let Some(name) = job.repository.strip_prefix(catalog::VOLUMES) else {
+        let task = RestoreTask { content: Content::Images, id: job.id.clone(), existing: Existing::Keep };
+        return order(admin, &catalog, &job.node, &job.repository, task, &hidden).await.map(drop);
+    };
+    let cluster = Cluster::of(api.clone(), &job.node).await?;
+    let Some(present) = cluster.find(name) else {
+        return Ok(());
+    };
+    let request = Request {
+        repository: &job.repository,
+        id: &job.id,
+        directory: &present.directory,
+        record: &present.record,
+        existing: Existing::Keep,
+    };
+    volume(admin, &catalog, &cluster, &request, &hidden).await.map(drop)
+}
+
+async fn order(
+    admin: &Admin,
+    catalog: &Catalog,
+    node: &str,
+    repository: &str,
+    task: RestoreTask,
+    progress: &Progress,
+) -> anyhow::Result<Restored> {
+    let nodes = Nodes::new(admin.config().await?)?;
+    let served = vec![catalog.serve(repository, Access::Read)];
+    let order = Order::Restore { password: catalog.password.clone(), task: Box::new(task) };
+    progress.step("waiting for a backup of the volumes");
+    exclusively(&admin.api().await?, async {
+        progress.counter("restoring");
+        counting(progress, &served, nodes.order(node, &order, served.clone())).await
+    })
+    .await
+}
+
+fn path(data_dir: &Path) -> PathBuf {
+    data_dir.join(MEMBER).join(JOBS)
+}

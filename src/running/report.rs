@@ -1,0 +1,213 @@
+//! The state of a cluster as one of its machines sees it, with its problems. It has what it can get when parts are down.
+
+mod nodes;
+mod releases;
+mod servers;
+mod volumes;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use kube::Client;
+use reconcile::call::{self, text};
+use serde::Serialize;
+
+use super::control_plane::{CONTROLLER_MANAGER, SCHEDULER};
+use super::node_bootstrap::own_node::{self, OwnNode};
+use crate::clients::store::READ_TIMEOUT;
+use crate::operations::admin::Admin;
+use crate::operations::health::disk;
+use crate::operations::members::{self, ServerState};
+use crate::operations::volume_backup::restore;
+use crate::operations::{backup, cluster_record};
+use crate::state::certificates::{self, Expiry};
+use crate::state::cluster_record::ClusterRecord;
+use crate::state::data_dir;
+use crate::state::data_dir::lifecycle::{Lifecycle, State};
+use crate::state::data_dir::lock::Lock;
+use crate::state::data_dir::rotation::Rotation;
+use nodes::NodeState;
+use releases::MachineRelease;
+use servers::Findings;
+use volumes::VolumeState;
+
+const API_TIMEOUT: Duration = Duration::from_secs(10);
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+
+/// What `pintle status` prints. On a worker node only the process, the disks, the certificates and its Node are known.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Report {
+    pub(crate) is_server: bool,
+    pub(crate) pid: Option<u32>,
+    pub(crate) servers: Vec<ServerState>,
+    /// The holders of the Leases; none with a single server.
+    pub(crate) controller_manager: Option<String>,
+    pub(crate) scheduler: Option<String>,
+    pub(crate) nodes: Vec<NodeState>,
+    pub(crate) certificates: Vec<Expiry>,
+    pub(crate) last_backup: Option<Backup>,
+    pub(crate) epoch: Option<u64>,
+    pub(crate) releases: Vec<MachineRelease>,
+    /// The machine that is to be upgraded next, while their releases differ.
+    pub(crate) next_upgrade: Option<String>,
+    /// The local volumes, if the cluster backs them up.
+    pub(crate) volumes: Vec<VolumeState>,
+    pub(crate) problems: Vec<String>,
+    #[serde(skip)]
+    recorded: ClusterRecord,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Backup {
+    pub(crate) time: String,
+    pub(crate) path: PathBuf,
+}
+
+impl Report {
+    pub(crate) async fn collect(admin: &Admin) -> anyhow::Result<Report> {
+        let data_dir = &admin.data_dir;
+        let mut report = Report {
+            is_server: data_dir::is_server(data_dir),
+            pid: Lock::holder(data_dir),
+            certificates: certificates::list(data_dir)?,
+            ..Report::default()
+        };
+        let clock = crate::host::clock::check().err();
+        report.problems.extend(clock.map(|it| it.to_string()));
+        let lifecycle = Lifecycle::read(data_dir);
+        let state = lifecycle.as_ref().map(Lifecycle::state).ok();
+        if report.pid.is_some() && state == Some(State::JoiningServer) {
+            // All else would fail, with advice that is meant for an interrupted join.
+            let joining =
+                "this server is still joining its cluster: its log says what it waits for";
+            report.problems.push(joining.to_owned());
+            report.problems.extend(disk::problems(data_dir));
+            return Ok(report);
+        }
+        let mut findings = Findings::default();
+        if report.is_server {
+            let latest = backup::latest(data_dir).unwrap_or_else(|error| {
+                report.problems.push(format!("{error:#}"));
+                None
+            });
+            report.last_backup = latest.map(|latest| Backup {
+                time: format!("{:.0}", latest.time),
+                path: latest.path,
+            });
+            let (servers, api, found) = tokio::join!(
+                members::list(admin),
+                Self::read_api(admin, &mut report),
+                Findings::read(admin)
+            );
+            findings = found;
+            let errors = [servers.map(|servers| report.servers = servers), api];
+            // A stopped server explains both.
+            if report.pid.is_some() {
+                let errors = errors.into_iter().filter_map(Result::err);
+                report
+                    .problems
+                    .extend(errors.map(|error| format!("{error:#}")));
+            }
+        } else if report.pid.is_some() {
+            match own_node::read(data_dir, API_TIMEOUT).await {
+                Ok((_, OwnNode::Registered(node))) => report.nodes.push(NodeState::of(&node)),
+                Ok((name, OwnNode::Missing)) => report.problems.push(nodes::unregistered(&name)),
+                Ok((name, OwnNode::Rejected)) => report.problems.push(nodes::rejected(&name)),
+                Err(error) => report.problems.push(format!("{error:#}")),
+            }
+        }
+        if report.is_server {
+            report.add_record(admin).await;
+            report.add_restores(data_dir);
+        }
+        if report.pid.is_some_and(|pid| data_dir::is_in_safe_mode(data_dir, pid)) {
+            report.problems.push("this server is in safe mode, and runs no controller: start it without --safe-mode".to_owned());
+        }
+        report.releases = releases::of(&report.servers, &report.nodes, &report.recorded);
+        report.next_upgrade = releases::next(&report.releases);
+        report.find_problems(&findings, disk::problems(data_dir));
+        match Rotation::is_unfinished(data_dir) {
+            Ok(false) => {}
+            Ok(true) => report
+                .problems
+                .push("the old keys are still trusted: finish `pintle keys rotate`".to_owned()),
+            Err(error) => report.problems.push(format!("{error:#}")),
+        }
+        if let Err(error) = lifecycle.and_then(|it| it.check_intact()) {
+            report.problems.push(format!("{error:#}"));
+        }
+        Ok(report)
+    }
+
+    async fn read_api(admin: &Admin, report: &mut Report) -> anyhow::Result<()> {
+        let client = admin.api().await?;
+        let read = async {
+            let volumes = call::list(&client, "/api/v1/persistentvolumes").await?;
+            let nodes = call::list(&client, "/api/v1/nodes").await?;
+            report.nodes = nodes.iter().map(NodeState::of).collect();
+            let missing = nodes::missing(&report.nodes, volumes);
+            report.problems.extend(missing);
+            let too_old = crate::running::rbac::old_nodes::problems(&client, &nodes).await?;
+            report.problems.extend(too_old);
+            report.volumes = volumes::read(&client).await?;
+            report.controller_manager = holder(&client, CONTROLLER_MANAGER).await?;
+            report.scheduler = holder(&client, SCHEDULER).await?;
+            Ok::<(), reconcile::Error>(())
+        };
+        let read = call::within(API_TIMEOUT, read).await;
+        read.map_err(|error| {
+            anyhow::anyhow!("failed to read from this server's API server: {error}")
+        })
+    }
+
+    /// If the store does not respond, the list of servers says so.
+    async fn add_record(&mut self, admin: &Admin) {
+        let Ok(store) = admin.store() else { return };
+        let Ok(Ok(stored)) = tokio::time::timeout(READ_TIMEOUT, cluster_record::read(store)).await else {
+            return;
+        };
+        self.recorded = stored.record;
+        self.epoch = Some(self.recorded.epoch);
+        let is_member = |id: &str| self.servers.iter().any(|it| format!("{:0>16}", it.id) == id);
+        self.recorded.servers.retain(|id, _| is_member(id));
+        let is_rotating = Rotation::is_unfinished(&admin.data_dir).unwrap_or(true);
+        self.problems.extend(self.recorded.key_problems(is_rotating));
+        if !self.recorded.servers.values().any(|it| it.backs_up_volumes) {
+            self.volumes.retain(|it| it.last_backup.is_some());
+        }
+    }
+
+    fn add_restores(&mut self, data_dir: &Path) {
+        let nodes = Vec::from_iter(self.nodes.iter().map(|it| it.name.as_str()));
+        match restore::pending(data_dir) {
+            Ok(jobs) => {
+                let awaited = jobs.iter().filter(|it| it.is_awaited(&nodes));
+                self.problems.extend(awaited.map(|it| format!("the restore of {} is not finished: {}", it.label, it.state)));
+            }
+            Err(error) => self.problems.push(format!("{error:#}")),
+        }
+    }
+
+    fn find_problems(&mut self, findings: &Findings, disks: Vec<String>) {
+        let problems = &mut self.problems;
+        if self.pid.is_none() {
+            problems.push("pintle is not running on this machine".to_owned());
+        }
+        problems.extend(findings.problems(&self.servers, !disks.is_empty()));
+        problems.extend(disks);
+        problems.extend(self.nodes.iter().flat_map(NodeState::problems));
+        let expired = self
+            .certificates
+            .iter()
+            .filter(|it| it.expires < Timestamp::now());
+        problems.extend(expired.map(|it| format!("certificate {} has expired", it.name)));
+    }
+}
+
+async fn holder(client: &Client, lease: &str) -> Result<Option<String>, reconcile::Error> {
+    let lease = call::find(client, LEASES, lease).await?;
+    let holder = lease.map(|lease| text(&lease, "/spec/holderIdentity").to_owned());
+    Ok(holder.filter(|holder| !holder.is_empty()))
+}

@@ -1,0 +1,146 @@
+//! A running server's part in [the cluster's record](crate::state::cluster_record): it enters itself and the moved
+//! volumes, drops former servers, keeps its own copy, and tells the nodes the epoch.
+
+use std::convert::Infallible;
+use std::path::Path;
+use std::time::Duration;
+
+use addons::informer::{Changes, Informer, in_process};
+use addons::local_volume::{GENERATION, NEWEST_COPY, Volume};
+use anyhow::Context as _;
+use apiserver::storage::Route;
+use k8s_openapi::api::core::v1::PersistentVolume;
+use kube::{Api, Client, ResourceExt as _};
+use reconcile::FailureLog;
+
+use crate::operations::backup::name::cluster_of;
+use crate::operations::backup::target::Target;
+use crate::operations::cluster_record::{self, member_key};
+use crate::operations::key_rotation::objects;
+use crate::operations::members;
+use crate::operations::volume_backup::policy::Policy;
+use crate::running::node_bootstrap::epoch;
+use crate::running::up_flags::UpFlags;
+use crate::running::up_flags::arguments;
+use crate::running::up_flags::shared_flags::SharedFlags;
+use crate::state::cluster_record::{ClusterRecord, LocalCopy, ServerRecord, VolumeRecord};
+use crate::state::data_dir::cluster_files::ClusterFiles;
+use crate::state::key_digests::KeyDigests;
+use crate::state::release::Release;
+
+const RESYNC_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+struct Keeper<'a> {
+    up: &'a UpFlags,
+    store: Route,
+    admin: Client,
+    volumes: Informer<Option<VolumeRecord>>,
+    /// This server's entry, as of its start.
+    own: Option<ServerRecord>,
+    /// The epoch that the nodes have been told.
+    published: Option<u64>,
+}
+
+impl UpFlags {
+    /// Keeps the record for as long as it is polled.
+    pub(super) async fn keep_record(&self, store: Route, admin: Client) -> Infallible {
+        let changes = Changes::default();
+        let local = in_process().labels("pintle.io/local-volume");
+        let volumes = changes.watch(Api::all(admin.clone()), local, newest_copy);
+        let mut keeper = Keeper { up: self, store, admin, volumes, own: None, published: None };
+        let failures = FailureLog::default();
+        loop {
+            let synced = keeper.sync().await.map_err(|error| format!("{error:#}"));
+            failures.track("update", "the cluster's record", &synced);
+            let interval = if synced.is_ok() { RESYNC_INTERVAL } else { RETRY_INTERVAL };
+            changes.wait(Some(interval)).await;
+        }
+    }
+
+    fn own_record(&self) -> anyhow::Result<ServerRecord> {
+        let data_dir = &self.data_dir;
+        let shared = SharedFlags::of(&self.server, data_dir);
+        Ok(ServerRecord {
+            name: self.node.name(data_dir)?,
+            release: Release::own(),
+            keys: KeyDigests::of(&ClusterFiles::read(data_dir)?),
+            arguments: arguments::of_up(std::env::args_os().skip(1)),
+            portable_arguments: [shared.arguments(data_dir), self.server.snapshots.arguments()].concat(),
+            shared_flags: shared.into_values(),
+            snapshots: serde_json::to_value(Target::recorded(data_dir)?)?,
+            backs_up_volumes: Policy::recorded(data_dir)?.is_some(),
+            later: Default::default(),
+        })
+    }
+}
+
+impl Keeper<'_> {
+    async fn sync(&mut self) -> anyhow::Result<()> {
+        let data_dir = &self.up.data_dir;
+        let own = match &self.own {
+            Some(own) => own.clone(),
+            None => self.own.insert(self.up.own_record()?).clone(),
+        };
+        let list = members::read(self.store.clone()).await?;
+        let member = member_key(members::register::responder(&list)?);
+        let volumes = self.volumes.all();
+        // The store may have come back from before a move, with `snapshot restore --undo`.
+        let remembered = LocalCopy::of_present_cluster(data_dir).map(|it| it.record.volumes).unwrap_or_default();
+        let edit = |record: &mut ClusterRecord| {
+            // A server that this list lacks by mistake enters itself again.
+            record.servers.retain(|id, _| list.members.iter().any(|it| member_key(it.id) == *id));
+            record.servers.insert(member.clone(), own.clone());
+            for (name, volume) in &remembered {
+                record.note_volume(name, volume);
+            }
+            for (key, volume) in &volumes {
+                if let Some(volume) = &**volume {
+                    record.note_volume(&key.name, volume);
+                }
+            }
+        };
+        let record = cluster_record::update(self.store.clone(), edit).await?;
+        let cluster = cluster_of(data_dir)?.unwrap_or_default();
+        let copy = LocalCopy { cluster, member, record };
+        let copied = copy.write(data_dir).context("failed to write this server's copy");
+        if self.published != Some(copy.record.epoch) {
+            epoch::publish(&self.admin, copy.record.epoch).await?;
+            self.published = Some(copy.record.epoch);
+            warn_of_differences(&own, &copy.record);
+        }
+        if copy.record.has_older_objects {
+            self.fit_objects(data_dir).await?;
+        }
+        copied
+    }
+
+    async fn fit_objects(&self, data_dir: &Path) -> anyhow::Result<()> {
+        objects::fit_to_keys(&self.admin, data_dir).await?;
+        cluster_record::update(self.store.clone(), |record| record.has_older_objects = false).await?;
+        Ok(())
+    }
+}
+
+fn newest_copy(volume: PersistentVolume) -> Option<VolumeRecord> {
+    let generation = volume.annotations().get(GENERATION)?.parse().ok()?;
+    let elsewhere = volume.annotations().get(NEWEST_COPY).cloned();
+    let node = elsewhere.or_else(|| Some(Volume::of(volume)?.node))?;
+    Some(VolumeRecord { generation, node })
+}
+
+fn warn_of_differences(own: &ServerRecord, record: &ClusterRecord) {
+    let encrypts = |it: &ServerRecord| it.snapshots.get("recipients").is_some();
+    for other in record.servers.values() {
+        let flags = SharedFlags::from(own.shared_flags.clone());
+        if let Err(error) = flags.check_ignoring_port(&other.shared_flags.clone().into()) {
+            tracing::warn!(server = other.name, "{error}");
+        }
+        if encrypts(other) && !encrypts(own) {
+            tracing::warn!(
+                server = other.name,
+                "another server encrypts its snapshots, and this one does not: pass --snapshot-recipient"
+            );
+        }
+    }
+}

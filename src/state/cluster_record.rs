@@ -1,0 +1,190 @@
+//! The cluster's record: what its servers have to know of each other, and what a restore must not forget.
+//!
+//! It is one JSON value in the store, and so in every snapshot. Each server keeps a copy in its data directory, which
+//! outlasts the store. Releases up to 0.1.2 ignore both. Fields of later releases are kept as they are.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::data_dir::CLUSTER_RECORD;
+use super::key_digests::KeyDigests;
+use super::release::Release;
+
+/// The record's key in the store.
+pub(crate) const KEY: &str = "/pintle/cluster/v1/record";
+
+/// The content of the record.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ClusterRecord {
+    /// Raised by every restore and recovery, each of which begins another history.
+    pub(crate) epoch: u64,
+    /// Whether the API objects have yet to be fitted to the keys that a restore has kept.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_older_objects: bool,
+    /// The release of the last finalized upgrade. No older one runs a server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) finalized: Option<Release>,
+    /// By member ID, in 16 hexadecimal digits.
+    pub(crate) servers: BTreeMap<String, ServerRecord>,
+    /// The local volumes that have been moved, by the names of their PVs.
+    pub(crate) volumes: BTreeMap<String, VolumeRecord>,
+    #[serde(flatten)]
+    later: Map<String, Value>,
+}
+
+/// What a server has said of itself at its last start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ServerRecord {
+    /// That of its Node.
+    pub(crate) name: String,
+    pub(crate) release: Release,
+    pub(crate) keys: KeyDigests,
+    /// The flags that all servers should agree on.
+    pub(crate) shared_flags: BTreeMap<String, String>,
+    /// Its flags of `pintle up`, apart from the data directory.
+    pub(crate) arguments: Vec<String>,
+    /// The flags that a replacement on another machine needs.
+    pub(crate) portable_arguments: Vec<String>,
+    /// Where it keeps snapshots, how many, and for whom they are encrypted.
+    pub(crate) snapshots: Value,
+    /// Whether it backs volumes up.
+    pub(crate) backs_up_volumes: bool,
+    #[serde(flatten)]
+    pub(crate) later: Map<String, Value>,
+}
+
+/// The newest copy of a volume.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct VolumeRecord {
+    pub(crate) generation: u64,
+    pub(crate) node: String,
+}
+
+/// A server's copy of the record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LocalCopy {
+    /// The [ID of the cluster](super::certificates::cluster_id). A directory may have been reset and used for another.
+    pub(crate) cluster: String,
+    /// This server's key among the record's servers.
+    pub(crate) member: String,
+    pub(crate) record: ClusterRecord,
+}
+
+/// A server must not start, because a later release may have written formats that this one does not know.
+#[derive(Debug, thiserror::Error)]
+#[error("the cluster's upgrade to release {0} is finalized, and this is release {own}: install {0} or a later one", own = Release::own())]
+pub(crate) struct Finalized(Release);
+
+impl ClusterRecord {
+    /// The record of a store that replaces the one whose record was `present`.
+    pub(crate) fn succeeding(mut self, present: Option<&Self>) -> Self {
+        if let Some(present) = present {
+            self.epoch = self.epoch.max(present.epoch);
+            self.finalized = self.finalized.max(present.finalized);
+            for (name, volume) in &present.volumes {
+                self.note_volume(name, volume);
+            }
+        }
+        self.raise_epoch();
+        self
+    }
+
+    /// Begins another history. It follows the clock, so that two restores of one snapshot get different epochs.
+    pub(crate) fn raise_epoch(&mut self) {
+        let now = jiff::Timestamp::now().as_second().try_into().unwrap_or(0);
+        self.epoch = self.epoch.saturating_add(1).max(now);
+    }
+
+    /// Records a volume's copy unless a newer one is known.
+    pub(crate) fn note_volume(&mut self, name: &str, volume: &VolumeRecord) {
+        let known = self.volumes.get(name).map_or(0, |it| it.generation);
+        if volume.generation > known {
+            self.volumes.insert(name.to_owned(), volume.clone());
+        }
+    }
+
+    /// One message for each pair of servers whose keys keep them from working together. During a rotation their
+    /// signing keys may differ.
+    pub(crate) fn key_problems(&self, is_rotating: bool) -> Vec<String> {
+        let mut problems = Vec::new();
+        for (id, one) in &self.servers {
+            for (other_id, other) in &self.servers {
+                if !one.keys.reads(&other.keys) {
+                    problems.push(format!(
+                        "server {} cannot read the Secrets that server {} writes: give both the same \
+                         pki/encryption.yaml, with the keys of both, and restart them",
+                        one.name, other.name
+                    ));
+                }
+                let differing = one.keys.other_signing_keys(&other.keys);
+                if id < other_id && !is_rotating && !differing.is_empty() {
+                    problems.push(format!(
+                        "servers {} and {} have different keys ({}): remove the one with the older keys, and join it again",
+                        one.name, other.name, differing.join(", ")
+                    ));
+                }
+            }
+        }
+        problems
+    }
+}
+
+impl LocalCopy {
+    /// Reads the copy in a data directory, if it is one of this cluster's record. The store has the original, so a
+    /// damaged copy counts as none.
+    pub(crate) fn read(data_dir: &Path, cluster: &str) -> Option<Self> {
+        let bytes = fs::read(data_dir.join(CLUSTER_RECORD)).ok()?;
+        let copy: Self = serde_json::from_slice(&bytes).ok()?;
+        (copy.cluster == cluster).then_some(copy)
+    }
+
+    /// As [`LocalCopy::read`], for the cluster whose CA the directory has.
+    pub(crate) fn of_present_cluster(data_dir: &Path) -> Option<Self> {
+        let ca = fs::read_to_string(data_dir.join("pki/ca.crt")).ok()?;
+        Self::read(data_dir, &super::certificates::cluster_id(&ca)?)
+    }
+
+    /// Writes it unless it is unchanged.
+    pub(crate) fn write(&self, data_dir: &Path) -> io::Result<()> {
+        if Self::read(data_dir, &self.cluster).as_ref() == Some(self) {
+            return Ok(());
+        }
+        osutil::fs::write_private(&data_dir.join(CLUSTER_RECORD), &serde_json::to_vec(self)?)
+    }
+
+    /// This server's entry.
+    pub(crate) fn own(&self) -> Option<&ServerRecord> {
+        self.record.servers.get(&self.member)
+    }
+}
+
+/// Checks that this release may run the server in a data directory.
+pub(crate) fn check_release(data_dir: &Path) -> Result<(), Finalized> {
+    match LocalCopy::of_present_cluster(data_dir).and_then(|it| it.record.finalized) {
+        Some(finalized) if finalized > Release::own() => Err(Finalized(finalized)),
+        _ => Ok(()),
+    }
+}
+
+/// The `pintle up` command that starts the server in a data directory with the flags of its last start.
+pub(crate) fn start_command(data_dir: &Path) -> String {
+    let copy = LocalCopy::of_present_cluster(data_dir);
+    let own = copy.as_ref().and_then(LocalCopy::own);
+    up_command(own.map_or(&[], |it| &it.arguments), data_dir)
+}
+
+/// A `pintle up` command for a data directory, without backticks.
+pub(crate) fn up_command(arguments: &[String], data_dir: &Path) -> String {
+    let data_dir = ["--data-dir".to_owned(), data_dir.display().to_string()];
+    let words = data_dir.iter().chain(arguments).map(|it| super::data_dir::quoted(it));
+    format!("pintle up {}", Vec::from_iter(words).join(" "))
+}

@@ -1,0 +1,36 @@
+use super::*;
+
+const VERSION_1: &str = include_str!("record-1.json");
+
+fn record() -> ClusterRecord {
+    serde_json::from_str(VERSION_1).unwrap()
+}
+
+#[test]
+fn version_1_is_rewritten_with_the_fields_of_later_releases() {
+    assert_eq!(serde_json::json!(record()), serde_json::from_str::<Value>(VERSION_1).unwrap());
+}
+
+#[test]
+fn a_restored_record_has_a_new_epoch_and_the_newest_volumes() {
+    let mut present = record();
+    present.epoch = 1 << 40;
+    present.volumes.get_mut("pvc-a").unwrap().generation = 3;
+    let restored = record().succeeding(Some(&present));
+    assert_eq!((restored.epoch, restored.volumes["pvc-a"].generation), ((1 << 40) + 1, 3));
+    let restored = present.succeeding(Some(&record()));
+    assert_eq!((restored.epoch, restored.volumes["pvc-a"].generation), ((1 << 40) + 1, 3));
+}
+
+#[test]
+fn a_server_with_a_withdrawn_key_is_a_problem() {
+    let mut record = record();
+    assert_eq!(record.key_problems(false), [""; 0]);
+    let mut late = record.servers["8e9e05c52164694d"].clone();
+    late.name = "late".to_owned();
+    late.keys = serde_json::from_str(r#"{"encrypting": ["bb"], "decrypting": ["bb"]}"#).unwrap();
+    record.servers.insert("1".to_owned(), late);
+    let problems = record.key_problems(false);
+    assert_eq!(problems.len(), 1);
+    assert!(problems[0].starts_with("server late cannot read the Secrets that server one writes"));
+}

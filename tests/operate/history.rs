@@ -1,0 +1,115 @@
+//! The cluster's record: what joins, restores and recoveries learn from it, and that a minority never rules.
+
+use std::fs;
+
+use harness::machines::{Machine, Network, result};
+use harness::{DEADLINE, output, wait_until};
+use serde_json::Value;
+
+const FLAGS: [&str; 2] = ["--no-node", "--bind-address=0.0.0.0"];
+
+fn token(server: &Machine) -> String {
+    server.pintle(&["token", "create", "--role=server"]).trim().to_owned()
+}
+
+/// Both outputs of a command that succeeds.
+fn printed(machine: &Machine, arguments: &[&str]) -> String {
+    let done = output(machine.command(&machine.program).args(arguments), DEADLINE).unwrap();
+    String::from_utf8_lossy(&done.stderr).into_owned() + &result(done).unwrap()
+}
+
+fn snapshots(machine: &Machine) -> Vec<Value> {
+    let mut listing: Value = serde_json::from_str(&machine.pintle(&["snapshot", "list", "-o", "json"])).unwrap();
+    serde_json::from_value(listing["snapshots"].take()).unwrap()
+}
+
+/// Replaces the keys of the Secrets with the named ones.
+fn set_secret_keys(machine: &Machine, names: &[&str]) {
+    let key = |name: &&str| format!("{{name: {name}, secret: {name:A<43}=}}");
+    let keys = Vec::from_iter(names.iter().map(key)).join(", ");
+    let config = format!(
+        "{{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration,
+          resources: [{{resources: [secrets], providers: [{{secretbox: {{keys: [{keys}]}}}}, {{identity: {{}}}}]}}]}}"
+    );
+    fs::create_dir_all(machine.data_dir().join("pki")).unwrap();
+    fs::write(machine.data_dir().join("pki/encryption.yaml"), config).unwrap();
+}
+
+#[test]
+fn a_cut_off_server_neither_dates_stale_snapshots_nor_takes_over_when_recovered() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let [mut one, mut two, mut three] = ["one", "two", "three"].map(|it| network.machine(it, 0));
+    one.start(&[&["up"][..], &FLAGS].concat());
+    let join = ["join", "--token", &token(&one), FLAGS[0], FLAGS[1]];
+    two.start(&join);
+    three.start(&[&join[..], &["--snapshot-interval=2s"]].concat());
+    wait_until(|| one.try_pintle(&["status"]).is_ok() && !snapshots(&three).is_empty());
+    assert_eq!(snapshots(&three)[0]["confirmed"], true);
+
+    three.cut_off();
+    wait_until(|| one.try_kubectl("create configmap latest").is_ok() || one.try_kubectl("get configmap latest").is_ok());
+    wait_until(|| three.log().contains("no majority of the servers confirms"));
+    let saved = printed(&three, &["snapshot", "save"]);
+    assert!(saved.contains("may lack writes"), "{saved}");
+    let last = snapshots(&three).pop().unwrap();
+    assert_eq!((&last["kind"], &last["confirmed"]), (&"manual".into(), &false.into()));
+    assert!(last["revision"].as_i64() > Some(1));
+
+    three.stop();
+    let recovered = printed(&three, &["server", "recover"]);
+    assert!(recovered.contains("goes on as a second cluster"), "{recovered}");
+    three.start(&[&["up"][..], &FLAGS].concat());
+    three.reconnect();
+    for server in [&one, &two] {
+        wait_until(|| server.log().contains("but a majority has not"));
+    }
+    assert!(one.is_running() && two.is_running());
+    two.kubectl("create configmap afterwards");
+    one.try_pintle(&["status"]).unwrap_err();
+    three.pintle(&["snapshot", "save"]);
+    assert!(snapshots(&three).pop().unwrap()["epoch"].as_u64() > Some(0));
+}
+
+#[test]
+fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let [mut one, two] = ["one", "two"].map(|it| network.machine(it, 0));
+    let up = ["up", FLAGS[0], FLAGS[1], "--disable=ingress"];
+    set_secret_keys(&one, &["old"]);
+    one.start(&up);
+    one.kubectl("create secret generic word --from-literal=word=old");
+    let join = ["join", "--token", &token(&one), FLAGS[0], FLAGS[1], up[3]];
+    one.pintle(&["snapshot", "save", "before"]);
+    for keys in [&["new", "old"][..], &["new"]] {
+        one.stop();
+        set_secret_keys(&one, keys);
+        one.start(&up);
+        let secrets = one.kubectl("get secrets -A -o json");
+        fs::write(one.directory().join("secrets.json"), secrets).unwrap();
+        one.kubectl("replace --validate=false -f secrets.json");
+    }
+    let refusal = two.try_pintle(&join).unwrap_err();
+    assert!(refusal.contains("(encryption.yaml) have changed since the token was made"), "{refusal}");
+    one.kubectl("create configmap later");
+    wait_until(|| one.data_dir().join("pintle.cluster").exists());
+    one.stop();
+
+    let planned = printed(&one, &["snapshot", "restore", "before", "--dry-run"]);
+    assert!(planned.contains("withdrawn key for Secrets") && planned.contains("nothing was changed"), "{planned}");
+    let restored = printed(&one, &["snapshot", "restore", "before", "--keep-keys"]);
+    assert!(!restored.contains("withdrawn"), "{restored}");
+    assert!(restored.contains(&format!("`pintle up --data-dir pintle-data {}`", up[1..].join(" "))), "{restored}");
+    one.start(&up);
+    assert_eq!(one.kubectl("get secret word -o jsonpath={.data.word}"), "b2xk");
+    one.try_kubectl("get configmap later").unwrap_err();
+    one.stop();
+
+    one.pintle(&["snapshot", "restore", "--undo"]);
+    one.start(&up);
+    one.kubectl("get configmap later");
+    assert_eq!(one.kubectl("get secret word -o jsonpath={.data.word}"), "b2xk");
+}
