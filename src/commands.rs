@@ -1,6 +1,5 @@
 //! The commands: their arguments and their output. None imports another.
 
-pub(crate) mod upgrade;
 pub(crate) mod cluster;
 pub(crate) mod completion;
 pub(crate) mod doctor;
@@ -19,5 +18,6 @@ pub(crate) mod snapshot;
 pub(crate) mod status;
 pub(crate) mod token;
 pub(crate) mod up;
+pub(crate) mod upgrade;
 pub(crate) mod version;
 pub(crate) mod volume;

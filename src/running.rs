@@ -1,6 +1,5 @@
 //! A running server or node: its flags, its start, the parts that it runs, and how a command finds it.
 
-pub(crate) mod report;
 pub(crate) mod control_plane;
 pub(crate) mod greeting;
 pub(crate) mod local_node;
@@ -12,6 +11,7 @@ pub(crate) mod node_images;
 pub(crate) mod own_image;
 pub(crate) mod preflight;
 pub(crate) mod rbac;
+pub(crate) mod report;
 pub(crate) mod role_label;
 pub(crate) mod roles;
 pub(crate) mod server_process;

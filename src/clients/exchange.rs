@@ -24,7 +24,8 @@ const PING_INTERVAL: Duration = Duration::from_secs(10);
 const PING_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Responds to requests.
-pub(crate) type Handler = Arc<dyn Fn(Request<Bytes>) -> BoxFuture<'static, Response<Bytes>> + Send + Sync>;
+pub(crate) type Handler =
+    Arc<dyn Fn(Request<Bytes>) -> BoxFuture<'static, Response<Bytes>> + Send + Sync>;
 
 /// The sending end of an HTTP/2 connection.
 #[derive(Clone)]
@@ -48,7 +49,10 @@ pub(crate) async fn handle(handler: Handler, request: Request<Incoming>) -> Resp
 }
 
 /// Serves HTTP/2 on a connection until that ends.
-pub(crate) async fn serve(connection: impl Read + Write + Unpin + Send + 'static, handler: Handler) -> hyper::Result<()> {
+pub(crate) async fn serve(
+    connection: impl Read + Write + Unpin + Send + 'static,
+    handler: Handler,
+) -> hyper::Result<()> {
     let service = service_fn(move |request| {
         let response = handle(handler.clone(), request);
         async { Ok::<_, Infallible>(response.await) }
@@ -68,7 +72,10 @@ pub(crate) async fn serve(connection: impl Read + Write + Unpin + Send + 'static
 /// Speaks HTTP/2 as the client. The future drives the connection, and completes when that ends.
 pub(crate) async fn connect(
     connection: impl Read + Write + Unpin + Send + 'static,
-) -> hyper::Result<(Sender, impl Future<Output = hyper::Result<()>> + Send + 'static)> {
+) -> hyper::Result<(
+    Sender,
+    impl Future<Output = hyper::Result<()>> + Send + 'static,
+)> {
     let mut builder = http2::Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())
@@ -90,12 +97,24 @@ impl Sender {
             parts.uri = format!("http://server{}", parts.uri).parse()?;
             // No other header has a meaning here, and some are not allowed in HTTP/2.
             let range = parts.headers.remove(http::header::RANGE);
-            parts.headers = range.into_iter().map(|it| (http::header::RANGE, it)).collect();
-            let response = self.0.clone().send_request(Request::from_parts(parts, Full::new(body))).await?;
+            parts.headers = range
+                .into_iter()
+                .map(|it| (http::header::RANGE, it))
+                .collect();
+            let response = self
+                .0
+                .clone()
+                .send_request(Request::from_parts(parts, Full::new(body)))
+                .await?;
             let (mut parts, body) = response.into_parts();
             parts.version = http::Version::default();
-            anyhow::Ok(Response::from_parts(parts, body.collect().await?.to_bytes()))
+            anyhow::Ok(Response::from_parts(
+                parts,
+                body.collect().await?.to_bytes(),
+            ))
         };
-        exchange.await.unwrap_or_else(|error| reply(StatusCode::BAD_GATEWAY, format!("{error:#}")))
+        exchange
+            .await
+            .unwrap_or_else(|error| reply(StatusCode::BAD_GATEWAY, format!("{error:#}")))
     }
 }

@@ -73,7 +73,10 @@ pub(crate) fn version() -> Result<Version, Error> {
     };
     // For example `restic 0.14.0 compiled with go1.19.8 on linux/amd64`.
     let text = String::from_utf8_lossy(&output.stdout);
-    let mut numbers = text.split([' ', '.']).skip(1).map(|it| it.parse().unwrap_or(0));
+    let mut numbers = text
+        .split([' ', '.'])
+        .skip(1)
+        .map(|it| it.parse().unwrap_or(0));
     let version = Version(numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
     if version < OLDEST {
         return Err(Error::TooOld);
@@ -83,11 +86,17 @@ pub(crate) fn version() -> Result<Version, Error> {
 
 impl Restic {
     /// Serves a repository through `handler`, whose paths begin at the repository's top.
-    pub(crate) async fn open(handler: Handler, password: &str, temp_dir: &Path) -> Result<Self, Error> {
+    pub(crate) async fn open(
+        handler: Handler,
+        password: &str,
+        temp_dir: &Path,
+    ) -> Result<Self, Error> {
         Ok(Self {
             endpoint: Endpoint::start(handler).await?,
             password: password.to_owned(),
-            scratch: tempfile::Builder::new().prefix("restic-").tempdir_in(temp_dir)?,
+            scratch: tempfile::Builder::new()
+                .prefix("restic-")
+                .tempdir_in(temp_dir)?,
             directory: None,
         })
     }
@@ -101,7 +110,8 @@ impl Restic {
     /// Runs a command, and returns its output. Dropping the future kills restic.
     pub(crate) async fn run(&self, arguments: &[&str]) -> Result<String, Error> {
         let mut command = Command::new("restic");
-        let is_restics = |name: &std::ffi::OsString| name.as_encoded_bytes().starts_with(b"RESTIC_");
+        let is_restics =
+            |name: &std::ffi::OsString| name.as_encoded_bytes().starts_with(b"RESTIC_");
         for (name, _) in std::env::vars_os().filter(|it| is_restics(&it.0)) {
             command.env_remove(name);
         }
@@ -136,7 +146,8 @@ impl Restic {
             finished = finish => finished?,
             cause = self.endpoint.failure() => return Err(Error::Storage(cause)),
         };
-        let errors = String::from_utf8_lossy(&errors).replace(self.endpoint.url(), "the repository");
+        let errors =
+            String::from_utf8_lossy(&errors).replace(self.endpoint.url(), "the repository");
         match status.code() {
             Some(0) => Ok(output),
             _ if errors.contains("wrong password") => Err(Error::WrongPassword),
@@ -151,11 +162,16 @@ impl Restic {
     /// Whether all errors of `backup --json` are about files that are gone. restic 0.14 gives no text for most.
     fn have_all_vanished(&self, errors: &str) -> bool {
         let directory = self.directory.as_deref().unwrap_or(self.scratch.path());
-        let lines = errors.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let lines = errors
+            .lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let mut errors = lines.filter(|it| it["message_type"] == "error").peekable();
         let has_vanished = |it: Value| {
-            let found = directory.join(it["item"].as_str().unwrap_or_default()).symlink_metadata();
-            it["error"].to_string().contains("no such file") || found.is_err_and(|it| it.kind() == io::ErrorKind::NotFound)
+            let found = directory
+                .join(it["item"].as_str().unwrap_or_default())
+                .symlink_metadata();
+            it["error"].to_string().contains("no such file")
+                || found.is_err_and(|it| it.kind() == io::ErrorKind::NotFound)
         };
         errors.peek().is_some() && errors.all(has_vanished)
     }
@@ -173,7 +189,11 @@ async fn read_output(stdout: tokio::process::ChildStdout) -> Result<String, Erro
             output.extend([&*String::from_utf8_lossy(&line), "\n"]);
             continue;
         }
-        let reached = serde_json::json!([status["bytes_done"], status["files_done"], status["total_files"]]);
+        let reached = serde_json::json!([
+            status["bytes_done"],
+            status["files_done"],
+            status["total_files"]
+        ]);
         if std::mem::replace(&mut position, reached) != position {
             advanced = tokio::time::Instant::now();
         } else if advanced.elapsed() > STALL_TIMEOUT {
@@ -185,7 +205,9 @@ async fn read_output(stdout: tokio::process::ChildStdout) -> Result<String, Erro
 
 /// The end of restic's errors, on one line and without a stack trace.
 fn last_words(errors: &str) -> String {
-    let is_trace = |line: &&str| line.starts_with(['\t']) || line.starts_with("github.com/") || !line.contains(' ');
+    let is_trace = |line: &&str| {
+        line.starts_with(['\t']) || line.starts_with("github.com/") || !line.contains(' ')
+    };
     let text = Vec::from_iter(errors.lines().filter(|it| !is_trace(it)).map(str::trim)).join("; ");
     let excess = text.chars().count().saturating_sub(MESSAGE_CHARS_MAX);
     text.chars().skip(excess).collect()

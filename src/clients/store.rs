@@ -47,7 +47,9 @@ pub(crate) async fn handshake_failure(data_dir: &Path, url: &str) -> Option<Stri
     let attempt = async {
         let socket = TcpStream::connect(address).await.ok()?;
         let handshake = async {
-            let mut stream = store_tls(data_dir)?.connect(&address.ip().to_string(), socket).await?;
+            let mut stream = store_tls(data_dir)?
+                .connect(&address.ip().to_string(), socket)
+                .await?;
             // TLS 1.3 rejects the client's certificate only after the client has finished.
             match stream.read(&mut [0]).await {
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.into()),

@@ -70,7 +70,11 @@ impl Server {
                 }
             }
             Action::Remove { server, admin } => admin::block_on(remove::run(admin, server, out)),
-            Action::Recover { admin, force, dry_run } => recover::run(admin, *force, *dry_run, out),
+            Action::Recover {
+                admin,
+                force,
+                dry_run,
+            } => recover::run(admin, *force, *dry_run, out),
             Action::Reset { admin, grace } => reset::run(&admin.data_dir, grace, out),
         }
     }

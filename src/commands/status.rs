@@ -45,81 +45,94 @@ impl Status {
 }
 
 fn write(report: &Report, out: &mut dyn Write) -> io::Result<()> {
-        let kind = if report.is_server {
-            "server"
+    let kind = if report.is_server {
+        "server"
+    } else {
+        "worker node"
+    };
+    let process = report.pid.map_or_else(
+        || "stopped".to_owned(),
+        |pid| format!("running (process {pid})"),
+    );
+    let mut lines = vec![("This machine", format!("{kind}, {process}"))];
+    lines.extend(
+        report
+            .controller_manager
+            .clone()
+            .map(|name| ("Controllers on", name)),
+    );
+    lines.extend(report.scheduler.clone().map(|name| ("Scheduler on", name)));
+    if let Some(first) = report.certificates.first() {
+        let due = if first.is_due {
+            ", due for renewal"
         } else {
-            "worker node"
+            ""
         };
-        let process = report.pid.map_or_else(
-            || "stopped".to_owned(),
-            |pid| format!("running (process {pid})"),
-        );
-        let mut lines = vec![("This machine", format!("{kind}, {process}"))];
-        lines.extend(
-            report.controller_manager
-                .clone()
-                .map(|name| ("Controllers on", name)),
-        );
-        lines.extend(report.scheduler.clone().map(|name| ("Scheduler on", name)));
-        if let Some(first) = report.certificates.first() {
-            let due = if first.is_due {
-                ", due for renewal"
-            } else {
-                ""
-            };
-            lines.push((
-                "Certificates",
-                format!(
-                    "valid until {} ({}){due}",
-                    seconds(first.expires),
-                    first.name
-                ),
-            ));
-        }
-        if report.is_server {
-            let backup = report.last_backup.as_ref();
-            let backup = backup.map(|it| format!("{} ({})", it.time, it.path.display()));
-            lines.push(("Last backup", backup.unwrap_or_else(|| "none".to_owned())));
-        }
-        if !report.releases.is_empty() {
-            lines.push(("Pintle", releases(report)));
-        }
-        for (label, value) in lines {
-            writeln!(out, "{:16}{value}", format!("{label}:"))?;
-        }
-        if !report.servers.is_empty() {
-            writeln!(out)?;
-            members::write_table(out, &report.servers)?;
-        }
-        if !report.nodes.is_empty() {
-            writeln!(out)?;
-            let rows = report.nodes.iter().map(|node| {
-                let status = if node.is_ready { "Ready" } else { "NotReady" };
-                [&node.name, status, &node.address, &node.version].map(str::to_owned)
-            });
-            table::write(out, ["NODE", "STATUS", "ADDRESS", "VERSION"], rows)?;
-        }
-        if !report.volumes.is_empty() {
-            writeln!(out)?;
-            let rows = report.volumes.iter().map(|it| [it.claim.clone(), it.node.clone(), it.last_backup.clone().unwrap_or_else(|| "none".to_owned())]);
-            table::write(out, ["VOLUME OF", "ON", "LAST BACKUP"], rows)?;
-        }
-        if !report.problems.is_empty() {
-            writeln!(out, "\nProblems:\n- {}", report.problems.join("\n- "))?;
-        }
-        Ok(())
+        lines.push((
+            "Certificates",
+            format!(
+                "valid until {} ({}){due}",
+                seconds(first.expires),
+                first.name
+            ),
+        ));
     }
+    if report.is_server {
+        let backup = report.last_backup.as_ref();
+        let backup = backup.map(|it| format!("{} ({})", it.time, it.path.display()));
+        lines.push(("Last backup", backup.unwrap_or_else(|| "none".to_owned())));
+    }
+    if !report.releases.is_empty() {
+        lines.push(("Pintle", releases(report)));
+    }
+    for (label, value) in lines {
+        writeln!(out, "{:16}{value}", format!("{label}:"))?;
+    }
+    if !report.servers.is_empty() {
+        writeln!(out)?;
+        members::write_table(out, &report.servers)?;
+    }
+    if !report.nodes.is_empty() {
+        writeln!(out)?;
+        let rows = report.nodes.iter().map(|node| {
+            let status = if node.is_ready { "Ready" } else { "NotReady" };
+            [&node.name, status, &node.address, &node.version].map(str::to_owned)
+        });
+        table::write(out, ["NODE", "STATUS", "ADDRESS", "VERSION"], rows)?;
+    }
+    if !report.volumes.is_empty() {
+        writeln!(out)?;
+        let rows = report.volumes.iter().map(|it| {
+            [
+                it.claim.clone(),
+                it.node.clone(),
+                it.last_backup.clone().unwrap_or_else(|| "none".to_owned()),
+            ]
+        });
+        table::write(out, ["VOLUME OF", "ON", "LAST BACKUP"], rows)?;
+    }
+    if !report.problems.is_empty() {
+        writeln!(out, "\nProblems:\n- {}", report.problems.join("\n- "))?;
+    }
+    Ok(())
+}
 
 /// The one release of all machines, or else each with its machines.
 fn releases(report: &Report) -> String {
     let mut machines = BTreeMap::<_, Vec<&str>>::new();
     for machine in &report.releases {
-        machines.entry(machine.release).or_default().push(&machine.name);
+        machines
+            .entry(machine.release)
+            .or_default()
+            .push(&machine.name);
     }
     let Some(next) = &report.next_upgrade else {
         return String::from_iter(machines.keys().map(ToString::to_string));
     };
-    let groups = machines.iter().rev().map(|(release, names)| format!("{release} on {}", names.join(", ")));
+    let groups = machines
+        .iter()
+        .rev()
+        .map(|(release, names)| format!("{release} on {}", names.join(", ")));
     format!("{}; upgrade {next} next", Vec::from_iter(groups).join("; "))
 }
 

@@ -63,7 +63,11 @@ impl Upgrade {
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         data_dir::check_found(data_dir)?;
-        ensure!(data_dir::exists(data_dir), "{} is not the data directory of a server or node", data_dir.display());
+        ensure!(
+            data_dir::exists(data_dir),
+            "{} is not the data directory of a server or node",
+            data_dir.display()
+        );
         let _lock = record::lock(data_dir)?;
         // The restarted process outlives this command, and must not hold its caller's pipes and locks.
         sys::process::close_descriptors_on_exec()?;
@@ -79,22 +83,28 @@ impl Upgrade {
     async fn upgrade(&self, source: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let launch = Launch::find(data_dir, self.restart_command.clone())?;
-        let launch = launch.context("pintle is not running here: replace its binary, and start it")?;
+        let launch =
+            launch.context("pintle is not running here: replace its binary, and start it")?;
         let staged = binary::stage(source, &launch.executable)?;
-        let to = binary::release(&staged).with_context(|| format!("{} cannot be used", source.display()))?;
+        let to = binary::release(&staged)
+            .with_context(|| format!("{} cannot be used", source.display()))?;
         let from = binary::release(&launch.running())?;
         if binary::are_equal(&staged, &launch.running())? {
             return Ok(writeln!(out, "This machine runs that binary already.")?);
         }
         checks::not_finalized(&self.admin, to).await?;
         if !self.force {
-            checks::may_upgrade(&self.admin, from, to).await.context("nothing was changed, and --force goes on anyway")?;
+            checks::may_upgrade(&self.admin, from, to)
+                .await
+                .context("nothing was changed, and --force goes on anyway")?;
         }
         if data_dir::is_server(data_dir) {
             match self.take_snapshot().await {
                 Ok(path) => writeln!(out, "saved {}", path.display())?,
                 Err(error) if self.force => warn(&format!("failed to take a snapshot: {error:#}")),
-                Err(error) => return Err(error.context("failed to take a snapshot, so nothing was changed")),
+                Err(error) => {
+                    return Err(error.context("failed to take a snapshot, so nothing was changed"));
+                }
             }
         }
         let _signals = ignore_signals()?;
@@ -108,25 +118,36 @@ impl Upgrade {
             writeln!(out, "upgraded this machine from {from} to {to}")?;
             return self.say_what_is_next(out).await;
         };
-        warn(&format!("release {to} did not become ready, so {from} is put back"));
-        self.put_back(&record, Some(&launch)).await.with_context(|| format!("release {to} failed ({cause:#}), and so did the rollback"))?;
+        warn(&format!(
+            "release {to} did not become ready, so {from} is put back"
+        ));
+        self.put_back(&record, Some(&launch))
+            .await
+            .with_context(|| format!("release {to} failed ({cause:#}), and so did the rollback"))?;
         record.delete_binary();
         earlier.map_or_else(|| Record::remove(data_dir), |it| it.write(data_dir))?;
-        Err(anyhow!("rolled back to {from}, since {to} did not become ready: {cause:#}"))
+        Err(anyhow!(
+            "rolled back to {from}, since {to} did not become ready: {cause:#}"
+        ))
     }
 
     async fn roll_back(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
-        let record = Record::read(data_dir)?.context("this machine has no upgrade that is not finalized")?;
+        let record =
+            Record::read(data_dir)?.context("this machine has no upgrade that is not finalized")?;
         checks::not_finalized(&self.admin, record.from).await?;
         let launch = Launch::find(data_dir, self.restart_command.clone())?;
         if !self.force {
             let checked = checks::keeps_quorum(&self.admin).await;
-            let checked = checked.and_then(|()| checks::keeps_backup_settings(data_dir, record.from));
+            let checked =
+                checked.and_then(|()| checks::keeps_backup_settings(data_dir, record.from));
             checked.context("nothing was changed, and --force goes on anyway")?;
         }
         if record.from <= Release::UNRECORDED {
-            warn(&format!("move no volume to another node while {} runs: it does not mark the old copy", record.from));
+            warn(&format!(
+                "move no volume to another node while {} runs: it does not mark the old copy",
+                record.from
+            ));
         }
         let _signals = ignore_signals()?;
         // The earlier release may reject a flag that has been added since, and has no command to come back with.
@@ -136,12 +157,21 @@ impl Upgrade {
                 return Err(cause);
             };
             binary::install(present, &record.executable)?;
-            self.restart(&launch, false).await.with_context(|| format!("neither release starts ({cause:#})"))?;
-            return Err(cause.context(format!("release {} does not start, so {} runs again", record.from, record.to)));
+            self.restart(&launch, false)
+                .await
+                .with_context(|| format!("neither release starts ({cause:#})"))?;
+            return Err(cause.context(format!(
+                "release {} does not start, so {} runs again",
+                record.from, record.to
+            )));
         }
         record.delete_binary();
         Record::remove(data_dir)?;
-        writeln!(out, "rolled this machine back from {} to {}", record.to, record.from)?;
+        writeln!(
+            out,
+            "rolled this machine back from {} to {}",
+            record.to, record.from
+        )?;
         if launch.is_none() {
             writeln!(out, "It was not running: start it.")?;
         }
@@ -152,7 +182,8 @@ impl Upgrade {
         let data_dir = &self.admin.data_dir;
         if data_dir::is_server(data_dir) {
             let release = checks::common_release(&self.admin).await?;
-            let raise = |record: &mut ClusterRecord| record.finalized = record.finalized.max(Some(release));
+            let raise =
+                |record: &mut ClusterRecord| record.finalized = record.finalized.max(Some(release));
             cluster_record::update(self.admin.store()?, raise).await?;
             writeln!(out, "The cluster's servers stay at {release} or later.")?;
         }
@@ -165,7 +196,10 @@ impl Upgrade {
     }
 
     async fn put_back(&self, record: &Record, launch: Option<&Launch>) -> anyhow::Result<()> {
-        binary::install(binary::stage(&record.previous, &record.executable)?, &record.executable)?;
+        binary::install(
+            binary::stage(&record.previous, &record.executable)?,
+            &record.executable,
+        )?;
         let Some(launch) = launch else {
             return Ok(());
         };
@@ -191,32 +225,57 @@ impl Upgrade {
         let mut started = launch.restart()?;
         progress.step("waiting until the machine is ready");
         let waited = ready::wait(&self.admin, &mut started, launch.has_node, self.timeout).await;
-        waited.and_then(|()| launch.check_running()).inspect_err(|_| {
-            if is_trial {
-                started.abandon();
-            }
-        })
+        waited
+            .and_then(|()| launch.check_running())
+            .inspect_err(|_| {
+                if is_trial {
+                    started.abandon();
+                }
+            })
     }
 
     async fn take_snapshot(&self) -> anyhow::Result<PathBuf> {
         let data_dir = &self.admin.data_dir;
         let target = Target::recorded(data_dir)?;
         let destination = Destination::Directory(target.dir(data_dir));
-        let saved = save::save(data_dir, self.admin.store()?, Kind::Manual, destination, target.recipients, &Progress::shown()).await?;
+        let saved = save::save(
+            data_dir,
+            self.admin.store()?,
+            Kind::Manual,
+            destination,
+            target.recipients,
+            &Progress::shown(),
+        )
+        .await?;
         Ok(saved.path)
     }
 
     async fn say_what_is_next(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
-        if let Some(next) = Report::collect(&self.admin).await.ok().and_then(|it| it.next_upgrade) {
+        if let Some(next) = Report::collect(&self.admin)
+            .await
+            .ok()
+            .and_then(|it| it.next_upgrade)
+        {
             writeln!(out, "Upgrade {next} next.")?;
         }
-        let [rollback, finalize] = ["upgrade --rollback", "upgrade --finalize"].map(|it| data_dir::command(it, data_dir));
-        Ok(writeln!(out, "{rollback} undoes this, until you run {finalize}.")?)
+        let [rollback, finalize] =
+            ["upgrade --rollback", "upgrade --finalize"].map(|it| data_dir::command(it, data_dir));
+        Ok(writeln!(
+            out,
+            "{rollback} undoes this, until you run {finalize}."
+        )?)
     }
 }
 
 /// From here on the command has to finish, also if its terminal goes away.
 fn ignore_signals() -> std::io::Result<Vec<tokio::signal::unix::Signal>> {
-    [SignalKind::hangup(), SignalKind::interrupt(), SignalKind::terminate()].into_iter().map(signal).collect()
+    [
+        SignalKind::hangup(),
+        SignalKind::interrupt(),
+        SignalKind::terminate(),
+    ]
+    .into_iter()
+    .map(signal)
+    .collect()
 }

@@ -70,11 +70,17 @@ pub(crate) async fn other_server_in_the_way(data_dir: &Path) -> Option<Obstacle>
         Ok(status) => (status.leader != 0).then(|| Obstacle::HasLeader(url.clone())),
         Err(_) => {
             let cause = handshake_failure(data_dir, url).await?;
-            Some(Obstacle::Unverified { url: url.clone(), cause })
+            Some(Obstacle::Unverified {
+                url: url.clone(),
+                cause,
+            })
         }
     };
     let found = futures::future::join_all(others.iter().map(check)).await;
-    found.into_iter().flatten().min_by_key(|it| matches!(it, Obstacle::Unverified { .. }))
+    found
+        .into_iter()
+        .flatten()
+        .min_by_key(|it| matches!(it, Obstacle::Unverified { .. }))
 }
 
 /// Runs the asynchronous part of a command.

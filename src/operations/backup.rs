@@ -10,13 +10,13 @@ pub(crate) mod directory;
 pub(crate) mod encryption;
 pub(crate) mod file;
 pub(crate) mod history;
-pub(crate) mod succession;
 pub(crate) mod install;
 pub(crate) mod name;
 mod policy;
 pub(crate) mod s3;
 pub(crate) mod save;
 mod schedule;
+pub(crate) mod succession;
 pub(crate) mod target;
 
 use std::path::{Path, PathBuf};

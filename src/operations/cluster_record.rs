@@ -17,7 +17,9 @@ const TIMEOUT: Duration = Duration::from_secs(8);
 pub(crate) enum Error {
     #[error("failed to reach the cluster's record in the store: {}", .0.message())]
     Store(Status),
-    #[error("the store's key {KEY} is damaged: delete it with etcdctl, and the servers write it again")]
+    #[error(
+        "the store's key {KEY} is damaged: delete it with etcdctl, and the servers write it again"
+    )]
     Damaged(#[from] serde_json::Error),
 }
 
@@ -41,7 +43,10 @@ pub(crate) async fn read_with_quorum(store: Route) -> Result<Stored, Error> {
 }
 
 /// Edits the record, and returns the result. Nothing is written if the member's own copy needs no change.
-pub(crate) async fn update(store: Route, edit: impl Fn(&mut ClusterRecord)) -> Result<ClusterRecord, Error> {
+pub(crate) async fn update(
+    store: Route,
+    edit: impl Fn(&mut ClusterRecord),
+) -> Result<ClusterRecord, Error> {
     let mut stored = read(store.clone()).await?;
     loop {
         let mut edited = stored.record.clone();
@@ -59,11 +64,18 @@ pub(crate) fn member_key(id: u64) -> String {
 }
 
 async fn get(store: Route, serializable: bool) -> Result<Stored, Error> {
-    let request = pb::RangeRequest { key: KEY.into(), serializable, ..Default::default() };
+    let request = pb::RangeRequest {
+        key: KEY.into(),
+        serializable,
+        ..Default::default()
+    };
     let response = within(KvClient::new(store).range(request)).await?;
     let found = response.kvs.first();
     Ok(Stored {
-        record: found.map(|it| serde_json::from_slice(&it.value)).transpose()?.unwrap_or_default(),
+        record: found
+            .map(|it| serde_json::from_slice(&it.value))
+            .transpose()?
+            .unwrap_or_default(),
         member: response.header.unwrap_or_default().member_id,
         revision: found.map_or(0, |it| it.mod_revision),
     })
@@ -77,10 +89,16 @@ async fn replace(store: Route, revision: i64, record: &ClusterRecord) -> Result<
         target_union: Some(compare::TargetUnion::ModRevision(revision)),
         ..Default::default()
     };
-    let put = pb::PutRequest { key: KEY.into(), value: serde_json::to_vec(record)?.into(), ..Default::default() };
+    let put = pb::PutRequest {
+        key: KEY.into(),
+        value: serde_json::to_vec(record)?.into(),
+        ..Default::default()
+    };
     let txn = pb::TxnRequest {
         compare: vec![is_unchanged],
-        success: vec![pb::RequestOp { request: Some(request_op::Request::RequestPut(put)) }],
+        success: vec![pb::RequestOp {
+            request: Some(request_op::Request::RequestPut(put)),
+        }],
         failure: Vec::new(),
     };
     Ok(within(KvClient::new(store).txn(txn)).await?.succeeded)

@@ -34,8 +34,15 @@ const NODES: &str = "/api/v1/nodes";
 const API_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs `work` once no other server or command works on the backups. They may share the repositories.
-pub(crate) async fn exclusively<T>(api: &Client, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let identity = format!("{}_{:08x}", crate::host::machine::host_name(), rand::random::<u32>());
+pub(crate) async fn exclusively<T>(
+    api: &Client,
+    work: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
+    let identity = format!(
+        "{}_{:08x}",
+        crate::host::machine::host_name(),
+        rand::random::<u32>()
+    );
     let election = Election::new("kube-system", "pintle-volume-backup", &identity);
     let mut result = None;
     let lead = |_| async { result = Some(work.await) };

@@ -65,13 +65,23 @@ impl Cluster {
         let first = futures::future::select_ok(attempts).await;
         // Its text has the causes already.
         let ((client, all), _) = first.map_err(|error| anyhow!("{error}"))?;
-        Ok(Self::with(client, is_server || kubeconfig.is_some(), node, all))
+        Ok(Self::with(
+            client,
+            is_server || kubeconfig.is_some(),
+            node,
+            all,
+        ))
     }
 
     /// Acts for any node, with an administrator's client.
     pub(crate) async fn of(client: Client, node: &str) -> anyhow::Result<Self> {
         let all = call::within(CONNECT_TIMEOUT, call::list(&client, VOLUMES)).await;
-        Ok(Self::with(client, true, node.to_owned(), all.context("failed to list the PersistentVolumes")?))
+        Ok(Self::with(
+            client,
+            true,
+            node.to_owned(),
+            all.context("failed to list the PersistentVolumes")?,
+        ))
     }
 
     /// Reads the PVs again.
@@ -100,7 +110,13 @@ impl Cluster {
         }
         // Several PVs can have one claim or directory, and lookups take the first.
         provisioned.sort_by_key(|it| (it.is_deletable, it.is_released, it.node != node));
-        Self { client, is_admin, node, provisioned, others }
+        Self {
+            client,
+            is_admin,
+            node,
+            provisioned,
+            others,
+        }
     }
 
     pub(crate) fn on_this_node(&self) -> impl Iterator<Item = &Volume> {
@@ -228,7 +244,10 @@ impl Cluster {
         record: &Record,
         generation: u64,
     ) -> anyhow::Result<String> {
-        self.place(disk, record, generation, || Ok(disk.set_generation(generation)?)).await
+        self.place(disk, record, generation, || {
+            Ok(disk.set_generation(generation)?)
+        })
+        .await
     }
 
     /// As [`adopt`](Self::adopt), for a volume on any machine. `mark` runs before the old PV is removed.

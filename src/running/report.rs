@@ -122,8 +122,14 @@ impl Report {
             report.add_record(admin).await;
             report.add_restores(data_dir);
         }
-        if report.pid.is_some_and(|pid| data_dir::is_in_safe_mode(data_dir, pid)) {
-            report.problems.push("this server is in safe mode, and runs no controller: start it without --safe-mode".to_owned());
+        if report
+            .pid
+            .is_some_and(|pid| data_dir::is_in_safe_mode(data_dir, pid))
+        {
+            report.problems.push(
+                "this server is in safe mode, and runs no controller: start it without --safe-mode"
+                    .to_owned(),
+            );
         }
         report.releases = releases::of(&report.servers, &report.nodes, &report.recorded);
         report.next_upgrade = releases::next(&report.releases);
@@ -165,15 +171,21 @@ impl Report {
     /// If the store does not respond, the list of servers says so.
     async fn add_record(&mut self, admin: &Admin) {
         let Ok(store) = admin.store() else { return };
-        let Ok(Ok(stored)) = tokio::time::timeout(READ_TIMEOUT, cluster_record::read(store)).await else {
+        let Ok(Ok(stored)) = tokio::time::timeout(READ_TIMEOUT, cluster_record::read(store)).await
+        else {
             return;
         };
         self.recorded = stored.record;
         self.epoch = Some(self.recorded.epoch);
-        let is_member = |id: &str| self.servers.iter().any(|it| format!("{:0>16}", it.id) == id);
+        let is_member = |id: &str| {
+            self.servers
+                .iter()
+                .any(|it| format!("{:0>16}", it.id) == id)
+        };
         self.recorded.servers.retain(|id, _| is_member(id));
         let is_rotating = Rotation::is_unfinished(&admin.data_dir).unwrap_or(true);
-        self.problems.extend(self.recorded.key_problems(is_rotating));
+        self.problems
+            .extend(self.recorded.key_problems(is_rotating));
         if !self.recorded.servers.values().any(|it| it.backs_up_volumes) {
             self.volumes.retain(|it| it.last_backup.is_some());
         }
@@ -184,7 +196,9 @@ impl Report {
         match restore::pending(data_dir) {
             Ok(jobs) => {
                 let awaited = jobs.iter().filter(|it| it.is_awaited(&nodes));
-                self.problems.extend(awaited.map(|it| format!("the restore of {} is not finished: {}", it.label, it.state)));
+                self.problems.extend(awaited.map(|it| {
+                    format!("the restore of {} is not finished: {}", it.label, it.state)
+                }));
             }
             Err(error) => self.problems.push(format!("{error:#}")),
         }

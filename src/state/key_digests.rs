@@ -26,12 +26,24 @@ pub(crate) struct KeyDigests {
 
 impl KeyDigests {
     pub(crate) fn of(files: &ClusterFiles) -> Self {
-        let signing = SIGNING_KEYS.iter().filter_map(|name| Some(((*name).to_owned(), digest(files.get(name)?))));
-        let mut this = Self { signing: signing.collect(), ..Self::default() };
+        let signing = SIGNING_KEYS
+            .iter()
+            .filter_map(|name| Some(((*name).to_owned(), digest(files.get(name)?))));
+        let mut this = Self {
+            signing: signing.collect(),
+            ..Self::default()
+        };
         let config = parse(files.get(ENCRYPTION).unwrap_or_default());
         for resource in array(&config["resources"]) {
             let providers = array(&resource["providers"]);
-            this.encrypting.extend(providers.first().map(keys).unwrap_or_default().into_iter().take(1));
+            this.encrypting.extend(
+                providers
+                    .first()
+                    .map(keys)
+                    .unwrap_or_default()
+                    .into_iter()
+                    .take(1),
+            );
             this.decrypting.extend(providers.iter().flat_map(keys));
         }
         this
@@ -44,13 +56,21 @@ impl KeyDigests {
 
     /// The files of the CAs' and service accounts' keys that differ.
     pub(crate) fn other_signing_keys(&self, other: &Self) -> Vec<&str> {
-        let differs = |it: &(&String, &String)| other.signing.get(it.0).is_some_and(|theirs| theirs != it.1);
-        self.signing.iter().filter(differs).map(|it| it.0.as_str()).collect()
+        let differs =
+            |it: &(&String, &String)| other.signing.get(it.0).is_some_and(|theirs| theirs != it.1);
+        self.signing
+            .iter()
+            .filter(differs)
+            .map(|it| it.0.as_str())
+            .collect()
     }
 
     /// Whether these keys decrypt what `writer` encrypts now.
     pub(crate) fn reads(&self, writer: &Self) -> bool {
-        writer.encrypting.iter().all(|key| self.decrypting.contains(key))
+        writer
+            .encrypting
+            .iter()
+            .all(|key| self.decrypting.contains(key))
     }
 
     /// Whether both encrypt with the same keys.
@@ -60,7 +80,10 @@ impl KeyDigests {
 
     /// Whether these keys decrypt all that `other` can.
     pub(crate) fn reads_all_of(&self, other: &Self) -> bool {
-        other.decrypting.iter().all(|key| self.decrypting.contains(key))
+        other
+            .decrypting
+            .iter()
+            .all(|key| self.decrypting.contains(key))
     }
 }
 
@@ -72,11 +95,17 @@ pub(crate) fn with_earlier_keys(present: &str, earlier: &str) -> anyhow::Result<
         return Ok(earlier.to_owned());
     }
     for old in array(&parse(earlier)["resources"]) {
-        let entries = config["resources"].as_array_mut().expect("it was checked above");
-        let mut same = entries.iter_mut().filter(|it| it["resources"] == old["resources"]);
+        let entries = config["resources"]
+            .as_array_mut()
+            .expect("it was checked above");
+        let mut same = entries
+            .iter_mut()
+            .filter(|it| it["resources"] == old["resources"]);
         match same.next().and_then(|it| it["providers"].as_array_mut()) {
             Some(providers) => {
-                let missing = array(&old["providers"]).iter().filter(|it| !providers.contains(it));
+                let missing = array(&old["providers"])
+                    .iter()
+                    .filter(|it| !providers.contains(it));
                 providers.extend(Vec::from_iter(missing.cloned()));
             }
             None => entries.push(old.clone()),
@@ -88,8 +117,10 @@ pub(crate) fn with_earlier_keys(present: &str, earlier: &str) -> anyhow::Result<
 /// The digests of a provider's keys. A stored value names its provider and its key.
 fn keys(provider: &Value) -> Vec<String> {
     let kinds = provider.as_object().into_iter().flatten();
-    let keys = kinds.flat_map(|(kind, settings)| array(&settings["keys"]).iter().map(move |key| (kind, key)));
-    keys.map(|(kind, key)| digest(&format!("{kind}:{}:{}", key["name"], key["secret"]))).collect()
+    let keys = kinds
+        .flat_map(|(kind, settings)| array(&settings["keys"]).iter().map(move |key| (kind, key)));
+    keys.map(|(kind, key)| digest(&format!("{kind}:{}:{}", key["name"], key["secret"])))
+        .collect()
 }
 
 /// The API server reports a file that is invalid.
@@ -110,9 +141,15 @@ mod tests {
     use super::*;
 
     fn config(names: &[&str]) -> String {
-        let keys = Vec::from_iter(names.iter().map(|it| format!("{{name: {it}, secret: of-{it}}}")));
+        let keys = Vec::from_iter(
+            names
+                .iter()
+                .map(|it| format!("{{name: {it}, secret: of-{it}}}")),
+        );
         let keys = keys.join(", ");
-        format!("resources: [{{resources: [secrets], providers: [{{secretbox: {{keys: [{keys}]}}}}, {{identity: {{}}}}]}}]")
+        format!(
+            "resources: [{{resources: [secrets], providers: [{{secretbox: {{keys: [{keys}]}}}}, {{identity: {{}}}}]}}]"
+        )
     }
 
     fn digests(config: String) -> KeyDigests {
@@ -121,7 +158,8 @@ mod tests {
 
     #[test]
     fn neighbouring_steps_of_a_key_change_read_each_other_and_its_ends_do_not() {
-        let steps = [&["old"][..], &["old", "new"], &["new", "old"], &["new"]].map(|it| digests(config(it)));
+        let steps = [&["old"][..], &["old", "new"], &["new", "old"], &["new"]]
+            .map(|it| digests(config(it)));
         for pair in steps.windows(2) {
             assert!(pair[0].reads(&pair[1]) && pair[1].reads(&pair[0]));
         }

@@ -25,7 +25,9 @@ impl Release {
 
     /// That of this binary.
     pub(crate) fn own() -> Self {
-        env!("CARGO_PKG_VERSION").parse().expect("the package has a plain version")
+        env!("CARGO_PKG_VERSION")
+            .parse()
+            .expect("the package has a plain version")
     }
 
     /// The release that a Node runs. The built-in runtime's version comes first, since every release reports that
@@ -45,7 +47,9 @@ impl FromStr for Release {
         let number = text.split(['-', '+']).next().unwrap_or_default();
         let parts: Option<Vec<u32>> = number.split('.').map(|it| it.parse().ok()).collect();
         let parts = parts.and_then(|it| it.try_into().ok());
-        parts.map(Self).ok_or_else(|| InvalidRelease(text.to_owned()))
+        parts
+            .map(Self)
+            .ok_or_else(|| InvalidRelease(text.to_owned()))
     }
 }
 

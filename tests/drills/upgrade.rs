@@ -140,7 +140,13 @@ fn three_servers_and_a_node_go_forward_back_and_forward_again() {
     let before = one.kubectl(&containers);
     // The release has no `pintle upgrade`, so this build runs the command.
     let command = |machine: &Machine, argument: &str| {
-        result(output(machine.command(&build).args(["upgrade", argument]), DEADLINE * 2).unwrap())
+        result(
+            output(
+                machine.command(&build).args(["upgrade", argument]),
+                DEADLINE * 2,
+            )
+            .unwrap(),
+        )
     };
     let mut written = 0;
     let mut step = |machine: &Machine, argument: &str| {
@@ -151,24 +157,55 @@ fn three_servers_and_a_node_go_forward_back_and_forward_again() {
         printed
     };
     let new = build.to_str().unwrap();
-    assert!(step(node, new).unwrap_err().contains("servers go before nodes"));
+    assert!(
+        step(node, new)
+            .unwrap_err()
+            .contains("servers go before nodes")
+    );
     let crashing = network.directory().join("crashing");
-    std::fs::write(&crashing, "#!/bin/sh\n[ \"$1\" = --version ] && echo pintle 99.0.0\n").unwrap();
-    assert!(step(two, crashing.to_str().unwrap()).unwrap_err().contains("rolled back"));
+    std::fs::write(
+        &crashing,
+        "#!/bin/sh\n[ \"$1\" = --version ] && echo pintle 99.0.0\n",
+    )
+    .unwrap();
+    assert!(
+        step(two, crashing.to_str().unwrap())
+            .unwrap_err()
+            .contains("rolled back")
+    );
     for machine in &machines {
         step(machine, new).unwrap();
     }
     for machine in [node, two, three, one] {
         step(machine, "--rollback").unwrap();
-        assert_eq!(machine.program.metadata().unwrap().len(), released.metadata().unwrap().len());
+        assert_eq!(
+            machine.program.metadata().unwrap().len(),
+            released.metadata().unwrap().len()
+        );
     }
     controllers_run(one, "rolled-back");
     // The release restores a snapshot that this build has written.
     let file = network.directory().join("new.snapshot");
-    result(output(one.command(&build).args(["snapshot", "save"]).arg(&file), DEADLINE).unwrap()).unwrap();
-    node.pintle(&["snapshot", "restore", "--data-dir=elsewhere", file.to_str().unwrap()]);
+    result(
+        output(
+            one.command(&build).args(["snapshot", "save"]).arg(&file),
+            DEADLINE,
+        )
+        .unwrap(),
+    )
+    .unwrap();
+    node.pintle(&[
+        "snapshot",
+        "restore",
+        "--data-dir=elsewhere",
+        file.to_str().unwrap(),
+    ]);
     assert!(step(one, new).unwrap().contains("Upgrade t"));
-    assert!(command(one, "--finalize").unwrap_err().contains("upgrade three, two first"));
+    assert!(
+        command(one, "--finalize")
+            .unwrap_err()
+            .contains("upgrade three, two first")
+    );
     for machine in [three, two, node] {
         step(machine, new).unwrap();
     }
@@ -180,7 +217,13 @@ fn three_servers_and_a_node_go_forward_back_and_forward_again() {
     controllers_run(one, "upgraded");
     assert_eq!(one.kubectl(&containers), before);
     for server in [one, two, three] {
-        assert_eq!(server.kubectl("get configmaps -o name").matches("/write-").count(), written);
+        assert_eq!(
+            server
+                .kubectl("get configmaps -o name")
+                .matches("/write-")
+                .count(),
+            written
+        );
     }
     println!("{written} writes");
 }

@@ -30,7 +30,10 @@ fn bytes_below(directory: &Path) -> u64 {
         found if found.is_dir() => bytes_below(&entry.path()),
         found => found.len(),
     };
-    fs::read_dir(directory).unwrap().map(|it| size(it.unwrap())).sum()
+    fs::read_dir(directory)
+        .unwrap()
+        .map(|it| size(it.unwrap()))
+        .sum()
 }
 
 #[test]
@@ -40,9 +43,16 @@ fn a_backup_stores_little_more_than_what_has_changed() {
     };
     let mut one = network.machine("one", 0);
     fs::write(one.directory().join("password"), "secret").unwrap();
-    one.start(&["up", "--volume-backup-password-file=password", "--snapshot-interval=0"]);
+    one.start(&[
+        "up",
+        "--volume-backup-password-file=password",
+        "--snapshot-interval=0",
+    ]);
     one.import_image();
-    one.await_kubectl("get serviceaccount default -o name", "serviceaccount/default");
+    one.await_kubectl(
+        "get serviceaccount default -o name",
+        "serviceaccount/default",
+    );
     one.apply(&format!(
         "---
 {{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data}},
@@ -54,12 +64,23 @@ fn a_backup_stores_little_more_than_what_has_changed() {
     command: [sh, -c, 'while sleep 0.1; do date >> /data/log; done']}}]}}}}"
     ));
     one.await_kubectl("exec writer -- ls /data/log", "/data/log");
-    let listed: Value = serde_json::from_str(&one.pintle(&["volume", "list", "-o", "json"])).unwrap();
+    let listed: Value =
+        serde_json::from_str(&one.pintle(&["volume", "list", "-o", "json"])).unwrap();
     let volume = Path::new(listed[0]["path"].as_str().unwrap()).join("data");
     let save = || {
         let began = Instant::now();
-        let printed = result(output(one.command(&one.program).args(["snapshot", "save"]), DEADLINE * 4).unwrap()).unwrap();
-        let line = printed.lines().find(|it| it.contains("default/data")).unwrap();
+        let printed = result(
+            output(
+                one.command(&one.program).args(["snapshot", "save"]),
+                DEADLINE * 4,
+            )
+            .unwrap(),
+        )
+        .unwrap();
+        let line = printed
+            .lines()
+            .find(|it| it.contains("default/data"))
+            .unwrap();
         println!("{line}; the command took {:.1?}", began.elapsed());
         bytes_below(&one.data_dir().join("snapshots/restic"))
     };
@@ -71,7 +92,10 @@ fn a_backup_stores_little_more_than_what_has_changed() {
         let added = save() - stored;
         stored += added;
         let share = added as f64 / (FILES * FILE_BYTES) as f64;
-        println!("the repository grew by {:.2} % of the volume", share * 100.0);
+        println!(
+            "the repository grew by {:.2} % of the volume",
+            share * 100.0
+        );
         assert!((0.01..=0.05).contains(&share));
     }
 }

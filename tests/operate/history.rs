@@ -9,7 +9,10 @@ use serde_json::Value;
 const FLAGS: [&str; 2] = ["--no-node", "--bind-address=0.0.0.0"];
 
 fn token(server: &Machine) -> String {
-    server.pintle(&["token", "create", "--role=server"]).trim().to_owned()
+    server
+        .pintle(&["token", "create", "--role=server"])
+        .trim()
+        .to_owned()
 }
 
 /// Both outputs of a command that succeeds.
@@ -19,7 +22,8 @@ fn printed(machine: &Machine, arguments: &[&str]) -> String {
 }
 
 fn snapshots(machine: &Machine) -> Vec<Value> {
-    let mut listing: Value = serde_json::from_str(&machine.pintle(&["snapshot", "list", "-o", "json"])).unwrap();
+    let mut listing: Value =
+        serde_json::from_str(&machine.pintle(&["snapshot", "list", "-o", "json"])).unwrap();
     serde_json::from_value(listing["snapshots"].take()).unwrap()
 }
 
@@ -49,17 +53,26 @@ fn a_cut_off_server_neither_dates_stale_snapshots_nor_takes_over_when_recovered(
     assert_eq!(snapshots(&three)[0]["confirmed"], true);
 
     three.cut_off();
-    wait_until(|| one.try_kubectl("create configmap latest").is_ok() || one.try_kubectl("get configmap latest").is_ok());
+    wait_until(|| {
+        one.try_kubectl("create configmap latest").is_ok()
+            || one.try_kubectl("get configmap latest").is_ok()
+    });
     wait_until(|| three.log().contains("no majority of the servers confirms"));
     let saved = printed(&three, &["snapshot", "save"]);
     assert!(saved.contains("may lack writes"), "{saved}");
     let last = snapshots(&three).pop().unwrap();
-    assert_eq!((&last["kind"], &last["confirmed"]), (&"manual".into(), &false.into()));
+    assert_eq!(
+        (&last["kind"], &last["confirmed"]),
+        (&"manual".into(), &false.into())
+    );
     assert!(last["revision"].as_i64() > Some(1));
 
     three.stop();
     let recovered = printed(&three, &["server", "recover"]);
-    assert!(recovered.contains("goes on as a second cluster"), "{recovered}");
+    assert!(
+        recovered.contains("goes on as a second cluster"),
+        "{recovered}"
+    );
     three.start(&[&["up"][..], &FLAGS].concat());
     three.reconnect();
     for server in [&one, &two] {
@@ -93,23 +106,41 @@ fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore
         one.kubectl("replace --validate=false -f secrets.json");
     }
     let refusal = two.try_pintle(&join).unwrap_err();
-    assert!(refusal.contains("(encryption.yaml) have changed since the token was made"), "{refusal}");
+    assert!(
+        refusal.contains("(encryption.yaml) have changed since the token was made"),
+        "{refusal}"
+    );
     one.kubectl("create configmap later");
     wait_until(|| one.data_dir().join("pintle.cluster").exists());
     one.stop();
 
     let planned = printed(&one, &["snapshot", "restore", "before", "--dry-run"]);
-    assert!(planned.contains("withdrawn key for Secrets") && planned.contains("nothing was changed"), "{planned}");
+    assert!(
+        planned.contains("withdrawn key for Secrets") && planned.contains("nothing was changed"),
+        "{planned}"
+    );
     let restored = printed(&one, &["snapshot", "restore", "before", "--keep-keys"]);
     assert!(!restored.contains("withdrawn"), "{restored}");
-    assert!(restored.contains(&format!("`pintle up --data-dir pintle-data {}`", up[1..].join(" "))), "{restored}");
+    assert!(
+        restored.contains(&format!(
+            "`pintle up --data-dir pintle-data {}`",
+            up[1..].join(" ")
+        )),
+        "{restored}"
+    );
     one.start(&up);
-    assert_eq!(one.kubectl("get secret word -o jsonpath={.data.word}"), "b2xk");
+    assert_eq!(
+        one.kubectl("get secret word -o jsonpath={.data.word}"),
+        "b2xk"
+    );
     one.try_kubectl("get configmap later").unwrap_err();
     one.stop();
 
     one.pintle(&["snapshot", "restore", "--undo"]);
     one.start(&up);
     one.kubectl("get configmap later");
-    assert_eq!(one.kubectl("get secret word -o jsonpath={.data.word}"), "b2xk");
+    assert_eq!(
+        one.kubectl("get secret word -o jsonpath={.data.word}"),
+        "b2xk"
+    );
 }

@@ -7,7 +7,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use harness::machines::{IMAGE, Network};
 use harness::wait_until;
 
-const CONTAINER: &str = "get pod web -o jsonpath={.status.phase},{.status.containerStatuses[0].restartCount}";
+const CONTAINER: &str =
+    "get pod web -o jsonpath={.status.phase},{.status.containerStatuses[0].restartCount}";
 
 #[test]
 fn a_binary_is_replaced_under_a_running_pod_and_one_that_crashes_is_rolled_back() {
@@ -19,23 +20,41 @@ fn a_binary_is_replaced_under_a_running_pod_and_one_that_crashes_is_rolled_back(
     one.program = one.directory().join("pintle");
     fs::copy(&build, &one.program).unwrap();
     // Bytes after its end make it another binary, which still runs.
-    fs::File::options().append(true).open(&one.program).unwrap().write_all(b"old").unwrap();
+    fs::File::options()
+        .append(true)
+        .open(&one.program)
+        .unwrap()
+        .write_all(b"old")
+        .unwrap();
     let size = |machine: &harness::machines::Machine| machine.program.metadata().unwrap().len();
     let old = size(&one);
     one.start(&["up"]);
     one.import_image();
-    one.await_kubectl("get serviceaccount default -o name", "serviceaccount/default");
+    one.await_kubectl(
+        "get serviceaccount default -o name",
+        "serviceaccount/default",
+    );
     one.kubectl(&format!("run web --image={IMAGE} -- sleep 3600"));
     one.await_kubectl(CONTAINER, "Running,0");
     wait_until(|| one.try_pintle(&["status"]).is_ok());
 
     let crashing = one.directory().join("crashing");
-    fs::write(&crashing, "#!/bin/sh\n[ \"$1\" = --version ] && echo pintle 99.0.0\n").unwrap();
+    fs::write(
+        &crashing,
+        "#!/bin/sh\n[ \"$1\" = --version ] && echo pintle 99.0.0\n",
+    )
+    .unwrap();
     fs::set_permissions(&crashing, fs::Permissions::from_mode(0o755)).unwrap();
     for (arguments, expected) in [
         (["upgrade", "/bin/true"], "it is not a pintle binary"),
-        (["upgrade", "--rollback"], "no upgrade that is not finalized"),
-        (["upgrade", "crashing"], "since 99.0.0 did not become ready: it ended with exit status: 1"),
+        (
+            ["upgrade", "--rollback"],
+            "no upgrade that is not finalized",
+        ),
+        (
+            ["upgrade", "crashing"],
+            "since 99.0.0 did not become ready: it ended with exit status: 1",
+        ),
     ] {
         let error = one.try_pintle(&arguments).unwrap_err();
         assert!(error.contains(expected), "{error}");
@@ -44,7 +63,10 @@ fn a_binary_is_replaced_under_a_running_pod_and_one_that_crashes_is_rolled_back(
     }
 
     let upgraded = one.pintle(&["upgrade", build.to_str().unwrap()]);
-    assert!(upgraded.contains("saved ") && upgraded.contains("upgraded this machine"), "{upgraded}");
+    assert!(
+        upgraded.contains("saved ") && upgraded.contains("upgraded this machine"),
+        "{upgraded}"
+    );
     assert_eq!(size(&one), old - 3);
     one.pintle(&["upgrade", "--rollback"]);
     assert_eq!(size(&one), old);
@@ -53,9 +75,13 @@ fn a_binary_is_replaced_under_a_running_pod_and_one_that_crashes_is_rolled_back(
 
     one.pintle(&["upgrade", "--finalize"]);
     fs::write(&crashing, "#!/bin/sh\necho pintle 0.1.2\n").unwrap();
-    let error = one.try_pintle(&["upgrade", "--force", "crashing"]).unwrap_err();
+    let error = one
+        .try_pintle(&["upgrade", "--force", "crashing"])
+        .unwrap_err();
     assert!(error.contains("is finalized"), "{error}");
-    let names = fs::read_dir(one.directory()).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap());
+    let names = fs::read_dir(one.directory())
+        .unwrap()
+        .map(|it| it.unwrap().file_name().into_string().unwrap());
     let copies = Vec::from_iter(names.filter(|it| it.contains("pintle-") && it != "pintle-data"));
     assert_eq!(copies, [""; 0]);
 }

@@ -8,12 +8,15 @@ use harness::{DEADLINE, Process, output, wait_until};
 use serde_json::Value;
 
 /// Counts in two volumes. At any moment the first is at most one line ahead.
-const COUNTING: &str = "n=0; while usleep 2000; do n=$((n + 1)); echo $n >> /a/count; echo $n >> /b/count; done";
+const COUNTING: &str =
+    "n=0; while usleep 2000; do n=$((n + 1)); echo $n >> /a/count; echo $n >> /b/count; done";
 
 /// Applies the StatefulSet `db`, with a directory at /a and an image at /b.
 fn apply_database(server: &Machine) {
     let claim = |name: &str, class: &str| {
-        format!("{{metadata: {{name: {name}}}, spec: {{storageClassName: {class}, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 64Mi}}}}}}}}")
+        format!(
+            "{{metadata: {{name: {name}}}, spec: {{storageClassName: {class}, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 64Mi}}}}}}}}"
+        )
     };
     server.apply(&format!(
         "---
@@ -32,7 +35,13 @@ fn apply_database(server: &Machine) {
 
 fn try_shell(server: &Machine, script: &str) -> Result<String, String> {
     let mut kubectl = server.command(harness::peers::kubectl().unwrap());
-    result(output(kubectl.args(["exec", "db-0", "--", "sh", "-c", script]), DEADLINE).unwrap())
+    result(
+        output(
+            kubectl.args(["exec", "db-0", "--", "sh", "-c", script]),
+            DEADLINE,
+        )
+        .unwrap(),
+    )
 }
 
 /// Runs a script in the pod, as soon as that runs.
@@ -51,18 +60,28 @@ fn refused(machine: &Machine, arguments: &[&str], expected: &str) {
 fn repository(server: &Machine, claim: &str) -> PathBuf {
     let listed = server.pintle(&["snapshot", "list", "--volumes", "-o", "json"]);
     let backups: Vec<Value> = serde_json::from_str(&listed).unwrap();
-    backups.iter().rfind(|it| it["of"] == claim).unwrap()["repository"].as_str().unwrap().into()
+    backups.iter().rfind(|it| it["of"] == claim).unwrap()["repository"]
+        .as_str()
+        .unwrap()
+        .into()
 }
 
 fn a_pack(repository: &Path) -> PathBuf {
     let folders = fs::read_dir(repository.join("data")).unwrap();
-    folders.flat_map(|it| fs::read_dir(it.unwrap().path()).unwrap()).next().unwrap().unwrap().path()
+    folders
+        .flat_map(|it| fs::read_dir(it.unwrap().path()).unwrap())
+        .next()
+        .unwrap()
+        .unwrap()
+        .path()
 }
 
 /// Whether a pod of the machine is frozen, or being frozen.
 fn has_paused_pod(machine: &Machine) -> bool {
     let id = machine.node_id();
-    let files = format!("/sys/fs/cgroup/pintle-{id}/kubepods/*/pod*/cgroup.freeze /sys/fs/cgroup/freezer/pintle-{id}/kubepods/*/pod*/freezer.state");
+    let files = format!(
+        "/sys/fs/cgroup/pintle-{id}/kubepods/*/pod*/cgroup.freeze /sys/fs/cgroup/freezer/pintle-{id}/kubepods/*/pod*/freezer.state"
+    );
     let states = harness::netns::script(&format!("cat {files} 2>/dev/null || true")).unwrap();
     states.lines().any(|it| it != "0" && it != "THAWED")
 }
@@ -75,14 +94,18 @@ fn volumes_and_images_return_on_a_new_machine_as_of_one_moment() {
     let path = |name: &str| network.directory().join(name).display().to_string();
     fs::write(path("password"), "right\n").unwrap();
     fs::write(path("wrong"), "wrong\n").unwrap();
-    let [password, wrong, absent] = ["password", "wrong", "absent"].map(|it| format!("--volume-backup-password-file={}", path(it)));
+    let [password, wrong, absent] = ["password", "wrong", "absent"]
+        .map(|it| format!("--volume-backup-password-file={}", path(it)));
     let directory = format!("--snapshot-dir={}", path("backups"));
     let mut old = network.machine("old", 0);
     refused(&old, &["up", &absent], "failed to read");
     old.start(&["up", &password, &directory, "--snapshot-interval=0"]);
     old.import_image();
     apply_database(&old);
-    shell(&old, "mkdir -m 700 /a/own; echo kept > /a/own/file; chown -R 7:8 /a/own; ln -s /etc/hostname /a/link");
+    shell(
+        &old,
+        "mkdir -m 700 /a/own; echo kept > /a/own/file; chown -R 7:8 /a/own; ln -s /etc/hostname /a/link",
+    );
     shell(&old, &format!("({COUNTING}) > /dev/null 2>&1 &"));
 
     let saved = old.pintle(&["snapshot", "save"]);
@@ -91,12 +114,24 @@ fn volumes_and_images_return_on_a_new_machine_as_of_one_moment() {
     let name = saved.lines().next().unwrap().rsplit('/').next().unwrap();
     let status: Value = serde_json::from_str(&old.pintle(&["status", "-o", "json"])).unwrap();
     assert!(status["volumes"][1]["lastBackup"].is_string(), "{status}");
-    assert_eq!(old.pintle(&["snapshot", "verify"]).matches(" is intact").count(), 4);
-    refused(&old, &["snapshot", "save", &wrong, "elsewhere"], "the password does not open");
+    assert_eq!(
+        old.pintle(&["snapshot", "verify"])
+            .matches(" is intact")
+            .count(),
+        4
+    );
+    refused(
+        &old,
+        &["snapshot", "save", &wrong, "elsewhere"],
+        "the password does not open",
+    );
     let repository = repository(&old, "default/a-db-0");
     let mut restic = old.command("restic");
-    restic.args(["--no-cache", "--password-file", &path("password"), "--repo"]).arg(&repository);
-    let dumped = result(output(restic.args(["dump", "latest", "/data/own/file"]), DEADLINE).unwrap());
+    restic
+        .args(["--no-cache", "--password-file", &path("password"), "--repo"])
+        .arg(&repository);
+    let dumped =
+        result(output(restic.args(["dump", "latest", "/data/own/file"]), DEADLINE).unwrap());
     assert_eq!(dumped.unwrap(), "kept\n");
     let pack = a_pack(&repository);
     let intact = fs::read(&pack).unwrap();
@@ -106,16 +141,33 @@ fn volumes_and_images_return_on_a_new_machine_as_of_one_moment() {
     drop(old);
 
     let mut new = network.machine("new", 1);
-    let restore = ["snapshot", "restore", name, &directory, "--replace-node=old=new"];
-    refused(&new, &[&restore[..], &[&wrong]].concat(), "the password does not open");
+    let restore = [
+        "snapshot",
+        "restore",
+        name,
+        &directory,
+        "--replace-node=old=new",
+    ];
+    refused(
+        &new,
+        &[&restore[..], &[&wrong]].concat(),
+        "the password does not open",
+    );
     assert!(!new.data_dir().exists());
     new.pintle(&[&restore[..], &[&password]].concat());
     new.start(&["up", "--snapshot-interval=0"]);
     // The garbage collector would do this a minute later.
     new.kubectl("delete pod db-0 --force --ignore-not-found");
-    let found = shell(&new, "cat /a/own/file; stat -c %a:%u:%g /a/own; readlink /a/link");
+    let found = shell(
+        &new,
+        "cat /a/own/file; stat -c %a:%u:%g /a/own; readlink /a/link",
+    );
     assert_eq!(found, "kept\n700:7:8\n/etc/hostname");
-    let [a, b] = ["a", "b"].map(|it| shell(&new, &format!("tail -n 1 /{it}/count")).parse::<u64>().unwrap());
+    let [a, b] = ["a", "b"].map(|it| {
+        shell(&new, &format!("tail -n 1 /{it}/count"))
+            .parse::<u64>()
+            .unwrap()
+    });
     assert!(b > 0 && (b..=b + 1).contains(&a), "{a} and {b}");
     wait_until(|| new.try_pintle(&["status"]).is_ok());
 
@@ -137,32 +189,62 @@ fn a_workers_pod_is_thawed_and_gets_its_post_hook_however_a_backup_ends() {
     };
     let [mut server, mut node] = ["server", "node"].map(|it| network.machine(it, 0));
     fs::write(server.directory().join("password"), "right").unwrap();
-    server.start(&["up", "--no-node", "--bind-address=0.0.0.0", "--volume-backup-password-file=password", "--snapshot-interval=0"]);
-    node.start(&["join", "--token", server.pintle(&["token", "create"]).trim()]);
+    server.start(&[
+        "up",
+        "--no-node",
+        "--bind-address=0.0.0.0",
+        "--volume-backup-password-file=password",
+        "--snapshot-interval=0",
+    ]);
+    node.start(&[
+        "join",
+        "--token",
+        server.pintle(&["token", "create"]).trim(),
+    ]);
     node.import_image();
     apply_database(&server);
     shell(&server, "true");
     let annotate = |annotation: &str| {
         let mut kubectl = server.command(harness::peers::kubectl().unwrap());
-        result(output(kubectl.args(["annotate", "--overwrite", "pod/db-0", annotation]), DEADLINE).unwrap()).unwrap();
+        result(
+            output(
+                kubectl.args(["annotate", "--overwrite", "pod/db-0", annotation]),
+                DEADLINE,
+            )
+            .unwrap(),
+        )
+        .unwrap();
     };
     server.kubectl("annotate pvc b-db-0 pintle.io/backup=false");
     annotate("pintle.io/backup-post-hook=echo post >> /a/hooks");
     annotate("pintle.io/backup-pre-hook=echo pre >> /a/hooks; exit 3");
-    refused(&server, &["snapshot", "save"], "a hook of pod default/db-0 exited with 3");
+    refused(
+        &server,
+        &["snapshot", "save"],
+        "a hook of pod default/db-0 exited with 3",
+    );
     assert_eq!(shell(&server, "cat /a/hooks; rm /a/hooks"), "pre\npost");
 
     // The last pass has to read this file, which takes long enough to be seen.
     annotate("pintle.io/backup-pre-hook=truncate -s 100G /a/large");
     annotate("pintle.io/backup-pause=1h");
     let mut save = server.command(&server.program);
-    let mut saving = Process::start(save.args(["snapshot", "save"]), network.directory().join("save.log"));
+    let mut saving = Process::start(
+        save.args(["snapshot", "save"]),
+        network.directory().join("save.log"),
+    );
     wait_until(|| has_paused_pod(&node));
     node.kill();
     wait_until(|| !has_paused_pod(&node));
     assert!(!saving.wait().success());
     node.respawn();
-    assert_eq!(shell(&server, "rm /a/large; until cat /a/hooks; do sleep 0.1; done 2> /dev/null"), "post");
+    assert_eq!(
+        shell(
+            &server,
+            "rm /a/large; until cat /a/hooks; do sleep 0.1; done 2> /dev/null"
+        ),
+        "post"
+    );
     let listed = server.pintle(&["snapshot", "list", "--volumes"]);
     assert!(!listed.contains("db-0"), "{listed}");
 }

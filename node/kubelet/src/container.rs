@@ -25,7 +25,7 @@ pub const MESSAGE_POLICY: &str = "io.kubernetes.container.terminationMessagePoli
 /// The annotation with the restart count.
 const RESTART_COUNT: &str = "io.kubernetes.container.restartCount";
 /// The annotation with the pod's termination grace period.
-pub const GRACE: &str = "io.kubernetes.pod.terminationGracePeriod";
+pub const GRACE: &str = crate::offline_stop::GRACE;
 
 /// The inputs of a container's CRI config, besides the pod.
 #[derive(Clone, Debug)]

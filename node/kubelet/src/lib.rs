@@ -23,9 +23,9 @@ mod clean;
 mod credentials;
 mod evict;
 mod node;
-mod pleg;
 #[doc(hidden)]
 pub mod offline_stop;
+mod pleg;
 mod plugins;
 mod rotate;
 pub mod server;

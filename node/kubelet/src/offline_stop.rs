@@ -12,11 +12,12 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
-use crate::container::GRACE;
 use crate::cri::Cri;
 use crate::pod::{Kind, Member, PodExt as _};
 use crate::{action, hook};
 
+/// The pod's termination grace period.
+pub(crate) const GRACE: &str = "io.kubernetes.pod.terminationGracePeriod";
 /// The container's `preStop` hook as JSON, with a port's number in place of its name.
 const PRE_STOP: &str = "io.kubernetes.container.preStopHandler";
 /// A sidecar's position among the init containers.

@@ -42,10 +42,18 @@ impl Endpoint {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let secret = format!("/{:032x}", rand::random::<u128>());
         let url = format!("http://{}{secret}/", listener.local_addr()?);
-        let shared = Arc::new(Shared { handler, secret, failure: watch::Sender::default() });
+        let shared = Arc::new(Shared {
+            handler,
+            secret,
+            failure: watch::Sender::default(),
+        });
         let mut task = JoinSet::new();
         task.spawn(accept(listener, shared.clone()));
-        Ok(Self { url, shared, _task: task })
+        Ok(Self {
+            url,
+            shared,
+            _task: task,
+        })
     }
 
     pub(super) fn url(&self) -> &str {
@@ -72,7 +80,9 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
         let socket = match listener.accept().await {
             Ok((socket, _)) => socket,
             Err(error) => {
-                shared.failure.send_replace(format!("failed to accept restic's connection: {error}"));
+                shared
+                    .failure
+                    .send_replace(format!("failed to accept restic's connection: {error}"));
                 return;
             }
         };
@@ -81,12 +91,19 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
         let shared = shared.clone();
         let service = service_fn(move |request| respond(shared.clone(), request));
         let mut builder = hyper::server::conn::http1::Builder::new();
-        connections.spawn(builder.timer(TokioTimer::new()).serve_connection(TokioIo::new(socket), service));
+        connections.spawn(
+            builder
+                .timer(TokioTimer::new())
+                .serve_connection(TokioIo::new(socket), service),
+        );
         while connections.try_join_next().is_some() {}
     }
 }
 
-async fn respond(shared: Arc<Shared>, mut request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn respond(
+    shared: Arc<Shared>,
+    mut request: Request<Incoming>,
+) -> Result<Response<Full<Bytes>>, Infallible> {
     let path = request.uri().path().strip_prefix(&shared.secret);
     let Some(uri) = path.and_then(|it| it.parse().ok()) else {
         return Ok(reply(StatusCode::NOT_FOUND, "").map(Full::new));
@@ -97,7 +114,9 @@ async fn respond(shared: Arc<Shared>, mut request: Request<Incoming>) -> Result<
         Box::pin(async move {
             let mut response = (shared.handler)(request).await;
             if response.status().is_server_error() {
-                shared.failure.send_replace(String::from_utf8_lossy(response.body()).into_owned());
+                shared
+                    .failure
+                    .send_replace(String::from_utf8_lossy(response.body()).into_owned());
             }
             if let Some(size) = response.headers_mut().remove(SIZE) {
                 response.headers_mut().insert(CONTENT_LENGTH, size);

@@ -7,16 +7,21 @@ use anyhow::{Context, bail};
 use apiserver::storage::{Route, route};
 use tokio::sync::watch;
 
+use crate::host::progress::warn;
 use crate::operations::admin::{self, Admin, Obstacle};
 use crate::operations::cluster_record;
-use crate::state::cluster_record::{ClusterRecord, start_command};
-use crate::host::progress::warn;
 use crate::running::server_process::store::Store;
+use crate::state::cluster_record::{ClusterRecord, start_command};
 use crate::state::data_dir::lifecycle;
 use crate::state::data_dir::lock::Lock;
 use crate::state::data_dir::membership::{Membership, Peer};
 
-pub(super) fn run(admin: &Admin, is_forced: bool, is_dry_run: bool, out: &mut dyn Write) -> anyhow::Result<()> {
+pub(super) fn run(
+    admin: &Admin,
+    is_forced: bool,
+    is_dry_run: bool,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
     admin.check()?;
     let data_dir = &admin.data_dir;
     let _lock = Lock::take(data_dir).context("stop the server first")?;
@@ -35,7 +40,11 @@ pub(super) fn run(admin: &Admin, is_forced: bool, is_dry_run: bool, out: &mut dy
         ));
     }
     if is_dry_run {
-        return Ok(writeln!(out, "{} can be recovered; nothing was changed.", peer.name)?);
+        return Ok(writeln!(
+            out,
+            "{} can be recovered; nothing was changed.",
+            peer.name
+        )?);
     }
     runtime.block_on(force_new_cluster(data_dir, &peer))?;
     Membership::update(data_dir, |membership| {
@@ -103,6 +112,8 @@ async fn force_new_cluster(data_dir: &Path, peer: &Peer) -> anyhow::Result<()> {
 /// A store that takes no writes, as with an alarm, still has to be recovered.
 async fn raise_epoch(store: Route) {
     if let Err(error) = cluster_record::update(store, ClusterRecord::raise_epoch).await {
-        warn(&format!("nodes cannot tell this server from the former ones: {error}"));
+        warn(&format!(
+            "nodes cannot tell this server from the former ones: {error}"
+        ));
     }
 }

@@ -8,17 +8,17 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::json;
 
+use super::volumes;
 use crate::host::progress::warn;
 use crate::host::table::{self, Format};
-use super::volumes;
 use crate::operations::admin::Admin;
-use crate::operations::backup::file::Standing;
-use crate::operations::backup::s3::S3;
-use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::backup::directory::{self, Local};
+use crate::operations::backup::file::Standing;
 use crate::operations::backup::history::{self, Times};
 use crate::operations::backup::name::{Kind, Name};
+use crate::operations::backup::s3::S3;
 use crate::operations::backup::target::Target;
+use crate::operations::volume_backup::policy::PasswordFlag;
 
 /// Enough of a snapshot for its manifest.
 const HEAD_BYTES: u64 = 64 << 10;
@@ -110,7 +110,11 @@ impl List {
                 } = name;
                 let location = s3.url(&text);
                 let is_shown = self.wide || matches!(self.output, Format::Json);
-                let standing = if is_shown { standing(s3, &text).await } else { Standing::default() };
+                let standing = if is_shown {
+                    standing(s3, &text).await
+                } else {
+                    Standing::default()
+                };
                 rows.push(Row {
                     name: text,
                     created,
@@ -127,7 +131,10 @@ impl List {
         }
         rows.sort_by_key(|row| row.created);
         for row in rows.iter().filter(|it| it.confirmed == Some(false)) {
-            warn(&format!("no majority confirmed {}, so it may lack earlier writes", row.location));
+            warn(&format!(
+                "no majority confirmed {}, so it may lack earlier writes",
+                row.location
+            ));
         }
         let spans = history::spans(data_dir, &snapshots).unwrap_or_else(|error| {
             warn(&format!("{error:#}"));
@@ -151,7 +158,12 @@ async fn standing(s3: &S3, name: &str) -> Standing {
     manifest.map(|it| it.standing).unwrap_or_default()
 }
 
-fn print_table(rows: &[Row], times: &[Times], is_wide: bool, out: &mut dyn Write) -> std::io::Result<()> {
+fn print_table(
+    rows: &[Row],
+    times: &[Times],
+    is_wide: bool,
+    out: &mut dyn Write,
+) -> std::io::Result<()> {
     if rows.is_empty() {
         return writeln!(
             out,
@@ -172,14 +184,32 @@ fn print_table(rows: &[Row], times: &[Times], is_wide: bool, out: &mut dyn Write
         let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let epoch = or_dash(row.epoch.map(|it| it.to_string()));
         let revision = or_dash(row.revision.map(|it| it.to_string()));
-        let confirmed = or_dash(row.confirmed.map(|it| if it { "yes" } else { "no" }.to_owned()));
-        [created, kind, size, storage, epoch, revision, confirmed, name]
+        let confirmed = or_dash(
+            row.confirmed
+                .map(|it| if it { "yes" } else { "no" }.to_owned()),
+        );
+        [
+            created, kind, size, storage, epoch, revision, confirmed, name,
+        ]
     };
     if is_wide {
-        let header = ["CREATED", "KIND", "SIZE", "STORAGE", "EPOCH", "REVISION", "CONFIRMED", "NAME"];
+        let header = [
+            "CREATED",
+            "KIND",
+            "SIZE",
+            "STORAGE",
+            "EPOCH",
+            "REVISION",
+            "CONFIRMED",
+            "NAME",
+        ];
         table::write(out, header, rows.iter().map(wide_cells))?;
     } else {
-        table::write(out, ["CREATED", "KIND", "SIZE", "STORAGE", "NAME"], rows.iter().map(cells))?;
+        table::write(
+            out,
+            ["CREATED", "KIND", "SIZE", "STORAGE", "NAME"],
+            rows.iter().map(cells),
+        )?;
     }
     if !times.is_empty() {
         let times = history::describe(times);

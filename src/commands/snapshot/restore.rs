@@ -94,7 +94,9 @@ impl Restore {
         let progress = Progress::shown();
         let source = match (&self.snapshot, self.to) {
             (Some(snapshot), _) => self.fetch(snapshot, &target, &installer, &progress).await?,
-            (None, to) => self.rebuild(to.unwrap_or(Time::Latest), &target, &installer, &progress)?,
+            (None, to) => {
+                self.rebuild(to.unwrap_or(Time::Latest), &target, &installer, &progress)?
+            }
         };
         let database = Import::open(&source.database, Digest::Required);
         let database = database.context("the snapshot's store.db is invalid")?;
@@ -103,12 +105,18 @@ impl Restore {
         drop(progress);
         plan.warnings.iter().for_each(|text| warn(text));
         let state = if source.manifest.standing.confirmed == Some(false) {
-            format!("as a server without a majority had it at {:.3}", source.time)
+            format!(
+                "as a server without a majority had it at {:.3}",
+                source.time
+            )
         } else {
             format!("as it was at {:.3}", source.time)
         };
         if self.dry_run {
-            return Ok(writeln!(out, "would restore the cluster {state}; nothing was changed")?);
+            return Ok(writeln!(
+                out,
+                "would restore the cluster {state}; nothing was changed"
+            )?);
         }
         // Servers may have joined since the snapshot.
         let peer = Membership::read(data_dir).ok().and_then(|it| it.peer);
@@ -136,16 +144,28 @@ impl Restore {
         let data_dir = &self.admin.data_dir;
         let name = replacement::predecessor(data_dir)?;
         if self.dry_run {
-            return Ok(writeln!(out, "would bring back the cluster that was replaced at {name}; nothing was changed")?);
+            return Ok(writeln!(
+                out,
+                "would bring back the cluster that was replaced at {name}; nothing was changed"
+            )?);
         }
         let replaced = installer.undo()?;
         writeln!(out, "brought back the cluster that was replaced at {name}")?;
         writeln!(out, "the replaced data is in {}", replaced.display())?;
         let start = cluster_record::start_command(data_dir);
-        writeln!(out, "\nStart the server with its service, or with `{start}`.")?;
-        if Membership::read(data_dir)?.peer.is_some_and(|it| !it.others.is_empty()) {
+        writeln!(
+            out,
+            "\nStart the server with its service, or with `{start}`."
+        )?;
+        if Membership::read(data_dir)?
+            .peer
+            .is_some_and(|it| !it.others.is_empty())
+        {
             let recover = data_dir::command("server recover", data_dir);
-            writeln!(out, "Start its other servers too. If they have been reset, run {recover} first.")?;
+            writeln!(
+                out,
+                "Start its other servers too. If they have been reset, run {recover} first."
+            )?;
         }
         Ok(())
     }
@@ -173,7 +193,13 @@ impl Restore {
                 data_dir.display()
             );
         }
-        Ok(Source { database, files, time: manifest.created, manifest, recipients: directory::recipients(&path).unwrap_or_default() })
+        Ok(Source {
+            database,
+            files,
+            time: manifest.created,
+            manifest,
+            recipients: directory::recipients(&path).unwrap_or_default(),
+        })
     }
 
     fn rebuild(
@@ -211,10 +237,18 @@ impl Restore {
         let rebuilt = span.rebuild(&base, time, &database);
         rebuilt.context("failed to replay the archive")?;
         ensure!(
-            name::cluster_of(data_dir)?.as_ref() == Some(&manifest.cluster) || self.force || !installer.has_cluster()?,
+            name::cluster_of(data_dir)?.as_ref() == Some(&manifest.cluster)
+                || self.force
+                || !installer.has_cluster()?,
             "{time:.3} is in the history of another cluster: pass --force to replace the present one"
         );
-        Ok(Source { database, files, time, manifest, recipients: Vec::new() })
+        Ok(Source {
+            database,
+            files,
+            time,
+            manifest,
+            recipients: Vec::new(),
+        })
     }
 }
 
@@ -233,8 +267,12 @@ async fn check_alone(data_dir: &Path) -> anyhow::Result<()> {
 }
 
 fn parse_replacement(text: &str) -> Result<(String, String), &'static str> {
-    let names = text.split_once('=').filter(|it| !it.0.is_empty() && !it.1.is_empty() && it.0 != it.1);
-    names.map(|it| (it.0.to_owned(), it.1.to_owned())).ok_or("expected the names of two nodes, as LOST=NEW")
+    let names = text
+        .split_once('=')
+        .filter(|it| !it.0.is_empty() && !it.1.is_empty() && it.0 != it.1);
+    names
+        .map(|it| (it.0.to_owned(), it.1.to_owned()))
+        .ok_or("expected the names of two nodes, as LOST=NEW")
 }
 
 fn parse_time(text: &str) -> Result<Time, String> {

@@ -44,17 +44,35 @@ impl RestoreVolume {
         let data_dir = &self.admin.data_dir;
         split_claim(claim)?;
         let api = self.admin.api().await?;
-        let catalog = volumes::open(&self.password.required(data_dir)?, &self.target.or_recorded(data_dir)?, data_dir)?;
+        let catalog = volumes::open(
+            &self.password.required(data_dir)?,
+            &self.target.or_recorded(data_dir)?,
+            data_dir,
+        )?;
         let mut present = Cluster::of(api.clone(), "").await?.find(claim).cloned();
-        let backup = self.choose(&catalog, present.as_ref().map(|it| &*it.record.persistent_volume)).await?;
-        let recorded = backup.record.as_ref().context("that is a backup of images")?;
-        let node = self.node.as_ref().or(present.as_ref().map(|it| &it.node)).unwrap_or(&backup.node);
+        let backup = self
+            .choose(
+                &catalog,
+                present.as_ref().map(|it| &*it.record.persistent_volume),
+            )
+            .await?;
+        let recorded = backup
+            .record
+            .as_ref()
+            .context("that is a backup of images")?;
+        let node = self
+            .node
+            .as_ref()
+            .or(present.as_ref().map(|it| &it.node))
+            .unwrap_or(&backup.node);
         let found = call::find(&api, "/api/v1/nodes", node).await?;
         ensure!(found.is_some(), "there is no node {node}: pass --node");
         let cluster = Cluster::of(api, node).await?;
         match &present {
             Some(volume) if volume.node != *node => cluster.check_move(volume, true).await?,
-            None if cluster.has_claim(claim).await? => present = Some(cluster.provision(claim).await?),
+            None if cluster.has_claim(claim).await? => {
+                present = Some(cluster.provision(claim).await?)
+            }
             _ => {}
         }
         let (directory, record) = match present {
@@ -72,19 +90,33 @@ impl RestoreVolume {
             id: &backup.id,
             directory: &directory,
             record: &record,
-            existing: if self.replace { Existing::Replace } else { Existing::ReplaceIfEmpty },
+            existing: if self.replace {
+                Existing::Replace
+            } else {
+                Existing::ReplaceIfEmpty
+            },
         };
         let cluster = cluster.reread().await?;
         let progress = Progress::shown();
         let notes = restore::volume(&self.admin, &catalog, &cluster, &request, &progress).await?;
         drop(progress);
-        writeln!(out, "Restored {claim} on node {} as it was at {:.0}.", cluster.node(), backup.time)?;
-        notes.iter().try_for_each(|note| Ok(writeln!(out, "{note}")?))
+        writeln!(
+            out,
+            "Restored {claim} on node {} as it was at {:.0}.",
+            cluster.node(),
+            backup.time
+        )?;
+        notes
+            .iter()
+            .try_for_each(|note| Ok(writeln!(out, "{note}")?))
     }
 
     /// `volume` is the name of the claim's present PV.
     async fn choose(&self, catalog: &Catalog, volume: Option<&str>) -> anyhow::Result<Backup> {
-        let epoch = cluster_record::read(self.admin.store()?).await?.record.epoch;
+        let epoch = cluster_record::read(self.admin.store()?)
+            .await?
+            .record
+            .epoch;
         let own = volume.map(|name| format!("{}{name}", catalog::VOLUMES));
         if let Some(own) = own.filter(|_| self.backup.is_none())
             && catalog.repositories().await?.contains(&own)
@@ -95,10 +127,17 @@ impl RestoreVolume {
         let mut all = volumes::all(catalog).await?;
         let Some(id) = &self.backup else {
             all.retain(|it| it.label() == self.claim);
-            return catalog::up_to(all, epoch).pop().with_context(|| format!("{} has no backup: see `pintle snapshot list --volumes`", self.claim));
+            return catalog::up_to(all, epoch).pop().with_context(|| {
+                format!(
+                    "{} has no backup: see `pintle snapshot list --volumes`",
+                    self.claim
+                )
+            });
         };
         all.retain(|it| it.id.starts_with(id));
         ensure!(all.len() < 2, "several backups begin with {id:?}");
-        all.pop().with_context(|| format!("there is no backup {id}: see `pintle snapshot list --volumes`"))
+        all.pop().with_context(|| {
+            format!("there is no backup {id}: see `pintle snapshot list --volumes`")
+        })
     }
 }

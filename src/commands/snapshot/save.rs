@@ -8,12 +8,12 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::volumes;
 use crate::host::progress::{Progress, warn};
-use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::admin::Admin;
 use crate::operations::backup::encryption::Recipients;
 use crate::operations::backup::name::Kind;
 use crate::operations::backup::save::{Destination, save};
 use crate::operations::backup::target::Target;
+use crate::operations::volume_backup::policy::PasswordFlag;
 
 /// The flags of `pintle snapshot save`.
 #[derive(clap::Args)]
@@ -42,8 +42,14 @@ impl Save {
         let target = self.target.or_recorded(data_dir)?;
         let s3 = if self.local { None } else { target.s3()? };
         let skips_volumes = self.no_volumes || (self.local && target.has_bucket());
-        let policy = if skips_volumes { None } else { self.password.or_recorded(data_dir)? };
-        let catalog = policy.map(|it| volumes::open(&it, &target, data_dir)).transpose()?;
+        let policy = if skips_volumes {
+            None
+        } else {
+            self.password.or_recorded(data_dir)?
+        };
+        let catalog = policy
+            .map(|it| volumes::open(&it, &target, data_dir))
+            .transpose()?;
         let destination = match self.path.clone() {
             None => Destination::Directory(target.dir(data_dir)),
             Some(path) if path.is_dir() || path.to_string_lossy().ends_with('/') => {
@@ -63,7 +69,9 @@ impl Save {
         drop(progress);
         writeln!(out, "saved {}", saved.path.display())?;
         if saved.manifest.standing.confirmed == Some(false) {
-            warn("no majority of the servers confirms that this one is up to date, so the snapshot may lack writes");
+            warn(
+                "no majority of the servers confirms that this one is up to date, so the snapshot may lack writes",
+            );
         }
         if let Some(s3) = s3 {
             let name = saved.manifest.name().to_string();
@@ -76,7 +84,11 @@ impl Save {
         match catalog {
             Some(catalog) => {
                 let name = saved.manifest.name();
-                interruptible("the backup of the volumes", volumes::save(&self.admin, &catalog, &name, out)).await
+                interruptible(
+                    "the backup of the volumes",
+                    volumes::save(&self.admin, &catalog, &name, out),
+                )
+                .await
             }
             None => Ok(()),
         }
@@ -84,7 +96,10 @@ impl Save {
 }
 
 /// Awaits `work`, and drops it at SIGINT or SIGTERM.
-async fn interruptible(what: &str, work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+async fn interruptible(
+    what: &str,
+    work: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     tokio::select! {

@@ -52,4 +52,3 @@ pub(super) fn unpack(
     let input = encryption::read(bar.wrap_read(input), identity)?;
     file::read(input, &mut File::create(database)?)
 }
-

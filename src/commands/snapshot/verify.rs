@@ -10,14 +10,14 @@ use store::snapshot::{Digest, Import};
 use super::source::{locate, unpack};
 use crate::host::progress::{Progress, warn};
 use crate::operations::admin::Admin;
+use crate::operations::backup::file::Manifest;
+use crate::operations::backup::name::Kind;
 use crate::operations::backup::succession::Contents;
 use crate::operations::backup::target::Target;
 use crate::operations::backup::{self, directory, install, save};
 use crate::operations::volume_backup::catalog::Catalog;
 use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::volume_backup::{exclusively, restore};
-use crate::operations::backup::file::Manifest;
-use crate::operations::backup::name::Kind;
 use crate::state::data_dir::lock::Lock;
 
 /// The flags of `pintle snapshot verify`.
@@ -42,7 +42,11 @@ impl Verify {
         let target = self.target.or_recorded(data_dir)?;
         let snapshot = match &self.snapshot {
             Some(snapshot) => snapshot.clone(),
-            None => backup::latest(data_dir)?.context("this server has no snapshot")?.path,
+            None => {
+                backup::latest(data_dir)?
+                    .context("this server has no snapshot")?
+                    .path
+            }
         };
         let temporary = tempfile::tempdir().context("failed to create a temporary directory")?;
         let scratch = temporary.path().join("private");
@@ -51,18 +55,40 @@ impl Verify {
         let path = locate(&snapshot, &target, data_dir, &scratch, &progress).await?;
         let name = directory::file_name(&snapshot);
         let check = || {
-            let (manifest, files) = unpack(&path, self.identity.as_deref(), &scratch.join("store.db"), &progress)?;
+            let (manifest, files) = unpack(
+                &path,
+                self.identity.as_deref(),
+                &scratch.join("store.db"),
+                &progress,
+            )?;
             install::check_keys(&files, &scratch)?;
             let database = Import::open(&scratch.join("store.db"), Digest::Required)?;
-            anyhow::Ok((manifest, Contents::read(&database)?, save::revision(&database)?))
+            anyhow::Ok((
+                manifest,
+                Contents::read(&database)?,
+                save::revision(&database)?,
+            ))
         };
-        let (manifest, contents, revision) = check().with_context(|| format!("{name} cannot be restored"))?;
+        let (manifest, contents, revision) =
+            check().with_context(|| format!("{name} cannot be restored"))?;
         drop(progress);
-        writeln!(out, "{name} is intact: the cluster at {:.3}, revision {revision}", manifest.created)?;
-        self.verify_upload(&target, &manifest.name().to_string(), &path, &scratch, out).await?;
+        writeln!(
+            out,
+            "{name} is intact: the cluster at {:.3}, revision {revision}",
+            manifest.created
+        )?;
+        self.verify_upload(&target, &manifest.name().to_string(), &path, &scratch, out)
+            .await?;
         let Some(policy) = self.password.or_recorded(data_dir)? else {
-            if contents.record.servers.values().any(|it| it.backs_up_volumes) {
-                warn("the backups of its volumes were not verified: pass --volume-backup-password-file");
+            if contents
+                .record
+                .servers
+                .values()
+                .any(|it| it.backs_up_volumes)
+            {
+                warn(
+                    "the backups of its volumes were not verified: pass --volume-backup-password-file",
+                );
             }
             return Ok(());
         };
@@ -94,17 +120,32 @@ impl Verify {
         let copy = scratch.join("download");
         let progress = Progress::shown();
         s3.download(name, &copy, &progress).await?;
-        let unpacked = unpack(&copy, self.identity.as_deref(), &scratch.join("store.db"), &progress);
+        let unpacked = unpack(
+            &copy,
+            self.identity.as_deref(),
+            &scratch.join("store.db"),
+            &progress,
+        );
         drop(progress);
         unpacked.with_context(|| format!("{} cannot be restored", s3.url(name)))?;
         Ok(writeln!(out, "{} is intact", s3.url(name))?)
     }
 }
 
-async fn verify_volumes(catalog: &Catalog, contents: &Contents, manifest: &Manifest, out: &mut dyn Write) -> anyhow::Result<()> {
+async fn verify_volumes(
+    catalog: &Catalog,
+    contents: &Contents,
+    manifest: &Manifest,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
     let selection = restore::select(catalog, contents, manifest.created, &BTreeMap::new()).await?;
     let mut faults = selection.unreadable;
-    faults.extend(selection.missing.iter().map(|claim| format!("{claim} has no backup")));
+    faults.extend(
+        selection
+            .missing
+            .iter()
+            .map(|claim| format!("{claim} has no backup")),
+    );
     for backup in &selection.backups {
         let label = backup.label();
         let progress = Progress::shown();
@@ -112,7 +153,12 @@ async fn verify_volumes(catalog: &Catalog, contents: &Contents, manifest: &Manif
         let verified = catalog.verify(&backup.repository).await;
         drop(progress);
         match verified {
-            Ok(()) => writeln!(out, "the backup {} of {label} is intact: {:.0}", backup.short_id(), backup.time)?,
+            Ok(()) => writeln!(
+                out,
+                "the backup {} of {label} is intact: {:.0}",
+                backup.short_id(),
+                backup.time
+            )?,
             Err(error) => faults.push(format!("{label}: {error:#}")),
         }
         if backup.snapshot.created < manifest.created {

@@ -19,12 +19,18 @@ use crate::operations::volume_backup::save;
 
 /// The repositories of the cluster in a data directory.
 pub(super) fn open(policy: &Policy, target: &Target, data_dir: &Path) -> anyhow::Result<Catalog> {
-    let cluster = cluster_of(data_dir)?.with_context(|| format!("{} holds no cluster", data_dir.display()))?;
+    let cluster = cluster_of(data_dir)?
+        .with_context(|| format!("{} holds no cluster", data_dir.display()))?;
     Catalog::open(policy, target, data_dir, &cluster)
 }
 
 /// Backs up all volumes and images for a snapshot, and fails if one has failed.
-pub(super) async fn save(admin: &Admin, catalog: &Catalog, snapshot: &Name, out: &mut dyn Write) -> anyhow::Result<()> {
+pub(super) async fn save(
+    admin: &Admin,
+    catalog: &Catalog,
+    snapshot: &Name,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
     let progress = Progress::shown();
     let mut reports = save::run(admin, catalog, snapshot, None, &progress).await?;
     drop(progress);
@@ -35,13 +41,20 @@ pub(super) async fn save(admin: &Admin, catalog: &Catalog, snapshot: &Name, out:
             Ok(Some(stored)) => {
                 let paused = Duration::from_millis(stored.saved.paused_millis).as_secs_f64();
                 let uploaded = HumanBytes(stored.uploaded_bytes);
-                writeln!(out, "backed up {label}: stored {uploaded}, paused {paused:.3} s")?;
+                writeln!(
+                    out,
+                    "backed up {label}: stored {uploaded}, paused {paused:.3} s"
+                )?;
             }
             Ok(None) => {}
             Err(error) => failures.push(format!("{label}: {error:#}")),
         }
     }
-    ensure!(failures.is_empty(), "failed to back up {}", failures.join("; "));
+    ensure!(
+        failures.is_empty(),
+        "failed to back up {}",
+        failures.join("; ")
+    );
     Ok(())
 }
 
@@ -66,10 +79,20 @@ pub(super) async fn all(catalog: &Catalog) -> anyhow::Result<Vec<Backup>> {
     Ok(backups)
 }
 
-pub(super) async fn list(catalog: &Catalog, format: Format, out: &mut dyn Write) -> anyhow::Result<()> {
+pub(super) async fn list(
+    catalog: &Catalog,
+    format: Format,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
     let backups = all(catalog).await?;
     let cells = |it: &Backup| {
-        [format!("{:.0}", it.time), it.short_id().to_owned(), it.label().to_owned(), it.node.clone(), it.snapshot.to_string()]
+        [
+            format!("{:.0}", it.time),
+            it.short_id().to_owned(),
+            it.label().to_owned(),
+            it.node.clone(),
+            it.snapshot.to_string(),
+        ]
     };
     let object = |it: &Backup| {
         json!({
@@ -78,7 +101,11 @@ pub(super) async fn list(catalog: &Catalog, format: Format, out: &mut dyn Write)
         })
     };
     match format {
-        Format::Table => table::write(out, ["CREATED", "ID", "OF", "NODE", "SNAPSHOT"], backups.iter().map(cells))?,
+        Format::Table => table::write(
+            out,
+            ["CREATED", "ID", "OF", "NODE", "SNAPSHOT"],
+            backups.iter().map(cells),
+        )?,
         Format::Json => table::write_json(out, &Vec::from_iter(backups.iter().map(object)))?,
     }
     Ok(())

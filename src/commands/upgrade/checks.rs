@@ -23,11 +23,19 @@ const ENTRY_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// A finalized release may have written formats that earlier ones cannot read.
 pub(super) async fn not_finalized(admin: &Admin, release: Release) -> anyhow::Result<()> {
-    let stored = async { cluster_record::read(admin.store().ok()?).await.ok()?.record.finalized };
+    let stored = async {
+        cluster_record::read(admin.store().ok()?)
+            .await
+            .ok()?
+            .record
+            .finalized
+    };
     let copied = LocalCopy::of_present_cluster(&admin.data_dir).and_then(|it| it.record.finalized);
     match stored.await.max(copied) {
         Some(finalized) if release < finalized => {
-            bail!("the cluster's upgrade to {finalized} is finalized, so no server can go back to {release}")
+            bail!(
+                "the cluster's upgrade to {finalized} is finalized, so no server can go back to {release}"
+            )
         }
         _ => Ok(()),
     }
@@ -35,31 +43,59 @@ pub(super) async fn not_finalized(admin: &Admin, release: Release) -> anyhow::Re
 
 /// The cluster is healthy, and it is this machine's turn.
 pub(super) async fn may_upgrade(admin: &Admin, from: Release, to: Release) -> anyhow::Result<()> {
-    ensure!(to >= from, "release {to} is older than this machine's {from}");
+    ensure!(
+        to >= from,
+        "release {to} is older than this machine's {from}"
+    );
     let report = Report::collect(admin).await?;
-    ensure!(report.problems.is_empty(), "the cluster is not healthy: {}", report.problems.join("; "));
+    ensure!(
+        report.problems.is_empty(),
+        "the cluster is not healthy: {}",
+        report.problems.join("; ")
+    );
     if report.is_server {
         return Ok(());
     }
     let client = own_node::client(&admin.data_dir, Kind::Proxy).await?;
-    let servers = call::list(&client, &format!("/api/v1/nodes?labelSelector={}", role_label::LABEL)).await?;
-    let older = servers.iter().filter(|it| Release::of_node(it).unwrap_or(Release::UNRECORDED) < to);
+    let servers = call::list(
+        &client,
+        &format!("/api/v1/nodes?labelSelector={}", role_label::LABEL),
+    )
+    .await?;
+    let older = servers
+        .iter()
+        .filter(|it| Release::of_node(it).unwrap_or(Release::UNRECORDED) < to);
     let older = Vec::from_iter(older.map(|it| text(it, "/metadata/name")));
-    ensure!(older.is_empty(), "servers go before nodes: upgrade {} first", older.join(", "));
+    ensure!(
+        older.is_empty(),
+        "servers go before nodes: upgrade {} first",
+        older.join(", ")
+    );
     Ok(())
 }
 
 /// A restart of this server does not take the majority away. If it is down already, that cannot get worse.
 pub(super) async fn keeps_quorum(admin: &Admin) -> anyhow::Result<()> {
     let data_dir = &admin.data_dir;
-    let Some(peer) = Membership::read(data_dir)?.peer.filter(|_| data_dir::is_server(data_dir)) else {
+    let Some(peer) = Membership::read(data_dir)?
+        .peer
+        .filter(|_| data_dir::is_server(data_dir))
+    else {
         return Ok(());
     };
     let mut voters = members::list(admin).await?;
     voters.retain(|it| it.role != Role::Learner);
-    let serving = Vec::from_iter(voters.iter().filter(|it| matches!(it.role, Role::Leader | Role::Follower)));
-    let is_needed = serving.iter().any(|it| it.name == peer.name) && serving.len() - 1 <= voters.len() / 2;
-    ensure!(!is_needed || serving.len() == voters.len(), "another server is down, and the cluster has no majority without this one");
+    let serving = Vec::from_iter(
+        voters
+            .iter()
+            .filter(|it| matches!(it.role, Role::Leader | Role::Follower)),
+    );
+    let is_needed =
+        serving.iter().any(|it| it.name == peer.name) && serving.len() - 1 <= voters.len() / 2;
+    ensure!(
+        !is_needed || serving.len() == voters.len(),
+        "another server is down, and the cluster has no majority without this one"
+    );
     Ok(())
 }
 
@@ -70,37 +106,62 @@ pub(super) fn keeps_backup_settings(data_dir: &Path, release: Release) -> anyhow
     let Some(own) = copy.as_ref().and_then(LocalCopy::own) else {
         return Ok(());
     };
-    let named = own.arguments.iter().map(|it| it.strip_prefix("--config=").unwrap_or(it));
+    let named = own
+        .arguments
+        .iter()
+        .map(|it| it.strip_prefix("--config=").unwrap_or(it));
     let files = named.filter(|it| it.ends_with(".yaml") || it.ends_with(".yml"));
-    let given = String::from_iter(files.filter_map(|it| std::fs::read_to_string(it).ok())) + &own.arguments.join(" ");
+    let given = String::from_iter(files.filter_map(|it| std::fs::read_to_string(it).ok()))
+        + &own.arguments.join(" ");
     let settings = [
         ("/recipients", "snapshot-recipient"),
         ("/retention", "snapshot-retention"),
         ("/s3/bucket", "s3-bucket"),
         ("/snapshotDir", "snapshot-dir"),
     ];
-    let is_lost = |(field, flag): &(&str, &str)| own.snapshots.pointer(field).is_some_and(|it| !it.is_null()) && !given.contains(flag);
+    let is_lost = |(field, flag): &(&str, &str)| {
+        own.snapshots.pointer(field).is_some_and(|it| !it.is_null()) && !given.contains(flag)
+    };
     let lost = Vec::from_iter(settings.into_iter().filter(is_lost).map(|it| it.1));
-    ensure!(lost.is_empty(), "release {release} does not remember --{}: restart the server with them first", lost.join(", --"));
+    ensure!(
+        lost.is_empty(),
+        "release {release} does not remember --{}: restart the server with them first",
+        lost.join(", --")
+    );
     Ok(())
 }
 
 /// The release that all servers run. An entry of the record outlasts a rollback, so each has to write its own again.
 pub(super) async fn common_release(admin: &Admin) -> anyhow::Result<Release> {
     let store = admin.store()?;
-    let members = members::read(store.clone()).await.context("failed to list the servers")?.members;
+    let members = members::read(store.clone())
+        .await
+        .context("failed to list the servers")?
+        .members;
     cluster_record::update(store.clone(), |record| record.servers.clear()).await?;
     let deadline = Instant::now() + ENTRY_TIMEOUT;
     loop {
         let servers = cluster_record::read(store.clone()).await?.record.servers;
         let newest = servers.values().map(|it| it.release).max();
-        let is_behind = |id| servers.get(&member_key(id)).is_none_or(|it| Some(it.release) < newest);
-        let mut behind = Vec::from_iter(members.iter().filter(|it| is_behind(it.id)).map(members::label));
+        let is_behind = |id| {
+            servers
+                .get(&member_key(id))
+                .is_none_or(|it| Some(it.release) < newest)
+        };
+        let mut behind = Vec::from_iter(
+            members
+                .iter()
+                .filter(|it| is_behind(it.id))
+                .map(members::label),
+        );
         behind.sort();
         match newest.filter(|_| behind.is_empty()) {
             Some(release) => return Ok(release),
             None if Instant::now() < deadline => sleep(Duration::from_millis(250)).await,
-            None => bail!("upgrade {} first, or start it: all servers have to run one release", behind.join(", ")),
+            None => bail!(
+                "upgrade {} first, or start it: all servers have to run one release",
+                behind.join(", ")
+            ),
         }
     }
 }

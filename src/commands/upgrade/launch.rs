@@ -16,7 +16,14 @@ use crate::running::local_node::claim;
 use crate::state::data_dir::lock::Lock;
 
 /// Programs that start a process again when it exits.
-const SUPERVISORS: [&str; 6] = ["procd", "runsv", "s6-supervise", "supervise", "supervise-daemo", "supervisord"];
+const SUPERVISORS: [&str; 6] = [
+    "procd",
+    "runsv",
+    "s6-supervise",
+    "supervise",
+    "supervise-daemo",
+    "supervisord",
+];
 /// Programs that, as process 1 of a container, end with their child.
 const INITS: [&str; 4] = ["catatonit", "docker-init", "dumb-init", "tini"];
 const SHELLS: [&str; 4] = ["ash", "bash", "dash", "sh"];
@@ -49,14 +56,23 @@ struct Plain {
 /// A process that has been started, and may not have taken its lock yet.
 pub(super) enum Started {
     Child(Child),
-    Unit { name: String, pid: Option<u32> },
+    Unit {
+        name: String,
+        pid: Option<u32>,
+    },
     /// By a command, which may itself wait. Only the process that it replaces is known.
-    Elsewhere { command: Child, replaced: Option<u32> },
+    Elsewhere {
+        command: Child,
+        replaced: Option<u32>,
+    },
 }
 
 impl Launch {
     /// `None` if nothing runs on the directory.
-    pub(super) fn find(data_dir: &Path, restart_command: Option<String>) -> anyhow::Result<Option<Self>> {
+    pub(super) fn find(
+        data_dir: &Path,
+        restart_command: Option<String>,
+    ) -> anyhow::Result<Option<Self>> {
         let Some(pid) = Lock::holder(data_dir) else {
             return Ok(None);
         };
@@ -64,7 +80,9 @@ impl Launch {
         let failed = || format!("failed to examine process {pid}");
         let link = fs::read_link(process.join("exe")).with_context(failed)?;
         let name = link.as_os_str().as_bytes();
-        let executable = PathBuf::from(OsStr::from_bytes(name.strip_suffix(b" (deleted)").unwrap_or(name)));
+        let executable = PathBuf::from(OsStr::from_bytes(
+            name.strip_suffix(b" (deleted)").unwrap_or(name),
+        ));
         ensure!(
             shares("pid", &process) && !has_init_as_parent(&process, pid),
             "pintle runs in a container or a local cluster: give that the new binary, and restart it"
@@ -75,8 +93,15 @@ impl Launch {
             (None, None) => Way::Plain(Plain::of(&process).with_context(failed)?),
         };
         let canonical = data_dir.canonicalize().with_context(failed)?;
-        let has_node = claim::running_node().is_some() && claim::holders().iter().any(|it| it.1.is_of(&canonical));
-        Ok(Some(Self { data_dir: data_dir.to_owned(), pid, executable, has_node, way }))
+        let has_node = claim::running_node().is_some()
+            && claim::holders().iter().any(|it| it.1.is_of(&canonical));
+        Ok(Some(Self {
+            data_dir: data_dir.to_owned(),
+            pid,
+            executable,
+            has_node,
+            way,
+        }))
     }
 
     /// The binary that the process runs, until that is restarted.
@@ -87,8 +112,13 @@ impl Launch {
     /// Checks that the process which has the directory now runs the file at the executable's path.
     pub(super) fn check_running(&self) -> anyhow::Result<()> {
         let identity = |path: &Path| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
-        let running = Lock::holder(&self.data_dir).and_then(|pid| identity(Path::new(&format!("/proc/{pid}/exe"))));
-        ensure!(running == identity(&self.executable), "the restart has started another file than {}", self.executable.display());
+        let running = Lock::holder(&self.data_dir)
+            .and_then(|pid| identity(Path::new(&format!("/proc/{pid}/exe"))));
+        ensure!(
+            running == identity(&self.executable),
+            "the restart has started another file than {}",
+            self.executable.display()
+        );
         Ok(())
     }
 
@@ -100,17 +130,28 @@ impl Launch {
                 // It fails for a unit that has not failed.
                 let _ = systemctl::run(&["reset-failed", name]);
                 systemctl::run(&["start", "--no-block", name])?;
-                Ok(Started::Unit { name: name.clone(), pid: None })
+                Ok(Started::Unit {
+                    name: name.clone(),
+                    pid: None,
+                })
             }
             Way::Shell(command) => {
                 let replaced = Lock::holder(&self.data_dir);
-                let command = Command::new("/bin/sh").args(["-c", command]).stdin(Stdio::null()).spawn();
-                Ok(Started::Elsewhere { command: command.context("failed to run --restart-command")?, replaced })
+                let command = Command::new("/bin/sh")
+                    .args(["-c", command])
+                    .stdin(Stdio::null())
+                    .spawn();
+                Ok(Started::Elsewhere {
+                    command: command.context("failed to run --restart-command")?,
+                    replaced,
+                })
             }
             Way::Plain(plain) => {
                 drop(Lock::take_over(&self.data_dir)?);
                 let child = plain.spawn(&self.executable);
-                Ok(Started::Child(child.with_context(|| format!("failed to start {}", self.executable.display()))?))
+                Ok(Started::Child(child.with_context(|| {
+                    format!("failed to start {}", self.executable.display())
+                })?))
             }
         }
     }
@@ -119,22 +160,36 @@ impl Launch {
 impl Plain {
     fn of(process: &Path) -> anyhow::Result<Self> {
         ensure!(
-            ["net", "mnt", "user"].iter().all(|kind| shares(kind, process))
+            ["net", "mnt", "user"]
+                .iter()
+                .all(|kind| shares(kind, process))
                 && fs::metadata(process)?.uid() == rustix::process::geteuid().as_raw(),
             "it runs as another user or in other namespaces: pass --restart-command"
         );
-        let parent = parent(process).and_then(|it| fs::read_to_string(it.join("comm")).ok()).unwrap_or_default();
-        ensure!(!SUPERVISORS.contains(&parent.trim()), "{} supervises it: pass --restart-command", parent.trim());
+        let parent = parent(process)
+            .and_then(|it| fs::read_to_string(it.join("comm")).ok())
+            .unwrap_or_default();
+        ensure!(
+            !SUPERVISORS.contains(&parent.trim()),
+            "{} supervises it: pass --restart-command",
+            parent.trim()
+        );
         let words = |name: &str| {
             let bytes = fs::read(process.join(name))?;
-            let words = bytes.strip_suffix(b"\0").unwrap_or(&bytes).split(|byte| *byte == 0);
-            std::io::Result::Ok(Vec::from_iter(words.map(|it| OsStr::from_bytes(it).to_owned())))
+            let words = bytes
+                .strip_suffix(b"\0")
+                .unwrap_or(&bytes)
+                .split(|byte| *byte == 0);
+            std::io::Result::Ok(Vec::from_iter(
+                words.map(|it| OsStr::from_bytes(it).to_owned()),
+            ))
         };
         Ok(Self {
             arguments: words("cmdline")?,
             environment: words("environ")?,
             directory: fs::read_link(process.join("cwd"))?,
-            output: ["fd/1", "fd/2"].map(|name| File::options().append(true).open(process.join(name)).ok()),
+            output: ["fd/1", "fd/2"]
+                .map(|name| File::options().append(true).open(process.join(name)).ok()),
         })
     }
 
@@ -142,9 +197,16 @@ impl Plain {
         let variables = self.environment.iter().filter_map(|entry| {
             let bytes = entry.as_bytes();
             let at = bytes.iter().position(|byte| *byte == b'=')?;
-            Some((OsStr::from_bytes(&bytes[..at]), OsStr::from_bytes(&bytes[at + 1..])))
+            Some((
+                OsStr::from_bytes(&bytes[..at]),
+                OsStr::from_bytes(&bytes[at + 1..]),
+            ))
         });
-        let output = |index: usize| self.output[index].as_ref().map_or(Ok(Stdio::null()), |it| it.try_clone().map(Stdio::from));
+        let output = |index: usize| {
+            self.output[index]
+                .as_ref()
+                .map_or(Ok(Stdio::null()), |it| it.try_clone().map(Stdio::from))
+        };
         let mut command = Command::new(executable);
         command
             .arg0(&self.arguments[0])
@@ -175,12 +237,17 @@ impl Started {
             Self::Unit { name, pid } => {
                 let present = systemctl::main_pid(name);
                 let has_failed = systemctl::run(&["is-failed", "--quiet", name]).is_ok();
-                ensure!(!has_failed && pid.is_none_or(|it| present == Some(it)), "it exited; see `journalctl -u {name}`");
+                ensure!(
+                    !has_failed && pid.is_none_or(|it| present == Some(it)),
+                    "it exited; see `journalctl -u {name}`"
+                );
                 *pid = present;
                 Ok(holder.is_some())
             }
             Self::Elsewhere { command, replaced } => match command.try_wait()? {
-                Some(status) if !status.success() => bail!("--restart-command failed with {status}"),
+                Some(status) if !status.success() => {
+                    bail!("--restart-command failed with {status}")
+                }
                 _ => Ok(holder.is_some() && holder != *replaced),
             },
         }
@@ -198,8 +265,12 @@ impl Started {
 /// The systemd service whose main process this is.
 fn unit(pid: u32) -> Option<String> {
     let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
-    let mut services = cgroups.split(['/', '\n']).filter(|it| it.ends_with(".service") && units::systemctl::is_available());
-    services.find(|name| systemctl::main_pid(name) == Some(pid)).map(str::to_owned)
+    let mut services = cgroups
+        .split(['/', '\n'])
+        .filter(|it| it.ends_with(".service") && units::systemctl::is_available());
+    services
+        .find(|name| systemctl::main_pid(name) == Some(pid))
+        .map(str::to_owned)
 }
 
 /// Whether a process is in this one's namespace of a kind.
@@ -211,13 +282,24 @@ fn shares(kind: &str, process: &Path) -> bool {
 /// Whether its parent is a process 1 that would end with it, as in a container. A shell only adopts a process that leads
 /// a group of its own.
 fn has_init_as_parent(process: &Path, pid: u32) -> bool {
-    let command = |process: &Path| fs::read_to_string(process.join("comm")).unwrap_or_default().trim().to_owned();
-    let Some(init) = parent(process).filter(|it| it.ends_with("1")).map(|it| command(&it)) else {
+    let command = |process: &Path| {
+        fs::read_to_string(process.join("comm"))
+            .unwrap_or_default()
+            .trim()
+            .to_owned()
+    };
+    let Some(init) = parent(process)
+        .filter(|it| it.ends_with("1"))
+        .map(|it| command(&it))
+    else {
         return false;
     };
-    let pid = i32::try_from(pid).ok().and_then(rustix::process::Pid::from_raw);
+    let pid = i32::try_from(pid)
+        .ok()
+        .and_then(rustix::process::Pid::from_raw);
     let leads_group = rustix::process::getpgid(pid).ok() == pid;
-    INITS.contains(&&*init) || (!leads_group && (SHELLS.contains(&&*init) || init == command(process)))
+    INITS.contains(&&*init)
+        || (!leads_group && (SHELLS.contains(&&*init) || init == command(process)))
 }
 
 fn parent(process: &Path) -> Option<PathBuf> {

@@ -22,7 +22,12 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const SETTLE: Duration = Duration::from_secs(5);
 
 /// Returns once the machine has been ready for a moment.
-pub(super) async fn wait(admin: &Admin, started: &mut Started, has_node: bool, limit: Duration) -> anyhow::Result<()> {
+pub(super) async fn wait(
+    admin: &Admin,
+    started: &mut Started,
+    has_node: bool,
+    limit: Duration,
+) -> anyhow::Result<()> {
     let began = Instant::now();
     let mut first_renewal = None;
     let mut ready_since = None;
@@ -34,9 +39,13 @@ pub(super) async fn wait(admin: &Admin, started: &mut Started, has_node: bool, l
             Err(anyhow::anyhow!("it does not run"))
         };
         match checked {
-            Ok(()) if ready_since.get_or_insert_with(Instant::now).elapsed() >= SETTLE => return Ok(()),
+            Ok(()) if ready_since.get_or_insert_with(Instant::now).elapsed() >= SETTLE => {
+                return Ok(());
+            }
             Ok(()) => {}
-            Err(cause) if began.elapsed() >= limit => return Err(cause.context(format!("timed out after {limit:?}"))),
+            Err(cause) if began.elapsed() >= limit => {
+                return Err(cause.context(format!("timed out after {limit:?}")));
+            }
             Err(_) => ready_since = None,
         }
         sleep(POLL_INTERVAL).await;
@@ -44,12 +53,19 @@ pub(super) async fn wait(admin: &Admin, started: &mut Started, has_node: bool, l
 }
 
 /// `first_renewal` is the time in the Lease when it was first read, which may be the old process's.
-async fn check(admin: &Admin, has_node: bool, first_renewal: &mut Option<String>) -> anyhow::Result<()> {
+async fn check(
+    admin: &Admin,
+    has_node: bool,
+    first_renewal: &mut Option<String>,
+) -> anyhow::Result<()> {
     let data_dir = &admin.data_dir;
     let client: Client = if data_dir::is_server(data_dir) {
         let client = admin.api().await?;
         let request = http::Request::get("/readyz").body(Vec::new())?;
-        client.request_text(request).await.context("its API server is not ready")?;
+        client
+            .request_text(request)
+            .await
+            .context("its API server is not ready")?;
         client
     } else {
         own_node::client(data_dir, Kind::Kubelet).await?
@@ -57,12 +73,23 @@ async fn check(admin: &Admin, has_node: bool, first_renewal: &mut Option<String>
     let Some(name) = node_name::recorded(data_dir).filter(|_| has_node) else {
         return Ok(());
     };
-    let lease = call::find(&client, LEASES, &name).await?.unwrap_or_default();
+    let lease = call::find(&client, LEASES, &name)
+        .await?
+        .unwrap_or_default();
     let renewal = text(&lease, "/spec/renewTime");
-    ensure!(first_renewal.get_or_insert_with(|| renewal.to_owned()) != renewal, "its kubelet does not report");
+    ensure!(
+        first_renewal.get_or_insert_with(|| renewal.to_owned()) != renewal,
+        "its kubelet does not report"
+    );
     let node = call::get(&client, &format!("/api/v1/nodes/{name}")).await?;
-    let ready = array(&node, "/status/conditions").iter().find(|it| it["type"] == "Ready");
+    let ready = array(&node, "/status/conditions")
+        .iter()
+        .find(|it| it["type"] == "Ready");
     let ready = ready.context("its Node has no status")?;
-    ensure!(ready["status"] == "True", "its Node is not ready: {}", text(ready, "/message"));
+    ensure!(
+        ready["status"] == "True",
+        "its Node is not ready: {}",
+        text(ready, "/message")
+    );
     Ok(())
 }

@@ -23,8 +23,11 @@ pub(super) struct Record {
 
 /// Keeps a second `pintle upgrade` out until it is dropped.
 pub(super) fn lock(data_dir: &Path) -> anyhow::Result<File> {
-    let directory = File::open(data_dir).with_context(|| format!("failed to open {}", data_dir.display()))?;
-    directory.try_lock().context("another upgrade of this machine is under way")?;
+    let directory =
+        File::open(data_dir).with_context(|| format!("failed to open {}", data_dir.display()))?;
+    directory
+        .try_lock()
+        .context("another upgrade of this machine is under way")?;
     Ok(directory)
 }
 
@@ -36,7 +39,12 @@ impl Record {
         previous.push(format!("-{from}-{:08x}", rand::random::<u32>()));
         let previous = PathBuf::from(previous);
         binary::install(staged, &previous)?;
-        Ok(Self { from, to, executable: launch.executable.clone(), previous })
+        Ok(Self {
+            from,
+            to,
+            executable: launch.executable.clone(),
+            previous,
+        })
     }
 
     pub(super) fn read(data_dir: &Path) -> anyhow::Result<Option<Self>> {
@@ -50,7 +58,8 @@ impl Record {
 
     pub(super) fn write(&self, data_dir: &Path) -> anyhow::Result<()> {
         let path = data_dir.join(UPGRADE);
-        osutil::fs::write_private(&path, &serde_json::to_vec(self)?).with_context(|| format!("failed to write {}", path.display()))
+        osutil::fs::write_private(&path, &serde_json::to_vec(self)?)
+            .with_context(|| format!("failed to write {}", path.display()))
     }
 
     pub(super) fn remove(data_dir: &Path) -> anyhow::Result<()> {
@@ -70,5 +79,8 @@ fn version_1_opens() {
     let directory = tempfile::tempdir().unwrap();
     let text = r#"{"from":"0.1.2","to":"0.1.3","executable":"/bin/pintle","previous":"/bin/pintle-0.1.2-00112233"}"#;
     fs::write(directory.path().join(UPGRADE), text).unwrap();
-    assert_eq!(Record::read(directory.path()).unwrap().unwrap().from, Release::UNRECORDED);
+    assert_eq!(
+        Record::read(directory.path()).unwrap().unwrap().from,
+        Release::UNRECORDED
+    );
 }

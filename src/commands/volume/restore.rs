@@ -5,10 +5,10 @@ use std::io::Write;
 use addons::local_volume::Record;
 use anyhow::{bail, ensure};
 
-use crate::operations::volumes::split_claim;
 use super::generations::Generations;
 use super::inventory::{Entry, Inventory, Status};
 use crate::host::progress::warn;
+use crate::operations::volumes::split_claim;
 
 #[derive(clap::Args)]
 pub(super) struct Restore {

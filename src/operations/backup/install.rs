@@ -12,8 +12,8 @@ use std::time::SystemTime;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
 use jiff::Timestamp;
-use proto::mvccpb::KeyValue;
 use osutil::fs::{create_private_dir, missing_ancestors};
+use proto::mvccpb::KeyValue;
 use store::cluster::Initial;
 use store::snapshot::{Auth, Digest, Import, Record, Restore};
 
@@ -205,7 +205,14 @@ fn filter(database: &Import, edit: &dyn Edit, to: &Path) -> anyhow::Result<i64> 
         }
         for (key, value) in edit.additions() {
             revision += 1;
-            let pair = KeyValue { key, value, create_revision: revision, mod_revision: revision, version: 1, lease: 0 };
+            let pair = KeyValue {
+                key,
+                value,
+                create_revision: revision,
+                mod_revision: revision,
+                version: 1,
+                lease: 0,
+            };
             records.put(&Record::new(revision, 0, false, &pair))?;
         }
         anyhow::Ok(())

@@ -59,7 +59,9 @@ impl S3 {
     /// The objects that are named like snapshots, with their sizes.
     pub(crate) async fn list(&self) -> anyhow::Result<Vec<(Name, u64)>> {
         let objects = self.list_below(name::PREFIX, "").await?.into_iter();
-        Ok(objects.filter_map(|(name, size)| Some((Name::parse(&name)?, size))).collect())
+        Ok(objects
+            .filter_map(|(name, size)| Some((Name::parse(&name)?, size)))
+            .collect())
     }
 
     /// The names that begin with `start`, with their sizes. An error names `shown`.

@@ -17,11 +17,11 @@ use super::file::{self, FORMAT, Manifest, Position, Standing};
 use super::name::{self, Kind, store_id};
 use super::target::Target;
 use crate::host::machine;
+use crate::host::progress::Progress;
 use crate::operations::{cluster_record, members};
+use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;
 use crate::state::key_digests::KeyDigests;
-use crate::host::progress::Progress;
-use crate::state::data_dir::cluster_files::ClusterFiles;
 
 /// Where a new snapshot goes.
 pub(crate) enum Destination {
@@ -53,8 +53,15 @@ pub(crate) async fn save(
         return Err(NoQuorum.into());
     }
     // It still trusts the old keys, and so must differ from those that are taken afterwards.
-    let keys = if Rotation::is_unfinished(data_dir)? { "rotating".to_owned() } else { KeyDigests::of(&files).summary() };
-    let epoch = cluster_record::read(store.clone()).await.ok().map(|it| it.record.epoch);
+    let keys = if Rotation::is_unfinished(data_dir)? {
+        "rotating".to_owned()
+    } else {
+        KeyDigests::of(&files).summary()
+    };
+    let epoch = cluster_record::read(store.clone())
+        .await
+        .ok()
+        .map(|it| it.record.epoch);
     let dir = match &destination {
         Destination::File(path) => osutil::fs::parent(path).to_owned(),
         Destination::Directory(dir) => {
@@ -124,7 +131,9 @@ pub(crate) async fn save(
 /// The revision of a store's snapshot.
 pub(crate) fn revision(database: &Import) -> anyhow::Result<i64> {
     let description = database.description();
-    let compacted = description.scheduled_compaction.max(description.finished_compaction);
+    let compacted = description
+        .scheduled_compaction
+        .max(description.finished_compaction);
     let mut revision = compacted.unwrap_or(1);
     for record in database.records() {
         revision = revision.max(record?.main);
@@ -135,8 +144,14 @@ pub(crate) fn revision(database: &Import) -> anyhow::Result<i64> {
 /// Whether the member has every write that has been acknowledged so far. The only member has them even if its disk is
 /// full, and it serves no linearizable read.
 async fn is_up_to_date(store: Route) -> bool {
-    let is_alone = members::read(store.clone()).await.is_ok_and(|it| it.members.len() == 1);
-    is_alone || !matches!(cluster_record::read_with_quorum(store).await, Err(cluster_record::Error::Store(_)))
+    let is_alone = members::read(store.clone())
+        .await
+        .is_ok_and(|it| it.members.len() == 1);
+    is_alone
+        || !matches!(
+            cluster_record::read_with_quorum(store).await,
+            Err(cluster_record::Error::Store(_))
+        )
 }
 
 /// Gets the store's status, whose header has the IDs of its member and cluster.

@@ -146,8 +146,15 @@ impl ScheduleFlags {
     /// The flags that differ from their defaults and that no later start remembers, as arguments.
     pub(crate) fn arguments(&self) -> Vec<String> {
         let is_default = self.snapshot_interval == DEFAULT_INTERVAL;
-        let interval = (!is_default).then(|| format!("--snapshot-interval={}s", self.snapshot_interval.as_secs_f64()));
-        let archive = self.point_in_time_restore.then(|| "--point-in-time-restore".to_owned());
+        let interval = (!is_default).then(|| {
+            format!(
+                "--snapshot-interval={}s",
+                self.snapshot_interval.as_secs_f64()
+            )
+        });
+        let archive = self
+            .point_in_time_restore
+            .then(|| "--point-in-time-restore".to_owned());
         interval.into_iter().chain(archive).collect()
     }
 
@@ -260,8 +267,12 @@ impl Schedule<'_> {
         let recorded = ledger.save();
         let newest = newest.map(|at| &own[at]);
         if newest.is_some() {
-            let taken = Taken { names: ledger.names().to_vec(), retention: self.retention };
-            self.taken.send_if_modified(|before| std::mem::replace(before, taken.clone()) != taken);
+            let taken = Taken {
+                names: ledger.names().to_vec(),
+                retention: self.retention,
+            };
+            self.taken
+                .send_if_modified(|before| std::mem::replace(before, taken.clone()) != taken);
         }
         let pruned = newest.map_or(Ok(()), |newest| self.prune(newest, &own, ledger));
         self.sync_bucket(newest, ledger)

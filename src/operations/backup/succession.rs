@@ -15,8 +15,8 @@ use crate::operations::key_rotation::plan;
 use crate::state::cluster_record::{self, ClusterRecord, LocalCopy};
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::{self, Phase, Rotation};
-use crate::state::settings::encryption;
 use crate::state::key_digests::{self, ENCRYPTION, KeyDigests};
+use crate::state::settings::encryption;
 
 const VOLUMES: &str = "/registry/persistentvolumes/";
 const CLAIMS: &str = "/registry/persistentvolumeclaims/";
@@ -57,13 +57,17 @@ impl Contents {
                 values.remove(&key);
             } else if key == cluster_record::KEY || key.starts_with(VOLUMES) {
                 values.insert(key, Bytes::copy_from_slice(&pair.value));
-            } else if key.starts_with(NODES) || (key.starts_with(CLAIMS) && is_excluded(&pair.value)) {
+            } else if key.starts_with(NODES)
+                || (key.starts_with(CLAIMS) && is_excluded(&pair.value))
+            {
                 values.insert(key, Bytes::new());
             } else {
                 values.remove(&key);
             }
         }
-        let record = values.get(cluster_record::KEY).and_then(|it| serde_json::from_slice(it).ok());
+        let record = values
+            .get(cluster_record::KEY)
+            .and_then(|it| serde_json::from_slice(it).ok());
         let volumes = values.iter().filter_map(|(key, value)| {
             let name = key.strip_prefix(VOLUMES)?.to_owned();
             let volume = Volume::of(serde_json::from_value(encoding::decode(value).ok()?).ok()?)?;
@@ -73,8 +77,16 @@ impl Contents {
             record: record.unwrap_or_default(),
             volumes: volumes.collect(),
             has_encrypted_volumes: values.values().any(|it| it.starts_with(encryption::PREFIX)),
-            excluded: values.keys().filter_map(|key| key.strip_prefix(CLAIMS)).map(str::to_owned).collect(),
-            nodes: values.keys().filter_map(|key| key.strip_prefix(NODES)).map(str::to_owned).collect(),
+            excluded: values
+                .keys()
+                .filter_map(|key| key.strip_prefix(CLAIMS))
+                .map(str::to_owned)
+                .collect(),
+            nodes: values
+                .keys()
+                .filter_map(|key| key.strip_prefix(NODES))
+                .map(str::to_owned)
+                .collect(),
         })
     }
 }
@@ -82,7 +94,10 @@ impl Contents {
 impl Succession {
     /// `keeps_keys` says that the installed keys are from after a rotation that the snapshot does not have in full.
     pub(crate) fn new(contents: &Contents, present: Option<&LocalCopy>, keeps_keys: bool) -> Self {
-        let mut record = contents.record.clone().succeeding(present.map(|it| &it.record));
+        let mut record = contents
+            .record
+            .clone()
+            .succeeding(present.map(|it| &it.record));
         record.servers.clear();
         record.has_older_objects |= keeps_keys;
         Self { record, keeps_keys }
@@ -91,7 +106,8 @@ impl Succession {
     /// The node to which a volume of the snapshot has moved since.
     pub(crate) fn moved_to(&self, volume: &Volume) -> Option<&str> {
         let newest = self.record.volumes.get(&volume.record.persistent_volume)?;
-        (newest.generation > volume.generation && newest.node != volume.node).then_some(&newest.node)
+        (newest.generation > volume.generation && newest.node != volume.node)
+            .then_some(&newest.node)
     }
 
     /// One sentence for each volume that has moved since the snapshot.
@@ -113,9 +129,14 @@ impl Succession {
         if key == cluster_record::KEY || (self.keeps_keys && key.starts_with(plan::PREFIX)) {
             return None;
         }
-        let edited = if let Some(newest) = key.strip_prefix(VOLUMES).and_then(|it| self.record.volumes.get(it)) {
+        let edited = if let Some(newest) = key
+            .strip_prefix(VOLUMES)
+            .and_then(|it| self.record.volumes.get(it))
+        {
             annotate(&value, |annotations| {
-                let own = annotations.get(GENERATION).and_then(|it| it.as_str()?.parse().ok());
+                let own = annotations
+                    .get(GENERATION)
+                    .and_then(|it| it.as_str()?.parse().ok());
                 if own.unwrap_or(0) < newest.generation {
                     annotations.insert(GENERATION.to_owned(), newest.generation.to_string().into());
                     annotations.insert(NEWEST_COPY.to_owned(), newest.node.as_str().into());
@@ -123,7 +144,9 @@ impl Succession {
             })
         } else if self.keeps_keys && key.starts_with(NODES) {
             // An order of a finished rotation would make the node trust the retired CA again.
-            annotate(&value, |annotations| annotations.retain(|name, _| !name.starts_with(ROTATION_ANNOTATIONS)))
+            annotate(&value, |annotations| {
+                annotations.retain(|name, _| !name.starts_with(ROTATION_ANNOTATIONS))
+            })
         } else {
             None
         };
@@ -132,26 +155,37 @@ impl Succession {
 
     /// The record's key and value.
     pub(crate) fn addition(&self) -> (Bytes, Bytes) {
-        (cluster_record::KEY.into(), serde_json::json!(self.record).to_string().into())
+        (
+            cluster_record::KEY.into(),
+            serde_json::json!(self.record).to_string().into(),
+        )
     }
 }
 
 /// The present files of a data directory, which also decrypt the Secrets of a snapshot with `earlier` files.
-pub(crate) fn present_files(data_dir: &Path, earlier: &ClusterFiles) -> anyhow::Result<ClusterFiles> {
+pub(crate) fn present_files(
+    data_dir: &Path,
+    earlier: &ClusterFiles,
+) -> anyhow::Result<ClusterFiles> {
     let present = ClusterFiles::read(data_dir)?;
     if KeyDigests::of(&present).reads_all_of(&KeyDigests::of(earlier)) {
         return Ok(present);
     }
     let [new, old] = [&present, earlier].map(|files| files.get(ENCRYPTION).unwrap_or_default());
-    let merged = key_digests::with_earlier_keys(new, old).context("failed to add the snapshot's encryption keys")?;
-    let files = present.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
+    let merged = key_digests::with_earlier_keys(new, old)
+        .context("failed to add the snapshot's encryption keys")?;
+    let files = present
+        .iter()
+        .map(|(name, text)| (name.to_owned(), text.to_owned()));
     Ok(files.chain([(ENCRYPTION.to_owned(), merged)]).collect())
 }
 
 /// One sentence for each change of keys that installing `files` over `present` undoes.
 pub(crate) fn undone_keys(present: &ClusterFiles, files: &ClusterFiles) -> Vec<String> {
     let is_rotating = |files: &ClusterFiles| {
-        let record = files.get(rotation::NAME).and_then(|it| Rotation::decode(it.as_bytes()).ok());
+        let record = files
+            .get(rotation::NAME)
+            .and_then(|it| Rotation::decode(it.as_bytes()).ok());
         record.is_some_and(|it| it.phase < Phase::Retire)
     };
     let reopens_rotation = is_rotating(files) && !is_rotating(present);
@@ -181,8 +215,15 @@ fn is_excluded(claim: &[u8]) -> bool {
     encoding::decode(claim).is_ok_and(|it| it["metadata"]["annotations"][WANTS_BACKUP] == "false")
 }
 
-fn annotate(stored: &[u8], edit: impl FnOnce(&mut serde_json::Map<String, Value>)) -> Option<Bytes> {
+fn annotate(
+    stored: &[u8],
+    edit: impl FnOnce(&mut serde_json::Map<String, Value>),
+) -> Option<Bytes> {
     let mut object = encoding::decode(stored).ok()?;
-    edit(object.pointer_mut("/metadata/annotations")?.as_object_mut()?);
+    edit(
+        object
+            .pointer_mut("/metadata/annotations")?
+            .as_object_mut()?,
+    );
     encoding::encode(&mut object, true).ok()
 }

@@ -41,17 +41,25 @@ pub(crate) async fn reissue_tokens(api: &Client, old_key: &str) -> anyhow::Resul
 /// Does for objects that were restored from before a rotation what the rotation has done for the ones of its time.
 pub(crate) async fn fit_to_keys(api: &Client, data_dir: &Path) -> anyhow::Result<()> {
     let path = data_dir.join("pki/sa.key");
-    let key = std::fs::read_to_string(&path).with_context(|| format!("failed to read {}", path.display()))?;
+    let key = std::fs::read_to_string(&path)
+        .with_context(|| format!("failed to read {}", path.display()))?;
     let key = SigningKey::parse(&key)?;
     for name in reissue_where(api, |token| !token.is_signed_by(key.public())).await? {
-        tracing::warn!(secret = name, "the token in an immutable Secret is of a retired key: create it again");
+        tracing::warn!(
+            secret = name,
+            "the token in an immutable Secret is of a retired key: create it again"
+        );
     }
     revoke_tokens(api, false).await?;
     withdraw_cas(api, data_dir).await
 }
 
-async fn reissue_where(api: &Client, is_stale: impl Fn(&Jwt) -> bool) -> anyhow::Result<Vec<String>> {
-    let is_old = |secret: &Value| Jwt::parse(&secret_data(secret, "token")).is_some_and(|it| is_stale(&it));
+async fn reissue_where(
+    api: &Client,
+    is_stale: impl Fn(&Jwt) -> bool,
+) -> anyhow::Result<Vec<String>> {
+    let is_old =
+        |secret: &Value| Jwt::parse(&secret_data(secret, "token")).is_some_and(|it| is_stale(&it));
     let (secrets, mut immutable) = (call::list(api, TOKEN_SECRETS).await?, Vec::new());
     for secret in secrets.iter().filter(|it| is_old(it)) {
         let (namespace, name) = (

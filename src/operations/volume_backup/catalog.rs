@@ -78,7 +78,12 @@ struct Listed {
 
 impl Catalog {
     /// Reads the password and the credentials, and checks that restic is installed.
-    pub(crate) fn open(policy: &Policy, target: &Target, data_dir: &Path, cluster: &str) -> anyhow::Result<Self> {
+    pub(crate) fn open(
+        policy: &Policy,
+        target: &Target,
+        data_dir: &Path,
+        cluster: &str,
+    ) -> anyhow::Result<Self> {
         restic::version()?;
         Ok(Self {
             storage: Arc::new(Storage::new(target, data_dir, cluster)?),
@@ -105,22 +110,49 @@ impl Catalog {
 
     /// The backups in a repository, the oldest first. Those that Pintle did not make there are left out.
     pub(crate) async fn backups(&self, repository: &str) -> anyhow::Result<Vec<Backup>> {
-        let output = self.run(repository, Access::Read, &["snapshots", "--json", "--no-lock"]).await?;
-        let listed: Option<Vec<Listed>> = serde_json::from_str(&output).context("restic's listing is invalid")?;
-        let mut backups = Vec::from_iter(listed.into_iter().flatten().filter_map(|it| Backup::of(repository, it)));
+        let output = self
+            .run(
+                repository,
+                Access::Read,
+                &["snapshots", "--json", "--no-lock"],
+            )
+            .await?;
+        let listed: Option<Vec<Listed>> =
+            serde_json::from_str(&output).context("restic's listing is invalid")?;
+        let mut backups = Vec::from_iter(
+            listed
+                .into_iter()
+                .flatten()
+                .filter_map(|it| Backup::of(repository, it)),
+        );
         backups.sort_by_key(|it| (it.epoch, it.number));
         Ok(backups)
     }
 
     /// Reads all data of a repository back, and checks it.
     pub(crate) async fn verify(&self, repository: &str) -> anyhow::Result<()> {
-        self.run(repository, Access::Read, &["check", "--read-data", "--no-lock"]).await.map(drop)
+        self.run(
+            repository,
+            Access::Read,
+            &["check", "--read-data", "--no-lock"],
+        )
+        .await
+        .map(drop)
     }
 
     /// Makes a repository ready for a backup, and returns those that it has. `known` are the repositories that exist.
-    pub(super) async fn prepare(&self, repository: &str, known: &BTreeSet<String>) -> anyhow::Result<Vec<Backup>> {
+    pub(super) async fn prepare(
+        &self,
+        repository: &str,
+        known: &BTreeSet<String>,
+    ) -> anyhow::Result<Vec<Backup>> {
         if known.contains(repository) {
-            if !self.storage.list(&format!("{repository}/locks/")).await?.is_empty() {
+            if !self
+                .storage
+                .list(&format!("{repository}/locks/"))
+                .await?
+                .is_empty()
+            {
                 // It removes only stale locks.
                 self.run(repository, Access::All, &["unlock"]).await?;
             }
@@ -130,7 +162,10 @@ impl Catalog {
         // An interrupted creation leaves a key, which restic refuses to replace.
         let left = self.storage.list(&format!("{repository}/")).await?;
         if left.iter().any(|it| !it.0.starts_with("keys/")) {
-            bail!("{} holds files that are no repository: move them away", self.location(repository));
+            bail!(
+                "{} holds files that are no repository: move them away",
+                self.location(repository)
+            );
         }
         self.storage.delete_all(&format!("{repository}/")).await?;
         self.run(repository, Access::All, &["init"]).await?;
@@ -142,12 +177,24 @@ impl Catalog {
         if expired.is_empty() {
             return Ok(());
         }
-        let stored = self.storage.list(&format!("{repository}/snapshots/")).await?;
-        if !stored.is_empty() && stored.iter().all(|file| expired.iter().any(|it| it.id == file.0)) {
+        let stored = self
+            .storage
+            .list(&format!("{repository}/snapshots/"))
+            .await?;
+        if !stored.is_empty()
+            && stored
+                .iter()
+                .all(|file| expired.iter().any(|it| it.id == file.0))
+        {
             return self.storage.delete_all(&format!("{repository}/")).await;
         }
-        let arguments = ["forget", "--prune"].into_iter().chain(expired.iter().map(|it| it.id.as_str()));
-        match self.run(repository, Access::All, &Vec::from_iter(arguments)).await {
+        let arguments = ["forget", "--prune"]
+            .into_iter()
+            .chain(expired.iter().map(|it| it.id.as_str()));
+        match self
+            .run(repository, Access::All, &Vec::from_iter(arguments))
+            .await
+        {
             // Someone reads it. The next backup tries again.
             Err(error) if matches!(error.downcast_ref(), Some(restic::Error::Locked)) => Ok(()),
             forgotten => forgotten.map(drop),
@@ -156,18 +203,29 @@ impl Catalog {
 
     /// Deletes the data of backups that were not completed.
     pub(super) async fn discard_unfinished(&self, repository: &str) -> anyhow::Result<()> {
-        self.run(repository, Access::All, &["prune"]).await.map(drop)
+        self.run(repository, Access::All, &["prune"])
+            .await
+            .map(drop)
     }
 
     /// Notes whether a repository is in use as of a server's `current` snapshot. Returns since when it has not been.
-    pub(super) async fn note_use(&self, repository: &str, current: &Name, is_in_use: bool) -> anyhow::Result<Option<Name>> {
+    pub(super) async fn note_use(
+        &self,
+        repository: &str,
+        current: &Name,
+        is_in_use: bool,
+    ) -> anyhow::Result<Option<Name>> {
         let file = format!("{repository}/{UNUSED}{}", current.member);
         let noted = self.storage.read(&file, None).await?;
-        let since = noted.as_deref().and_then(|it| Name::parse(str::from_utf8(it).ok()?));
+        let since = noted
+            .as_deref()
+            .and_then(|it| Name::parse(str::from_utf8(it).ok()?));
         if is_in_use && noted.is_some() {
             self.storage.delete(&file).await?;
         } else if !is_in_use && since.is_none() {
-            self.storage.write(&file, current.to_string().into()).await?;
+            self.storage
+                .write(&file, current.to_string().into())
+                .await?;
         }
         Ok(since.filter(|_| !is_in_use))
     }
@@ -183,19 +241,32 @@ impl Catalog {
         for repository in known {
             match self.backups(repository).await {
                 Ok(_) => return Ok(()),
-                Err(error) if matches!(error.downcast_ref(), Some(restic::Error::WrongPassword)) => refusal = Some(error),
+                Err(error)
+                    if matches!(error.downcast_ref(), Some(restic::Error::WrongPassword)) =>
+                {
+                    refusal = Some(error)
+                }
                 Err(_) => {}
             }
         }
         refusal.map_or(Ok(()), Err)
     }
 
-    async fn run(&self, repository: &str, access: Access, arguments: &[&str]) -> anyhow::Result<String> {
+    async fn run(
+        &self,
+        repository: &str,
+        access: Access,
+        arguments: &[&str],
+    ) -> anyhow::Result<String> {
         let served = self.serve(repository, access);
         let shared = served.clone();
         let handler: Handler = Arc::new(move |request| {
             let served = shared.clone();
-            Box::pin(async move { served.respond(request.uri().path().trim_start_matches('/'), &request).await })
+            Box::pin(async move {
+                served
+                    .respond(request.uri().path().trim_start_matches('/'), &request)
+                    .await
+            })
         });
         let restic = Restic::open(handler, &self.password, &std::env::temp_dir()).await?;
         let output = restic.run(arguments).await;
@@ -213,17 +284,23 @@ impl Backup {
     /// Its claim, or else the name of its repository.
     pub(crate) fn label(&self) -> &str {
         let claim = self.record.as_ref().map(|it| it.claim.as_str());
-        claim.filter(|it| !it.is_empty()).unwrap_or(&self.repository)
+        claim
+            .filter(|it| !it.is_empty())
+            .unwrap_or(&self.repository)
     }
 
     pub(super) fn as_parent(&self) -> Parent {
-        Parent { id: self.id.clone(), synced: self.synced }
+        Parent {
+            id: self.id.clone(),
+            synced: self.synced,
+        }
     }
 
     fn of(repository: &str, listed: Listed) -> Option<Self> {
         let tag = |name: &str| listed.tags.iter().find_map(|it| it.strip_prefix(name));
         tag(OF).filter(|it| *it == repository)?;
-        let record = tag(RECORD).and_then(|it| serde_json::from_slice(&URL_SAFE_NO_PAD.decode(it).ok()?).ok());
+        let record = tag(RECORD)
+            .and_then(|it| serde_json::from_slice(&URL_SAFE_NO_PAD.decode(it).ok()?).ok());
         Some(Self {
             repository: repository.to_owned(),
             time: listed.time,
@@ -239,8 +316,19 @@ impl Backup {
 }
 
 /// The tags of the backup that follows `backups`.
-pub(super) fn tags(repository: &str, backups: &[Backup], snapshot: &Name, epoch: u64, content: &Content) -> Vec<String> {
-    let number = backups.iter().map(|it| it.number).max().unwrap_or(0).saturating_add(1);
+pub(super) fn tags(
+    repository: &str,
+    backups: &[Backup],
+    snapshot: &Name,
+    epoch: u64,
+    content: &Content,
+) -> Vec<String> {
+    let number = backups
+        .iter()
+        .map(|it| it.number)
+        .max()
+        .unwrap_or(0)
+        .saturating_add(1);
     let mut tags = vec![
         format!("{OF}{repository}"),
         format!("{SNAPSHOT}{snapshot}"),
@@ -249,7 +337,10 @@ pub(super) fn tags(repository: &str, backups: &[Backup], snapshot: &Name, epoch:
     ];
     if let Content::Volume { record, .. } = content {
         // restic splits a tag at its commas.
-        tags.push(format!("{RECORD}{}", URL_SAFE_NO_PAD.encode(serde_json::json!(record).to_string())));
+        tags.push(format!(
+            "{RECORD}{}",
+            URL_SAFE_NO_PAD.encode(serde_json::json!(record).to_string())
+        ));
     }
     tags
 }
@@ -263,16 +354,34 @@ pub(crate) fn up_to(mut backups: Vec<Backup>, epoch: u64) -> Vec<Backup> {
 /// The backup to restore with a snapshot of `time`: its own, else the next one, which has all that was written before,
 /// and else the last one. `backups` are sorted.
 pub(crate) fn for_time(backups: &[Backup], time: Timestamp) -> Option<&Backup> {
-    let later = backups.iter().map(|it| it.snapshot.created).filter(|it| *it >= time).min();
+    let later = backups
+        .iter()
+        .map(|it| it.snapshot.created)
+        .filter(|it| *it >= time)
+        .min();
     // A group of volumes is saved again whole if one of them has failed.
-    backups.iter().rfind(|it| later.is_none_or(|later| it.snapshot.created == later))
+    backups
+        .iter()
+        .rfind(|it| later.is_none_or(|later| it.snapshot.created == later))
 }
 
 /// The backups that retention deletes, which are only those of a server's own scheduled snapshots. A repository keeps
 /// as many as there are snapshots, however old they are, until it has been unused for that many snapshots.
-pub(super) fn expired<'a>(backups: &'a [Backup], taken: &Taken, unused_since: Option<&Name>) -> Vec<&'a Backup> {
-    let unused_for = taken.names.iter().rev().position(|it| Some(it) == unused_since);
-    let kept = if unused_for >= Some(taken.retention) { 0 } else { taken.retention };
+pub(super) fn expired<'a>(
+    backups: &'a [Backup],
+    taken: &Taken,
+    unused_since: Option<&Name>,
+) -> Vec<&'a Backup> {
+    let unused_for = taken
+        .names
+        .iter()
+        .rev()
+        .position(|it| Some(it) == unused_since);
+    let kept = if unused_for >= Some(taken.retention) {
+        0
+    } else {
+        taken.retention
+    };
     let of = |name: &Name| Vec::from_iter(backups.iter().filter(|it| it.snapshot == *name));
     let newest_first = taken.names.iter().rev().map(of).filter(|it| !it.is_empty());
     newest_first.skip(kept).flatten().collect()

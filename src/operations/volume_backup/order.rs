@@ -23,9 +23,15 @@ pub(crate) enum Order {
     /// Responded to with an [`Inspection`].
     Inspect,
     /// Responded to with a [`Saved`], nothing or an error for each task.
-    Save { password: String, tasks: Vec<SaveTask> },
+    Save {
+        password: String,
+        tasks: Vec<SaveTask>,
+    },
     /// Responded to with a [`Restored`].
-    Restore { password: String, task: Box<RestoreTask> },
+    Restore {
+        password: String,
+        task: Box<RestoreTask>,
+    },
 }
 
 /// What a repository holds.

@@ -54,7 +54,8 @@ impl PolicyFlags {
     pub(crate) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
         let path = data_dir.join(VOLUME_BACKUPS);
         if self.no_volume_backup && path.exists() {
-            fs::remove_file(&path).with_context(|| format!("failed to remove {}", path.display()))?;
+            fs::remove_file(&path)
+                .with_context(|| format!("failed to remove {}", path.display()))?;
         }
         let given = Policy::of(self.volume_backup_password_file.as_deref())?;
         given.map_or(Ok(()), |it| it.record(data_dir))
@@ -76,7 +77,8 @@ impl PasswordFlag {
 
     /// As [`PasswordFlag::or_recorded`], for a command that cannot do without.
     pub(crate) fn required(&self, data_dir: &Path) -> anyhow::Result<Policy> {
-        self.or_recorded(data_dir)?.context("this server does not back volumes up: pass --volume-backup-password-file")
+        self.or_recorded(data_dir)?
+            .context("this server does not back volumes up: pass --volume-backup-password-file")
     }
 }
 
@@ -103,9 +105,13 @@ impl Policy {
     /// Reads the password as `restic --password-file` does.
     pub(super) fn password(&self) -> anyhow::Result<String> {
         let shown = self.password_file.display();
-        let text = fs::read_to_string(&self.password_file).with_context(|| format!("failed to read {shown}"))?;
+        let text = fs::read_to_string(&self.password_file)
+            .with_context(|| format!("failed to read {shown}"))?;
         let password = text.trim_start_matches('\u{feff}').trim();
-        ensure!(!password.is_empty() && !password.contains('\0'), "{shown} holds no password");
+        ensure!(
+            !password.is_empty() && !password.contains('\0'),
+            "{shown} holds no password"
+        );
         Ok(password.to_owned())
     }
 
@@ -119,10 +125,21 @@ impl Policy {
 fn the_setting_lasts_until_it_is_turned_off() {
     let directory = tempfile::tempdir().unwrap();
     let data_dir = directory.path();
-    fs::write(data_dir.join(VOLUME_BACKUPS), r#"{"passwordFile":"/etc/key"}"#).unwrap();
+    fs::write(
+        data_dir.join(VOLUME_BACKUPS),
+        r#"{"passwordFile":"/etc/key"}"#,
+    )
+    .unwrap();
     let start = |no_volume_backup| {
-        PolicyFlags { volume_backup_password_file: None, no_volume_backup }.record(data_dir).unwrap();
-        Policy::recorded(data_dir).unwrap().map(|it| it.password_file)
+        PolicyFlags {
+            volume_backup_password_file: None,
+            no_volume_backup,
+        }
+        .record(data_dir)
+        .unwrap();
+        Policy::recorded(data_dir)
+            .unwrap()
+            .map(|it| it.password_file)
     };
     assert_eq!(start(false), Some("/etc/key".into()));
     assert_eq!(start(true), None);

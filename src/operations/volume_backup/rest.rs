@@ -60,7 +60,8 @@ impl Served {
     /// Responds to a request for `path`, which begins below the repository's top.
     pub(super) async fn respond(&self, path: &str, request: &Request<Bytes>) -> Response<Bytes> {
         let responded = self.try_respond(path, request).await;
-        responded.unwrap_or_else(|error| reply(StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}")))
+        responded
+            .unwrap_or_else(|error| reply(StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}")))
     }
 
     /// Releases the locks of a restic that was killed.
@@ -72,7 +73,11 @@ impl Served {
         }
     }
 
-    async fn try_respond(&self, path: &str, request: &Request<Bytes>) -> anyhow::Result<Response<Bytes>> {
+    async fn try_respond(
+        &self,
+        path: &str,
+        request: &Request<Bytes>,
+    ) -> anyhow::Result<Response<Bytes>> {
         let is_digest = |id: &str| id.len() == 64 && id.bytes().all(|it| it.is_ascii_hexdigit());
         let (kind, id) = path.split_once('/').unwrap_or((path, ""));
         let name = match kind {
@@ -108,10 +113,17 @@ impl Served {
     }
 
     async fn list(&self, kind: &str) -> anyhow::Result<Response<Bytes>> {
-        let files = self.storage.list(&format!("{}{kind}/", self.folder)).await?;
-        let entries = files.iter().map(|(path, size)| json!({"name": path.rsplit('/').next(), "size": size}));
+        let files = self
+            .storage
+            .list(&format!("{}{kind}/", self.folder))
+            .await?;
+        let entries = files
+            .iter()
+            .map(|(path, size)| json!({"name": path.rsplit('/').next(), "size": size}));
         let mut response = reply(StatusCode::OK, json!(Vec::from_iter(entries)).to_string());
-        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(LISTING));
+        response
+            .headers_mut()
+            .insert(CONTENT_TYPE, HeaderValue::from_static(LISTING));
         Ok(response)
     }
 
@@ -125,7 +137,9 @@ impl Served {
     }
 
     async fn get(&self, name: &str, range: Option<Range<u64>>) -> anyhow::Result<Response<Bytes>> {
-        let status = range.as_ref().map_or(StatusCode::OK, |_| StatusCode::PARTIAL_CONTENT);
+        let status = range
+            .as_ref()
+            .map_or(StatusCode::OK, |_| StatusCode::PARTIAL_CONTENT);
         let Some(bytes) = self.storage.read(name, range).await? else {
             return Ok(empty(StatusCode::NOT_FOUND));
         };
@@ -133,16 +147,24 @@ impl Served {
         Ok(reply(status, bytes))
     }
 
-    async fn post(&self, kind: &str, id: &str, name: String, content: Bytes) -> anyhow::Result<Response<Bytes>> {
+    async fn post(
+        &self,
+        kind: &str,
+        id: &str,
+        name: String,
+        content: Bytes,
+    ) -> anyhow::Result<Response<Bytes>> {
         let hashed = content.clone();
-        let digest = tokio::task::spawn_blocking(move || format!("{:x}", Sha256::digest(hashed))).await?;
+        let digest =
+            tokio::task::spawn_blocking(move || format!("{:x}", Sha256::digest(hashed))).await?;
         if kind != "config" && digest != id {
             return Ok(empty(StatusCode::BAD_REQUEST));
         }
         if kind == "locks" {
             self.locks.lock().insert(name.clone());
         }
-        self.written.fetch_add(content.len() as u64, Ordering::Relaxed);
+        self.written
+            .fetch_add(content.len() as u64, Ordering::Relaxed);
         self.storage.write(&name, content).await?;
         Ok(empty(StatusCode::OK))
     }
@@ -156,6 +178,8 @@ fn empty(status: StatusCode) -> Response<Bytes> {
 fn range(request: &Request<Bytes>) -> Option<Range<u64>> {
     let text = request.headers().get(RANGE)?.to_str().ok()?;
     let (first, last) = text.strip_prefix("bytes=")?.split_once('-')?;
-    let end = last.parse::<u64>().map_or(u64::from(u32::MAX), |it| it.saturating_add(1));
+    let end = last
+        .parse::<u64>()
+        .map_or(u64::from(u32::MAX), |it| it.saturating_add(1));
     Some(first.parse().ok()?..end).filter(|it| !it.is_empty() && text != "bytes=0-")
 }

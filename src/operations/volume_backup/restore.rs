@@ -77,13 +77,34 @@ pub(crate) async fn select(
         "the snapshot's PVs are encrypted: restore it alone, and then each claim with `pintle snapshot restore-volume`"
     );
     let known = catalog.repositories().await?;
-    let volumes = contents.volumes.iter().filter(|it| !it.1.is_pending && !it.1.is_deletable);
-    let volumes = volumes.map(|(name, it)| (format!("{}{name}", catalog::VOLUMES), &it.node, Some(&it.record.claim)));
+    let volumes = contents
+        .volumes
+        .iter()
+        .filter(|it| !it.1.is_pending && !it.1.is_deletable);
+    let volumes = volumes.map(|(name, it)| {
+        (
+            format!("{}{name}", catalog::VOLUMES),
+            &it.node,
+            Some(&it.record.claim),
+        )
+    });
     // Images come first: a pod that waits for its volume needs them too.
-    let images = contents.nodes.iter().map(|node| (format!("{IMAGES}{node}"), node, None));
-    let mut selection = Selection { jobs: Vec::new(), backups: Vec::new(), missing: Vec::new(), unreadable: Vec::new() };
+    let images = contents
+        .nodes
+        .iter()
+        .map(|node| (format!("{IMAGES}{node}"), node, None));
+    let mut selection = Selection {
+        jobs: Vec::new(),
+        backups: Vec::new(),
+        missing: Vec::new(),
+        unreadable: Vec::new(),
+    };
     for (repository, node, claim) in Vec::from_iter(images.chain(volumes)) {
-        let listed = if known.contains(&repository) { catalog.backups(&repository).await } else { Ok(Vec::new()) };
+        let listed = if known.contains(&repository) {
+            catalog.backups(&repository).await
+        } else {
+            Ok(Vec::new())
+        };
         let backups = match listed {
             Ok(backups) => catalog::up_to(backups, contents.record.epoch),
             Err(error) => {
@@ -92,7 +113,9 @@ pub(crate) async fn select(
             }
         };
         let Some(backup) = catalog::for_time(&backups, time) else {
-            selection.missing.extend(claim.filter(|it| !contents.excluded.contains(it)).cloned());
+            selection
+                .missing
+                .extend(claim.filter(|it| !contents.excluded.contains(it)).cloned());
             continue;
         };
         selection.jobs.push(Job {
@@ -143,23 +166,49 @@ pub(crate) async fn volume(
     request: &Request<'_>,
     progress: &Progress,
 ) -> anyhow::Result<Vec<String>> {
-    let Request { directory, record, .. } = *request;
-    let is_in_place = cluster.own(directory).is_some_and(|it| !it.is_released || request.existing == Existing::Keep);
-    let mut generation = cluster.generation(directory).max(cluster.reported_generation(directory).await?);
+    let Request {
+        directory, record, ..
+    } = *request;
+    let is_in_place = cluster
+        .own(directory)
+        .is_some_and(|it| !it.is_released || request.existing == Existing::Keep);
+    let mut generation = cluster
+        .generation(directory)
+        .max(cluster.reported_generation(directory).await?);
     if !is_in_place {
         // The copies on other nodes are outdated from now on.
         generation += 1;
     }
     let task = RestoreTask {
-        content: Content::Volume { directory: directory.to_owned(), record: record.clone(), generation },
+        content: Content::Volume {
+            directory: directory.to_owned(),
+            record: record.clone(),
+            generation,
+        },
         id: request.id.to_owned(),
         existing: request.existing,
     };
-    let restored = order(admin, catalog, cluster.node(), request.repository, task, progress).await?;
-    let mut notes = Vec::from_iter(restored.trashed.map(|name| format!("The previous files are in the trash as {name}.")));
+    let restored = order(
+        admin,
+        catalog,
+        cluster.node(),
+        request.repository,
+        task,
+        progress,
+    )
+    .await?;
+    let mut notes = Vec::from_iter(
+        restored
+            .trashed
+            .map(|name| format!("The previous files are in the trash as {name}.")),
+    );
     if !is_in_place {
         let disk = Volumes::new(restored.volumes).disk(directory);
-        notes.push(cluster.place(&disk, record, restored.generation, || Ok(())).await?);
+        notes.push(
+            cluster
+                .place(&disk, record, restored.generation, || Ok(()))
+                .await?,
+        );
     }
     Ok(notes)
 }
@@ -173,7 +222,10 @@ pub(super) async fn finish_pending(admin: &Admin) -> Infallible {
             Ok(Progressed::Waiting) => backoff = POLL_INTERVAL,
             Ok(Progressed::Failing) => backoff = MAX_BACKOFF.min(backoff * 2),
             Err(error) => {
-                tracing::warn!(error = format!("{error:#}"), "failed to restore the volumes");
+                tracing::warn!(
+                    error = format!("{error:#}"),
+                    "failed to restore the volumes"
+                );
                 backoff = MAX_BACKOFF.min(backoff * 2);
             }
         }
@@ -200,21 +252,35 @@ async fn attempt_all(admin: &Admin) -> anyhow::Result<Progressed> {
         // `None` removes the job.
         let mut set_state = |state: Option<String>| {
             let before = jobs.clone();
-            jobs.retain_mut(|it| it.repository != job.repository || state.clone().map(|state| it.state = state).is_some());
-            if jobs == before { Ok(()) } else { record(&admin.data_dir.join(MEMBER), &jobs) }
+            jobs.retain_mut(|it| {
+                it.repository != job.repository
+                    || state.clone().map(|state| it.state = state).is_some()
+            });
+            if jobs == before {
+                Ok(())
+            } else {
+                record(&admin.data_dir.join(MEMBER), &jobs)
+            }
         };
         if is_obsolete(&api, &job).await? {
             set_state(None)?;
             continue;
         }
-        if !nodes.iter().any(|it| it["metadata"]["name"] == job.node && is_ready(it)) {
+        if !nodes
+            .iter()
+            .any(|it| it["metadata"]["name"] == job.node && is_ready(it))
+        {
             set_state(Some(format!("waiting for node {}", job.node)))?;
             continue;
         }
         set_state(Some(format!("being restored on node {}", job.node)))?;
         match attempt(admin, &api, &job).await {
             Ok(()) => {
-                tracing::info!(of = job.label, node = job.node, "finished a restore from a backup");
+                tracing::info!(
+                    of = job.label,
+                    node = job.node,
+                    "finished a restore from a backup"
+                );
                 set_state(None)?;
             }
             Err(error) => {
@@ -244,8 +310,14 @@ async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result
     let catalog = super::schedule::catalog(&admin.data_dir)?;
     let hidden = Progress::hidden();
     let Some(name) = job.repository.strip_prefix(catalog::VOLUMES) else {
-        let task = RestoreTask { content: Content::Images, id: job.id.clone(), existing: Existing::Keep };
-        return order(admin, &catalog, &job.node, &job.repository, task, &hidden).await.map(drop);
+        let task = RestoreTask {
+            content: Content::Images,
+            id: job.id.clone(),
+            existing: Existing::Keep,
+        };
+        return order(admin, &catalog, &job.node, &job.repository, task, &hidden)
+            .await
+            .map(drop);
     };
     let cluster = Cluster::of(api.clone(), &job.node).await?;
     let Some(present) = cluster.find(name) else {
@@ -258,7 +330,9 @@ async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result
         record: &present.record,
         existing: Existing::Keep,
     };
-    volume(admin, &catalog, &cluster, &request, &hidden).await.map(drop)
+    volume(admin, &catalog, &cluster, &request, &hidden)
+        .await
+        .map(drop)
 }
 
 async fn order(
@@ -271,7 +345,10 @@ async fn order(
 ) -> anyhow::Result<Restored> {
     let nodes = Nodes::new(admin.config().await?)?;
     let served = vec![catalog.serve(repository, Access::Read)];
-    let order = Order::Restore { password: catalog.password.clone(), task: Box::new(task) };
+    let order = Order::Restore {
+        password: catalog.password.clone(),
+        task: Box::new(task),
+    };
     progress.step("waiting for a backup of the volumes");
     exclusively(&admin.api().await?, async {
         progress.counter("restoring");

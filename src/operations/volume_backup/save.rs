@@ -86,7 +86,18 @@ pub(crate) async fn run(
     exclusively(api, async {
         progress.counter("backing up the volumes");
         let known = catalog.repositories().await?;
-        Round { api, nodes, catalog, snapshot, epoch, taken, known, progress }.run().await
+        Round {
+            api,
+            nodes,
+            catalog,
+            snapshot,
+            epoch,
+            taken,
+            known,
+            progress,
+        }
+        .run()
+        .await
     })
     .await
 }
@@ -94,18 +105,25 @@ pub(crate) async fn run(
 /// The local volumes whose backups are wanted.
 pub(crate) async fn wanted(api: &Client) -> Result<Vec<Wanted>, reconcile::Error> {
     let claims = call::list_metadata(api, "/api/v1/persistentvolumeclaims").await?;
-    let excluded = claims.iter().filter(|it| annotation(it, WANTS_BACKUP) == Some("false"));
+    let excluded = claims
+        .iter()
+        .filter(|it| annotation(it, WANTS_BACKUP) == Some("false"));
     let excluded = BTreeSet::from_iter(excluded.map(|it| text(it, "/metadata/uid")));
     let decode = |object: &Value| {
         let volume = Volume::of(serde_json::from_value(object.clone()).ok()?)?;
-        let is_wanted =
-            !volume.is_pending && !volume.is_deletable && !excluded.contains(text(object, "/spec/claimRef/uid"));
+        let is_wanted = !volume.is_pending
+            && !volume.is_deletable
+            && !excluded.contains(text(object, "/spec/claimRef/uid"));
         is_wanted.then(|| Wanted {
             volume,
             last_backup: annotation(object, LAST_BACKUP).and_then(|it| it.parse().ok()),
         })
     };
-    Ok(call::list(api, VOLUMES).await?.iter().filter_map(decode).collect())
+    Ok(call::list(api, VOLUMES)
+        .await?
+        .iter()
+        .filter_map(decode)
+        .collect())
 }
 
 impl Round<'_> {
@@ -130,38 +148,71 @@ impl Round<'_> {
         }
         let mut work = Vec::new();
         for (name, items) in items {
-            let is_ready = nodes.iter().any(|it| it["metadata"]["name"] == name && is_ready(it));
+            let is_ready = nodes
+                .iter()
+                .any(|it| it["metadata"]["name"] == name && is_ready(it));
             work.push(self.back_up_node(name, is_ready, items));
         }
-        let mut reports = stream::iter(work).buffer_unordered(CONCURRENT_NODES).concat().await;
+        let mut reports = stream::iter(work)
+            .buffer_unordered(CONCURRENT_NODES)
+            .concat()
+            .await;
         for repository in self.known.difference(&in_use) {
             if let Err(error) = self.prune(repository, false).await {
-                reports.push(Report { label: repository.clone(), outcome: Err(error) });
+                reports.push(Report {
+                    label: repository.clone(),
+                    outcome: Err(error),
+                });
             }
         }
         Ok(reports)
     }
 
-    async fn back_up_node(&self, node: String, is_ready: bool, mut items: Vec<Item>) -> Vec<Report> {
+    async fn back_up_node(
+        &self,
+        node: String,
+        is_ready: bool,
+        mut items: Vec<Item>,
+    ) -> Vec<Report> {
         let inspected = if is_ready {
-            self.nodes.order::<Inspection>(&node, &Order::Inspect, Vec::new()).await
+            self.nodes
+                .order::<Inspection>(&node, &Order::Inspect, Vec::new())
+                .await
         } else {
             Err(anyhow!("node {node} is not ready"))
         };
         let repository = format!("{IMAGES}{node}");
         let (has_images, obstacle) = match inspected {
-            Ok(it) => (it.has_images, it.obstacle.map(|cause| format!("node {node}: {cause}"))),
-            Err(error) => (is_ready && !error.is::<Unsupported>() && self.known.contains(&repository), Some(format!("{error:#}"))),
+            Ok(it) => (
+                it.has_images,
+                it.obstacle.map(|cause| format!("node {node}: {cause}")),
+            ),
+            Err(error) => (
+                is_ready && !error.is::<Unsupported>() && self.known.contains(&repository),
+                Some(format!("{error:#}")),
+            ),
         };
         if has_images {
-            items.push(Item { label: repository.clone(), repository, content: Content::Images });
+            items.push(Item {
+                label: repository.clone(),
+                repository,
+                content: Content::Images,
+            });
         }
         let mut tasks = Vec::new();
         let mut outcomes = Vec::new();
         for item in &items {
             let (task, outcome) = match self.task(item, obstacle.as_deref()).await {
                 Ok(task) => (task, Ok(None)),
-                Err(error) => (SaveTask { content: item.content.clone(), tags: Vec::new(), parent: None, need: Need::Blocked }, Err(error)),
+                Err(error) => (
+                    SaveTask {
+                        content: item.content.clone(),
+                        tags: Vec::new(),
+                        parent: None,
+                        need: Need::Blocked,
+                    },
+                    Err(error),
+                ),
             };
             tasks.push(task);
             outcomes.push(outcome);
@@ -172,8 +223,15 @@ impl Round<'_> {
         let mut reports = Vec::new();
         for (item, outcome) in items.into_iter().zip(outcomes) {
             // Also after a failure, since that may be a full storage.
-            let pruned = if self.known.contains(&item.repository) { self.prune(&item.repository, true).await } else { Ok(()) };
-            reports.push(Report { label: item.label, outcome: outcome.and_then(|stored| pruned.map(|()| stored)) });
+            let pruned = if self.known.contains(&item.repository) {
+                self.prune(&item.repository, true).await
+            } else {
+                Ok(())
+            };
+            reports.push(Report {
+                label: item.label,
+                outcome: outcome.and_then(|stored| pruned.map(|()| stored)),
+            });
         }
         reports
     }
@@ -189,26 +247,59 @@ impl Round<'_> {
         }
         Ok(SaveTask {
             content: item.content.clone(),
-            tags: catalog::tags(&item.repository, &backups, self.snapshot, self.epoch, &item.content),
-            parent: catalog::up_to(backups, self.epoch).last().map(Backup::as_parent),
+            tags: catalog::tags(
+                &item.repository,
+                &backups,
+                self.snapshot,
+                self.epoch,
+                &item.content,
+            ),
+            parent: catalog::up_to(backups, self.epoch)
+                .last()
+                .map(Backup::as_parent),
             need: if is_done { Need::Done } else { Need::Due },
         })
     }
 
     /// Gives the order, and replaces the outcomes of the items that it concerns.
-    async fn save(&self, node: &str, items: &[Item], tasks: Vec<SaveTask>, outcomes: &mut [anyhow::Result<Option<Stored>>]) {
-        let served = Vec::from_iter(items.iter().map(|it| self.catalog.serve(&it.repository, Access::Append)));
+    async fn save(
+        &self,
+        node: &str,
+        items: &[Item],
+        tasks: Vec<SaveTask>,
+        outcomes: &mut [anyhow::Result<Option<Stored>>],
+    ) {
+        let served = Vec::from_iter(
+            items
+                .iter()
+                .map(|it| self.catalog.serve(&it.repository, Access::Append)),
+        );
         let needs = Vec::from_iter(tasks.iter().map(|it| it.need));
-        let order = Order::Save { password: self.catalog.password.clone(), tasks };
+        let order = Order::Save {
+            password: self.catalog.password.clone(),
+            tasks,
+        };
         let began = Timestamp::now();
-        let ordered = self.nodes.order::<Vec<Result<Option<Saved>, String>>>(node, &order, served.clone());
+        let ordered =
+            self.nodes
+                .order::<Vec<Result<Option<Saved>, String>>>(node, &order, served.clone());
         let responses = counting(self.progress, &served, ordered).await;
         for (position, item) in items.iter().enumerate() {
             let uploaded_bytes = served[position].written.load(Ordering::Relaxed);
-            outcomes[position] = match (needs[position], responses.as_ref().map(|all| all.get(position))) {
+            outcomes[position] = match (
+                needs[position],
+                responses.as_ref().map(|all| all.get(position)),
+            ) {
                 (_, Ok(Some(Ok(Some(saved))))) => {
                     let noted = self.note(item, began).await;
-                    noted.map(|()| Some(Stored { saved: saved.clone(), uploaded_bytes })).map_err(Into::into)
+                    noted
+                        .map(|()| {
+                            Some(Stored {
+                                saved: saved.clone(),
+                                uploaded_bytes,
+                            })
+                        })
+                        .map_err(Into::into)
                 }
                 (Need::Blocked | Need::Done, _) => continue,
                 // What was stored before a connection broke stays, so that a long first backup can go on.
@@ -234,43 +325,72 @@ impl Round<'_> {
             Ok(true)
         };
         let path = format!("{VOLUMES}/{}", record.persistent_volume);
-        call::within(API_TIMEOUT, call::edit(self.api, &path, annotate)).await.map(drop)
+        call::within(API_TIMEOUT, call::edit(self.api, &path, annotate))
+            .await
+            .map(drop)
     }
 
     async fn prune(&self, repository: &str, is_in_use: bool) -> anyhow::Result<()> {
         let Some(taken) = self.taken else {
             return Ok(());
         };
-        let unused_since = self.catalog.note_use(repository, self.snapshot, is_in_use).await?;
+        let unused_since = self
+            .catalog
+            .note_use(repository, self.snapshot, is_in_use)
+            .await?;
         if taken.names.len() <= taken.retention {
             return Ok(());
         }
         let backups = self.catalog.backups(repository).await?;
-        self.catalog.forget(repository, &catalog::expired(&backups, taken, unused_since.as_ref())).await
+        self.catalog
+            .forget(
+                repository,
+                &catalog::expired(&backups, taken, unused_since.as_ref()),
+            )
+            .await
     }
 }
 
 impl Item {
     fn of(wanted: Wanted) -> Self {
-        let Volume { directory, record, generation, .. } = wanted.volume;
+        let Volume {
+            directory,
+            record,
+            generation,
+            ..
+        } = wanted.volume;
         let repository = format!("{}{}", catalog::VOLUMES, record.persistent_volume);
         Self {
-            label: if record.claim.is_empty() { repository.clone() } else { record.claim.clone() },
+            label: if record.claim.is_empty() {
+                repository.clone()
+            } else {
+                record.claim.clone()
+            },
             repository,
-            content: Content::Volume { directory, record, generation },
+            content: Content::Volume {
+                directory,
+                record,
+                generation,
+            },
         }
     }
 }
 
 /// Awaits `work`, and meanwhile adds the bytes that pass through `served` to `progress`.
-pub(super) async fn counting<T>(progress: &Progress, served: &[Arc<Served>], work: impl Future<Output = T>) -> T {
+pub(super) async fn counting<T>(
+    progress: &Progress,
+    served: &[Arc<Served>],
+    work: impl Future<Output = T>,
+) -> T {
     let mut work = std::pin::pin!(work);
     let mut counted = 0;
     loop {
         if let Ok(done) = tokio::time::timeout(PROGRESS_INTERVAL, &mut work).await {
             return done;
         }
-        let moved = served.iter().map(|it| it.written.load(Ordering::Relaxed) + it.read.load(Ordering::Relaxed));
+        let moved = served
+            .iter()
+            .map(|it| it.written.load(Ordering::Relaxed) + it.read.load(Ordering::Relaxed));
         let total: u64 = moved.sum();
         progress.add(total - counted);
         counted = total;

@@ -33,26 +33,49 @@ static FAILURES: LazyLock<IntCounterVec> = LazyLock::new(|| {
 static LAST_SUCCESS: LazyLock<GaugeVec> = LazyLock::new(|| {
     let help = "Time at which the last backup of a local volume began; 0 if it has none.";
     let labels = ["namespace", "persistentvolumeclaim", "persistentvolume"];
-    metrics::gauge("pintle_volume_backup_last_success_timestamp_seconds", help, &labels)
+    metrics::gauge(
+        "pintle_volume_backup_last_success_timestamp_seconds",
+        help,
+        &labels,
+    )
 });
 
 /// Runs for as long as it is polled, and publishes the result of the backups.
-pub(crate) async fn run(data_dir: &Path, taken: watch::Receiver<Taken>, condition: watch::Sender<Condition>) -> Infallible {
+pub(crate) async fn run(
+    data_dir: &Path,
+    taken: watch::Receiver<Taken>,
+    condition: watch::Sender<Condition>,
+) -> Infallible {
     if matches!(Policy::recorded(data_dir), Ok(None)) {
         return std::future::pending().await;
     }
-    let admin = Admin { data_dir: data_dir.to_owned() };
-    tokio::join!(back_up(&admin, taken, condition), restore::finish_pending(&admin)).0
+    let admin = Admin {
+        data_dir: data_dir.to_owned(),
+    };
+    tokio::join!(
+        back_up(&admin, taken, condition),
+        restore::finish_pending(&admin)
+    )
+    .0
 }
 
 /// The repositories of a server's cluster, with its own settings.
 pub(super) fn catalog(data_dir: &Path) -> anyhow::Result<Catalog> {
     let policy = Policy::recorded(data_dir)?;
     let policy = policy.ok_or_else(|| anyhow::anyhow!("the backup of volumes is turned off"))?;
-    Catalog::open(&policy, &Target::recorded(data_dir)?, data_dir, &cluster_of(data_dir)?.unwrap_or_default())
+    Catalog::open(
+        &policy,
+        &Target::recorded(data_dir)?,
+        data_dir,
+        &cluster_of(data_dir)?.unwrap_or_default(),
+    )
 }
 
-async fn back_up(admin: &Admin, mut taken: watch::Receiver<Taken>, condition: watch::Sender<Condition>) -> Infallible {
+async fn back_up(
+    admin: &Admin,
+    mut taken: watch::Receiver<Taken>,
+    condition: watch::Sender<Condition>,
+) -> Infallible {
     let failures = FAILURES.with_label_values(NO_LABELS);
     let mut backoff = FIRST_BACKOFF;
     loop {
@@ -69,7 +92,9 @@ async fn back_up(admin: &Admin, mut taken: watch::Receiver<Taken>, condition: wa
                 // After a start, the nodes and the API server may need a moment.
                 if backoff > FIRST_BACKOFF {
                     failures.inc();
-                    condition.send_replace(Condition::Failing(format!("the backup of volumes failed: {error}")));
+                    condition.send_replace(Condition::Failing(format!(
+                        "the backup of volumes failed: {error}"
+                    )));
                 }
                 wait = backoff;
                 backoff = MAX_BACKOFF.min(backoff * 4);
@@ -111,9 +136,15 @@ async fn round(admin: &Admin, taken: &Taken) -> anyhow::Result<()> {
 async fn export(admin: &Admin) -> anyhow::Result<()> {
     let wanted = reconcile::call::within(API_TIMEOUT, save::wanted(&admin.api().await?)).await?;
     LAST_SUCCESS.reset();
-    for save::Wanted { volume, last_backup, .. } in wanted.iter().filter(|it| !it.volume.is_released) {
+    for save::Wanted {
+        volume,
+        last_backup,
+        ..
+    } in wanted.iter().filter(|it| !it.volume.is_released)
+    {
         let (namespace, claim) = volume.record.claim.split_once('/').unwrap_or_default();
-        let gauge = LAST_SUCCESS.with_label_values(&[namespace, claim, &volume.record.persistent_volume]);
+        let gauge =
+            LAST_SUCCESS.with_label_values(&[namespace, claim, &volume.record.persistent_volume]);
         gauge.set(last_backup.map_or(0.0, |it| it.as_duration().as_secs_f64()));
     }
     Ok(())

@@ -74,8 +74,8 @@ impl Nodes {
         }
         let outcome = session.outcome.borrow().clone();
         let outcome = outcome.with_context(|| format!("the connection to node {node} was lost"))?;
-        let outcome: Result<T, String> =
-            serde_json::from_slice(&outcome).with_context(|| format!("node {node} sent an invalid outcome"))?;
+        let outcome: Result<T, String> = serde_json::from_slice(&outcome)
+            .with_context(|| format!("node {node} sent an invalid outcome"))?;
         outcome.map_err(|cause| anyhow!("node {node}: {cause}"))
     }
 
@@ -87,12 +87,22 @@ impl Nodes {
             .body(Body::empty())?;
         let response = self.0.send(request).await.with_context(failed)?;
         match response.status() {
-            StatusCode::SWITCHING_PROTOCOLS => hyper::upgrade::on(response).await.with_context(failed),
+            StatusCode::SWITCHING_PROTOCOLS => {
+                hyper::upgrade::on(response).await.with_context(failed)
+            }
             StatusCode::NOT_FOUND => Err(Unsupported(node.to_owned()).into()),
             status => {
-                let body = response.into_body().collect_bytes().await.unwrap_or_default();
+                let body = response
+                    .into_body()
+                    .collect_bytes()
+                    .await
+                    .unwrap_or_default();
                 let cause: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-                Err(anyhow!("{status} {}", cause["message"].as_str().unwrap_or_default())).with_context(failed)
+                Err(anyhow!(
+                    "{status} {}",
+                    cause["message"].as_str().unwrap_or_default()
+                ))
+                .with_context(failed)
             }
         }
     }
@@ -110,7 +120,10 @@ impl Session {
         }
         let addressed = path.strip_prefix(REPOSITORIES).and_then(|rest| {
             let (position, path) = rest.split_once('/')?;
-            Some((self.repositories.get(position.parse::<usize>().ok()?)?, path))
+            Some((
+                self.repositories.get(position.parse::<usize>().ok()?)?,
+                path,
+            ))
         });
         match addressed {
             Some((repository, path)) => repository.respond(path, &request).await,

@@ -29,7 +29,10 @@ impl Storage {
             Some(s3) => Place::Bucket(Box::new(s3)),
             None => Place::Directory(target.dir(data_dir)),
         };
-        Ok(Self { place, folder: format!("restic/{cluster}/") })
+        Ok(Self {
+            place,
+            folder: format!("restic/{cluster}/"),
+        })
     }
 
     /// The path or URL of a name.
@@ -47,8 +50,11 @@ impl Storage {
             Place::Directory(top) => on_disk("read", top.join(start), files_below).await,
             Place::Bucket(s3) => {
                 let objects = s3.objects(&start).await?.into_iter();
-                let below = objects.filter_map(|(name, size)| Some((name.strip_prefix(&start)?.to_owned(), size)));
-                Ok(below.filter(|it| !it.0.is_empty() && !it.0.ends_with('/')).collect())
+                let below = objects
+                    .filter_map(|(name, size)| Some((name.strip_prefix(&start)?.to_owned(), size)));
+                Ok(below
+                    .filter(|it| !it.0.is_empty() && !it.0.ends_with('/'))
+                    .collect())
             }
         }
     }
@@ -57,13 +63,27 @@ impl Storage {
     pub(super) async fn size(&self, name: &str) -> anyhow::Result<Option<u64>> {
         let key = self.key(name);
         match &self.place {
-            Place::Directory(top) => on_disk("examine", top.join(key), |path| Ok(Some(path.metadata()?.len()))).await,
-            Place::Bucket(s3) => Ok(s3.objects(&key).await?.into_iter().find(|it| it.0 == key).map(|it| it.1)),
+            Place::Directory(top) => {
+                on_disk("examine", top.join(key), |path| {
+                    Ok(Some(path.metadata()?.len()))
+                })
+                .await
+            }
+            Place::Bucket(s3) => Ok(s3
+                .objects(&key)
+                .await?
+                .into_iter()
+                .find(|it| it.0 == key)
+                .map(|it| it.1)),
         }
     }
 
     /// A file, or as much of a range of it as there is. `None` if it does not exist.
-    pub(super) async fn read(&self, name: &str, range: Option<Range<u64>>) -> anyhow::Result<Option<Bytes>> {
+    pub(super) async fn read(
+        &self,
+        name: &str,
+        range: Option<Range<u64>>,
+    ) -> anyhow::Result<Option<Bytes>> {
         let key = self.key(name);
         let top = match &self.place {
             Place::Directory(top) => top,
@@ -104,7 +124,9 @@ impl Storage {
     pub(super) async fn delete(&self, name: &str) -> anyhow::Result<()> {
         let key = self.key(name);
         match &self.place {
-            Place::Directory(top) => on_disk("remove", top.join(key), |path| fs::remove_file(path)).await,
+            Place::Directory(top) => {
+                on_disk("remove", top.join(key), |path| fs::remove_file(path)).await
+            }
             Place::Bucket(s3) => s3.delete(&key).await,
         }
     }
@@ -112,7 +134,10 @@ impl Storage {
     /// Deletes a folder, whose name ends with a slash.
     pub(super) async fn delete_all(&self, folder: &str) -> anyhow::Result<()> {
         if let Place::Directory(top) = &self.place {
-            return on_disk("remove", top.join(self.key(folder)), |path| fs::remove_dir_all(path)).await;
+            return on_disk("remove", top.join(self.key(folder)), |path| {
+                fs::remove_dir_all(path)
+            })
+            .await;
         }
         let mut files = self.list(folder).await?;
         // What is left after an interruption is still found as a repository.
@@ -152,7 +177,9 @@ fn files_below(directory: &Path) -> io::Result<Vec<(String, u64)>> {
                 return Ok(vec![(name.clone(), metadata.len())]);
             }
             let below = files_below(&entry.path())?.into_iter();
-            Ok(below.map(|(path, size)| (format!("{name}/{path}"), size)).collect())
+            Ok(below
+                .map(|(path, size)| (format!("{name}/{path}"), size))
+                .collect())
         });
         match found {
             Ok(found) if !name.starts_with('.') => files.extend(found),

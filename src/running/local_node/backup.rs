@@ -24,7 +24,9 @@ use tokio_util::sync::CancellationToken;
 use super::node_config::NodeConfig;
 use crate::clients::exchange::{self, Sender};
 use crate::clients::restic;
-use crate::operations::volume_backup::order::{Content, Inspection, Need, ORDER, OUTCOME, Order, SaveTask, Saved};
+use crate::operations::volume_backup::order::{
+    Content, Inspection, Need, ORDER, OUTCOME, Order, SaveTask, Saved,
+};
 use crate::state::data_dir::VOLUMES;
 use pause::Pauses;
 
@@ -61,7 +63,10 @@ impl Agent {
         let agent = Arc::new(Self {
             node: node.name.clone(),
             volumes_dir: node.data_dir.join(VOLUMES),
-            images: node.runtime.is_none().then(|| node.data_dir.join("runtime/images")),
+            images: node
+                .runtime
+                .is_none()
+                .then(|| node.data_dir.join("runtime/images")),
             endpoint: node.endpoint(),
             pauses: Pauses::new(node.id.cgroup_root(), &work_dir),
             kubelet_root,
@@ -87,7 +92,9 @@ impl Agent {
     pub(crate) async fn serve(&self, connection: hyper::upgrade::Upgraded, pods: Arc<dyn Pods>) {
         let (server, driver) = match exchange::connect(connection).await {
             Ok(connected) => connected,
-            Err(error) => return tracing::warn!(%error, "failed to accept a server's order for backups"),
+            Err(error) => {
+                return tracing::warn!(%error, "failed to accept a server's order for backups");
+            }
         };
         let ended = CancellationToken::new();
         let guard = ended.clone().drop_guard();
@@ -96,9 +103,17 @@ impl Agent {
             let _ = driver.await;
             drop(guard);
         });
-        let session = Session { agent: self, server: server.clone(), password: String::new(), pods, ended };
+        let session = Session {
+            agent: self,
+            server: server.clone(),
+            password: String::new(),
+            pods,
+            ended,
+        };
         let outcome = session.run().await.map_err(|error| format!("{error:#}"));
-        server.send(request(OUTCOME, json!(outcome).to_string().into())).await;
+        server
+            .send(request(OUTCOME, json!(outcome).to_string().into()))
+            .await;
     }
 
     fn volumes(&self) -> Volumes {
@@ -114,7 +129,11 @@ impl Agent {
             Ok(sys::fs::remove_tree(&work_dir)?)
         });
         if let Err(error) = removed.await {
-            tracing::warn!(error = format!("{error:#}"), "failed to remove {}", self.work_dir.display());
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "failed to remove {}",
+                self.work_dir.display()
+            );
         }
     }
 }
@@ -122,12 +141,20 @@ impl Agent {
 impl Session<'_> {
     async fn run(mut self) -> anyhow::Result<Value> {
         let order = self.server.send(request(ORDER, Bytes::new())).await;
-        let order = serde_json::from_slice(order.body()).ok().context("the order is of a later release")?;
+        let order = serde_json::from_slice(order.body())
+            .ok()
+            .context("the order is of a later release")?;
         let agent = self.agent;
         if matches!(order, Order::Inspect) {
             let has_images = images::exist(agent).await?;
-            let obstacle = blocking(|| Ok(restic::version()?)).await.err().map(|it| it.to_string());
-            return Ok(json!(Inspection { has_images, obstacle }));
+            let obstacle = blocking(|| Ok(restic::version()?))
+                .await
+                .err()
+                .map(|it| it.to_string());
+            return Ok(json!(Inspection {
+                has_images,
+                obstacle
+            }));
         }
         let _turn = agent.turn.lock().await;
         create_dir(&agent.work_dir)?;
@@ -154,22 +181,35 @@ impl Session<'_> {
             let saved = if !has(Need::Due) {
                 continue;
             } else if has(Need::Blocked) {
-                Err(anyhow::anyhow!("another volume of its pod cannot be backed up"))
+                Err(anyhow::anyhow!(
+                    "another volume of its pod cannot be backed up"
+                ))
             } else if first.content == Content::Images {
-                images::save(self, positions[0], first).await.map(|it| vec![it])
+                images::save(self, positions[0], first)
+                    .await
+                    .map(|it| vec![it])
             } else {
                 group::save(self, tasks, &positions).await
             };
             for (index, position) in positions.iter().enumerate() {
-                outcomes[*position] = saved.as_ref().map(|all| all.get(index).cloned()).map_err(|error| format!("{error:#}"));
+                outcomes[*position] = saved
+                    .as_ref()
+                    .map(|all| all.get(index).cloned())
+                    .map_err(|error| format!("{error:#}"));
             }
         }
         outcomes
     }
 
     /// Awaits `work`, unless the server goes away first.
-    async fn while_connected<T>(&self, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-        self.ended.run_until_cancelled(work).await.context("the server has gone away")?
+    async fn while_connected<T>(
+        &self,
+        work: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
+        self.ended
+            .run_until_cancelled(work)
+            .await
+            .context("the server has gone away")?
     }
 }
 
@@ -178,9 +218,12 @@ fn request(path: &'static str, body: Bytes) -> Request<Bytes> {
 }
 
 fn create_dir(path: &Path) -> anyhow::Result<()> {
-    osutil::fs::create_private_dir(path).with_context(|| format!("failed to create {}", path.display()))
+    osutil::fs::create_private_dir(path)
+        .with_context(|| format!("failed to create {}", path.display()))
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> anyhow::Result<T> + Send + 'static) -> anyhow::Result<T> {
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> anyhow::Result<T> + Send + 'static,
+) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work).await?
 }

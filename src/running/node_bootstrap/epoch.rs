@@ -30,7 +30,9 @@ pub(crate) async fn publish(client: &Client, epoch: u64) -> anyhow::Result<()> {
 pub(super) async fn read(client: &Client) -> Result<u64, Error> {
     match call::get_metadata(client, &format!("{CONFIG_MAPS}/{NETWORK}")).await {
         Err(error) if matches!(error.code(), Some(403 | 404)) => Ok(0),
-        found => Ok(annotation(&found?, ANNOTATION).and_then(|it| it.parse().ok()).unwrap_or(0)),
+        found => Ok(annotation(&found?, ANNOTATION)
+            .and_then(|it| it.parse().ok())
+            .unwrap_or(0)),
     }
 }
 

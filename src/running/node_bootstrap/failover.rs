@@ -202,11 +202,16 @@ impl Failover {
     /// The only known server counts as ready, since there is no other choice.
     async fn is_current_ready(&self, connector: &Connector) -> bool {
         let urls = self.known.borrow().urls.clone();
-        urls.len() == 1 || timeout(PROBE_TIMEOUT, is_ready(connector.current(&urls[0]))).await == Ok(true)
+        urls.len() == 1
+            || timeout(PROBE_TIMEOUT, is_ready(connector.current(&urls[0]))).await == Ok(true)
     }
 
     /// A ready server and its epoch, unless the current one has become ready.
-    async fn better_server(&self, connector: &Connector, failing_for: Duration) -> Option<(String, u64)> {
+    async fn better_server(
+        &self,
+        connector: &Connector,
+        failing_for: Duration,
+    ) -> Option<(String, u64)> {
         let current = self.known.borrow().urls[0].clone();
         let other = async {
             let found = self.other_server(connector, failing_for).await?;
@@ -221,7 +226,11 @@ impl Failover {
     }
 
     /// The first of the other servers that is ready, and whose epoch may be followed after `failing_for`.
-    async fn other_server(&self, connector: &Connector, failing_for: Duration) -> Option<(String, u64)> {
+    async fn other_server(
+        &self,
+        connector: &Connector,
+        failing_for: Duration,
+    ) -> Option<(String, u64)> {
         let known = self.known.borrow().clone();
         let check = |url: &String| {
             let url = url.clone();
@@ -267,7 +276,10 @@ impl Failover {
     }
 
     fn follow_epoch(&self, epoch: u64) {
-        if self.known.send_if_modified(|known| std::mem::replace(&mut known.epoch, epoch) != epoch) {
+        if self
+            .known
+            .send_if_modified(|known| std::mem::replace(&mut known.epoch, epoch) != epoch)
+        {
             tracing::info!(epoch, "following the cluster's restore or recovery");
         }
     }

@@ -60,7 +60,9 @@ pub(crate) async fn client(data_dir: &Path, kind: Kind) -> anyhow::Result<kube::
     };
     let urls = Known::read(data_dir)?.urls;
     let first = futures::future::select_ok(urls.iter().map(|url| Box::pin(reach(url)))).await;
-    Ok(first.map_err(|error| anyhow!("failed to reach a server: {error}"))?.0)
+    Ok(first
+        .map_err(|error| anyhow!("failed to reach a server: {error}"))?
+        .0)
 }
 
 /// Completes if the node is rejected before it has registered. Its start may have reached no server, or one that had

@@ -58,7 +58,11 @@ pub(crate) struct Known {
 impl Known {
     pub(crate) fn new(urls: Vec<String>) -> Self {
         let token = String::new();
-        Self { urls, token, epoch: 0 }
+        Self {
+            urls,
+            token,
+            epoch: 0,
+        }
     }
 
     /// Forgets all servers but one.

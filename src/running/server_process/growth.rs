@@ -8,8 +8,8 @@ use super::store_url;
 use crate::running::up_flags::UpFlags;
 use crate::running::up_flags::shared_flags::SharedFlags;
 use crate::state::data_dir::cluster_files::ClusterFiles;
-use crate::state::key_digests::KeyDigests;
 use crate::state::data_dir::membership::{Membership, Peer};
+use crate::state::key_digests::KeyDigests;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -19,7 +19,9 @@ impl UpFlags {
     pub(super) async fn admit_servers(&self, admin: Client, peer: Option<&Peer>) {
         if peer.is_some() {
             let flags = SharedFlags::of(&self.server, &self.data_dir);
-            let keys = ClusterFiles::read(&self.data_dir).ok().map(|it| KeyDigests::of(&it));
+            let keys = ClusterFiles::read(&self.data_dir)
+                .ok()
+                .map(|it| KeyDigests::of(&it));
             return store_url::respond(&admin, &self.store_url(peer), &flags, keys).await;
         }
         loop {

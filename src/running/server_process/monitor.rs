@@ -19,9 +19,9 @@ use tokio::time::{Instant, timeout};
 
 use crate::host::machine;
 use crate::operations::backup::Taken;
-use crate::operations::volume_backup;
 use crate::operations::health::membership::View;
 use crate::operations::health::{Condition, Reason, disk, record};
+use crate::operations::volume_backup;
 use crate::running::rbac;
 use crate::running::up_flags::UpFlags;
 
@@ -114,7 +114,11 @@ impl UpFlags {
 }
 
 impl Monitor<'_> {
-    async fn run(mut self, mut backup: watch::Receiver<Condition>, volume_backup: watch::Receiver<Condition>) -> Infallible {
+    async fn run(
+        mut self,
+        mut backup: watch::Receiver<Condition>,
+        volume_backup: watch::Receiver<Condition>,
+    ) -> Infallible {
         let failures = FailureLog::default();
         let (mut membership, mut membership_due) = (Condition::Unknown, Instant::now());
         loop {
@@ -124,7 +128,10 @@ impl Monitor<'_> {
                 membership_due = Instant::now() + MEMBERSHIP_INTERVAL;
             }
             let disks = self.check_disks().await;
-            let backups = backup.borrow_and_update().clone().and(&volume_backup.borrow());
+            let backups = backup
+                .borrow_and_update()
+                .clone()
+                .and(&volume_backup.borrow());
             let conditions = [
                 (Reason::BackupFailed, backups),
                 (Reason::DiskFull, disks),

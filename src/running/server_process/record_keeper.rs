@@ -48,12 +48,23 @@ impl UpFlags {
         let changes = Changes::default();
         let local = in_process().labels("pintle.io/local-volume");
         let volumes = changes.watch(Api::all(admin.clone()), local, newest_copy);
-        let mut keeper = Keeper { up: self, store, admin, volumes, own: None, published: None };
+        let mut keeper = Keeper {
+            up: self,
+            store,
+            admin,
+            volumes,
+            own: None,
+            published: None,
+        };
         let failures = FailureLog::default();
         loop {
             let synced = keeper.sync().await.map_err(|error| format!("{error:#}"));
             failures.track("update", "the cluster's record", &synced);
-            let interval = if synced.is_ok() { RESYNC_INTERVAL } else { RETRY_INTERVAL };
+            let interval = if synced.is_ok() {
+                RESYNC_INTERVAL
+            } else {
+                RETRY_INTERVAL
+            };
             changes.wait(Some(interval)).await;
         }
     }
@@ -66,7 +77,11 @@ impl UpFlags {
             release: Release::own(),
             keys: KeyDigests::of(&ClusterFiles::read(data_dir)?),
             arguments: arguments::of_up(std::env::args_os().skip(1)),
-            portable_arguments: [shared.arguments(data_dir), self.server.snapshots.arguments()].concat(),
+            portable_arguments: [
+                shared.arguments(data_dir),
+                self.server.snapshots.arguments(),
+            ]
+            .concat(),
             shared_flags: shared.into_values(),
             snapshots: serde_json::to_value(Target::recorded(data_dir)?)?,
             backs_up_volumes: Policy::recorded(data_dir)?.is_some(),
@@ -86,10 +101,14 @@ impl Keeper<'_> {
         let member = member_key(members::register::responder(&list)?);
         let volumes = self.volumes.all();
         // The store may have come back from before a move, with `snapshot restore --undo`.
-        let remembered = LocalCopy::of_present_cluster(data_dir).map(|it| it.record.volumes).unwrap_or_default();
+        let remembered = LocalCopy::of_present_cluster(data_dir)
+            .map(|it| it.record.volumes)
+            .unwrap_or_default();
         let edit = |record: &mut ClusterRecord| {
             // A server that this list lacks by mistake enters itself again.
-            record.servers.retain(|id, _| list.members.iter().any(|it| member_key(it.id) == *id));
+            record
+                .servers
+                .retain(|id, _| list.members.iter().any(|it| member_key(it.id) == *id));
             record.servers.insert(member.clone(), own.clone());
             for (name, volume) in &remembered {
                 record.note_volume(name, volume);
@@ -102,8 +121,14 @@ impl Keeper<'_> {
         };
         let record = cluster_record::update(self.store.clone(), edit).await?;
         let cluster = cluster_of(data_dir)?.unwrap_or_default();
-        let copy = LocalCopy { cluster, member, record };
-        let copied = copy.write(data_dir).context("failed to write this server's copy");
+        let copy = LocalCopy {
+            cluster,
+            member,
+            record,
+        };
+        let copied = copy
+            .write(data_dir)
+            .context("failed to write this server's copy");
         if self.published != Some(copy.record.epoch) {
             epoch::publish(&self.admin, copy.record.epoch).await?;
             self.published = Some(copy.record.epoch);
@@ -117,7 +142,10 @@ impl Keeper<'_> {
 
     async fn fit_objects(&self, data_dir: &Path) -> anyhow::Result<()> {
         objects::fit_to_keys(&self.admin, data_dir).await?;
-        cluster_record::update(self.store.clone(), |record| record.has_older_objects = false).await?;
+        cluster_record::update(self.store.clone(), |record| {
+            record.has_older_objects = false
+        })
+        .await?;
         Ok(())
     }
 }

@@ -55,7 +55,11 @@ impl CrashCount {
         // A full disk must not stop the start.
         let _ = fs::write(&path, crashes.saturating_add(1).to_string());
         let marker = data_dir.join(SAFE_MODE);
-        let _ = if is_safe_mode { fs::write(marker, std::process::id().to_string()) } else { fs::remove_file(marker) };
+        let _ = if is_safe_mode {
+            fs::write(marker, std::process::id().to_string())
+        } else {
+            fs::remove_file(marker)
+        };
         Self(path)
     }
 

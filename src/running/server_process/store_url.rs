@@ -66,7 +66,12 @@ pub(crate) async fn requested(client: &Client) {
 }
 
 /// Responds to every request with `url`, `flags` and `keys`. Never returns.
-pub(crate) async fn respond(client: &Client, url: &str, flags: &SharedFlags, keys: Option<KeyDigests>) {
+pub(crate) async fn respond(
+    client: &Client,
+    url: &str,
+    flags: &SharedFlags,
+    keys: Option<KeyDigests>,
+) {
     let flags = json!(flags).to_string();
     let keys = json!(keys).to_string();
     let failures = FailureLog::default();

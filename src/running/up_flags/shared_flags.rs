@@ -103,8 +103,13 @@ impl SharedFlags {
         let matches = ServerFlags::augment_args(clap::Command::new("up")).get_matches_from(["up"]);
         let defaults = ServerFlags::from_arg_matches(&matches).expect("every flag has a default");
         let defaults = Self::of(&defaults, data_dir);
-        let given = self.0.iter().filter(|(flag, value)| defaults.0.get(*flag) != Some(value));
-        given.map(|(flag, value)| format!("{flag}={value}")).collect()
+        let given = self
+            .0
+            .iter()
+            .filter(|(flag, value)| defaults.0.get(*flag) != Some(value));
+        given
+            .map(|(flag, value)| format!("{flag}={value}"))
+            .collect()
     }
 
     pub(crate) fn into_values(self) -> BTreeMap<String, String> {

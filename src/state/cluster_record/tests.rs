@@ -8,7 +8,10 @@ fn record() -> ClusterRecord {
 
 #[test]
 fn version_1_is_rewritten_with_the_fields_of_later_releases() {
-    assert_eq!(serde_json::json!(record()), serde_json::from_str::<Value>(VERSION_1).unwrap());
+    assert_eq!(
+        serde_json::json!(record()),
+        serde_json::from_str::<Value>(VERSION_1).unwrap()
+    );
 }
 
 #[test]
@@ -17,9 +20,15 @@ fn a_restored_record_has_a_new_epoch_and_the_newest_volumes() {
     present.epoch = 1 << 40;
     present.volumes.get_mut("pvc-a").unwrap().generation = 3;
     let restored = record().succeeding(Some(&present));
-    assert_eq!((restored.epoch, restored.volumes["pvc-a"].generation), ((1 << 40) + 1, 3));
+    assert_eq!(
+        (restored.epoch, restored.volumes["pvc-a"].generation),
+        ((1 << 40) + 1, 3)
+    );
     let restored = present.succeeding(Some(&record()));
-    assert_eq!((restored.epoch, restored.volumes["pvc-a"].generation), ((1 << 40) + 1, 3));
+    assert_eq!(
+        (restored.epoch, restored.volumes["pvc-a"].generation),
+        ((1 << 40) + 1, 3)
+    );
 }
 
 #[test]

@@ -51,14 +51,28 @@ pub(crate) struct NothingReplaced(PathBuf);
 
 /// Commits to the store in [`PARTIAL`] and these files, for [`resume`] to install. Returns where the old cluster will go.
 pub(crate) fn commit(data_dir: &Path, files: ClusterFiles) -> anyhow::Result<PathBuf> {
-    commit_plan(data_dir, Plan { files, replaced: new_name(), returning: None })
+    commit_plan(
+        data_dir,
+        Plan {
+            files,
+            replaced: new_name(),
+            returning: None,
+        },
+    )
 }
 
 /// As [`commit`], for the cluster that the present store has replaced.
 pub(crate) fn commit_return(data_dir: &Path) -> anyhow::Result<PathBuf> {
     let name = predecessor(data_dir)?;
     let files = ClusterFiles::read(&data_dir.join(REPLACED).join(&name))?;
-    commit_plan(data_dir, Plan { files, replaced: new_name(), returning: Some(name) })
+    commit_plan(
+        data_dir,
+        Plan {
+            files,
+            replaced: new_name(),
+            returning: Some(name),
+        },
+    )
 }
 
 /// The name of the directory in [`REPLACED`] with the cluster that the present store has replaced.
@@ -72,7 +86,10 @@ fn commit_plan(data_dir: &Path, plan: Plan) -> anyhow::Result<PathBuf> {
     let partial = data_dir.join(PARTIAL);
     let commit = || {
         if plan.returning.is_none() {
-            write_private(&partial.join(MEMBER).join(PREDECESSOR), plan.replaced.as_bytes())?;
+            write_private(
+                &partial.join(MEMBER).join(PREDECESSOR),
+                plan.replaced.as_bytes(),
+            )?;
         }
         write_private(&partial.join(PLAN), &serde_json::to_vec(&plan)?)?;
         fs::rename(&partial, data_dir.join(READY))?;
@@ -146,7 +163,10 @@ pub(super) fn set_aside(data_dir: &Path, replaced: &Path) -> io::Result<()> {
 /// are overwritten only after that.
 fn finish(data_dir: &Path, ready: &Path) -> anyhow::Result<()> {
     let plan: Plan = serde_json::from_slice(&fs::read(ready.join(PLAN))?)?;
-    let source = plan.returning.as_ref().map_or_else(|| ready.to_owned(), |it| data_dir.join(REPLACED).join(it));
+    let source = plan
+        .returning
+        .as_ref()
+        .map_or_else(|| ready.to_owned(), |it| data_dir.join(REPLACED).join(it));
     if source.join(MEMBER).exists() {
         set_aside(data_dir, &data_dir.join(REPLACED).join(&plan.replaced))?;
         rename(&source.join(MEMBER), &data_dir.join(MEMBER))?;
@@ -156,7 +176,10 @@ fn finish(data_dir: &Path, ready: &Path) -> anyhow::Result<()> {
         rename(&source.join(ARCHIVE), &data_dir.join(ARCHIVE))?;
     }
     if source.join(membership::NAME).exists() {
-        write_private(&data_dir.join(membership::NAME), &fs::read(source.join(membership::NAME))?)?;
+        write_private(
+            &data_dir.join(membership::NAME),
+            &fs::read(source.join(membership::NAME))?,
+        )?;
     }
     plan.files.write(data_dir)?;
     lifecycle::record(data_dir, State::Server)

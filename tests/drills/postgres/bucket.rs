@@ -7,8 +7,8 @@ use harness::machines::{Machine, Network, result};
 use harness::{DEADLINE, Process, output, wait_until};
 use serde_json::Value;
 
-use super::database::{Database, import_image};
 use super::await_status;
+use super::database::{Database, import_image};
 use crate::backup::token;
 use crate::servers::await_voters;
 
@@ -34,13 +34,32 @@ fn seaweed(network: &Network) -> Machine {
     fs::write(machine.directory().join("s3.json"), identity.to_string()).unwrap();
     machine.program = "weed".into();
     let address = format!("-ip={}", machine.address);
-    let limits = ["-master.volumeSizeLimitMB=256", "-volume.max=64", "-master.telemetry=false"];
-    machine.spawn(&[&["server", "-dir=.", &address, "-s3", "-s3.config=s3.json"][..], &limits].concat());
+    let limits = [
+        "-master.volumeSizeLimitMB=256",
+        "-volume.max=64",
+        "-master.telemetry=false",
+    ];
+    machine.spawn(
+        &[
+            &["server", "-dir=.", &address, "-s3", "-s3.config=s3.json"][..],
+            &limits,
+        ]
+        .concat(),
+    );
     let user = format!("{ACCESS_KEY}:{SECRET_KEY}");
     let url = format!("http://{}:8333/backups", machine.address);
     wait_until(|| {
         let mut curl = machine.command("curl");
-        curl.args(["-fsS", "-X", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", &user, &url]);
+        curl.args([
+            "-fsS",
+            "-X",
+            "PUT",
+            "--aws-sigv4",
+            "aws:amz:us-east-1:s3",
+            "--user",
+            &user,
+            &url,
+        ]);
         output(&mut curl, DEADLINE).unwrap().status.success()
     });
     machine
@@ -62,7 +81,11 @@ fn rows_return_from_a_bucket_after_all_disks_are_erased() {
     };
     let bucket = seaweed(&network);
     let path = |name: &str| network.directory().join(name).display().to_string();
-    fs::write(path("s3"), format!("aws_access_key_id={ACCESS_KEY}\naws_secret_access_key={SECRET_KEY}\n")).unwrap();
+    fs::write(
+        path("s3"),
+        format!("aws_access_key_id={ACCESS_KEY}\naws_secret_access_key={SECRET_KEY}\n"),
+    )
+    .unwrap();
     fs::write(path("password"), "of the volumes\n").unwrap();
     run(Command::new("age-keygen").args(["-o", &path("identity")]));
     let recipient = run(Command::new("age-keygen").args(["-y", &path("identity")]));
@@ -77,7 +100,12 @@ fn rows_return_from_a_bucket_after_all_disks_are_erased() {
     let settings = Vec::from_iter(settings.iter().map(String::as_str));
 
     let mut servers = SERVERS.map(|name| network.machine(name, 0));
-    let encrypted = ["up", "--snapshot-interval=0", "--snapshot-recipient", recipient.trim()];
+    let encrypted = [
+        "up",
+        "--snapshot-interval=0",
+        "--snapshot-recipient",
+        recipient.trim(),
+    ];
     servers[0].start(&[&encrypted[..], &settings].concat());
     join(&mut servers);
     let [one, _, two] = &mut servers;
@@ -86,10 +114,18 @@ fn rows_return_from_a_bucket_after_all_disks_are_erased() {
     let mut database = Database::create(one, "shop");
     one.kubectl("uncordon one three");
     run(&mut database.exec(one, &["pgbench", "--initialize", "--scale=5"]));
-    let mut pgbench = database.exec(two, &["pgbench", "--client=4", "--time=3600", "--no-vacuum"]);
+    let mut pgbench = database.exec(
+        two,
+        &["pgbench", "--client=4", "--time=3600", "--no-vacuum"],
+    );
     let mut pgbench = Process::start(&mut pgbench, network.directory().join("pgbench.log"));
     let history = |server: &Machine, database: &Database| {
-        database.query(server, "select count(*) from pgbench_history").unwrap().trim().parse::<u64>().unwrap()
+        database
+            .query(server, "select count(*) from pgbench_history")
+            .unwrap()
+            .trim()
+            .parse::<u64>()
+            .unwrap()
     };
     wait_until(|| history(one, &database) > 1_000);
     database.insert(one).unwrap();
@@ -99,21 +135,43 @@ fn rows_return_from_a_bucket_after_all_disks_are_erased() {
     one.start(&["up", "--snapshot-interval=1m"]);
     wait_until(|| one.log().matches("saved a backup").count() >= 2);
     assert!(pgbench.is_running(), "{}", pgbench.log());
-    println!("{}", Vec::from_iter(one.log().lines().filter(|it| it.contains("saved a backup"))).join("\n"));
-    let listed: Value = serde_json::from_str(&one.pintle(&["snapshot", "list", "--volumes", "-o", "json"])).unwrap();
-    let backup = listed.as_array().unwrap().iter().find(|it| it["of"] == database.claim()).unwrap().clone();
+    println!(
+        "{}",
+        Vec::from_iter(one.log().lines().filter(|it| it.contains("saved a backup"))).join("\n")
+    );
+    let listed: Value =
+        serde_json::from_str(&one.pintle(&["snapshot", "list", "--volumes", "-o", "json"]))
+            .unwrap();
+    let backup = listed
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["of"] == database.claim())
+        .unwrap()
+        .clone();
     drop(pgbench);
     for mut server in servers {
         server.reset().unwrap();
         server.pintle(&["down", "--purge", "--delete-volumes", "--now"]);
-        fs::remove_dir_all(server.data_dir()).or_else(|it| if server.data_dir().exists() { Err(it) } else { Ok(()) }).unwrap();
+        fs::remove_dir_all(server.data_dir())
+            .or_else(|it| {
+                if server.data_dir().exists() {
+                    Err(it)
+                } else {
+                    Ok(())
+                }
+            })
+            .unwrap();
     }
 
     let mut servers = SERVERS.map(|name| network.machine(name, 0));
     let identity = format!("--identity={}", path("identity"));
     let name = backup["snapshot"].as_str().unwrap();
     for action in ["verify", "restore"] {
-        println!("{}", servers[0].pintle(&[&["snapshot", action, name, &identity][..], &settings].concat()));
+        println!(
+            "{}",
+            servers[0].pintle(&[&["snapshot", action, name, &identity][..], &settings].concat())
+        );
     }
     servers[0].start(&["up"]);
     servers[0].kubectl("delete nodes two three");
@@ -124,17 +182,46 @@ fn rows_return_from_a_bucket_after_all_disks_are_erased() {
     println!("{committed} transactions before the backup, {restored} restored");
     assert!(restored >= committed);
     assert_eq!(database.query(one, BALANCES).unwrap().trim(), "1");
-    assert_eq!(run(&mut database.exec(one, &["pg_amcheck", "--install-missing", "--heapallindexed", "--parent-check"])), "");
+    assert_eq!(
+        run(&mut database.exec(
+            one,
+            &[
+                "pg_amcheck",
+                "--install-missing",
+                "--heapallindexed",
+                "--parent-check"
+            ]
+        )),
+        ""
+    );
     await_status(one, None);
 
-    let repository = backup["repository"].as_str().unwrap().replace("s3://", &format!("s3:{endpoint}/"));
+    let repository = backup["repository"]
+        .as_str()
+        .unwrap()
+        .replace("s3://", &format!("s3:{endpoint}/"));
     let mut restic = one.command("restic");
     restic
         .env("AWS_ACCESS_KEY_ID", ACCESS_KEY)
         .env("AWS_SECRET_ACCESS_KEY", SECRET_KEY)
-        .args(["--no-cache", "--password-file", &path("password"), "--repo", &repository])
-        .args(["restore", backup["id"].as_str().unwrap(), "--verify", "--target=plain"]);
+        .args([
+            "--no-cache",
+            "--password-file",
+            &path("password"),
+            "--repo",
+            &repository,
+        ])
+        .args([
+            "restore",
+            backup["id"].as_str().unwrap(),
+            "--verify",
+            "--target=plain",
+        ]);
     run(&mut restic);
-    let plain = fs::read_to_string(one.directory().join("plain/data/pgdata/postgresql.conf")).unwrap();
-    assert_eq!(plain, run(&mut database.exec(one, &["cat", "/data/pgdata/postgresql.conf"])));
+    let plain =
+        fs::read_to_string(one.directory().join("plain/data/pgdata/postgresql.conf")).unwrap();
+    assert_eq!(
+        plain,
+        run(&mut database.exec(one, &["cat", "/data/pgdata/postgresql.conf"]))
+    );
 }

@@ -83,7 +83,8 @@ impl Database {
     /// A command in its container.
     pub(super) fn exec(&self, server: &Machine, arguments: &[&str]) -> Command {
         let mut exec = self.kubectl(server);
-        exec.args(["exec", "db-0", "-c", "postgres", "--"]).args(arguments);
+        exec.args(["exec", "db-0", "-c", "postgres", "--"])
+            .args(arguments);
         exec
     }
 

@@ -88,7 +88,14 @@ fn postgres_files() -> anyhow::Result<Blob> {
             "root:x:0:0::/root:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\n",
         )
         .program("usr/bin/perl", 0o755, "/usr/bin/perl");
-    for name in ["initdb", "pg_amcheck", "pg_isready", "pgbench", "postgres", "psql"] {
+    for name in [
+        "initdb",
+        "pg_amcheck",
+        "pg_isready",
+        "pgbench",
+        "postgres",
+        "psql",
+    ] {
         let path = format!("{home}/bin/{name}");
         layer = layer
             .program(&path, 0o755, &path)

@@ -112,7 +112,10 @@ impl Volume {
             newest_copy: annotations.get(NEWEST_COPY).cloned(),
             is_finished,
             legacy_creation: created.filter(|_| is_original && !annotations.contains_key(TYPE)),
-            reference: ObjectReference { resource_version: volume.resource_version(), ..volume.object_ref(&()) },
+            reference: ObjectReference {
+                resource_version: volume.resource_version(),
+                ..volume.object_ref(&())
+            },
             claim: spec.claim_ref.clone(),
         })
     }

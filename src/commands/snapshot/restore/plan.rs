@@ -52,28 +52,46 @@ impl Plan {
         let cluster = &source.manifest.cluster;
         let contents = Contents::read(database).context("the snapshot's store.db is invalid")?;
         if let Some(finalized) = contents.record.finalized {
-            ensure!(finalized <= Release::own(), "the snapshot needs release {finalized} or a later one");
+            ensure!(
+                finalized <= Release::own(),
+                "the snapshot needs release {finalized} or a later one"
+            );
         }
         let is_same_cluster = name::cluster_of(data_dir)?.as_ref() == Some(cluster);
-        ensure!(is_same_cluster || !flags.keep_keys, "--keep-keys needs the keys of the snapshot's cluster in the data directory");
+        ensure!(
+            is_same_cluster || !flags.keep_keys,
+            "--keep-keys needs the keys of the snapshot's cluster in the data directory"
+        );
         let mut warnings = Vec::new();
         let mut files = source.files.clone();
         if is_same_cluster && (flags.keep_keys || flags.to.is_some()) {
             files = succession::present_files(data_dir, &source.files)?;
-        } else if let Some(present) = ClusterFiles::read(data_dir).ok().filter(|_| is_same_cluster) {
+        } else if let Some(present) = ClusterFiles::read(data_dir)
+            .ok()
+            .filter(|_| is_same_cluster)
+        {
             warnings = succession::undone_keys(&present, &files);
         }
-        let has_later_keys = !KeyDigests::of(&files).other_signing_keys(&KeyDigests::of(&source.files)).is_empty()
+        let has_later_keys = !KeyDigests::of(&files)
+            .other_signing_keys(&KeyDigests::of(&source.files))
+            .is_empty()
             || files.get(rotation::NAME) != source.files.get(rotation::NAME);
         let present = LocalCopy::read(data_dir, cluster);
-        let succession = Succession::new(&contents, present.as_ref(), has_later_keys && !Rotation::is_unfinished(data_dir)?);
+        let succession = Succession::new(
+            &contents,
+            present.as_ref(),
+            has_later_keys && !Rotation::is_unfinished(data_dir)?,
+        );
         warnings.extend(succession.moved_volumes(&contents));
         if source.manifest.standing.confirmed == Some(false) {
             let revision = save::revision(database)?;
             warnings.push(format!("no majority confirmed the snapshot, so it may lack earlier writes; it ends at revision {revision}"));
         }
         if contents.has_encrypted_volumes && !succession.record.volumes.is_empty() {
-            warnings.push("the PVs are encrypted, so check that each leads to the node with its newest copy".to_owned());
+            warnings.push(
+                "the PVs are encrypted, so check that each leads to the node with its newest copy"
+                    .to_owned(),
+            );
         }
         let servers = &contents.record.servers;
         let mut plan = Self {
@@ -81,7 +99,10 @@ impl Plan {
             warnings,
             succession,
             origin: servers.get(&source.manifest.store.member_id).cloned(),
-            arguments: present.as_ref().and_then(LocalCopy::own).map(|it| it.arguments.clone()),
+            arguments: present
+                .as_ref()
+                .and_then(LocalCopy::own)
+                .map(|it| it.arguments.clone()),
             renamed: flags.replace_node.iter().cloned().collect(),
             policy: flags.password.or_recorded(data_dir)?,
             recipients: source.recipients.clone(),
@@ -102,57 +123,99 @@ impl Plan {
             policy.record(data_dir)?;
         }
         let lost = self.origin.as_ref().filter(|_| self.arguments.is_none());
-        let mut settings: Target = lost.and_then(|it| serde_json::from_value(it.snapshots.clone()).ok()).unwrap_or_default();
+        let mut settings: Target = lost
+            .and_then(|it| serde_json::from_value(it.snapshots.clone()).ok())
+            .unwrap_or_default();
         if !self.recipients.is_empty() {
             settings.recipients.clone_from(&self.recipients);
         }
         if (lost.is_some() || !self.jobs.is_empty()) && flags.target.inherit(settings, data_dir)? {
-            writeln!(out, "the server goes on with the backup settings of the one that took the snapshot")?;
+            writeln!(
+                out,
+                "the server goes on with the backup settings of the one that took the snapshot"
+            )?;
         }
-        let arguments = self.arguments.as_ref().or(lost.map(|it| &it.portable_arguments));
+        let arguments = self
+            .arguments
+            .as_ref()
+            .or(lost.map(|it| &it.portable_arguments));
         let start = cluster_record::up_command(arguments.map_or(&[], Vec::as_slice), data_dir);
         let rest = match (&self.arguments, lost) {
             (Some(_), _) => "",
             (None, Some(_)) => " Add the flags that concern this machine.",
             (None, None) => " Add its usual flags, which this snapshot does not hold.",
         };
-        writeln!(out, "\nStart the server with its service, or with `{start}`.{rest}")?;
+        writeln!(
+            out,
+            "\nStart the server with its service, or with `{start}`.{rest}"
+        )?;
         let mut nodes = Vec::from_iter(self.jobs.iter().map(|it| it.node.as_str()));
         nodes.sort_unstable();
         nodes.dedup();
         if !nodes.is_empty() {
             let nodes = nodes.join(", ");
-            writeln!(out, "It restores volumes and images as these nodes become ready: {nodes}. `pintle status` shows the progress.")?;
+            writeln!(
+                out,
+                "It restores volumes and images as these nodes become ready: {nodes}. `pintle status` shows the progress."
+            )?;
         }
         Ok(())
     }
 
-    async fn add_jobs(&mut self, flags: &Restore, source: &Source, contents: &Contents, target: &Target) -> anyhow::Result<()> {
+    async fn add_jobs(
+        &mut self,
+        flags: &Restore,
+        source: &Source,
+        contents: &Contents,
+        target: &Target,
+    ) -> anyhow::Result<()> {
         let data_dir = &flags.admin.data_dir;
         for lost in self.renamed.keys() {
-            let is_known = contents.nodes.contains(lost) || contents.volumes.values().any(|it| it.node == *lost);
-            ensure!(is_known, "the snapshot has no node {lost}; its nodes are {}", contents.nodes.join(", "));
+            let is_known = contents.nodes.contains(lost)
+                || contents.volumes.values().any(|it| it.node == *lost);
+            ensure!(
+                is_known,
+                "the snapshot has no node {lost}; its nodes are {}",
+                contents.nodes.join(", ")
+            );
         }
-        let catalog = Catalog::open(&flags.password.required(data_dir)?, target, data_dir, &source.manifest.cluster)?;
+        let catalog = Catalog::open(
+            &flags.password.required(data_dir)?,
+            target,
+            data_dir,
+            &source.manifest.cluster,
+        )?;
         let selection = restore::select(&catalog, contents, source.time, &self.renamed).await?;
         let unreadable = selection.unreadable.join("; ");
-        ensure!(unreadable.is_empty() || (flags.force && !selection.jobs.is_empty()), "{unreadable}; --force restores the other backups, if there are any");
+        ensure!(
+            unreadable.is_empty() || (flags.force && !selection.jobs.is_empty()),
+            "{unreadable}; --force restores the other backups, if there are any"
+        );
         self.warnings.extend(selection.unreadable);
         ensure!(
             !selection.jobs.is_empty() || selection.missing.is_empty(),
             "{} holds no backups of this cluster's volumes: pass the --s3-bucket or the --snapshot-dir that has them",
             catalog.location("")
         );
-        let missing = selection.missing.iter().map(|claim| format!("the volume of {claim} has no backup"));
+        let missing = selection
+            .missing
+            .iter()
+            .map(|claim| format!("the volume of {claim} has no backup"));
         self.warnings.extend(missing);
         for (job, backup) in selection.jobs.into_iter().zip(selection.backups) {
-            let volume = job.repository.strip_prefix(catalog::VOLUMES).and_then(|it| contents.volumes.get(it));
+            let volume = job
+                .repository
+                .strip_prefix(catalog::VOLUMES)
+                .and_then(|it| contents.volumes.get(it));
             // Its newer copy may still exist.
             if volume.is_some_and(|it| self.succession.moved_to(it).is_some()) {
                 continue;
             }
             if backup.snapshot.created < source.time {
-                self.warnings.push(format!("the last backup of {} is older than the snapshot: {:.0}", job.label, backup.time));
+                self.warnings.push(format!(
+                    "the last backup of {} is older than the snapshot: {:.0}",
+                    job.label, backup.time
+                ));
             }
             self.jobs.push(job);
         }
@@ -162,7 +225,9 @@ impl Plan {
 
 impl Edit for Plan {
     fn value(&self, key: &[u8], value: Bytes) -> Option<Bytes> {
-        let node = str::from_utf8(key).ok().and_then(|it| it.strip_prefix(NODES));
+        let node = str::from_utf8(key)
+            .ok()
+            .and_then(|it| it.strip_prefix(NODES));
         if node.is_some_and(|it| self.renamed.contains_key(it)) {
             return None;
         }

@@ -95,7 +95,9 @@ fn an_uncommitted_restore_changes_nothing() {
         .iter()
         .map(|(name, _)| (name.to_owned(), swap(name).to_owned()));
     let installer = Installer::begin(&data_dir.join("new/data")).unwrap();
-    let error = installer.install(&empty_database(data_dir), files.collect(), &|_: &[u8]| false);
+    let error = installer.install(&empty_database(data_dir), files.collect(), &|_: &[u8]| {
+        false
+    });
     let error = error.unwrap_err().to_string();
     assert!(
         error.ends_with("used: ca.key: private key does not match the certificate"),

@@ -73,7 +73,11 @@ impl Ledger {
 
     /// Those of `names` that it has, in its own order.
     pub(super) fn order(&self, names: &[Name]) -> Vec<Name> {
-        self.names.iter().filter(|it| names.contains(it)).cloned().collect()
+        self.names
+            .iter()
+            .filter(|it| names.contains(it))
+            .cloned()
+            .collect()
     }
 
     /// Whether the store took this snapshot before the ledger was opened.

@@ -36,7 +36,11 @@ pub(super) fn partition(session: &Session<'_>, tasks: &[SaveTask]) -> Vec<Vec<us
 }
 
 /// Backs up one group, all of it or none.
-pub(super) async fn save(session: &Session<'_>, tasks: &[SaveTask], positions: &[usize]) -> anyhow::Result<Vec<Saved>> {
+pub(super) async fn save(
+    session: &Session<'_>,
+    tasks: &[SaveTask],
+    positions: &[usize],
+) -> anyhow::Result<Vec<Saved>> {
     let mut members = Vec::new();
     for &position in positions {
         members.push(Member::open(session, position, &tasks[position]).await?);
@@ -53,20 +57,36 @@ pub(super) async fn save(session: &Session<'_>, tasks: &[SaveTask], positions: &
     let before = uids();
     let cri = Cri::new(&session.agent.endpoint)?;
     let users = describe(session, &cri, &before).await?;
-    let (passes, paused) = with_hooks(session, &cri, &users, last_pass(session, &members, &users)).await?;
-    ensure!(uids().is_subset(&before), "a pod has started on it meanwhile");
+    let (passes, paused) =
+        with_hooks(session, &cri, &users, last_pass(session, &members, &users)).await?;
+    ensure!(
+        uids().is_subset(&before),
+        "a pod has started on it meanwhile"
+    );
     drop(locks);
     let mut saved = Vec::new();
     for (member, pass) in members.iter().zip(passes) {
         member.repository.commit(&pass.id).await?;
-        saved.push(Saved { id: pass.id, paused_millis: paused.as_millis().try_into()? });
+        saved.push(Saved {
+            id: pass.id,
+            paused_millis: paused.as_millis().try_into()?,
+        });
     }
     Ok(saved)
 }
 
 impl<'a> Member<'a> {
-    async fn open(session: &Session<'_>, position: usize, task: &'a SaveTask) -> anyhow::Result<Self> {
-        let Content::Volume { directory, generation, .. } = &task.content else {
+    async fn open(
+        session: &Session<'_>,
+        position: usize,
+        task: &'a SaveTask,
+    ) -> anyhow::Result<Self> {
+        let Content::Volume {
+            directory,
+            generation,
+            ..
+        } = &task.content
+        else {
             bail!("it is no volume");
         };
         let volumes = session.agent.volumes();
@@ -79,7 +99,12 @@ impl<'a> Member<'a> {
         };
         let source = Arc::new(blocking(open).await?);
         let repository = Repository::open(session, position, source.view()).await?;
-        Ok(Self { task, repository, source, parent: task.parent.clone() })
+        Ok(Self {
+            task,
+            repository,
+            source,
+            parent: task.parent.clone(),
+        })
     }
 
     async fn catch_up(&mut self) -> anyhow::Result<()> {
@@ -97,12 +122,23 @@ impl<'a> Member<'a> {
         let source = self.source.clone();
         let last = self.parent.as_ref().map(|it| it.synced);
         let synced = blocking(move || source.prepare(last)).await?;
-        let pass = Pass { targets: &[DATA], tags: &self.task.tags, parent: self.parent.as_ref(), synced, gate, is_live };
+        let pass = Pass {
+            targets: &[DATA],
+            tags: &self.task.tags,
+            parent: self.parent.as_ref(),
+            synced,
+            gate,
+            is_live,
+        };
         self.repository.pass(pass).await
     }
 }
 
-async fn describe(session: &Session<'_>, cri: &Cri, uids: &BTreeSet<String>) -> anyhow::Result<Vec<User>> {
+async fn describe(
+    session: &Session<'_>,
+    cri: &Cri,
+    uids: &BTreeSet<String>,
+) -> anyhow::Result<Vec<User>> {
     let pods = session.pods.all();
     let mut users = Vec::new();
     for uid in uids {
@@ -143,22 +179,37 @@ async fn with_hooks<T>(
 }
 
 /// Runs the pass that becomes the backup. Also returns for how long pods were paused.
-async fn last_pass(session: &Session<'_>, members: &[Member<'_>], users: &[User]) -> anyhow::Result<(Vec<Parent>, Duration)> {
+async fn last_pass(
+    session: &Session<'_>,
+    members: &[Member<'_>],
+    users: &[User],
+) -> anyhow::Result<(Vec<Parent>, Duration)> {
     let gates = Vec::from_iter(members.iter().map(|_| Gate::default()));
     let is_live = users.iter().any(|it| it.pause.is_none());
     let passes = try_join_all(members.iter().zip(&gates).map(|(member, gate)| async move {
         let pass = member.pass(Some(gate.clone()), is_live).await?;
-        ensure!(gate.open.is_cancelled(), "this release of restic read the files before the pods were paused");
+        ensure!(
+            gate.open.is_cancelled(),
+            "this release of restic read the files before the pods were paused"
+        );
         Ok(pass)
     }));
     let pausing = async {
         join_all(gates.iter().map(|it| it.waiting.cancelled())).await;
         let paused = Vec::from_iter(users.iter().filter(|it| it.pause.is_some()));
         let began = Instant::now();
-        let _paused = session.agent.pauses.pause(paused.iter().map(|it| it.uid.clone()).collect()).await?;
+        let _paused = session
+            .agent
+            .pauses
+            .pause(paused.iter().map(|it| it.uid.clone()).collect())
+            .await?;
         gates.iter().for_each(|it| it.open.cancel());
         let finished = join_all(gates.iter().map(|it| it.finished.cancelled()));
-        let Some((limit, user)) = paused.iter().filter_map(|it| Some((it.pause?, &it.name))).min() else {
+        let Some((limit, user)) = paused
+            .iter()
+            .filter_map(|it| Some((it.pause?, &it.name)))
+            .min()
+        else {
             return Ok(Duration::ZERO);
         };
         tokio::time::timeout(limit, finished).await.ok().with_context(|| {
@@ -174,11 +225,16 @@ async fn last_pass(session: &Session<'_>, members: &[Member<'_>], users: &[User]
 
 /// The UIDs of the pods that have mounted a task's volume.
 fn users_of(session: &Session<'_>, task: &SaveTask) -> BTreeSet<String> {
-    let Content::Volume { directory, record, .. } = &task.content else {
+    let Content::Volume {
+        directory, record, ..
+    } = &task.content
+    else {
         return BTreeSet::new();
     };
     let names = [directory, &record.persistent_volume].into_iter();
-    names.flat_map(|name| kubelet::volume::pods_with_mount(&session.agent.kubelet_root, name)).collect()
+    names
+        .flat_map(|name| kubelet::volume::pods_with_mount(&session.agent.kubelet_root, name))
+        .collect()
 }
 
 /// Groups the positions of sets that overlap, directly or through others.
@@ -186,7 +242,8 @@ fn connected(sets: impl Iterator<Item = BTreeSet<String>>) -> Vec<Vec<usize>> {
     let mut groups: Vec<(BTreeSet<String>, Vec<usize>)> = Vec::new();
     for (position, mut set) in sets.enumerate() {
         let mut positions = vec![position];
-        for (other, members) in Vec::from_iter(groups.extract_if(.., |it| !it.0.is_disjoint(&set))) {
+        for (other, members) in Vec::from_iter(groups.extract_if(.., |it| !it.0.is_disjoint(&set)))
+        {
             set.extend(other);
             positions.extend(members);
         }
@@ -198,5 +255,8 @@ fn connected(sets: impl Iterator<Item = BTreeSet<String>>) -> Vec<Vec<usize>> {
 #[test]
 fn volumes_that_share_a_pod_are_one_group() {
     let users = ["a", "", "b", "c", "ab", ""].map(|pods| pods.chars().map(String::from).collect());
-    assert_eq!(connected(users.into_iter()), [vec![1], vec![3], vec![4, 0, 2], vec![5]]);
+    assert_eq!(
+        connected(users.into_iter()),
+        [vec![1], vec![3], vec![4, 0, 2], vec![5]]
+    );
 }

@@ -47,41 +47,90 @@ impl User {
     /// `pod` is `None` if the kubelet no longer knows it.
     pub(super) async fn of(cri: &Cri, uid: String, pod: Option<&Pod>) -> anyhow::Result<Self> {
         let filter = ContainerFilter {
-            state: Some(ContainerStateValue { state: ContainerState::ContainerRunning.into() }),
-            label_selector: [("io.kubernetes.pod.uid".to_owned(), uid.clone())].into_iter().collect(),
+            state: Some(ContainerStateValue {
+                state: ContainerState::ContainerRunning.into(),
+            }),
+            label_selector: [("io.kubernetes.pod.uid".to_owned(), uid.clone())]
+                .into_iter()
+                .collect(),
             ..ContainerFilter::default()
         };
-        let listed = cri.runtime().list_containers(ListContainersRequest { filter: Some(filter) }).await;
-        let running = listed.map_err(|it| anyhow!("failed to list the containers: {}", it.message()))?.into_inner().containers;
-        let name = pod.map_or_else(|| uid.clone(), |it| format!("{}/{}", it.namespace().unwrap_or_default(), it.name_any()));
+        let listed = cri
+            .runtime()
+            .list_containers(ListContainersRequest {
+                filter: Some(filter),
+            })
+            .await;
+        let running = listed
+            .map_err(|it| anyhow!("failed to list the containers: {}", it.message()))?
+            .into_inner()
+            .containers;
+        let name = pod.map_or_else(
+            || uid.clone(),
+            |it| format!("{}/{}", it.namespace().unwrap_or_default(), it.name_any()),
+        );
         let annotation = |key: &str| pod?.annotations().get(key);
         let first = || Some(&pod?.spec.as_ref()?.containers.first()?.name);
         let wanted = annotation(CONTAINER).or_else(first);
         let is_declared = |name: &String| {
             let mut specs = pod.iter().filter_map(|it| it.spec.as_ref());
-            specs.any(|spec| spec.containers.iter().chain(spec.init_containers.iter().flatten()).any(|it| it.name == *name))
+            specs.any(|spec| {
+                spec.containers
+                    .iter()
+                    .chain(spec.init_containers.iter().flatten())
+                    .any(|it| it.name == *name)
+            })
         };
-        ensure!(wanted.is_none_or(is_declared), "the annotation {CONTAINER} of pod {name} names no container");
-        let container = running.iter().find(|it| it.metadata.as_ref().map(|it| &it.name) == wanted);
+        ensure!(
+            wanted.is_none_or(is_declared),
+            "the annotation {CONTAINER} of pod {name} names no container"
+        );
+        let container = running
+            .iter()
+            .find(|it| it.metadata.as_ref().map(|it| &it.name) == wanted);
         let hook = |key: &str| {
-            Some(Hook { pod: name.clone(), container_id: container?.id.clone(), command: command(annotation(key)?) })
+            Some(Hook {
+                pod: name.clone(),
+                container_id: container?.id.clone(),
+                command: command(annotation(key)?),
+            })
         };
-        let limit = annotation(PAUSE).map(|it| gocompat::duration::parse_non_negative(it)).transpose();
-        let limit = limit.map_err(|cause| anyhow!("the annotation {PAUSE} of pod {name} is invalid: {cause}"))?;
+        let limit = annotation(PAUSE)
+            .map(|it| gocompat::duration::parse_non_negative(it))
+            .transpose();
+        let limit = limit
+            .map_err(|cause| anyhow!("the annotation {PAUSE} of pod {name} is invalid: {cause}"))?;
         let pre_hook = hook(PRE_HOOK);
         // A hook replaces the pause, unless the pod asks for both, or the hook's container does not run.
-        let pause = limit.or(pre_hook.is_none().then_some(DEFAULT_PAUSE)).filter(|it| !it.is_zero());
-        Ok(Self { post_hook: hook(POST_HOOK), is_running: !running.is_empty(), uid, pause, pre_hook, name })
+        let pause = limit
+            .or(pre_hook.is_none().then_some(DEFAULT_PAUSE))
+            .filter(|it| !it.is_zero());
+        Ok(Self {
+            post_hook: hook(POST_HOOK),
+            is_running: !running.is_empty(),
+            uid,
+            pause,
+            pre_hook,
+            name,
+        })
     }
 }
 
 impl Hook {
     pub(super) async fn run(&self, cri: &Cri) -> anyhow::Result<()> {
         let pod = &self.pod;
-        let response = cri.exec_sync(&self.container_id, &self.command, HOOK_TIMEOUT).await;
-        let response = response.map_err(|it| anyhow!("failed to run a hook of pod {pod}: {}", it.message()))?;
+        let response = cri
+            .exec_sync(&self.container_id, &self.command, HOOK_TIMEOUT)
+            .await;
+        let response = response
+            .map_err(|it| anyhow!("failed to run a hook of pod {pod}: {}", it.message()))?;
         let errors = String::from_utf8_lossy(&response.stderr);
-        ensure!(response.exit_code == 0, "a hook of pod {pod} exited with {}: {:.300}", response.exit_code, errors.trim());
+        ensure!(
+            response.exit_code == 0,
+            "a hook of pod {pod} exited with {}: {:.300}",
+            response.exit_code,
+            errors.trim()
+        );
         Ok(())
     }
 }
@@ -89,7 +138,8 @@ impl Hook {
 /// Records the post hooks that have to run even if the node is killed before it gets to them.
 pub(super) fn owe(work_dir: &Path, hooks: &[Hook]) -> anyhow::Result<()> {
     let path = work_dir.join(OWED);
-    fs::write(&path, serde_json::to_vec(hooks)?).with_context(|| format!("failed to write {}", path.display()))
+    fs::write(&path, serde_json::to_vec(hooks)?)
+        .with_context(|| format!("failed to write {}", path.display()))
 }
 
 /// Runs the post hooks that a killed process has left.

@@ -57,10 +57,22 @@ impl Pauses {
     pub(super) fn new(cgroup_root: String, work_dir: &Path) -> Self {
         let mount = Path::new(MOUNT);
         let (hierarchy, freezer) = if mount.join("cgroup.controllers").exists() {
-            let freezer = Freezer { control: "cgroup.freeze", freeze: "1", thaw: "0", state: "cgroup.events", frozen: "frozen 1" };
+            let freezer = Freezer {
+                control: "cgroup.freeze",
+                freeze: "1",
+                thaw: "0",
+                state: "cgroup.events",
+                frozen: "frozen 1",
+            };
             (mount.to_owned(), freezer)
         } else {
-            let freezer = Freezer { control: "freezer.state", freeze: "FROZEN", thaw: "THAWED", state: "freezer.state", frozen: "FROZEN" };
+            let freezer = Freezer {
+                control: "freezer.state",
+                freeze: "FROZEN",
+                thaw: "THAWED",
+                state: "freezer.state",
+                frozen: "FROZEN",
+            };
             (mount.join("freezer"), freezer)
         };
         Self {
@@ -72,7 +84,10 @@ impl Pauses {
     }
 
     pub(super) fn was_paused(&self, uid: &str, since: Instant) -> bool {
-        self.pods.lock().get(uid).is_some_and(|thawed| thawed.is_none_or(|it| it >= since))
+        self.pods
+            .lock()
+            .get(uid)
+            .is_some_and(|thawed| thawed.is_none_or(|it| it >= since))
     }
 
     /// Whether a pod has processes in the cgroup that would be frozen.
@@ -84,16 +99,28 @@ impl Pauses {
     pub(super) async fn pause(&self, uids: Vec<String>) -> anyhow::Result<Paused<'_>> {
         let cgroups = Vec::from_iter(uids.iter().filter_map(|uid| self.cgroup(uid)));
         let controls = Vec::from_iter(cgroups.iter().map(|it| it.join(self.freezer.control)));
-        let watchdog = if controls.is_empty() { None } else { Some(self.watch_over(&controls)?) };
+        let watchdog = if controls.is_empty() {
+            None
+        } else {
+            Some(self.watch_over(&controls)?)
+        };
         let mut pods = self.pods.lock().clone();
         pods.retain(|_, thawed| thawed.is_some_and(|it| it.elapsed() < REMEMBERED_FOR));
         pods.extend(uids.iter().map(|uid| (uid.clone(), None)));
         *self.pods.lock() = pods;
-        let paused = Paused { pauses: self, uids, controls, _watchdog: watchdog };
+        let paused = Paused {
+            pauses: self,
+            uids,
+            controls,
+            _watchdog: watchdog,
+        };
         let deadline = Instant::now() + FREEZE_TIMEOUT;
         // With cgroup v1 the order has to be repeated until it succeeds.
         while !self.freeze(&cgroups)? {
-            ensure!(Instant::now() < deadline, "a pod's process cannot be paused: it may be waiting for a disk");
+            ensure!(
+                Instant::now() < deadline,
+                "a pod's process cannot be paused: it may be waiting for a disk"
+            );
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(paused)
@@ -108,12 +135,22 @@ impl Pauses {
 
     fn watch_over(&self, controls: &[PathBuf]) -> anyhow::Result<Child> {
         let lines = String::from_iter(controls.iter().map(|it| format!("{}\n", it.display())));
-        fs::write(&self.record, lines).with_context(|| format!("failed to write {}", self.record.display()))?;
+        fs::write(&self.record, lines)
+            .with_context(|| format!("failed to write {}", self.record.display()))?;
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", WATCHDOG, self.freezer.thaw]).args(controls);
-        shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        shell
+            .args(["-c", WATCHDOG, self.freezer.thaw])
+            .args(controls);
+        shell
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         // After a normal end it must not thaw the pods in the middle of the next pause.
-        shell.process_group(0).kill_on_drop(true).spawn().context("failed to run /bin/sh")
+        shell
+            .process_group(0)
+            .kill_on_drop(true)
+            .spawn()
+            .context("failed to run /bin/sh")
     }
 
     /// Returns whether all are frozen.
@@ -126,7 +163,10 @@ impl Pauses {
                 Ok(state) => are_frozen &= state.lines().any(|it| it == self.freezer.frozen),
                 // The pod has ended.
                 Err(_) if !cgroup.exists() => {}
-                Err(error) => return Err(error).with_context(|| format!("failed to freeze {}", cgroup.display())),
+                Err(error) => {
+                    return Err(error)
+                        .with_context(|| format!("failed to freeze {}", cgroup.display()));
+                }
             }
         }
         Ok(are_frozen)
@@ -141,7 +181,10 @@ impl Pauses {
     }
 
     fn cgroup(&self, uid: &str) -> Option<PathBuf> {
-        CLASSES.iter().map(|class| self.root.join(class).join(format!("pod{uid}"))).find(|it| it.exists())
+        CLASSES
+            .iter()
+            .map(|class| self.root.join(class).join(format!("pod{uid}")))
+            .find(|it| it.exists())
     }
 }
 
@@ -151,13 +194,21 @@ impl Drop for Paused<'_> {
             self.pauses.thaw(control);
         }
         let now = Some(Instant::now());
-        self.pauses.pods.lock().extend(self.uids.drain(..).map(|uid| (uid, now)));
+        self.pauses
+            .pods
+            .lock()
+            .extend(self.uids.drain(..).map(|uid| (uid, now)));
         // It is missing if no pod was paused.
         let _ = fs::remove_file(&self.pauses.record);
     }
 }
 
 fn is_populated(cgroup: &Path) -> bool {
-    let mut below = fs::read_dir(cgroup).into_iter().flatten().flatten().map(|it| it.path());
-    fs::read(cgroup.join("cgroup.procs")).is_ok_and(|it| !it.is_empty()) || below.any(|it| it.is_dir() && is_populated(&it))
+    let mut below = fs::read_dir(cgroup)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|it| it.path());
+    fs::read(cgroup.join("cgroup.procs")).is_ok_and(|it| !it.is_empty())
+        || below.any(|it| it.is_dir() && is_populated(&it))
 }

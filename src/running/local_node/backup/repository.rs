@@ -63,7 +63,11 @@ struct Link {
 
 impl Repository {
     /// The repository at a position in the order. restic runs in `directory`.
-    pub(super) async fn open(session: &Session<'_>, position: usize, directory: &Path) -> anyhow::Result<Self> {
+    pub(super) async fn open(
+        session: &Session<'_>,
+        position: usize,
+        directory: &Path,
+    ) -> anyhow::Result<Self> {
         let link = Arc::new(Link {
             server: session.server.clone(),
             prefix: format!("{REPOSITORIES}{position}"),
@@ -73,7 +77,11 @@ impl Repository {
         let shared = link.clone();
         let handler: Handler = Arc::new(move |request| Box::pin(shared.clone().respond(request)));
         let restic = Restic::open(handler, &session.password, &session.agent.work_dir).await?;
-        Ok(Self { restic: restic.within(directory), link, node: session.agent.node.clone() })
+        Ok(Self {
+            restic: restic.within(directory),
+            link,
+            node: session.agent.node.clone(),
+        })
     }
 
     /// Runs a pass, and returns it as the parent of the next.
@@ -98,16 +106,29 @@ impl Repository {
             done => drop(done?),
         }
         let held = self.link.held.lock();
-        let (id, _) = held.get(before..).and_then(<[_]>::last).context("restic has saved nothing")?;
-        Ok(Parent { id: id.clone(), synced: pass.synced })
+        let (id, _) = held
+            .get(before..)
+            .and_then(<[_]>::last)
+            .context("restic has saved nothing")?;
+        Ok(Parent {
+            id: id.clone(),
+            synced: pass.synced,
+        })
     }
 
     /// Makes a pass a backup.
     pub(super) async fn commit(&self, id: &str) -> anyhow::Result<()> {
         let content = self.link.find(id).context("restic has saved nothing")?;
-        let response = self.link.forward(Request::post(format!("{SNAPSHOTS}{id}")).body(content)?).await;
+        let response = self
+            .link
+            .forward(Request::post(format!("{SNAPSHOTS}{id}")).body(content)?)
+            .await;
         let cause = String::from_utf8_lossy(response.body());
-        ensure!(response.status().is_success(), "failed to store the backup: {} {cause}", response.status());
+        ensure!(
+            response.status().is_success(),
+            "failed to store the backup: {} {cause}",
+            response.status()
+        );
         Ok(())
     }
 }
@@ -134,8 +155,16 @@ impl Link {
             return reply(StatusCode::OK, content);
         }
         let mut response = self.forward(request).await;
-        if let (true, Ok(mut files)) = (id.is_empty(), serde_json::from_slice::<Vec<Value>>(response.body())) {
-            files.extend(self.held.lock().iter().map(|(id, content)| json!({"name": id, "size": content.len()})));
+        if let (true, Ok(mut files)) = (
+            id.is_empty(),
+            serde_json::from_slice::<Vec<Value>>(response.body()),
+        ) {
+            files.extend(
+                self.held
+                    .lock()
+                    .iter()
+                    .map(|(id, content)| json!({"name": id, "size": content.len()})),
+            );
             response.headers_mut().remove(http::header::CONTENT_LENGTH);
             *response.body_mut() = json!(files).to_string().into();
         }
@@ -143,7 +172,11 @@ impl Link {
     }
 
     fn find(&self, id: &str) -> Option<Bytes> {
-        self.held.lock().iter().find(|it| it.0 == id).map(|it| it.1.clone())
+        self.held
+            .lock()
+            .iter()
+            .find(|it| it.0 == id)
+            .map(|it| it.1.clone())
     }
 
     async fn forward(&self, mut request: Request<Bytes>) -> Response<Bytes> {

@@ -18,8 +18,16 @@ const RESTORES_SPARSE: Version = Version(0, 15);
 
 pub(super) async fn run(session: &Session<'_>, task: RestoreTask) -> anyhow::Result<Restored> {
     let agent = session.agent;
-    let mut restored = Restored { volumes: std::path::absolute(&agent.volumes_dir)?, ..Restored::default() };
-    let Content::Volume { directory, record, generation } = task.content else {
+    let mut restored = Restored {
+        volumes: std::path::absolute(&agent.volumes_dir)?,
+        ..Restored::default()
+    };
+    let Content::Volume {
+        directory,
+        record,
+        generation,
+    } = task.content
+    else {
         images::restore(session, &task.id).await?;
         return Ok(restored);
     };
@@ -37,12 +45,14 @@ pub(super) async fn run(session: &Session<'_>, task: RestoreTask) -> anyhow::Res
         restored.generation = old.map_or(Ok(0), |it| it.generation())?;
         return Ok(restored);
     }
-    let mut names = [&directory, &record.persistent_volume].into_iter();
+    let is_used = |name: &str| kubelet::volume::is_mounted_by_a_pod(&agent.kubelet_root, name);
     ensure!(
-        !names.any(|name| kubelet::volume::is_mounted_by_a_pod(&agent.kubelet_root, name)),
+        !is_used(&directory) && !is_used(&record.persistent_volume),
         "a pod uses {directory}: stop it first, for example by scaling its workload to 0"
     );
-    if let Some(locked) = old.take_if(|_| existing.is_some() && task.existing == Existing::ReplaceIfEmpty) {
+    if let Some(locked) =
+        old.take_if(|_| existing.is_some() && task.existing == Existing::ReplaceIfEmpty)
+    {
         old = Some(blocking(move || check_empty(locked)).await?);
     }
     let mut new = fill(session, record, &task.id).await?;
@@ -57,7 +67,12 @@ pub(super) async fn run(session: &Session<'_>, task: RestoreTask) -> anyhow::Res
 }
 
 /// Has restic write a backup into `target`, and read the files back.
-pub(super) async fn unpack(session: &Session<'_>, id: &str, target: &Path, options: &[&str]) -> anyhow::Result<()> {
+pub(super) async fn unpack(
+    session: &Session<'_>,
+    id: &str,
+    target: &Path,
+    options: &[&str],
+) -> anyhow::Result<()> {
     let repository = Repository::open(session, 0, target).await?;
     let mut arguments = vec!["restore", "--verify", "--no-lock", "--target", "."];
     if blocking(|| Ok(restic::version()?)).await? >= RESTORES_SPARSE {
@@ -65,7 +80,10 @@ pub(super) async fn unpack(session: &Session<'_>, id: &str, target: &Path, optio
     }
     arguments.extend(options);
     arguments.extend(["--", id]);
-    session.while_connected(async { Ok(repository.restic.run(&arguments).await?) }).await.map(drop)
+    session
+        .while_connected(async { Ok(repository.restic.run(&arguments).await?) })
+        .await
+        .map(drop)
 }
 
 /// The name of a volume's directory, if it is one.
@@ -87,9 +105,18 @@ async fn fill(session: &Session<'_>, record: Record, id: &str) -> anyhow::Result
     })
     .await?;
     let only_data = format!("/{DATA}");
-    unpack(session, id, osutil::fs::parent(&files), &["--include", &only_data]).await?;
+    unpack(
+        session,
+        id,
+        osutil::fs::parent(&files),
+        &["--include", &only_data],
+    )
+    .await?;
     blocking(move || {
-        ensure!(!files.is_symlink() && files.is_dir(), "the backup is not one of a volume");
+        ensure!(
+            !files.is_symlink() && files.is_dir(),
+            "the backup is not one of a volume"
+        );
         let synced = File::open(&files).and_then(|it| Ok(rustix::fs::syncfs(it)?));
         synced.context("failed to write the files to the disk")?;
         Ok(new)
@@ -99,6 +126,10 @@ async fn fill(session: &Session<'_>, record: Record, id: &str) -> anyhow::Result
 
 fn check_empty(volume: Locked) -> anyhow::Result<Locked> {
     let is_empty = volume.mount()?.read_dir()?.next().is_none();
-    ensure!(is_empty, "{} is not empty: pass --replace to move its files to the trash", volume.name());
+    ensure!(
+        is_empty,
+        "{} is not empty: pass --replace to move its files to the trash",
+        volume.name()
+    );
     Ok(volume)
 }

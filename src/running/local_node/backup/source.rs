@@ -36,9 +36,13 @@ impl Source {
     pub(super) fn open(disk: Disk, generation: u64, view: PathBuf) -> anyhow::Result<Self> {
         let locked = disk.lock()?;
         locked.existing()?;
-        anyhow::ensure!(locked.generation()? >= generation, "this copy of it is outdated");
+        anyhow::ensure!(
+            locked.generation()? >= generation,
+            "this copy of it is outdated"
+        );
         let data = locked.mount()?;
-        let files = File::open(&data).with_context(|| format!("failed to open {}", data.display()))?;
+        let files =
+            File::open(&data).with_context(|| format!("failed to open {}", data.display()))?;
         let target = view.join(DATA);
         super::create_dir(&target)?;
         let failed = || format!("failed to mount {}", target.display());
@@ -49,7 +53,10 @@ impl Source {
         rustix::mount::mount_remount(&target, flags | harmless, "").with_context(failed)?;
         // An earlier kernel ignores the flag.
         let flags = rustix::fs::statvfs(&target).with_context(failed)?.f_flag;
-        anyhow::ensure!(flags.bits() & ST_NOSYMFOLLOW != 0, "backups of volumes need Linux 5.10 or later");
+        anyhow::ensure!(
+            flags.bits() & ST_NOSYMFOLLOW != 0,
+            "backups of volumes need Linux 5.10 or later"
+        );
         Ok(source)
     }
 
@@ -63,7 +70,10 @@ impl Source {
         let locked = self.disk.lock()?;
         let present = rustix::fs::stat(locked.data(locked.existing()?.volume_type))?;
         let own = rustix::fs::fstat(&self.files)?;
-        anyhow::ensure!((present.st_dev, present.st_ino) == (own.st_dev, own.st_ino), "it was replaced meanwhile");
+        anyhow::ensure!(
+            (present.st_dev, present.st_ino) == (own.st_dev, own.st_ino),
+            "it was replaced meanwhile"
+        );
         Ok(locked)
     }
 
@@ -72,7 +82,8 @@ impl Source {
         let now = Timestamp::now().as_second();
         rustix::fs::syncfs(&self.files).context("failed to write the volume's pages back")?;
         if let Some(last) = last {
-            self.touch_since(last.min(now) - SLACK_SECONDS).context("failed to look for changed files")?;
+            self.touch_since(last.min(now) - SLACK_SECONDS)
+                .context("failed to look for changed files")?;
         }
         Ok(now)
     }
@@ -81,16 +92,24 @@ impl Source {
     fn touch_since(&self, time: i64) -> Result<(), beneath::Error> {
         beneath::walk(&self.files, |visit, node| {
             let is_regular = FileType::from_raw_mode(node.stat.st_mode) == FileType::RegularFile;
-            if visit == Visit::File && is_regular && i128::from(node.stat.st_mtime) >= i128::from(time) {
+            if visit == Visit::File
+                && is_regular
+                && i128::from(node.stat.st_mtime) >= i128::from(time)
+            {
                 let times = Timestamps {
                     last_access: Timespec {
                         tv_sec: node.stat.st_atime.try_into().unwrap_or_default(),
                         tv_nsec: node.stat.st_atime_nsec.try_into().unwrap_or_default(),
                     },
-                    last_modification: Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT },
+                    last_modification: Timespec {
+                        tv_sec: 0,
+                        tv_nsec: UTIME_OMIT,
+                    },
                 };
                 // A file that has vanished, or is immutable or append-only, cannot be written through a map.
-                let _ = node.open().and_then(|it| rustix::fs::utimensat(CWD, beneath::path_of(&it), &times, AtFlags::empty()));
+                let _ = node.open().and_then(|it| {
+                    rustix::fs::utimensat(CWD, beneath::path_of(&it), &times, AtFlags::empty())
+                });
             }
             Ok(true)
         })
