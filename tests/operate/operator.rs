@@ -1,19 +1,22 @@
 //! The random operator: seeded sequences of real commands and faults on three servers and a node.
 //!
 //! ```text
-//! seed ─▶ plan ─▶ actions ─▶ invariants, after each step
+//! seed ─▶ plan ─▶ actions and procedures ─▶ invariants, after each step
 //!                    └─ repair: follows the printed advice until the cluster is healthy
 //! ```
 //! The seed decides the features, the disks and the steps, not their timing. tests/README.md lists the variables.
 
 mod actions;
 mod app;
+mod clock;
 mod cluster;
+mod detached;
 mod disks;
 mod features;
 mod host;
 mod invariants;
 mod plan;
+mod procedures;
 mod repair;
 
 use std::time::Instant;
@@ -55,6 +58,8 @@ fn passes_isolated(seed: u64) -> bool {
 
 fn run(plan: &Plan) {
     let (began, network) = (Instant::now(), Network::new());
+    // libfaketime names files there by PIDs, which other tests' namespaces have too.
+    netns::script("mount -t tmpfs shm /dev/shm").unwrap();
     println!("{plan}");
     let mut cluster = Cluster::start(&network, &plan.layouts, plan.features);
     for (index, step) in plan.steps.iter().enumerate() {

@@ -170,7 +170,9 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
     let postgres = crate::images::applications::write_postgres(workspace)?;
     let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
     let with_s3 = conda::path_with(workspace, "seaweedfs=4.18", "weed")?;
-    let path = std::env::join_paths(std::env::split_paths(&path).chain(std::env::split_paths(&with_s3).last()))?;
+    let path = std::env::join_paths(
+        std::env::split_paths(&path).chain(std::env::split_paths(&with_s3).last()),
+    )?;
     let mut drills = cargo_test(workspace, "drills")?;
     drills.arg("--").args(filters);
     drills
@@ -195,7 +197,14 @@ fn ha(workspace: &Path) -> anyhow::Result<()> {
 }
 
 fn operator(workspace: &Path) -> anyhow::Result<()> {
-    peers::install(&[WIREGUARD_GO])?;
+    peers::install(&[
+        WIREGUARD_GO,
+        ("/usr/bin/faketime", "faketime"),
+        ("/usr/bin/restic", "restic"),
+        ("/usr/bin/strip", "binutils"),
+        ("/usr/sbin/mkfs.ext4", "e2fsprogs"),
+        ("/usr/sbin/xfs_io", "xfsprogs"),
+    ])?;
     let mut operate = cargo_test(workspace, "operate")?;
     operate.args(["--", "operator::", "--nocapture"]);
     let is_replay = std::env::var_os("PINTLE_OPERATOR_SEED").is_some();

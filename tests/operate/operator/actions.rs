@@ -17,6 +17,7 @@ impl Cluster {
     pub(super) fn perform(&mut self, step: Step) {
         match step {
             Step::On(index, action) => self.act(index, action),
+            Step::Procedure(procedure) => self.follow(procedure),
             Step::Blackout => self.hosts.iter_mut().for_each(|it| it.power_cycle(None)),
             Step::Repair => self.repair(),
         }
@@ -25,7 +26,7 @@ impl Cluster {
     fn act(&mut self, index: usize, action: Action) {
         let host = &mut self.hosts[index];
         match action {
-            Action::Kill => host.machine.kill(),
+            Action::Kill => host.kill(),
             Action::PowerCut => host.power_cycle(None),
             Action::Reboot => {
                 host.power_cycle(None);
@@ -35,10 +36,17 @@ impl Cluster {
                 host.power_cycle(Some(disk));
                 host.start_service();
             }
+            Action::RebootIn(clock) => {
+                host.power_cycle(None);
+                host.fake_clock(clock);
+                host.start_service();
+            }
+            Action::RollBack => {
+                drop(host.upgrade(&host.machine.program.clone(), "--rollback --timeout=30s"))
+            }
             Action::LoseStore => {
                 host.power_cycle(None);
-                let store = host.disks.files(Disk::Store);
-                sys::fs::remove_contents(&store).unwrap();
+                host.disks.erase(Disk::Store);
                 host.orphaned_snapshots = host.list_snapshots();
                 host.history.has_left = true;
                 host.start_service();
@@ -84,28 +92,33 @@ impl Cluster {
         let arguments = match start {
             Start::Join => join(role(index)),
             Start::JoinAsNode => join("node"),
+            Start::Bare => self.hosts[index].service[..1].to_vec(),
             Start::Up => vec!["up".to_owned()],
             Start::Service => self.hosts[index].service.clone(),
         };
         let host = &mut self.hosts[index];
-        host.spawn(&arguments);
+        match start {
+            Start::Bare => host.spawn_bare(&arguments),
+            _ => host.spawn(&arguments),
+        }
         match kill {
             Some(delay) => {
                 std::thread::sleep(delay);
-                host.machine.kill();
+                host.kill();
             }
             None => host.await_start(),
         }
     }
 
     fn run(&mut self, index: usize, command: Command, manner: Manner) {
+        let restore = self.restoring(&self.backup);
         let host = &mut self.hosts[index];
         let arguments = match command {
             Command::Purge if !host.history.may_be_alone => "down --purge".to_owned(),
             Command::Down | Command::Purge => "down".to_owned(),
             Command::Reset => "server reset".to_owned(),
             Command::Recover => "server recover".to_owned(),
-            Command::Restore => format!("snapshot restore {}", self.backup.display()),
+            Command::Restore => restore,
         };
         host.history.has_left |= matches!(command, Command::Purge | Command::Reset);
         host.needs_image |= command == Command::Purge;
@@ -114,7 +127,7 @@ impl Cluster {
             host.stop();
             // Half of these follow the manual, which stops all servers first.
             if founds && manner != Manner::Once {
-                self.hosts[..SERVERS].iter_mut().for_each(|it| it.stop());
+                self.stop_servers();
             }
         }
         let host = &self.hosts[index];
@@ -150,8 +163,7 @@ impl Cluster {
         }
         let host = &mut self.hosts[index];
         host.history.may_be_alone = true;
-        host.spawn(&["up".to_owned()]);
-        host.await_start();
+        host.start_as_advised(output);
     }
 
     fn remove(&mut self, index: usize, manner: Manner) {
@@ -180,16 +192,15 @@ impl Cluster {
         server.await_kubectl(&format!("get pv {volume} --ignore-not-found"), "");
         match undo {
             Undo::VolumeRestore => {
-                let admin = server.data_dir().join("admin.kubeconfig");
-                let restore = format!(
-                    "volume restore default/{claim} --kubeconfig={}",
-                    admin.display()
-                );
-                assert!(self.hosts[index].run(&restore).is_some());
+                let home = &self.hosts[self.apps[index].home];
+                home.succeed(&format!(
+                    "volume restore default/{claim} {}",
+                    self.as_admin(0)
+                ));
                 self.apply_app(index, 0);
             }
             Undo::SnapshotRestore => {
-                self.hosts[..SERVERS].iter_mut().for_each(|it| it.stop());
+                self.stop_servers();
                 self.run(0, Command::Restore, Manner::Once);
                 self.repair();
             }

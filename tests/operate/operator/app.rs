@@ -22,9 +22,10 @@ echo "$QUERY_STRING" >> /data/rows && sync /data/rows /data && echo synced
 cat /data/rows
 echo end
 "#;
-/// A container that starts without rows leaves a file on the host, so that no such start goes unseen.
-const SERVE: &str =
-    r#"[ -s /data/rows ] || touch "/host/$(hostname).empty"; exec httpd -f -p 8080 -h /host"#;
+/// A container counts its start on the host. One that starts without rows leaves a file there, so that no such start
+/// goes unseen.
+const SERVE: &str = r#"echo >> /host/starts
+    [ -s /data/rows ] || touch "/host/$(hostname).empty"; exec httpd -f -p 8080 -h /host"#;
 
 /// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,10 +36,18 @@ pub(super) enum Response {
 }
 
 pub(super) struct App {
-    /// Also the name of its node.
+    /// That of its first node.
     pub(super) name: &'static str,
+    /// The index of the machine with its data.
+    pub(super) home: usize,
+    /// The name of its PV, once that has moved.
+    pub(super) volume: Option<String>,
+    /// The operator has scaled it to zero.
+    pub(super) is_stopped: bool,
     /// The rows whose sync it has confirmed.
     pub(super) rows: Vec<String>,
+    /// The rows that a restore from a backup has taken back.
+    withdrawn: Vec<String>,
     port: u16,
     requests: u32,
     /// Its pods' `/host`.
@@ -54,7 +63,11 @@ impl App {
         fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
         Self {
             name: NAMES[index],
+            home: index,
+            volume: None,
+            is_stopped: false,
             rows: Vec::new(),
+            withdrawn: Vec::new(),
             port: FIRST_PORT + u16::try_from(index).unwrap(),
             requests: 0,
             directory,
@@ -78,6 +91,7 @@ impl App {
         let set = json!({
             "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name},
             "spec": {
+                "replicas": 1,
                 "selector": {"matchLabels": labels},
                 "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
                 "template": {"metadata": {"labels": labels}, "spec": self.pod()},
@@ -88,7 +102,7 @@ impl App {
 
     fn pod(&self) -> Value {
         json!({
-            "nodeSelector": {"kubernetes.io/hostname": self.name},
+            "nodeSelector": {"kubernetes.io/hostname": NAMES[self.home]},
             "terminationGracePeriodSeconds": 1,
             "automountServiceAccountToken": false,
             "volumes": [{"name": "host", "hostPath": {"path": self.directory}}],
@@ -102,7 +116,7 @@ impl App {
     /// Appends a row through the node port of the machine at `address`.
     ///
     /// # Panics
-    /// If the response lacks a synced row.
+    /// If the response lacks a synced row, or has a withdrawn one.
     pub(super) fn append(&mut self, address: Ipv4Addr) -> Response {
         self.requests += 1;
         let row = format!("row-{}-{}.", self.name, self.requests);
@@ -113,7 +127,13 @@ impl App {
         let lost = self.missing_from(&response);
         assert!(
             lost.is_empty(),
-            "the pod on {} runs without {lost:?}",
+            "the pod {}-0 runs without {lost:?}",
+            self.name
+        );
+        let returned = self.withdrawn.iter().find(|it| response.contains(*it));
+        assert_eq!(
+            returned, None,
+            "{}-0 has a row from after its backup",
             self.name
         );
         if !response.contains("synced\n") {
@@ -121,6 +141,16 @@ impl App {
         }
         self.rows.push(row);
         Response::Synced
+    }
+
+    /// From now on its volume has to hold the first `count` synced rows, and no later one.
+    pub(super) fn go_back_to(&mut self, count: usize) {
+        self.withdrawn.extend(self.rows.split_off(count));
+    }
+
+    /// How many of its containers have started.
+    pub(super) fn starts(&self) -> u64 {
+        fs::metadata(self.directory.join("starts")).unwrap().len()
     }
 
     /// The synced rows that a text lacks.

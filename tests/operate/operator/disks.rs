@@ -1,14 +1,26 @@
-//! A machine's disks: a tmpfs each, which is bound into the data directory while it is attached. A power cut loses no
-//! write to them, synced or not.
+//! A machine's disks: an ext4 image each, which is bound into the data directory while it is attached. A power cut
+//! loses what has not reached the image, as a real one loses the page cache.
+//!
+//! ```text
+//! disks/              a tmpfs, out of Pintle's sight
+//!   Root.img          mounted at Root
+//!   Root/files        what Pintle sees
+//!   Root/filler       takes the free blocks of a full disk
+//! ```
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::PathBuf;
 
 use harness::machines::Machine;
 use harness::netns;
+use rustix::fs::FallocateFlags;
 
 /// Only what is written takes memory.
-const SIZE: &str = "4g";
+const SIZE: u64 = 4 << 30;
+const FORMAT: &str =
+    "mkfs.ext4 -q -m 0 -J size=16 -E lazy_itable_init=1,lazy_journal_init=1,nodiscard";
+/// ext4 neither commits its journal by the clock, nor makes up for a missing `fsync` before a rename.
+const OPTIONS: &str = "loop,noinit_itable,commit=600,noauto_da_alloc";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Disk {
@@ -30,7 +42,6 @@ impl Disk {
 }
 
 pub(super) struct Disks {
-    /// Where they are always mounted, out of Pintle's sight.
     shelf: PathBuf,
     data_dir: PathBuf,
     layout: Vec<Disk>,
@@ -46,10 +57,17 @@ impl Disks {
             layout: layout.to_vec(),
             absent: None,
         };
+        let shelf = &disks.shelf;
+        netns::script(&format!("mkdir {shelf:?}; mount -t tmpfs disks {shelf:?}")).unwrap();
         for disk in layout {
-            let path = disks.device(*disk);
-            let script = format!("mkdir -p {path:?}; mount -t tmpfs -o size={SIZE} disk {path:?}");
-            netns::script(&script).unwrap();
+            let point = disks.mount_point(*disk);
+            let image = point.with_extension("img");
+            netns::script(&format!(
+                "truncate -s {SIZE} {image:?}; {FORMAT} {image:?}
+                 mkdir {point:?}; mount -o {OPTIONS} {image:?} {point:?}
+                 mkdir {point:?}/files; sync -f {point:?}"
+            ))
+            .unwrap();
         }
         disks.attach_all_but(None);
         disks
@@ -82,29 +100,67 @@ impl Disks {
         absent.inspect(|disk| self.attach(*disk)).is_some()
     }
 
-    /// Leaves no free block on a disk.
-    pub(super) fn fill(&self, disk: Disk) {
-        let path = self.files(disk);
-        let path = sys::mount::containing(&path).unwrap().point;
-        let stats = rustix::fs::statvfs(&path).unwrap();
-        // A size of 0 means no limit. The remount fails if the disk has just grown, hence the loop.
-        let used = "$(df -k --output=used . | tail -n 1)";
-        let least = stats.f_frsize >> 10;
-        netns::script(&format!(
-            "cd {path:?}; until mount -o remount,size=$(({used} > 0 ? {used} : {least}))k {path:?}; do :; done"
-        ))
-        .unwrap();
+    /// Stops all writes to the images, without flushing anything.
+    pub(super) fn cut_power(&self) {
+        let points = self.layout.iter().map(|disk| self.mount_point(*disk));
+        let commands = points.map(|point| format!("xfs_io -x -c shutdown {point:?}\n"));
+        netns::script(&String::from_iter(commands)).unwrap();
+    }
+
+    /// Mounts the images again after [`Disks::cut_power`], which replays their journals.
+    pub(super) fn restore_power(&self) {
+        for disk in &self.layout {
+            let point = self.mount_point(*disk);
+            let image = point.with_extension("img");
+            sys::mount::detach(&point).unwrap();
+            // The kernel may still hold the old file system. A copy gets a loop device of its own.
+            netns::script(&format!(
+                "cp --sparse=always {image:?} {image:?}.new; mv {image:?}.new {image:?}
+                 mount -o {OPTIONS} {image:?} {point:?}"
+            ))
+            .unwrap();
+        }
+    }
+
+    /// Deletes the files of a part of the data directory for good.
+    pub(super) fn erase(&self, part: Disk) {
+        let files = self.files(part);
+        if files.exists() {
+            sys::fs::remove_contents(&files).unwrap();
+            rustix::fs::syncfs(File::open(files).unwrap()).unwrap();
+        }
+    }
+
+    /// Leaves no free block on the disk with a part of the data directory.
+    pub(super) fn fill(&self, part: Disk) {
+        let disk = Some(part).filter(|it| self.layout.contains(it));
+        let path = self.mount_point(disk.unwrap_or(Disk::Root)).join("filler");
+        let filler = File::options()
+            .append(true)
+            .create(true)
+            .open(path)
+            .unwrap();
+        // It keeps the blocks that it has got before it fails.
+        rustix::fs::fallocate(&filler, FallocateFlags::empty(), 0, SIZE).unwrap_err();
+        filler.sync_all().unwrap();
     }
 
     pub(super) fn free_all(&self) {
         for disk in &self.layout {
-            let path = self.device(*disk);
-            netns::script(&format!("mount -o remount,size={SIZE} {path:?}")).unwrap();
+            let path = self.mount_point(*disk).join("filler");
+            if path.exists() {
+                // Blocks are free once the journal is committed.
+                File::create(path).unwrap().sync_all().unwrap();
+            }
         }
     }
 
-    fn device(&self, disk: Disk) -> PathBuf {
+    fn mount_point(&self, disk: Disk) -> PathBuf {
         self.shelf.join(format!("{disk:?}"))
+    }
+
+    fn device(&self, disk: Disk) -> PathBuf {
+        self.mount_point(disk).join("files")
     }
 
     fn attach(&self, disk: Disk) {

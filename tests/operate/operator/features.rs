@@ -12,7 +12,14 @@ use super::cluster::Cluster;
 use super::plan::{NAMES, SERVERS};
 
 const VARIABLE: &str = "PINTLE_OPERATOR_FEATURES";
-const FEATURES: [&str; 4] = ["dual", "wireguard", "tunnel", "claims"];
+const FEATURES: [&str; 6] = [
+    "dual",
+    "wireguard",
+    "tunnel",
+    "claims",
+    "encrypted",
+    "backups",
+];
 const BLOCK_KUBELET: &str = "nft 'table inet closed { chain input {
     type filter hook input priority -10; iifname != lo tcp dport 10250 drop; }; }'";
 const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
@@ -38,11 +45,15 @@ pub(super) struct Features {
     /// The worker's kubelet port is blocked. A server's own node opens no tunnel.
     tunnel: bool,
     claims: bool,
+    /// Snapshots are encrypted, and more are kept than by default.
+    pub(super) encrypted: bool,
+    /// The first server backs up the volumes with its scheduled snapshots.
+    pub(super) backups: bool,
 }
 
 impl Features {
     /// Those that the variable lists, or else the seed's. Seed 1, the gate's, has none, and 16 seeds in a row have every
-    /// combination.
+    /// combination of the first four. Only every fifth has the backups, which keep a core busy.
     pub(super) fn of(seed: u64) -> Self {
         let bit = |name: &str| {
             let position = FEATURES.iter().position(|it| *it == name);
@@ -53,14 +64,18 @@ impl Features {
             Ok(list) => list
                 .split_terminator(',')
                 .fold(0, |bits, name| bits | bit(name)),
-            Err(_) => 1_u64.wrapping_sub(seed),
+            Err(_) if seed.is_multiple_of(5) => 1_u64.wrapping_sub(seed) | bit("backups"),
+            Err(_) => 1_u64.wrapping_sub(seed) & !bit("backups"),
         };
-        let [dual, wireguard, tunnel, claims] = FEATURES.map(|name| bits & bit(name) != 0);
+        let [dual, wireguard, tunnel, claims, encrypted, backups] =
+            FEATURES.map(|name| bits & bit(name) != 0);
         Self {
             dual,
             wireguard,
             tunnel,
             claims,
+            encrypted,
+            backups,
         }
     }
 
@@ -126,6 +141,7 @@ impl Cluster {
             wireguard,
             tunnel,
             claims,
+            ..
         } = self.features;
         if dual || wireguard {
             let family = if dual { "path-ipv6" } else { "path-ipv4" };

@@ -7,12 +7,16 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
+use super::clock::Clock;
 use super::disks::Disk;
 use super::features::Features;
+use super::procedures::Procedure;
 
 /// The names of the machines, servers first.
 pub(super) const NAMES: [&str; 4] = ["s1", "s2", "s3", "worker"];
 pub(super) const SERVERS: usize = 3;
+/// The first steps, which are all that the gate runs, are of the kinds that take little time.
+const QUICK_STEPS: usize = 4;
 
 pub(super) struct Plan {
     pub(super) seed: u64,
@@ -26,6 +30,8 @@ pub(super) struct Plan {
 pub(super) enum Step {
     /// Something happens on the machine with this index.
     On(usize, Action),
+    /// Only a healthy cluster gets this, and is healthy again afterwards.
+    Procedure(Procedure),
     /// All machines lose power.
     Blackout,
     /// The operator follows the printed advice until the cluster is healthy.
@@ -40,6 +46,8 @@ pub(super) enum Action {
     /// After a power cut, with all of its disks.
     Reboot,
     RebootWithout(Disk),
+    /// It reboots with a wrong clock, which is set at the next repair.
+    RebootIn(Clock),
     /// It reboots with an empty store directory.
     LoseStore,
     Fill(Disk),
@@ -52,6 +60,8 @@ pub(super) enum Action {
     /// `pintle server remove` of this machine, on another.
     Remove(Manner),
     SaveSnapshot,
+    /// `pintle upgrade --rollback`.
+    RollBack,
     /// Deletes the application with its claim, and brings both back. Only a healthy cluster gets this.
     DeleteClaim(Undo),
 }
@@ -65,6 +75,8 @@ pub(super) enum Start {
     /// With a new token for its role.
     Join,
     JoinAsNode,
+    /// Without a token, and without the flags that a machine remembers.
+    Bare,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,12 +103,16 @@ pub(super) enum Undo {
 }
 
 impl Plan {
-    /// `count` steps, and a repair unless the last one is that. A longer plan begins like a shorter one.
+    /// `count` steps, and a repair unless the last one ends in health. A longer plan begins like a shorter one.
     pub(super) fn new(seed: u64, count: u64) -> Self {
         let random = &mut StdRng::seed_from_u64(seed);
         let layouts = Vec::from_iter((0..NAMES.len()).map(|index| layout(random, index)));
-        let mut steps = Vec::new();
+        let slow = &mut StdRng::seed_from_u64(!seed);
+        let mut steps = Procedure::requested(slow);
         while (steps.len() as u64) < count {
+            while steps.len() >= QUICK_STEPS && slow.random_bool(0.5) {
+                steps.push(Step::Procedure(Procedure::any(slow)));
+            }
             if random.random_bool(0.2) {
                 let undo = pick(random, &[Undo::VolumeRestore, Undo::SnapshotRestore]);
                 let index = random.random_range(0..NAMES.len());
@@ -110,13 +126,16 @@ impl Plan {
                 }
                 steps.push(match random.random_bool(0.04) {
                     true => Step::Blackout,
+                    false if steps.len() >= QUICK_STEPS && slow.random_bool(0.2) => {
+                        Step::On(index, slow_action(slow))
+                    }
                     false => Step::On(index, action(random, index, &layouts[index])),
                 });
             }
             steps.push(Step::Repair);
         }
         steps.truncate(count.try_into().unwrap());
-        if !matches!(steps.last(), Some(Step::Repair)) {
+        if !matches!(steps.last(), Some(Step::Repair | Step::Procedure(_))) {
             steps.push(Step::Repair);
         }
         Self {
@@ -173,7 +192,18 @@ fn action(random: &mut StdRng, index: usize, disks: &[Disk]) -> Action {
     pick(random, &actions)
 }
 
-fn pick<T: Copy>(random: &mut StdRng, all: &[T]) -> T {
+fn slow_action(random: &mut StdRng) -> Action {
+    let actions = [
+        Action::RebootIn(Clock::Unset),
+        Action::RebootIn(Clock::DaysAhead(pick(random, &[1, 300, 400]))),
+        Action::RebootIn(Clock::DaysAhead(pick(random, &[3000, 4000]))),
+        Action::Start(Start::Bare, None),
+        Action::RollBack,
+    ];
+    pick(random, &actions)
+}
+
+pub(super) fn pick<T: Copy>(random: &mut StdRng, all: &[T]) -> T {
     all[random.random_range(0..all.len())]
 }
 
@@ -190,6 +220,7 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::On(index, action) => write!(f, "{}: {action:?}", NAMES[*index]),
+            Self::Procedure(procedure) => write!(f, "{procedure:?}"),
             Self::Blackout => f.write_str("Blackout"),
             Self::Repair => f.write_str("Repair"),
         }

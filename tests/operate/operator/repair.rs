@@ -3,13 +3,17 @@
 
 use std::time::{Duration, Instant};
 
-use super::app::Response;
+use harness::eventually;
+
+use super::app::{App, Response};
 use super::cluster::{Cluster, joining, role};
 use super::host::{History, Host, reports_full_disk};
 use super::plan::{NAMES, SERVERS};
 
 const TIMEOUT: Duration = Duration::from_secs(400);
-const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+const ROUND_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a round waits for the machines that are starting.
+const START_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a running machine gets before the operator restarts it, or gives up its cluster's quorum.
 const GRACE_PERIOD: Duration = Duration::from_secs(20);
 const RECOVER: &str = "`pintle server recover`";
@@ -27,6 +31,7 @@ struct Repair<'a> {
 
 impl Cluster {
     pub(super) fn repair(&mut self) {
+        self.hosts.iter().for_each(Host::correct_clock);
         let mut repair = Repair {
             cluster: self,
             began: Instant::now(),
@@ -42,10 +47,13 @@ impl Cluster {
                 repair.cluster.describe(repair.writer.unwrap_or(0))
             );
             std::thread::sleep(ROUND_INTERVAL);
+            let hosts = &mut repair.cluster.hosts;
+            let _ = eventually(START_INTERVAL, || hosts.iter_mut().all(Host::is_ready));
         }
         for host in &mut self.hosts {
             host.history = History::default();
         }
+        self.check_secrets();
         self.await_features();
     }
 }
@@ -78,14 +86,14 @@ impl Repair<'_> {
     fn keep_running(&mut self, index: usize) {
         let (name, is_foreign) = (NAMES[index], self.cluster.is_foreign(index));
         let host = &mut self.cluster.hosts[index];
-        if host.machine.is_running() && !is_foreign {
+        if host.is_running() && !is_foreign {
             if !host.is_ready() {
                 self.problems.push(format!("{name} is starting"));
             }
             return;
         }
         // An error from before the repair may be about a state that has changed since.
-        if !host.machine.is_running() && host.started > self.began {
+        if !host.is_running() && host.started > self.began {
             let error = host.error();
             self.problems.push(format!("{name} has exited: {error}"));
             self.follow_error(index, &error);
@@ -137,7 +145,7 @@ impl Repair<'_> {
         // Starts are quicker without these commands beside them.
         let is_starting = |it: &mut Host| !it.is_ready() && it.started.elapsed() < GRACE_PERIOD;
         let is_early = self.began.elapsed() < GRACE_PERIOD && hosts.iter_mut().any(is_starting);
-        let running = (0..hosts.len()).filter(|it| !is_early && hosts[*it].machine.is_running());
+        let running = (0..hosts.len()).filter(|it| !is_early && hosts[*it].is_running());
         let (running, hosts) = (Vec::from_iter(running), &self.cluster.hosts);
         let read = |index: usize| match hosts[index].status() {
             Ok(report) if index < SERVERS && report["servers"][SERVERS - 1].is_null() => {
@@ -164,12 +172,17 @@ impl Repair<'_> {
         let words = || problem.split([' ', ':', ',']);
         let named = words().find_map(|word| NAMES.iter().position(|name| *name == word));
         let index = named.unwrap_or(reporter);
+        if problem.contains("--move") {
+            return self.move_back(problem, index);
+        }
         let host = &mut self.cluster.hosts[index];
         let is_settled = host.is_ready() && host.started.elapsed() > GRACE_PERIOD;
         if reports_full_disk(problem) {
             host.disks.free_all();
         } else if problem.contains("mount its disk") {
             host.disks.attach_absent();
+        } else if problem.contains("finish `pintle keys rotate`") && Some(reporter) == self.writer {
+            host.run("keys rotate --grace=0s --timeout=60s");
         } else if problem.contains("restart pintle") && is_settled && self.writer.is_some() {
             self.join(index);
         } else if named.is_none() && Some(reporter) == self.writer {
@@ -178,6 +191,22 @@ impl Repair<'_> {
             let remove = commands.find(|it| it.starts_with("server remove "));
             remove.and_then(|arguments| host.run(arguments));
         }
+    }
+
+    /// Gives a PV to the newest copy of its volume. `named` is the first machine in the problem.
+    fn move_back(&mut self, problem: &str, named: usize) {
+        let elsewhere = |name: &&str| problem.contains(&format!("newest copy is on node {name}:"));
+        let node = NAMES.iter().position(elsewhere).unwrap_or(named);
+        let mut commands = quoted_commands(problem).filter_map(|it| it.strip_prefix("pintle "));
+        let command = commands.find(|it| it.contains("--move"));
+        let is_meant = |app: &App| app.volume.as_ref().is_some_and(|it| problem.contains(it));
+        let app = self.cluster.apps.iter().position(is_meant);
+        let (Some(writer), Some(command), Some(app)) = (self.writer, command, app) else {
+            return;
+        };
+        self.cluster.stop_app(app, writer);
+        let admin = self.cluster.as_admin(writer);
+        self.cluster.hosts[node].run(&command.replace("--kubeconfig ADMIN-KUBECONFIG", &admin));
     }
 
     /// Recovers from one server or restores the backup, but only if the operator's own steps may have cost the quorum.
@@ -208,7 +237,7 @@ impl Repair<'_> {
         } else if survivors.is_empty() && left == SERVERS && self.began.elapsed() > 2 * GRACE_PERIOD
         {
             hosts.iter_mut().for_each(|it| it.stop());
-            let restore = format!("snapshot restore --force {}", self.cluster.backup.display());
+            let restore = format!("{} --force", self.cluster.restoring(&self.cluster.backup));
             let output = self.cluster.hosts[0].insist(&restore).unwrap();
             self.cluster.continue_alone(0, &output);
             self.cluster.hosts[0].history.has_left = false;
@@ -216,11 +245,17 @@ impl Repair<'_> {
     }
 
     fn probe_apps(&mut self) {
-        for (app, host) in self.cluster.apps.iter_mut().zip(&mut self.cluster.hosts) {
+        for host in &mut self.cluster.hosts {
             if std::mem::take(&mut host.needs_image) {
                 host.machine.import_image();
             }
-            let response = app.append(host.machine.address);
+        }
+        for index in 0..self.cluster.apps.len() {
+            if self.cluster.apps[index].is_stopped {
+                self.cluster.apply_app(index, self.writer.unwrap());
+            }
+            let app = &mut self.cluster.apps[index];
+            let response = app.append(self.cluster.hosts[app.home].machine.address);
             if response != Response::Synced {
                 self.problems.push(format!(
                     "the response of {}'s application: {response:?}",
