@@ -184,9 +184,9 @@ impl Join {
             ca => ca.with_context(failed)?,
         };
         let former = data_dir::rotation::former_cas(&self.up.data_dir);
-        let mut others = pki::certificates(&ca).chain(pki::certificates(&former));
         if Pin::of(&ca).with_context(failed)? == token.pin
-            || others.any(|it| Pin::of(it).is_ok_and(|pin| pin == token.pin))
+            || token.pin.is_in(&ca)
+            || token.pin.is_in(&former)
         {
             return Ok(false);
         }

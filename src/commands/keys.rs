@@ -186,7 +186,8 @@ impl Rotate {
             self.with_api(async |api| objects::withdraw_cas(api, data_dir).await)
                 .await?;
         }
-        self.with_api(nodes::remove_annotations).await?;
+        self.with_api(async |api| nodes::remove_annotations(api, rotation).await)
+            .await?;
         let clear = async || {
             Plans::new(self.admin.store()?)
                 .clear(&rotation.id)

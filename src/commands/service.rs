@@ -18,7 +18,7 @@ use indicatif::ProgressBar;
 use units::files::{File, UNIT_DIR, current, read, write};
 use units::systemctl;
 
-use crate::running::local_node::graceful_stop::Grace;
+use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
 use crate::running::local_node::pods;
 use crate::running::systemd::shutdown;
 use crate::state::data_dir::lock::Lock;
@@ -59,6 +59,8 @@ enum Action {
         /// `etcd` removes the member's service instead, and keeps its data and settings
         #[arg(value_name = "SERVICE", value_parser = ["etcd"])]
         member: Option<String>,
+        #[command(flatten)]
+        grace: GraceFlags,
     },
     /// Stop this machine's node and its pods gracefully; the service runs this at shutdown
     StopPods,
@@ -72,7 +74,10 @@ impl Service {
                 [role, flags @ ..] if role == "etcd" => install_member(flags, !no_start, out),
                 _ => install(command, !no_start, out),
             },
-            Action::Uninstall { member: None } => uninstall(out),
+            Action::Uninstall {
+                member: None,
+                grace,
+            } => uninstall(grace, out),
             Action::Uninstall { .. } => Ok(write!(out, "{}", etcdservice::uninstall()?)?),
             Action::StopPods => {
                 let is_root = rustix::process::geteuid().is_root();
@@ -218,7 +223,7 @@ fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> Result<
     }
 }
 
-fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
+fn uninstall(flags: &GraceFlags, out: &mut dyn Write) -> anyhow::Result<()> {
     check_host()?;
     let Some(arguments) = installed()? else {
         return Ok(writeln!(out, "The service is not installed.")?);
@@ -237,7 +242,8 @@ fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
         let path = fs::canonicalize(&data_dir)
             .with_context(|| format!("failed to find {}", data_dir.display()))?;
         let _lock = Lock::take_over(&path)?;
-        pods::end(&path, &Grace::All)?;
+        let grace = if flags.now { Grace::None } else { Grace::All };
+        pods::end(&path, &grace)?;
         writeln!(
             out,
             "The cluster's data is kept; `pintle down --purge --data-dir {data_dir:?}` deletes it."

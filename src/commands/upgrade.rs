@@ -119,7 +119,7 @@ impl Upgrade {
             return self.say_what_is_next(out).await;
         };
         warn(&format!(
-            "release {to} did not become ready, so {from} is put back"
+            "release {to} did not become ready ({cause:#}), so {from} is put back"
         ));
         self.put_back(&record, Some(&launch))
             .await

@@ -161,6 +161,20 @@ impl Cluster {
         Ok(nodes.iter().map(reported).max().unwrap_or(0))
     }
 
+    /// Another node that has the newest copy of a directory, although no PV leads there.
+    pub(crate) async fn newest_elsewhere(&self, directory: &str) -> anyhow::Result<Option<String>> {
+        let nodes = call::list(&self.client, "/api/v1/nodes").await;
+        let nodes = nodes.context("failed to list the Nodes")?;
+        let current = self.generation(directory);
+        let named = self.own(directory).and_then(|it| it.newest_copy.as_deref());
+        let newest = nodes.iter().find(|node| {
+            local_volume::reported_generation(node, directory) > current
+                || named == Some(call::text(node, "/metadata/name"))
+        });
+        let name = newest.map(|it| call::text(it, "/metadata/name")).or(named);
+        Ok(name.filter(|it| *it != self.node).map(str::to_owned))
+    }
+
     /// One message for each PV that leads to the wrong copy, as far as this node's `volumes` tell.
     pub(crate) fn conflicts(&self, volumes: &Volumes) -> Vec<String> {
         let needed = self.provisioned.iter().filter(|it| !it.is_released);

@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{fs, io};
 
@@ -26,6 +26,9 @@ pub(crate) const KEY: &str = "/pintle/cluster/v1/record";
 pub(crate) struct ClusterRecord {
     /// Raised by every restore and recovery, each of which begins another history.
     pub(crate) epoch: u64,
+    /// The epochs that led to this one. Others are those of a copy, such as one that was restored for a test.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    earlier_epochs: BTreeSet<u64>,
     /// Whether the API objects have yet to be fitted to the keys that a restore has kept.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_older_objects: bool,
@@ -88,6 +91,8 @@ impl ClusterRecord {
     /// The record of a store that replaces the one whose record was `present`.
     pub(crate) fn succeeding(mut self, present: Option<&Self>) -> Self {
         if let Some(present) = present {
+            self.earlier_epochs.extend(&present.earlier_epochs);
+            self.earlier_epochs.insert(self.epoch.min(present.epoch));
             self.epoch = self.epoch.max(present.epoch);
             self.finalized = self.finalized.max(present.finalized);
             for (name, volume) in &present.volumes {
@@ -101,7 +106,13 @@ impl ClusterRecord {
     /// Begins another history. It follows the clock, so that two restores of one snapshot get different epochs.
     pub(crate) fn raise_epoch(&mut self) {
         let now = jiff::Timestamp::now().as_second().try_into().unwrap_or(0);
+        self.earlier_epochs.insert(self.epoch);
         self.epoch = self.epoch.saturating_add(1).max(now);
+    }
+
+    /// Whether an epoch is the present one, or led to it.
+    pub(crate) fn has_had(&self, epoch: u64) -> bool {
+        epoch == self.epoch || self.earlier_epochs.contains(&epoch)
     }
 
     /// Records a volume's copy unless a newer one is known.

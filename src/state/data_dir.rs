@@ -4,6 +4,7 @@
 //! The directory may be one that the user also keeps files in, so the first start records what was already there.
 
 pub(crate) mod cluster_files;
+pub(crate) mod copied;
 pub(crate) mod gitignore;
 pub(crate) mod lifecycle;
 pub(crate) mod lock;

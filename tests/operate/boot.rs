@@ -99,6 +99,11 @@ fn machines_boot_without_a_network_and_a_clone_is_refused() {
     assert!(clone.log().contains(&refusal), "{}", clone.log());
     let address = "get node node -o jsonpath={.status.addresses[0].address}";
     assert_eq!(server.kubectl(address), node.address.to_string());
+    // It does not take over while the original is silent.
+    node.signal(Signal::STOP);
+    clone.spawn(&["join"]);
+    assert!(!clone.wait());
+    node.signal(Signal::CONT);
 
     // Later releases have to read these formats.
     let record = |name: &str| fs::read_to_string(node.data_dir().join("pki").join(name)).unwrap();

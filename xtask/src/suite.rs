@@ -165,8 +165,14 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
 }
 
 fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
+    let may_select = |module: &str| {
+        let is_other_module = |it: &String| it.contains("::") && !it.contains(module);
+        filters.is_empty() || !filters.iter().all(is_other_module)
+    };
     peers::install(&DRILL_PACKAGES)?;
-    peers::api_server(workspace)?;
+    if may_select("import::") {
+        peers::api_server(workspace)?;
+    }
     let postgres = crate::images::applications::write_postgres(workspace)?;
     let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
     let with_s3 = conda::path_with(workspace, "seaweedfs=4.18", "weed")?;
@@ -178,8 +184,7 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
     drills
         .env("PATH", path)
         .env("PINTLE_TEST_POSTGRES_IMAGE", postgres);
-    let is_other_module = |it: &String| it.contains("::") && !it.contains("store_set::");
-    if filters.is_empty() || !filters.iter().all(is_other_module) {
+    if may_select("store_set::") {
         drills.env(
             "PINTLE_TEST_STORE_IMAGE",
             crate::package::store_image(workspace)?,

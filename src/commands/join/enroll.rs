@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, bail, ensure};
 use jiff::Timestamp;
 use kube::config::Kubeconfig;
+use tokio::time::timeout;
 
 use crate::operations::join_token::format::Token;
 use crate::running::local_node::node_config::NodeFlags;
@@ -18,7 +19,7 @@ use crate::running::node_bootstrap::own_node::{self, OwnNode};
 use crate::running::node_bootstrap::servers::Known;
 use crate::running::node_bootstrap::{credentials, removal};
 use crate::state::certificates::cluster_id;
-use crate::state::data_dir::rotation::remember_cas;
+use crate::state::data_dir::rotation::{former_cas, remember_cas};
 use crate::state::settings::network::NetworkSettings;
 
 /// How long a start waits to learn whether the node was removed. It also starts while no server responds.
@@ -100,8 +101,14 @@ pub(super) async fn if_needed(
             .context("this node has missed a key rotation");
     }
     if info.not_after() > SystemTime::now() {
-        if !is_rejected(data_dir).await {
-            return Ok(None);
+        match own_node::read(data_dir, CHECK_TIMEOUT).await {
+            Ok((_, OwnNode::Rejected)) => {}
+            Ok(_) => return Ok(None),
+            Err(_) => {
+                return check_not_reverted(data_dir, token, name)
+                    .await
+                    .map(|()| None);
+            }
         }
         let rejected = "the cluster rejects this node's certificate, as it does once the Node is deleted or a key \
              rotation has skipped it";
@@ -127,6 +134,30 @@ pub(super) async fn if_needed(
     };
     let enrollment = with_token(data_dir, token, flags, Some(&previous)).await;
     enrollment.map(Some).context(expired)
+}
+
+/// Refuses to start a node that reaches no server, if the token's server has a CA that a rotation has retired. The node
+/// does not follow it there by itself: the key of that CA may have been retired because it leaked.
+async fn check_not_reverted(
+    data_dir: &Path,
+    token: Option<&Token>,
+    name: &str,
+) -> anyhow::Result<()> {
+    let former = former_cas(data_dir);
+    let present = credentials::read(&credentials::ca_path(data_dir))?;
+    let is_retired = |token: &&Token| token.pin.is_in(&former) && !token.pin.is_in(&present);
+    let Some(token) = token.filter(is_retired) else {
+        return Ok(());
+    };
+    let Ok(Ok(cluster)) = timeout(CHECK_TIMEOUT, discover(token)).await else {
+        return Ok(());
+    };
+    bail!(
+        "the server at {} has the CA from before a key rotation. If it was restored from an older snapshot, run \
+         `kubectl delete node {name}`, and here {}, and join again",
+        cluster.url,
+        crate::state::data_dir::command("server reset", data_dir)
+    )
 }
 
 /// Whether a token is of the cluster with this CA, whose keys may have been rotated since.

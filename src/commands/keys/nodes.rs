@@ -8,7 +8,7 @@ use reconcile::call::{self, text};
 use super::{Progress, Rotate, TimedOut};
 use crate::operations::join_token::objects::annotation;
 use crate::running::node_bootstrap::trust::{DONE, ORDER, Order, SKIPPED};
-use crate::state::data_dir::rotation::Rotation;
+use crate::state::data_dir::rotation::{Phase, Rotation};
 
 const NODES: &str = "/api/v1/nodes";
 
@@ -22,7 +22,7 @@ impl Rotate {
         out: &mut dyn Write,
     ) -> anyhow::Result<()> {
         let order = Order {
-            step: format!("{}-{:?}", rotation.id, rotation.phase).to_lowercase(),
+            step: step(rotation, rotation.phase),
             ca: std::fs::read_to_string(self.admin.data_dir.join("pki/ca.crt"))?,
             endorsements: rotation.endorsements.clone(),
         };
@@ -59,18 +59,22 @@ impl Rotate {
     }
 }
 
-/// Removes the orders and the responses from all Nodes, and marks those that have not followed.
-pub(super) async fn remove_annotations(api: &Client) -> anyhow::Result<()> {
+fn step(rotation: &Rotation, phase: Phase) -> String {
+    format!("{}-{phase:?}", rotation.id).to_lowercase()
+}
+
+/// Removes the orders and the responses from all Nodes, and marks those that have no certificate of the new CA.
+pub(super) async fn remove_annotations(api: &Client, rotation: &Rotation) -> anyhow::Result<()> {
+    let switched = [Phase::Switch, Phase::Retire].map(|it| step(rotation, it));
     let nodes = call::list_metadata(api, NODES).await?;
     for node in nodes.iter().filter(|it| annotation(it, ORDER).is_some()) {
         let path = format!("{NODES}/{}", text(node, "/metadata/name"));
         let removing = call::edit(api, &path, |node| {
-            let order =
-                annotation(node, ORDER).and_then(|it| serde_json::from_str::<Order>(it).ok());
-            if let Some(order) = order.filter(|it| annotation(node, DONE) != Some(&it.step))
+            let has_switched = switched.iter().any(|it| annotation(node, DONE) == Some(it));
+            if let Some(ca) = rotation.old_ca().filter(|_| !has_switched)
                 && annotation(node, SKIPPED).is_none()
             {
-                node["metadata"]["annotations"][SKIPPED] = order.ca.into();
+                node["metadata"]["annotations"][SKIPPED] = ca.as_str().into();
             }
             if let Some(annotations) = node["metadata"]["annotations"].as_object_mut() {
                 annotations.retain(|name, _| name != ORDER && name != DONE);

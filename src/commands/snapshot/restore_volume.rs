@@ -113,21 +113,18 @@ impl RestoreVolume {
 
     /// `volume` is the name of the claim's present PV.
     async fn choose(&self, catalog: &Catalog, volume: Option<&str>) -> anyhow::Result<Backup> {
-        let epoch = cluster_record::read(self.admin.store()?)
-            .await?
-            .record
-            .epoch;
+        let record = cluster_record::read(self.admin.store()?).await?.record;
         let own = volume.map(|name| format!("{}{name}", catalog::VOLUMES));
         if let Some(own) = own.filter(|_| self.backup.is_none())
             && catalog.repositories().await?.contains(&own)
-            && let Some(last) = catalog::up_to(catalog.backups(&own).await?, epoch).pop()
+            && let Some(last) = catalog::of_history(catalog.backups(&own).await?, &record).pop()
         {
             return Ok(last);
         }
         let mut all = volumes::all(catalog).await?;
         let Some(id) = &self.backup else {
             all.retain(|it| it.label() == self.claim);
-            return catalog::up_to(all, epoch).pop().with_context(|| {
+            return catalog::of_history(all, &record).pop().with_context(|| {
                 format!(
                     "{} has no backup: see `pintle snapshot list --volumes`",
                     self.claim

@@ -163,10 +163,11 @@ async fn verify_volumes(
         }
         if backup.snapshot.created < manifest.created {
             let stale = format!("the last backup of {label} is older than the snapshot");
-            match manifest.kind {
-                Kind::Scheduled => faults.push(stale),
-                // It may have been taken without the volumes.
-                Kind::Manual => warn(&stale),
+            // A manual one may have been taken without the volumes, and a node may have no imported image any more.
+            if manifest.kind == Kind::Scheduled && backup.record.is_some() {
+                faults.push(stale);
+            } else {
+                warn(&stale);
             }
         }
     }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use kube::Client;
 use reconcile::call::{self, array, text};
 use tokio::time::{Instant, sleep, timeout};
@@ -36,7 +36,7 @@ pub(super) async fn wait(
             let checked = timeout(CHECK_TIMEOUT, check(admin, has_node, &mut first_renewal)).await;
             checked.context("the API server does not respond").flatten()
         } else {
-            Err(anyhow::anyhow!("it does not run"))
+            Err(anyhow!("it does not run"))
         };
         match checked {
             Ok(()) if ready_since.get_or_insert_with(Instant::now).elapsed() >= SETTLE => {
@@ -73,15 +73,19 @@ async fn check(
     let Some(name) = node_name::recorded(data_dir).filter(|_| has_node) else {
         return Ok(());
     };
-    let lease = call::find(&client, LEASES, &name)
-        .await?
-        .unwrap_or_default();
+    // The text of these errors has their causes already.
+    let get = async |path: String| {
+        call::get(&client, &path)
+            .await
+            .map_err(|error| anyhow!("{error}"))
+    };
+    let lease = get(format!("{LEASES}/{name}")).await?;
     let renewal = text(&lease, "/spec/renewTime");
     ensure!(
         first_renewal.get_or_insert_with(|| renewal.to_owned()) != renewal,
         "its kubelet does not report"
     );
-    let node = call::get(&client, &format!("/api/v1/nodes/{name}")).await?;
+    let node = get(format!("/api/v1/nodes/{name}")).await?;
     let ready = array(&node, "/status/conditions")
         .iter()
         .find(|it| it["type"] == "Ready");

@@ -38,7 +38,7 @@ impl Restore {
                 self.volume
             ),
             status => ensure!(
-                status.is_detached() || entry.is_outdated,
+                status.is_detached() || entry.is_outdated || self.accept_outdated,
                 "{} has its PersistentVolume and needs no restore",
                 self.volume
             ),

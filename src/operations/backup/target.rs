@@ -46,11 +46,7 @@ impl Target {
     pub(super) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
         let path = data_dir.join(SNAPSHOT_TARGET);
         let write = || {
-            let mut own = self.clone();
-            let paths = own.s3.paths().into_iter().chain([&mut own.snapshot_dir]);
-            for path in paths.flatten() {
-                *path = std::path::absolute(&*path)?;
-            }
+            let own = self.absolute()?;
             match Self::recorded(data_dir) {
                 Ok(recorded) if recorded == own => Ok(()),
                 _ => osutil::fs::write_private(&path, &serde_json::to_vec(&own)?),
@@ -70,18 +66,33 @@ impl Target {
         })
     }
 
-    /// Gives a data directory without backup settings these, completed with those of a lost server. Files on that
-    /// server are not expected here. Returns whether it has.
+    /// The same with absolute paths.
+    pub(crate) fn absolute(&self) -> io::Result<Self> {
+        let mut own = self.clone();
+        let paths = own.s3.paths().into_iter().chain([&mut own.snapshot_dir]);
+        for path in paths.flatten() {
+            *path = std::path::absolute(&*path)?;
+        }
+        Ok(own)
+    }
+
+    /// Gives a data directory the backup settings that it lacks: these, or else those of a lost server. Files on that
+    /// server are not expected here. Returns whether there were any.
     pub(crate) fn inherit(&self, mut lost: Self, data_dir: &Path) -> anyhow::Result<bool> {
         for path in lost.s3.paths() {
             path.take_if(|it| !it.exists());
         }
-        let inherited = Self {
-            snapshot_dir: self.snapshot_dir.clone(),
-            s3: self.s3.clone().or(lost.s3),
-            ..lost
-        };
-        if Self::recorded(data_dir)? != Self::default() || inherited == Self::default() {
+        let recorded = Self::recorded(data_dir)?;
+        let mut inherited = recorded.clone();
+        inherited.snapshot_dir = inherited.snapshot_dir.or_else(|| self.snapshot_dir.clone());
+        inherited.retention = inherited.retention.or(lost.retention);
+        if !recorded.has_bucket() {
+            inherited.s3 = self.s3.clone().or(lost.s3);
+        }
+        if recorded.recipients.is_empty() {
+            inherited.recipients = lost.recipients;
+        }
+        if inherited == recorded {
             return Ok(false);
         }
         inherited.record(data_dir)?;
@@ -103,4 +114,24 @@ impl Target {
     pub(crate) fn s3(&self) -> anyhow::Result<Option<S3>> {
         self.s3.client()
     }
+}
+
+#[test]
+fn a_machine_with_some_settings_still_inherits_the_encryption() {
+    let directory = tempfile::tempdir().unwrap();
+    let target = |retention, recipients: &[&str]| Target {
+        retention: Some(retention),
+        recipients: recipients.iter().map(|it| (*it).to_owned()).collect(),
+        ..Target::default()
+    };
+    target(3, &[]).record(directory.path()).unwrap();
+    assert!(
+        Target::default()
+            .inherit(target(9, &["age1"]), directory.path())
+            .unwrap()
+    );
+    assert_eq!(
+        Target::recorded(directory.path()).unwrap(),
+        target(3, &["age1"])
+    );
 }

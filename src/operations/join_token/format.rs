@@ -52,6 +52,11 @@ impl Pin {
         let key = info.context("invalid CA certificate")?.public_key;
         Ok(Self(Sha256::digest(key).into()))
     }
+
+    /// Whether it is the pin of a certificate in a bundle.
+    pub(crate) fn is_in(&self, bundle: &str) -> bool {
+        pki::certificates(bundle).any(|it| Self::of(it).is_ok_and(|pin| pin == *self))
+    }
 }
 
 /// A join token. It has no `Debug` and no `Display`, so that it cannot end up in a log.

@@ -28,6 +28,7 @@ use crate::clients::restic::{self, Restic};
 use crate::operations::backup::Taken;
 use crate::operations::backup::name::Name;
 use crate::operations::backup::target::Target;
+use crate::state::cluster_record::ClusterRecord;
 
 /// The beginnings of the names of repositories.
 pub(crate) const VOLUMES: &str = "volumes/";
@@ -345,9 +346,9 @@ pub(super) fn tags(
     tags
 }
 
-/// Leaves out the backups of later epochs. They are those of another history, such as a copy that was restored for a test.
-pub(crate) fn up_to(mut backups: Vec<Backup>, epoch: u64) -> Vec<Backup> {
-    backups.retain(|it| it.epoch <= epoch);
+/// Leaves out the backups of other histories, such as that of a copy that was restored for a test.
+pub(crate) fn of_history(mut backups: Vec<Backup>, record: &ClusterRecord) -> Vec<Backup> {
+    backups.retain(|it| record.has_had(it.epoch));
     backups
 }
 

@@ -1,7 +1,8 @@
 //! Restores volumes and images from their backups: one claim on request, or all after a restore of the cluster.
 //!
 //! The nodes of a restored cluster join one by one, so that restore leaves a list of jobs in the new store's
-//! directory, and its server does each job when the node is ready. A job never replaces data that a node has.
+//! directory, and its server does each job when the node is ready. A job replaces only a copy that is older
+//! than its PV.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -17,13 +18,16 @@ use serde::{Deserialize, Serialize};
 
 use super::catalog::{self, Backup, Catalog, IMAGES};
 use super::order::{Content, Existing, Order, RestoreTask, Restored};
+use super::policy::Policy;
 use super::rest::Access;
 use super::save::counting;
 use super::session::Nodes;
 use super::{API_TIMEOUT, NODES, exclusively, is_ready};
 use crate::host::progress::Progress;
 use crate::operations::admin::Admin;
+use crate::operations::backup::name::cluster_of;
 use crate::operations::backup::succession::Contents;
+use crate::operations::backup::target::Target;
 use crate::operations::volumes::Cluster;
 use crate::state::data_dir::MEMBER;
 
@@ -42,6 +46,10 @@ pub(crate) struct Job {
     pub(crate) node: String,
     /// What it does or waits for.
     pub(crate) state: String,
+    /// The settings with which the backup was found. The server may have others.
+    pub(crate) source: Option<(Policy, Target)>,
+    /// The directory and the settings of a volume whose PV is being replaced, and so may be missing.
+    placing: Option<(String, Record)>,
 }
 
 /// The backups that belong to a snapshot.
@@ -80,7 +88,9 @@ pub(crate) async fn select(
     let volumes = contents
         .volumes
         .iter()
-        .filter(|it| !it.1.is_pending && !it.1.is_deletable);
+        .filter(|it| !it.1.is_pending && !it.1.is_deletable)
+        // The retained data of a deleted node is not backed up.
+        .filter(|it| !it.1.is_released || contents.nodes.contains(&it.1.node));
     let volumes = volumes.map(|(name, it)| {
         (
             format!("{}{name}", catalog::VOLUMES),
@@ -106,7 +116,7 @@ pub(crate) async fn select(
             Ok(Vec::new())
         };
         let backups = match listed {
-            Ok(backups) => catalog::up_to(backups, contents.record.epoch),
+            Ok(backups) => catalog::of_history(backups, &contents.record),
             Err(error) => {
                 selection.unreadable.push(format!("{error:#}"));
                 continue;
@@ -124,6 +134,8 @@ pub(crate) async fn select(
             label: backup.label().to_owned(),
             node: renamed.get(node).unwrap_or(node).clone(),
             state: "waiting for the server".to_owned(),
+            source: None,
+            placing: None,
         });
         selection.backups.push(backup.clone());
     }
@@ -172,10 +184,9 @@ pub(crate) async fn volume(
     let is_in_place = cluster
         .own(directory)
         .is_some_and(|it| !it.is_released || request.existing == Existing::Keep);
-    let mut generation = cluster
-        .generation(directory)
-        .max(cluster.reported_generation(directory).await?);
-    if !is_in_place {
+    let current_generation = cluster.generation(directory);
+    let mut generation = current_generation.max(cluster.reported_generation(directory).await?);
+    if !is_in_place || cluster.newest_elsewhere(directory).await?.is_some() {
         // The copies on other nodes are outdated from now on.
         generation += 1;
     }
@@ -187,6 +198,7 @@ pub(crate) async fn volume(
         },
         id: request.id.to_owned(),
         existing: request.existing,
+        current_generation,
     };
     let restored = order(
         admin,
@@ -241,26 +253,19 @@ enum Progressed {
 }
 
 async fn attempt_all(admin: &Admin) -> anyhow::Result<Progressed> {
-    let mut jobs = pending(&admin.data_dir)?;
+    let jobs = pending(&admin.data_dir)?;
     if jobs.is_empty() {
         return Ok(Progressed::Finished);
     }
     let api = admin.api().await?;
     let nodes = call::within(API_TIMEOUT, call::list(&api, NODES)).await?;
     let mut progressed = Progressed::Waiting;
-    for job in jobs.clone() {
+    for job in jobs {
         // `None` removes the job.
-        let mut set_state = |state: Option<String>| {
-            let before = jobs.clone();
-            jobs.retain_mut(|it| {
-                it.repository != job.repository
-                    || state.clone().map(|state| it.state = state).is_some()
-            });
-            if jobs == before {
-                Ok(())
-            } else {
-                record(&admin.data_dir.join(MEMBER), &jobs)
-            }
+        let set_state = |state: Option<String>| {
+            update(&admin.data_dir, &job, |it| {
+                state.clone().map(|state| it.state = state).is_some()
+            })
         };
         if is_obsolete(&api, &job).await? {
             set_state(None)?;
@@ -294,6 +299,17 @@ async fn attempt_all(admin: &Admin) -> anyhow::Result<Progressed> {
     Ok(progressed)
 }
 
+/// Changes a job in the list, and removes it unless `edit` returns true.
+fn update(data_dir: &Path, job: &Job, edit: impl Fn(&mut Job) -> bool) -> anyhow::Result<()> {
+    let before = pending(data_dir)?;
+    let mut jobs = before.clone();
+    jobs.retain_mut(|it| it.repository != job.repository || edit(it));
+    if jobs == before {
+        return Ok(());
+    }
+    record(&data_dir.join(MEMBER), &jobs)
+}
+
 /// Whether a job's PV is gone, or the operator has put it on another node.
 async fn is_obsolete(api: &kube::Client, job: &Job) -> anyhow::Result<bool> {
     let Some(name) = job.repository.strip_prefix(catalog::VOLUMES) else {
@@ -302,32 +318,57 @@ async fn is_obsolete(api: &kube::Client, job: &Job) -> anyhow::Result<bool> {
     match Cluster::of(api.clone(), &job.node).await?.find(name) {
         Some(volume) if volume.node == job.node => Ok(false),
         Some(volume) => Ok(call::find(api, NODES, &volume.node).await?.is_some()),
-        None => Ok(true),
+        None => Ok(job.placing.is_none()),
     }
 }
 
 async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result<()> {
-    let catalog = super::schedule::catalog(&admin.data_dir)?;
+    let data_dir = &admin.data_dir;
+    let (policy, target) = job.source.clone().context("the job names no storage")?;
+    // The password's file may have been moved since.
+    let policy = Policy::recorded(data_dir)?.unwrap_or(policy);
+    let catalog = Catalog::open(
+        &policy,
+        &target,
+        data_dir,
+        &cluster_of(data_dir)?.unwrap_or_default(),
+    )?;
     let hidden = Progress::hidden();
     let Some(name) = job.repository.strip_prefix(catalog::VOLUMES) else {
         let task = RestoreTask {
             content: Content::Images,
             id: job.id.clone(),
             existing: Existing::Keep,
+            current_generation: 0,
         };
         return order(admin, &catalog, &job.node, &job.repository, task, &hidden)
             .await
             .map(drop);
     };
     let cluster = Cluster::of(api.clone(), &job.node).await?;
-    let Some(present) = cluster.find(name) else {
+    let present = cluster.find(name);
+    let found = present.map(|it| (it.directory.clone(), it.record.clone()));
+    let Some((directory, record)) = found.or_else(|| job.placing.clone()) else {
         return Ok(());
     };
+    if let Some(node) = cluster.newest_elsewhere(&directory).await? {
+        anyhow::bail!(
+            "node {node} has a newer copy than the backup: run `pintle volume restore {directory} --move` there, or \
+             take the backup with `pintle snapshot restore-volume {} --replace`",
+            job.label
+        );
+    }
+    if present.is_some_and(|it| it.node != job.node) {
+        update(data_dir, job, |it| {
+            it.placing = Some((directory.clone(), record.clone()));
+            true
+        })?;
+    }
     let request = Request {
         repository: &job.repository,
         id: &job.id,
-        directory: &present.directory,
-        record: &present.record,
+        directory: &directory,
+        record: &record,
         existing: Existing::Keep,
     };
     volume(admin, &catalog, &cluster, &request, &hidden)

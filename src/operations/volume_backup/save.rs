@@ -25,6 +25,7 @@ use crate::operations::backup::name::Name;
 use crate::operations::backup::succession::WANTS_BACKUP;
 use crate::operations::cluster_record;
 use crate::operations::join_token::objects::annotation;
+use crate::state::cluster_record::ClusterRecord;
 
 const CONCURRENT_NODES: usize = 4;
 /// The remains of a failed backup are deleted at once if they are this large, and otherwise with the next expired one.
@@ -56,7 +57,7 @@ struct Round<'a> {
     nodes: Nodes,
     catalog: &'a Catalog,
     snapshot: &'a Name,
-    epoch: u64,
+    record: ClusterRecord,
     /// For a scheduled snapshot: what retention goes by.
     taken: Option<&'a Taken>,
     /// The repositories that existed at the start.
@@ -81,7 +82,7 @@ pub(crate) async fn run(
 ) -> anyhow::Result<Vec<Report>> {
     let api = &admin.api().await?;
     let nodes = Nodes::new(admin.config().await?)?;
-    let epoch = cluster_record::read(admin.store()?).await?.record.epoch;
+    let record = cluster_record::read(admin.store()?).await?.record;
     progress.step("waiting for another backup of the volumes");
     exclusively(api, async {
         progress.counter("backing up the volumes");
@@ -91,7 +92,7 @@ pub(crate) async fn run(
             nodes,
             catalog,
             snapshot,
-            epoch,
+            record,
             taken,
             known,
             progress,
@@ -251,10 +252,10 @@ impl Round<'_> {
                 &item.repository,
                 &backups,
                 self.snapshot,
-                self.epoch,
+                self.record.epoch,
                 &item.content,
             ),
-            parent: catalog::up_to(backups, self.epoch)
+            parent: catalog::of_history(backups, &self.record)
                 .last()
                 .map(Backup::as_parent),
             need: if is_done { Need::Done } else { Need::Due },

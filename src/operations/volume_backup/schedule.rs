@@ -46,12 +46,12 @@ pub(crate) async fn run(
     taken: watch::Receiver<Taken>,
     condition: watch::Sender<Condition>,
 ) -> Infallible {
-    if matches!(Policy::recorded(data_dir), Ok(None)) {
-        return std::future::pending().await;
-    }
     let admin = Admin {
         data_dir: data_dir.to_owned(),
     };
+    if matches!(Policy::recorded(data_dir), Ok(None)) {
+        return restore::finish_pending(&admin).await;
+    }
     tokio::join!(
         back_up(&admin, taken, condition),
         restore::finish_pending(&admin)
@@ -60,7 +60,7 @@ pub(crate) async fn run(
 }
 
 /// The repositories of a server's cluster, with its own settings.
-pub(super) fn catalog(data_dir: &Path) -> anyhow::Result<Catalog> {
+fn catalog(data_dir: &Path) -> anyhow::Result<Catalog> {
     let policy = Policy::recorded(data_dir)?;
     let policy = policy.ok_or_else(|| anyhow::anyhow!("the backup of volumes is turned off"))?;
     Catalog::open(

@@ -2,6 +2,7 @@
 //!
 //! If no interface has that address, the node borrows it: it is put on `lo` under a label of its own, until a default
 //! route appears or the node is taken down. Only IPv4 addresses have labels, so an IPv6 node waits instead.
+//! So does a machine on that address's network, where another host may have it by now.
 
 use std::fs;
 use std::net::IpAddr;
@@ -33,7 +34,7 @@ struct Fallback {
 }
 
 /// Decides, before a start, whether the node falls back on its last address.
-pub(crate) fn settle(data_dir: &Path, flags: AddressFlags, family: Family) {
+pub(crate) fn settle(data_dir: &Path, flags: AddressFlags, family: Family, may_borrow: bool) {
     let is_offline = flags.node_ip.is_none() && machine::address_of(family).is_err();
     let last = recorded(data_dir).filter(|it| is_offline && it.family() == family);
     let Some(address) = last else {
@@ -43,7 +44,7 @@ pub(crate) fn settle(data_dir: &Path, flags: AddressFlags, family: Family) {
         }
         return;
     };
-    match block_on(keep(address)) {
+    match block_on(keep(address, may_borrow)) {
         Ok(Some(fallback)) => {
             tracing::warn!(%address, "this machine has no default route, so the node keeps its last address");
             FALLBACK.get_or_init(|| fallback);
@@ -62,9 +63,22 @@ pub(super) fn address(family: Family) -> Option<IpAddr> {
     (address.family() == family).then_some(address)
 }
 
+/// Whether the node has borrowed its address.
+pub(crate) fn is_borrowed() -> bool {
+    FALLBACK.get().is_some_and(|it| it.is_borrowed)
+}
+
 /// Whether the node has borrowed its address, and the machine has one of its own by now.
 pub(super) fn has_ended() -> bool {
-    FALLBACK.get().is_some_and(|it| it.is_borrowed) && machine::address().is_ok()
+    let borrowed = FALLBACK.get().filter(|it| it.is_borrowed);
+    borrowed.is_some_and(|it| machine::address().is_ok() || is_on_network_of(it.address))
+}
+
+fn is_on_network_of(address: IpAddr) -> bool {
+    let routes = machine::routes();
+    routes
+        .iter()
+        .any(|it| !it.is_for_pods() && it.network.contains(address))
 }
 
 /// Records the address of a node that starts. A full disk does not prevent the start.
@@ -87,10 +101,14 @@ pub(super) async fn release() -> anyhow::Result<()> {
 }
 
 /// Ensures that the machine has the address. Returns `None` if it cannot be borrowed.
-async fn keep(address: IpAddr) -> anyhow::Result<Option<Fallback>> {
+async fn keep(address: IpAddr, may_borrow: bool) -> anyhow::Result<Option<Fallback>> {
+    let may_borrow = may_borrow && address.is_ipv4() && !is_on_network_of(address);
+    if !may_borrow {
+        release().await?;
+    }
     let handle = connect()?;
     if !is_assigned(address) {
-        if address.is_ipv6() {
+        if !may_borrow {
             return Ok(None);
         }
         let mut request = handle.address().add(LOOPBACK, address, 32);

@@ -17,7 +17,8 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::running::local_node::node_config::NodeConfig;
-use crate::state::data_dir::command;
+use crate::running::local_node::offline;
+use crate::state::data_dir::copied::{self, Copied};
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /// In the node's state directory, once the check has passed.
@@ -28,18 +29,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const SLACK: Duration = Duration::from_secs(3);
 /// A kubelet's default, in seconds. It renews its Lease four times in that time.
 const LEASE_DURATION: u64 = 40;
-
-/// Another machine runs as this node.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the node {name} is already running at {address}, and this machine has a copy of its identity, as from a cloned \
-     disk: stop the other machine, or run {reset} here and join with a new token and another --node-name"
-)]
-pub(crate) struct Duplicate {
-    name: String,
-    address: IpAddr,
-    reset: String,
-}
 
 /// A client whose requests wait until `admitted` is cancelled.
 pub(crate) fn held_back(client: Client, admitted: CancellationToken) -> Client {
@@ -55,18 +44,19 @@ pub(crate) fn held_back(client: Client, admitted: CancellationToken) -> Client {
 }
 
 /// Checks that no other machine runs as this node, as soon as a server responds.
-pub(crate) async fn check(client: &Client, node: &NodeConfig) -> Result<(), Duplicate> {
+pub(crate) async fn check(client: &Client, node: &NodeConfig) -> Result<(), Copied> {
     let marker = node.id.state_dir().join(MARKER);
+    if offline::is_borrowed() && !marker.exists() {
+        // A copy has borrowed the original's address. The process restarts when the network returns.
+        return std::future::pending().await;
+    }
     let failures = FailureLog::default();
     while !marker.exists() {
         match other_machine(client, node).await {
             Ok(None) => break,
             Ok(Some(address)) => {
-                return Err(Duplicate {
-                    name: node.name.clone(),
-                    address,
-                    reset: command("server reset", &node.data_dir),
-                });
+                let original = format!("the node {}", node.name);
+                return Err(copied::mark(&node.data_dir, &original, address));
             }
             Err(error) => failures.warn("check the identity of Node", &node.name, error),
         }

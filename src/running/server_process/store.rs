@@ -3,14 +3,14 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{Context, anyhow};
 use futures::future::LocalBoxFuture;
 use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
 use crate::clients::store::store_status;
 use crate::running::up_flags::UpFlags;
-use crate::state::data_dir::command;
+use crate::state::data_dir::copied;
 use crate::state::data_dir::membership::{self, Membership, Peer};
 
 /// A store member that is starting.
@@ -73,13 +73,10 @@ impl UpFlags {
         let url = format!("https://{}", SocketAddr::new(recorded, store_port));
         let status = store_status(&self.data_dir, &url).await;
         let responder = status.ok().and_then(|it| Some(it.header?.member_id));
-        ensure!(
-            responder.is_none() || responder != peer.id,
-            "the server {} is already running at {recorded}, and this machine has a copy of its identity, as from a \
-             cloned disk: stop the other machine, or run {} here and join with a new token and another --node-name",
-            peer.name,
-            command("server reset", &self.data_dir)
-        );
+        if responder.is_some() && responder == peer.id {
+            let original = format!("the server {}", peer.name);
+            return Err(copied::mark(&self.data_dir, &original, recorded).into());
+        }
         Ok(())
     }
 

@@ -32,6 +32,16 @@ fn a_restored_record_has_a_new_epoch_and_the_newest_volumes() {
 }
 
 #[test]
+fn the_epoch_of_a_restored_copy_never_becomes_the_originals() {
+    let copy = record().succeeding(None);
+    let mut original = record();
+    original.epoch = 1 << 40;
+    original.raise_epoch();
+    assert!(copy.has_had(record().epoch) && original.has_had(1 << 40));
+    assert!(copy.epoch < original.epoch && !original.has_had(copy.epoch));
+}
+
+#[test]
 fn a_server_with_a_withdrawn_key_is_a_problem() {
     let mut record = record();
     assert_eq!(record.key_problems(false), [""; 0]);

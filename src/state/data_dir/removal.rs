@@ -41,7 +41,11 @@ pub(crate) fn reset(path: &Path) -> anyhow::Result<Option<PathBuf>> {
         let pki = path.join("pki");
         if preexisting(path)?.contains("pki") || pki.is_symlink() {
             let own = ClusterFiles::names().map(|name| pki.join(name));
-            let mut own = own.chain([path.join(super::WIREGUARD_KEY), path.join(NODE_CREDENTIALS)]);
+            let mut own = own.chain([
+                path.join(super::WIREGUARD_KEY),
+                path.join(super::copied::MARK),
+                path.join(NODE_CREDENTIALS),
+            ]);
             own.try_for_each(|file| remove_tree(&file))?;
         } else {
             remove_contents(&pki)?;

@@ -166,6 +166,11 @@ impl Rotation {
         self.new.get(SA_KEY).and(self.old.get(SA_KEY))
     }
 
+    /// The cluster CA that it retires.
+    pub(crate) fn old_ca(&self) -> Option<&String> {
+        self.old.get("ca.crt").filter(|_| self.replaces_cas())
+    }
+
     /// The endorsements that lead from the first CA in `ca` to earlier ones.
     pub(crate) fn chain(&self, ca: &str) -> String {
         let key = |pem: &str| CertificateInfo::of(pem).ok().map(|it| it.public_key);

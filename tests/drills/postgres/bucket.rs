@@ -133,22 +133,16 @@ fn rows_return_from_a_bucket_after_all_disks_are_erased() {
     // The scheduled snapshot is overdue at once.
     one.stop();
     one.start(&["up", "--snapshot-interval=1m"]);
-    wait_until(|| one.log().matches("saved a backup").count() >= 2);
+    let mut backup = Value::Null;
+    wait_until(|| {
+        let listed = one.pintle(&["snapshot", "list", "--volumes", "-o", "json"]);
+        let listed: Vec<Value> = serde_json::from_str(&listed).unwrap();
+        let has_images = listed.iter().any(|it| it["of"] == "images/two");
+        let found = listed.into_iter().find(|it| it["of"] == database.claim());
+        backup = found.unwrap_or_default();
+        has_images && !backup.is_null()
+    });
     assert!(pgbench.is_running(), "{}", pgbench.log());
-    println!(
-        "{}",
-        Vec::from_iter(one.log().lines().filter(|it| it.contains("saved a backup"))).join("\n")
-    );
-    let listed: Value =
-        serde_json::from_str(&one.pintle(&["snapshot", "list", "--volumes", "-o", "json"]))
-            .unwrap();
-    let backup = listed
-        .as_array()
-        .unwrap()
-        .iter()
-        .find(|it| it["of"] == database.claim())
-        .unwrap()
-        .clone();
     drop(pgbench);
     for mut server in servers {
         server.reset().unwrap();

@@ -3,6 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+const OR_BACKUP: &str =
+    "; if that node is lost, use `pintle snapshot restore-volume` or `pintle volume import`";
+
 /// Why an operation on a volume failed. The text includes the cause, as it becomes an Event.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -19,7 +22,7 @@ pub enum VolumeError {
     #[error(
         "the volume's newest copy is on node {node}: stop the pods that wait for it, and run `pintle volume restore \
          {volume} --move --kubeconfig ADMIN-KUBECONFIG` there{}",
-        copy.as_deref().map(or_accept).unwrap_or_default()
+        copy.as_deref().map_or_else(|| OR_BACKUP.to_owned(), or_accept)
     )]
     Moved {
         /// The name of its directory.
@@ -45,7 +48,7 @@ pub enum VolumeError {
     #[error(
         "this node has the volume's newest copy, but its PersistentVolume is on node {node}: stop its pods, and run \
          `pintle volume restore {copy} --move --kubeconfig ADMIN-KUBECONFIG` on this node; to give up the newest data, \
-         run `pintle volume delete {copy}`"
+         restore the volume with --accept-outdated on node {node}"
     )]
     Misplaced {
         /// The name of the copy.

@@ -51,7 +51,8 @@ pub struct Volume {
     #[doc(hidden)]
     pub generation: u64,
     /// Its [`NEWEST_COPY`].
-    pub(super) newest_copy: Option<String>,
+    #[doc(hidden)]
+    pub newest_copy: Option<String>,
     /// No claim is bound to it any more, and the user has deleted it or its policy is `Delete`.
     pub(super) is_finished: bool,
     /// When a server of release a2a9516 provisioned it, in Unix seconds.

@@ -129,7 +129,8 @@ impl Plan {
         if !self.recipients.is_empty() {
             settings.recipients.clone_from(&self.recipients);
         }
-        if (lost.is_some() || !self.jobs.is_empty()) && flags.target.inherit(settings, data_dir)? {
+        let is_replacement = lost.is_some() || (self.arguments.is_none() && !self.jobs.is_empty());
+        if is_replacement && flags.target.inherit(settings, data_dir)? {
             writeln!(
                 out,
                 "the server goes on with the backup settings of the one that took the snapshot"
@@ -179,12 +180,8 @@ impl Plan {
                 contents.nodes.join(", ")
             );
         }
-        let catalog = Catalog::open(
-            &flags.password.required(data_dir)?,
-            target,
-            data_dir,
-            &source.manifest.cluster,
-        )?;
+        let policy = flags.password.required(data_dir)?;
+        let catalog = Catalog::open(&policy, target, data_dir, &source.manifest.cluster)?;
         let selection = restore::select(&catalog, contents, source.time, &self.renamed).await?;
         let unreadable = selection.unreadable.join("; ");
         ensure!(
@@ -202,7 +199,7 @@ impl Plan {
             .iter()
             .map(|claim| format!("the volume of {claim} has no backup"));
         self.warnings.extend(missing);
-        for (job, backup) in selection.jobs.into_iter().zip(selection.backups) {
+        for (mut job, backup) in selection.jobs.into_iter().zip(selection.backups) {
             let volume = job
                 .repository
                 .strip_prefix(catalog::VOLUMES)
@@ -217,6 +214,7 @@ impl Plan {
                     job.label, backup.time
                 ));
             }
+            job.source = Some((policy.clone(), target.absolute()?));
             self.jobs.push(job);
         }
         Ok(())

@@ -53,7 +53,9 @@ fn a_snapshot_gets_the_first_backup_that_is_not_older() {
             .clone()
     };
     assert_eq!([1, 2, 3, 5].map(chosen), ["2", "2", "4", "4"]);
-    assert_eq!(up_to(backups.into(), 3).len(), 1);
+    let mut record = ClusterRecord::default();
+    record.epoch = backups[1].epoch;
+    assert_eq!(of_history(backups.into(), &record).len(), 1);
 }
 
 #[test]

@@ -1,7 +1,8 @@
-//! A repository as a node's restic sees it. Requests go to the server, with two exceptions.
+//! A repository as a node's restic sees it. Requests go to the server, with three exceptions.
 //!
 //! - The file that completes a backup stays here until [`Repository::commit`]. So a pass over changing files can be
 //!   the parent of the next one, and can never be mistaken for a backup.
+//! - restic's locks stay until the server ends the session, so nothing prunes the data of such a pass.
 //! - restic lists the index after it has derived its key, and before it looks at any file. That request waits at a
 //!   [`Gate`], so that pods are paused only for the reading.
 
@@ -142,6 +143,9 @@ impl Link {
             gate.waiting.cancel();
             gate.open.cancelled().await;
             return listing;
+        }
+        if request.method() == Method::DELETE && path.starts_with("/locks/") {
+            return reply(StatusCode::OK, "");
         }
         let Some(id) = path.strip_prefix(SNAPSHOTS) else {
             return self.forward(request).await;

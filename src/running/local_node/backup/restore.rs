@@ -42,8 +42,10 @@ pub(super) async fn run(session: &Session<'_>, task: RestoreTask) -> anyhow::Res
     })
     .await?;
     if existing.is_some() && task.existing == Existing::Keep {
-        restored.generation = old.map_or(Ok(0), |it| it.generation())?;
-        return Ok(restored);
+        restored.generation = old.as_ref().map_or(Ok(0), |it| it.generation())?;
+        if restored.generation >= task.current_generation {
+            return Ok(restored);
+        }
     }
     let is_used = |name: &str| kubelet::volume::is_mounted_by_a_pod(&agent.kubelet_root, name);
     ensure!(
