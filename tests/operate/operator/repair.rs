@@ -172,7 +172,7 @@ impl Repair<'_> {
         let words = || problem.split([' ', ':', ',']);
         let named = words().find_map(|word| NAMES.iter().position(|name| *name == word));
         let index = named.unwrap_or(reporter);
-        if problem.contains("--move") {
+        if problem.contains("--move") && Some(reporter) == self.writer {
             return self.move_back(problem, index);
         }
         let host = &mut self.cluster.hosts[index];

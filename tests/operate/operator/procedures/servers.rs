@@ -55,7 +55,6 @@ impl Cluster {
         host.stop();
         let output = host.succeed("server recover");
         host.start_as_advised(&output);
-        self.mark(server);
         let marker = self.mark(other);
         self.hosts[server].machine.reconnect();
         let majority = Vec::from_iter((0..NAMES.len()).filter(|it| *it != server));
