@@ -221,9 +221,9 @@ suites:
     setup: package
     sources: [tasks, harness, operate]
     shards:
-      - {name: 1, minutes: 5, run: PINTLE_OPERATOR_SEED=1 cargo xtask test operator}
-      - {name: 2, minutes: 5, run: PINTLE_OPERATOR_SEED=2 cargo xtask test operator}
-      - {name: 3, minutes: 5, run: PINTLE_OPERATOR_SEED=3 cargo xtask test operator}
+      - {name: 1, minutes: 5, run: "PINTLE_OPERATOR_SEED=1 PINTLE_OPERATOR_STEPS=8 PINTLE_OPERATOR_PROCEDURES=move,backup,upgrade,undo,minority,token,flags,rotate cargo xtask test operator"}
+      - {name: 2, minutes: 5, run: PINTLE_OPERATOR_SEED=2 PINTLE_OPERATOR_STEPS=18 cargo xtask test operator}
+      - {name: 3, minutes: 5, run: PINTLE_OPERATOR_SEED=3 PINTLE_OPERATOR_STEPS=18 cargo xtask test operator}
 
   - name: inflate
     needs: [root, go, python3]
