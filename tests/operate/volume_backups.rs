@@ -248,3 +248,64 @@ fn a_workers_pod_is_thawed_and_gets_its_post_hook_however_a_backup_ends() {
     let listed = server.pintle(&["snapshot", "list", "--volumes"]);
     assert!(!listed.contains("db-0"), "{listed}");
 }
+
+#[test]
+fn a_lost_nodes_backup_replaces_the_copy_from_before_a_move() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let path = |name: &str| network.directory().join(name).display().to_string();
+    let [mut server, mut node] = ["server", "node"].map(|it| network.machine(it, 0));
+    fs::write(path("password"), "right").unwrap();
+    let password = format!("--volume-backup-password-file={}", path("password"));
+    let directory = format!("--snapshot-dir={}", path("backups"));
+    server.start(&["up", &password, &directory, "--snapshot-interval=0"]);
+    server.import_image();
+    apply_database(&server);
+    shell(&server, "echo before > /a/file");
+    let token = server.pintle(&["token", "create"]);
+    node.start(&["join", "--token", token.trim()]);
+    node.import_image();
+    let admin = fs::read_to_string(server.data_dir().join("admin.kubeconfig")).unwrap();
+    fs::write(
+        path("admin"),
+        admin.replace("127.0.0.1", &server.address.to_string()),
+    )
+    .unwrap();
+    let admin = format!("--kubeconfig={}", path("admin"));
+    server.kubectl("scale statefulset db --replicas=0");
+    wait_until(|| !server.pintle(&["volume", "list"]).contains("InUse"));
+    for claim in ["default/a-db-0", "default/b-db-0"] {
+        server.pintle(&["volume", "export", claim, &path("archive")]);
+        node.pintle(&[
+            "volume",
+            "import",
+            claim,
+            &path("archive"),
+            "--move",
+            &admin,
+        ]);
+        fs::remove_file(path("archive")).unwrap();
+    }
+    server.kubectl("scale statefulset db --replicas=1");
+    shell(&server, "echo after > /a/file");
+    let saved = server.pintle(&["snapshot", "save"]);
+    let name = saved.lines().next().unwrap().rsplit('/').next().unwrap();
+    drop(node);
+    server.stop();
+
+    // The restore goes by its own flags, whatever the server is started with.
+    fs::rename(path("backups"), path("copy")).unwrap();
+    let copy = format!("--snapshot-dir={}", path("copy"));
+    server.pintle(&[
+        "snapshot",
+        "restore",
+        name,
+        &copy,
+        "--replace-node=node=server",
+    ]);
+    server.start(&["up", "--no-volume-backup", "--snapshot-interval=0"]);
+    server.kubectl("delete pod db-0 --force --ignore-not-found");
+    assert_eq!(shell(&server, "cat /a/file"), "after");
+    wait_until(|| server.try_pintle(&["status"]).is_ok());
+}

@@ -31,6 +31,13 @@ pub fn isolate(test: &str) -> Result<bool, Error> {
     }
     let output = stdout_of(reexec()?.args([test, "--exact", "--nocapture"]))?;
     if output.contains("running 1 test") {
+        #[allow(
+            clippy::print_stdout,
+            reason = "the test's own output, which its runner captures"
+        )]
+        {
+            print!("{output}");
+        }
         return Ok(false);
     }
     let output = format!("no test is named {test}");

@@ -98,7 +98,7 @@ impl Source {
             {
                 let times = Timestamps {
                     last_access: Timespec {
-                        tv_sec: node.stat.st_atime.try_into().unwrap_or_default(),
+                        tv_sec: node.stat.st_atime,
                         tv_nsec: node.stat.st_atime_nsec.try_into().unwrap_or_default(),
                     },
                     last_modification: Timespec {
