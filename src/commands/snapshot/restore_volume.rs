@@ -95,6 +95,7 @@ impl RestoreVolume {
             } else {
                 Existing::ReplaceIfEmpty
             },
+            job: None,
         };
         let cluster = cluster.reread().await?;
         let progress = Progress::shown();

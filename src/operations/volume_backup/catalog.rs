@@ -37,6 +37,7 @@ pub(crate) const IMAGES: &str = "images/";
 const OF: &str = "of=";
 const SNAPSHOT: &str = "snapshot=";
 const RECORD: &str = "record=";
+const GENERATION: &str = "generation=";
 /// The tags that order backups: the cluster's epoch, and a count of the repository's backups.
 const EPOCH: &str = "epoch=";
 const NUMBER: &str = "number=";
@@ -61,6 +62,8 @@ pub(crate) struct Backup {
     pub(crate) snapshot: Name,
     /// `None` for images.
     pub(crate) record: Option<Record>,
+    /// That of the volume's PV at the time.
+    pub(super) generation: u64,
     epoch: u64,
     number: u64,
     synced: i64,
@@ -307,6 +310,7 @@ impl Backup {
             time: listed.time,
             snapshot: Name::parse(tag(SNAPSHOT)?)?,
             record,
+            generation: tag(GENERATION).and_then(|it| it.parse().ok()).unwrap_or(0),
             epoch: tag(EPOCH)?.parse().ok()?,
             number: tag(NUMBER)?.parse().ok()?,
             synced: tag(SYNCED).and_then(|it| it.parse().ok()).unwrap_or(0),
@@ -336,7 +340,11 @@ pub(super) fn tags(
         format!("{EPOCH}{epoch}"),
         format!("{NUMBER}{number}"),
     ];
-    if let Content::Volume { record, .. } = content {
+    if let Content::Volume {
+        record, generation, ..
+    } = content
+    {
+        tags.push(format!("{GENERATION}{generation}"));
         // restic splits a tag at its commas.
         tags.push(format!(
             "{RECORD}{}",

@@ -99,15 +99,15 @@ pub(crate) struct RestoreTask {
     /// restic's ID of the backup.
     pub(crate) id: String,
     pub(crate) existing: Existing,
-    /// That of the volume's PV.
-    pub(crate) current_generation: u64,
+    /// That of the backup.
+    pub(crate) backup_generation: u64,
 }
 
 /// What happens to a volume that the node has already.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Existing {
-    /// It stays, and the restore is done. One that is older than its PV goes to the trash.
+    /// It stays, and the restore is done. One of an earlier generation than the backup goes to the trash.
     Keep,
     /// It is replaced if it has no files.
     ReplaceIfEmpty,

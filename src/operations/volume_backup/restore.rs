@@ -1,8 +1,8 @@
 //! Restores volumes and images from their backups: one claim on request, or all after a restore of the cluster.
 //!
 //! The nodes of a restored cluster join one by one, so that restore leaves a list of jobs in the new store's
-//! directory, and its server does each job when the node is ready. A job replaces only a copy that is older
-//! than its PV.
+//! directory, and its server does each job when the node is ready. A job replaces only a copy of an
+//! earlier generation than its backup.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -41,6 +41,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(5 * 60);
 pub(crate) struct Job {
     pub(crate) repository: String,
     id: String,
+    generation: u64,
     /// Its claim, or the name of its repository.
     pub(crate) label: String,
     pub(crate) node: String,
@@ -71,6 +72,8 @@ pub(crate) struct Request<'a> {
     pub(crate) directory: &'a str,
     pub(crate) record: &'a Record,
     pub(crate) existing: Existing,
+    /// The job that it is done for.
+    pub(crate) job: Option<&'a Job>,
 }
 
 /// Chooses the backups for a snapshot of `time`. This opens each repository, so a wrong password shows here.
@@ -131,6 +134,7 @@ pub(crate) async fn select(
         selection.jobs.push(Job {
             repository,
             id: backup.id.clone(),
+            generation: backup.generation,
             label: backup.label().to_owned(),
             node: renamed.get(node).unwrap_or(node).clone(),
             state: "waiting for the server".to_owned(),
@@ -184,8 +188,9 @@ pub(crate) async fn volume(
     let is_in_place = cluster
         .own(directory)
         .is_some_and(|it| !it.is_released || request.existing == Existing::Keep);
-    let current_generation = cluster.generation(directory);
-    let mut generation = current_generation.max(cluster.reported_generation(directory).await?);
+    let mut generation = cluster
+        .generation(directory)
+        .max(cluster.reported_generation(directory).await?);
     if !is_in_place || cluster.newest_elsewhere(directory).await?.is_some() {
         // The copies on other nodes are outdated from now on.
         generation += 1;
@@ -198,7 +203,7 @@ pub(crate) async fn volume(
         },
         id: request.id.to_owned(),
         existing: request.existing,
-        current_generation,
+        backup_generation: request.job.map_or(0, |it| it.generation),
     };
     let restored = order(
         admin,
@@ -216,9 +221,18 @@ pub(crate) async fn volume(
     );
     if !is_in_place {
         let disk = Volumes::new(restored.volumes).disk(directory);
+        let placing = |it: &mut Job| {
+            it.placing = Some((directory.to_owned(), record.clone()));
+            true
+        };
+        let mark = || {
+            request
+                .job
+                .map_or(Ok(()), |job| update(&admin.data_dir, job, placing))
+        };
         notes.push(
             cluster
-                .place(&disk, record, restored.generation, || Ok(()))
+                .place(&disk, record, restored.generation, mark)
                 .await?,
         );
     }
@@ -325,21 +339,21 @@ async fn is_obsolete(api: &kube::Client, job: &Job) -> anyhow::Result<bool> {
 async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result<()> {
     let data_dir = &admin.data_dir;
     let (policy, target) = job.source.clone().context("the job names no storage")?;
-    // The password's file may have been moved since.
+    // The files of the password and the credentials may have been moved since.
     let policy = Policy::recorded(data_dir)?.unwrap_or(policy);
-    let catalog = Catalog::open(
-        &policy,
-        &target,
-        data_dir,
-        &cluster_of(data_dir)?.unwrap_or_default(),
-    )?;
+    let cluster_id = cluster_of(data_dir)?.unwrap_or_default();
+    let open = |target: &Target| Catalog::open(&policy, target, data_dir, &cluster_id);
+    let catalog = match (open(&target), Target::recorded(data_dir)?) {
+        (Err(_), recorded) if recorded.has_bucket() => open(&recorded)?,
+        (opened, _) => opened?,
+    };
     let hidden = Progress::hidden();
     let Some(name) = job.repository.strip_prefix(catalog::VOLUMES) else {
         let task = RestoreTask {
             content: Content::Images,
             id: job.id.clone(),
             existing: Existing::Keep,
-            current_generation: 0,
+            backup_generation: 0,
         };
         return order(admin, &catalog, &job.node, &job.repository, task, &hidden)
             .await
@@ -358,22 +372,18 @@ async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result
             job.label
         );
     }
-    if present.is_some_and(|it| it.node != job.node) {
-        update(data_dir, job, |it| {
-            it.placing = Some((directory.clone(), record.clone()));
-            true
-        })?;
-    }
     let request = Request {
         repository: &job.repository,
         id: &job.id,
         directory: &directory,
         record: &record,
         existing: Existing::Keep,
+        job: Some(job),
     };
-    volume(admin, &catalog, &cluster, &request, &hidden)
-        .await
-        .map(drop)
+    for note in volume(admin, &catalog, &cluster, &request, &hidden).await? {
+        tracing::warn!(of = job.label, "{note}");
+    }
+    Ok(())
 }
 
 async fn order(

@@ -33,8 +33,11 @@ struct Fallback {
     is_borrowed: bool,
 }
 
-/// Decides, before a start, whether the node falls back on its last address.
+/// Decides, until a start has an address, whether the node falls back on its last address.
 pub(crate) fn settle(data_dir: &Path, flags: AddressFlags, family: Family, may_borrow: bool) {
+    if FALLBACK.get().is_some() {
+        return;
+    }
     let is_offline = flags.node_ip.is_none() && machine::address_of(family).is_err();
     let last = recorded(data_dir).filter(|it| is_offline && it.family() == family);
     let Some(address) = last else {

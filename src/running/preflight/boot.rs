@@ -34,18 +34,20 @@ pub(super) fn wait(up: &UpFlags, is_server: bool) -> anyhow::Result<()> {
     }
     data_dir::copied::check(&up.data_dir)?;
     let peer = Membership::read(&up.data_dir)?.peer;
-    if has_node && machine::check_root().is_ok() {
-        // With a borrowed address, the copy of a server would pass for the original.
-        let may_borrow = peer.as_ref().is_none_or(|it| it.others.is_empty());
-        offline::settle(
-            &up.data_dir,
-            up.node.addresses,
-            up.families().primary,
-            may_borrow,
-        );
-    }
+    // With a borrowed address, the copy of a server would pass for the original.
+    let may_borrow = peer.as_ref().is_none_or(|it| it.others.is_empty());
     let has_peers = peer.is_some_and(|it| !it.address.ip().is_loopback());
-    until(up, || missing_address(up, has_peers))?;
+    until(up, || {
+        if has_node && machine::check_root().is_ok() {
+            offline::settle(
+                &up.data_dir,
+                up.node.addresses,
+                up.families().primary,
+                may_borrow,
+            );
+        }
+        missing_address(up, has_peers)
+    })?;
     if !is_server {
         let is_ahead = || block_on(async { Ok(wrong_clock::ahead(&up.data_dir).await) });
         until(up, || is_ahead().ok().flatten().map(|it| it.to_string()))?;

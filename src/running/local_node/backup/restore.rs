@@ -43,7 +43,7 @@ pub(super) async fn run(session: &Session<'_>, task: RestoreTask) -> anyhow::Res
     .await?;
     if existing.is_some() && task.existing == Existing::Keep {
         restored.generation = old.as_ref().map_or(Ok(0), |it| it.generation())?;
-        if restored.generation >= task.current_generation {
+        if restored.generation >= task.backup_generation {
             return Ok(restored);
         }
     }
