@@ -12,7 +12,8 @@ use crate::state::release::Release;
 pub(crate) struct MachineRelease {
     pub(crate) name: String,
     pub(crate) release: Release,
-    is_server: bool,
+    /// `server` or `node`.
+    kind: &'static str,
 }
 
 /// In the order of an upgrade. Nodes that are not Pintle's are left out, and so is all that is unknown while this
@@ -37,7 +38,7 @@ pub(super) fn of(
             machines.push(MachineRelease {
                 name: name.clone(),
                 release,
-                is_server: true,
+                kind: "server",
             });
         }
     }
@@ -49,7 +50,7 @@ pub(super) fn of(
             machines.push(MachineRelease {
                 name: node.name.clone(),
                 release,
-                is_server: false,
+                kind: "node",
             });
         }
     }
