@@ -8,6 +8,7 @@
 
 mod alerts;
 mod backup;
+mod backup_cost;
 mod cka;
 mod doctor;
 mod import;
@@ -24,7 +25,6 @@ mod problems;
 mod servers;
 mod store_set;
 mod upgrade;
-mod volume_backup;
 
 mod certificates;
 mod failover;

@@ -203,11 +203,12 @@ suites:
     setup: package
     sources: [tasks, harness, drills, tests/peers/kube-apiserver, xtask/src/images*]
     shards:
-      - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: problems:: servers:: upgrade::'}
+      - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: keys:: problems:: servers:: upgrade::'}
       - {name: networks, minutes: 8, run: 'cargo xtask test drills doctor:: network:: networks::'}
       - {name: nodes, minutes: 8, run: 'cargo xtask test drills kubelet_settings:: local_clusters:: pressure::'}
       - {name: applications, minutes: 8, run: 'cargo xtask test drills alerts:: cka:: postgres::'}
       - {name: store, minutes: 3, run: 'cargo xtask test drills store_set::'}
+      - {name: backup-cost, minutes: 3, run: 'cargo xtask test drills backup_cost::'}
 
   - name: ha
     needs: [root, go]
