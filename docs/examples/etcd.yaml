@@ -1,4 +1,4 @@
-# Three members of the store, for any namespace. Clients use http://etcd:2379. See docs/store-install.md.
+# Three members of the store, for any namespace. Clients use http://etcd:2379. See docs/store/store-install.md.
 apiVersion: v1
 kind: Service
 metadata: {name: etcd}

@@ -1,4 +1,4 @@
-//! Prints the table of settings as Markdown: what `cargo xtask codegen` writes to docs/flags.md.
+//! Prints the table of settings as Markdown: what `cargo xtask codegen` writes to docs/store/etcd-flags.md.
 
 use std::fmt::Write as _;
 use std::io::Write as _;

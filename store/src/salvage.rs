@@ -1,4 +1,4 @@
-//! Salvage: makes a new data directory from what is intact in a damaged one, which is only read (docs/salvage.md).
+//! Salvage: makes a new data directory from what is intact in a damaged one, which is only read (docs/store/maintenance.md).
 //!
 //! ```text
 //! sled's log, extents ─▶ base ─▶ scratch store ─ replay of the WAL ─▶ backup and report ─▶ restore

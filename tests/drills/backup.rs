@@ -1,4 +1,4 @@
-//! The drills of docs/backup.md.
+//! The drills of docs/operate/backup.md.
 
 use harness::machines::{IMAGE, Machine, Network};
 use harness::wait_until;

@@ -1,4 +1,4 @@
-//! The drill of docs/certificates.md: certificates expire under a running cluster.
+//! The drill of docs/operate/certificates.md: certificates expire under a running cluster.
 
 use std::fs;
 use std::time::SystemTime;

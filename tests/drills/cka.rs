@@ -1,11 +1,11 @@
-//! The commands of docs/cka.md, from top to bottom in one shell.
+//! The commands of docs/start/cka.md, from top to bottom in one shell.
 
 use std::os::unix::fs::symlink;
 use std::time::Duration;
 
 use crate::laptop::Laptop;
 
-const PAGE: &str = include_str!("../../docs/cka.md");
+const PAGE: &str = include_str!("../../docs/start/cka.md");
 const LIMIT: Duration = Duration::from_secs(45 * 60);
 
 #[test]

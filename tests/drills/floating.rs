@@ -1,4 +1,4 @@
-//! The drills of docs/floating-addresses.md.
+//! The drills of docs/operate/floating-addresses.md.
 
 mod failures;
 mod lan;

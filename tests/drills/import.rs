@@ -1,4 +1,4 @@
-//! The drills of docs/import.md: from real etcd and kube-apiserver to Pintle, and back.
+//! The drills of docs/operate/moving.md: from real etcd and kube-apiserver to Pintle, and back.
 
 use std::fs;
 use std::path::Path;

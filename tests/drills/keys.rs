@@ -1,4 +1,4 @@
-//! The drill of a forced key rotation in docs/certificates.md: the skipped nodes return with a new token.
+//! The drill of a forced key rotation in docs/operate/certificates.md: the skipped nodes return with a new token.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! The kubelet's settings take effect through `--kubelet-arg` (docs/kubelet.md).
+//! The kubelet's settings take effect through `--kubelet-arg` (docs/applications/pods.md).
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! The procedures of docs/local-clusters.md.
+//! The procedures of docs/start/local-clusters.md.
 
 use std::fs;
 use std::net::UdpSocket;

@@ -1,4 +1,4 @@
-//! The drills of docs/databases.md: PostgreSQL keeps every acknowledged row.
+//! The drills of docs/applications/storage.md: PostgreSQL keeps every acknowledged row.
 
 mod bucket;
 mod database;

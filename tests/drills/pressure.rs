@@ -1,4 +1,4 @@
-//! Real memory, disk, inode and PID pressure each evict the pod that causes it, and no other (docs/resources.md).
+//! Real memory, disk, inode and PID pressure each evict the pod that causes it, and no other (docs/applications/pods.md).
 //!
 //! The thresholds lie just below what is free and the disks are small tmpfs mounts, so this machine is never short.
 

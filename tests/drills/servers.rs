@@ -1,4 +1,4 @@
-//! The drills of docs/high-availability.md.
+//! The drills of docs/operate/high-availability.md.
 
 use harness::machines::{Machine, Network};
 use harness::{wait_for, wait_until};

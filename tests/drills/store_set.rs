@@ -1,4 +1,4 @@
-//! The StatefulSet of docs/store-install.md, with the store's image: it keeps its keys whatever happens to its pods.
+//! The StatefulSet of docs/store/store-install.md, with the store's image: it keeps its keys whatever happens to its pods.
 
 use harness::machines::{Machine, Network};
 use harness::wait_for_ok;

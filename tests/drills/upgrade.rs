@@ -1,4 +1,4 @@
-//! The upgrades of docs/upgrades.md. They start from the release in `PINTLE_RELEASED_BINARY`.
+//! The upgrades of docs/operate/upgrades.md. They start from the release in `PINTLE_RELEASED_BINARY`.
 //!
 //! The restart test takes the same steps from a copy of this build, so it cannot find an incompatibility.
 

@@ -8,7 +8,7 @@ use crate::go::RUN_TIMEOUT;
 #[test]
 fn envtest_runs_with_our_binaries() {
     let program = harness::build::go("tests/kube/envtest");
-    let manual = include_str!("../../docs/envtest.md");
+    let manual = include_str!("../../docs/applications/extending.md");
     let line = manual
         .lines()
         .find(|it| it.starts_with("pintle install"))

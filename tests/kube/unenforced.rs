@@ -241,7 +241,7 @@ const OWNERS: &str = "flags options members self own auth oidc encryption";
 #[test]
 fn every_flag_is_read_or_declared_to_have_no_effect() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = fs::read_to_string(root.join("docs/unenforced.md")).unwrap();
+    let page = fs::read_to_string(root.join("docs/reference/unenforced.md")).unwrap();
     for (role, package) in [
         ("kube-apiserver", "apiserver"),
         ("kube-controller-manager", "control-plane/controllers"),
@@ -266,7 +266,7 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
             if entry.contains("No effect: ") {
                 assert!(
                     page.contains(&format!("`--{flag}`")),
-                    "docs/unenforced.md lacks {role} --{flag}"
+                    "docs/reference/unenforced.md lacks {role} --{flag}"
                 );
                 continue;
             }

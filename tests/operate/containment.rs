@@ -1,4 +1,4 @@
-//! What keeps a pod, an object or a client from taking a node (docs/limits.md).
+//! What keeps a pod, an object or a client from taking a node (docs/reference/request-limits.md).
 
 use std::fs;
 

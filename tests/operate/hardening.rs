@@ -1,12 +1,11 @@
-//! The configuration of docs/hardening.md.
+//! The configuration of docs/operate/security.md.
 
 use std::fs;
 
 use harness::machines::{IMAGE, Network};
 use harness::{DEADLINE, output};
 
-const PAGE: &str = include_str!("../../docs/hardening.md");
-const AUDIT_PAGE: &str = include_str!("../../docs/audit.md");
+const PAGE: &str = include_str!("../../docs/operate/security.md");
 
 fn yaml_blocks(page: &str) -> impl Iterator<Item = &str> {
     let blocks = page.split("```yaml\n").skip(1);
@@ -34,7 +33,7 @@ fn the_hardened_configuration_starts_and_is_enforced() {
     for (name, text) in [
         ("config.yaml", config.as_str()),
         ("admission.yaml", blocks.next().unwrap()),
-        ("audit.yaml", yaml_blocks(AUDIT_PAGE).next().unwrap()),
+        ("audit.yaml", blocks.next().unwrap()),
     ] {
         fs::write(directory.join(name), text).unwrap();
     }

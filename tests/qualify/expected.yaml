@@ -1,4 +1,4 @@
-# The tests that do not pass, each with its reason. docs/releasing.md describes the fields.
+# The tests that do not pass, each with its reason. docs/contribute/releasing.md describes the fields.
 
 - suites: [gate, drills, guest]
   outcome: skipped

@@ -1,1 +1,1 @@
-# Written by `cargo xtask qualify`; see docs/releasing.md.
+# Written by `cargo xtask qualify`; see docs/contribute/releasing.md.

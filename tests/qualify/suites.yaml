@@ -1,4 +1,4 @@
-# Every suite that a release must pass. docs/releasing.md describes the fields.
+# Every suite that a release must pass. docs/contribute/releasing.md describes the fields.
 
 timeout-seconds: 1800
 inherited: [PINTLE_ADVISORY_DB, PINTLE_CEL_SPEC, PINTLE_PEERS_DIR]
@@ -7,16 +7,16 @@ product: [., ':!*.md', ':!docs', ':!tests', ':!*/tests/*', ':!*/tests.rs', ':!be
 
 groups:
   code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
-  pages: [README.md, docs/audit.md, docs/cka.md, docs/configuration.md, docs/envtest.md, docs/flags.md, docs/hardening.md, docs/unenforced.md, docs/containerd/*.conflist, docs/examples]
+  pages: [README.md, docs/start/cka.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/containerd/*.conflist, docs/examples]
   tasks: [xtask/src/command.rs, xtask/src/conda.rs, xtask/src/partition.rs, xtask/src/peers*, xtask/src/process.rs, xtask/src/suite.rs, xtask/src/test_target.rs]
   harness: [tests/harness, tests/fixtures, tests/peers/go.*, tests/peers/kube, docs/containerd/*.conflist, ':!*.md']
   cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/peers/kube]
   conformance: [xtask/src/conformance*, tests/peers/e2e]
   clusterdiff: [tests/clusterdiff, ':!tests/clusterdiff/*.md']
-  drills: [tests/drills, tests/operate/cluster/laptop.rs, tests/operate/problems/reported.rs, docs/cka.md, docs/examples]
-  kube: [tests/kube, docs/envtest.md, docs/unenforced.md]
+  drills: [tests/drills, tests/operate/cluster/laptop.rs, tests/operate/problems/reported.rs, docs/start/cka.md, docs/examples]
+  kube: [tests/kube, docs/applications/extending.md, docs/reference/unenforced.md]
   node: [tests/node, README.md]
-  operate: [tests/operate, docs/audit.md, docs/hardening.md]
+  operate: [tests/operate, docs/operate/security.md]
 
 setups:
   package:

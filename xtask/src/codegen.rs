@@ -12,7 +12,7 @@ use crate::{cargo, run_quietly, test_binaries};
 const INTRODUCTION: &str = "# Configuration reference
 
 The commands of `pintle` and their flags, as `--help` prints them. `cargo xtask codegen` generates this page.
-The flags of `pintle etcd` are in [flags.md](flags.md). [unenforced.md](unenforced.md) lists the flags and
+The flags of `pintle etcd` are in [etcd-flags.md](../store/etcd-flags.md). [unenforced.md](unenforced.md) lists the flags and
 config file fields that are accepted without effect.
 ";
 
@@ -70,8 +70,8 @@ pub(crate) fn run(workspace: &Path, check: bool) -> anyhow::Result<()> {
     let flags = run_quietly(&mut Command::new(xtask.with_file_name("examples/flags")))?;
     let configuration = configuration(&xtask.with_file_name("pintle"))?;
     for (file, text) in [
-        ("docs/flags.md", flags),
-        ("docs/configuration.md", configuration),
+        ("docs/store/etcd-flags.md", flags),
+        ("docs/reference/flags.md", configuration),
     ] {
         let path = workspace.join(file);
         if check {

@@ -79,7 +79,7 @@ impl Product {
     fn documents(self) -> [&'static str; 3] {
         match self {
             Self::Pintle => ["README.md", "LICENSE", "NOTICE"],
-            Self::Store => ["docs/store-install.md", "LICENSE", "NOTICE"],
+            Self::Store => ["docs/store/store-install.md", "LICENSE", "NOTICE"],
         }
     }
 }

@@ -3,7 +3,7 @@
 //! ```text
 //! suites.yaml ─▶ shards without a current pass ─▶ set-ups ─▶ supervisor ─▶ command ─▶ log
 //!                    ▲                                                                 │
-//!                record.yaml, docs/qualification.md ◀── verdict ◀── expected.yaml ◀────┘
+//!                record.yaml, docs/reference/qualification.md ◀── verdict ◀── expected.yaml ◀────┘
 //! ```
 //!
 //! The record is replaced atomically after each shard, so a run can be killed at any time.

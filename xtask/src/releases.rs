@@ -1,4 +1,4 @@
-//! The earlier releases (docs/upgrades.md), and the cache of their binaries.
+//! The earlier releases (docs/operate/upgrades.md), and the cache of their binaries.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};

@@ -161,7 +161,7 @@ fn a_failure_is_red_runs_first_and_is_flaky_if_it_goes_away() {
     repository.red("--again --only b", &["b flaky"]);
     assert!(
         repository
-            .read("docs/qualification.md")
+            .read("docs/reference/qualification.md")
             .contains("| b | flaky |")
     );
     repository.write("b", "a fix");

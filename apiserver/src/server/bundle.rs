@@ -1,4 +1,4 @@
-//! Bundles: one stream with the latest state of each ConfigMap and Secret that a node names (`docs/watches.md`).
+//! Bundles: one stream with the latest state of each ConfigMap and Secret that a node names (`docs/contribute/watches.md`).
 //!
 //! ```text
 //! request    GET /apis/internal.pintle.io/v1/bundles?watch=true&object=<resource>/<namespace>/<name>[/<fingerprint>]&…

@@ -1,4 +1,4 @@
-# Scrape targets for the components that have no pod or port under `pintle up` and `pintle join`. See docs/monitoring.md.
+# Scrape targets for the components that have no pod or port under `pintle up` and `pintle join`. See docs/operate/monitoring.md.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:

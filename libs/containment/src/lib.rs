@@ -1,4 +1,4 @@
-//! Panic containment: a panic costs one [`Unit`] of work, or else the process (docs/limits.md).
+//! Panic containment: a panic costs one [`Unit`] of work, or else the process (docs/reference/request-limits.md).
 //!
 //! ```text
 //! no scope                      a panic aborts, so that no task ends unnoticed

@@ -6,7 +6,7 @@
 //! node:   roles ◀─ mirrors ◀─ replica ◀─ subscription
 //! ```
 //! A node's position consists of digests of what it has, so it is valid on any server and after a restore.
-//! `docs/node-feed.md` describes the behaviour. This crate is internal to Pintle; only its wire format is stable.
+//! `docs/contribute/node-feed.md` describes the behaviour. This crate is internal to Pintle; only its wire format is stable.
 
 mod journal;
 mod kind;

@@ -2,7 +2,7 @@
 //!
 //! After an interruption the server may run on a restored store, where the last resource version lies in the future or
 //! belongs to another history; Kubernetes accepts a watch from it all the same. So an interrupted watch is resumed only
-//! with a resume token, which Pintle's API server sends and verifies (`docs/watches.md`). Without a token, a watch is
+//! with a resume token, which Pintle's API server sends and verifies (`docs/contribute/watches.md`). Without a token, a watch is
 //! continued only if the server ended it at the requested timeout, and any other end starts a new list. A watch that
 //! outlasts its timeout has a dead connection.
 //!

@@ -1,5 +1,5 @@
 //! Limits on what a pod's spec expands to, since a small one can name the same large value many times
-//! (docs/limits.md).
+//! (docs/reference/request-limits.md).
 
 const MIB: usize = 1 << 20;
 

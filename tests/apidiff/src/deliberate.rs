@@ -1,4 +1,4 @@
-//! The deliberate differences from Kubernetes, which are removed from both responses. docs/differences.md explains each.
+//! The deliberate differences from Kubernetes, which are removed from both responses. docs/reference/differences.md explains each.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;

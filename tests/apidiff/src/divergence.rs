@@ -1,6 +1,6 @@
 //! The deliberate differences from Kubernetes that depend on the request, or that leave the servers in different states.
 //!
-//! They cannot be masked, so they are recognized and counted. docs/differences.md explains each.
+//! They cannot be masked, so they are recognized and counted. docs/reference/differences.md explains each.
 
 use api::schema::builtin;
 use serde_json::Value;

@@ -88,7 +88,7 @@ systemd() {
   diff <(echo "$before") <(host_state)
 }
 
-# The commands of docs/node-image.md, and an image from Docker by its name.
+# The commands of docs/operate/node-image.md, and an image from Docker by its name.
 docker() {
   local image
   systemctl start docker

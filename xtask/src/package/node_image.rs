@@ -1,4 +1,4 @@
-//! The node image (docs/node-image.md): `pintle` on the few Debian packages that a node runs programs of, as an archive
+//! The node image (docs/operate/node-image.md): `pintle` on the few Debian packages that a node runs programs of, as an archive
 //! for `docker load`.
 
 use std::fs::{self, File, Permissions};

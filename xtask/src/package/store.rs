@@ -1,4 +1,4 @@
-//! The packages of the store alone (docs/store-install.md). Each has one binary under three names.
+//! The packages of the store alone (docs/store/store-install.md). Each has one binary under three names.
 
 mod deb;
 mod image;

@@ -4,11 +4,11 @@ use super::status::{COLUMNS, Summary};
 use crate::expected::{Expected, Outcome};
 
 /// The page's path in the workspace.
-pub(super) const FILE: &str = "docs/qualification.md";
+pub(super) const FILE: &str = "docs/reference/qualification.md";
 
 const INTRODUCTION: &str = "# Qualification results
 
-[`cargo xtask qualify`](releasing.md) generates this page from its record. It shows how the suites stood at the last run;
+[`cargo xtask qualify`](../contribute/releasing.md) generates this page from its record. It shows how the suites stood at the last run;
 `cargo xtask qualify --status` shows how they stand for your checkout. Minutes with `~` are estimates, and a commit with `+` had
 uncommitted changes. In a suite that has passed, all failures and skips are [expected](#expected-failures-and-skips).
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The record's path in the workspace.
 pub(super) const FILE: &str = "tests/qualify/record.yaml";
 
-const HEADER: &str = "# Written by `cargo xtask qualify`; see docs/releasing.md.\n";
+const HEADER: &str = "# Written by `cargo xtask qualify`; see docs/contribute/releasing.md.\n";
 /// How many of a shard's problems are kept. Its log has all.
 const PROBLEMS_MAX: usize = 5;
 const PROBLEM_LENGTH_MAX: usize = 240;

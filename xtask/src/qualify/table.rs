@@ -1,4 +1,4 @@
-//! The table of suites. docs/releasing.md describes its fields.
+//! The table of suites. docs/contribute/releasing.md describes its fields.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Resume tokens, with which Pintle's own clients continue an interrupted watch on any server (`docs/watches.md`).
+//! Resume tokens, with which Pintle's own clients continue an interrupted watch on any server (`docs/contribute/watches.md`).
 //!
 //! ```text
 //! request    Pintle-Resume: new | <token>

@@ -1,4 +1,4 @@
-//! Bundles: one stream for a node's watches of single ConfigMaps and Secrets (`docs/watches.md`).
+//! Bundles: one stream for a node's watches of single ConfigMaps and Secrets (`docs/contribute/watches.md`).
 //!
 //! ```text
 //! informers ── a watch each ──▶ members of a bundle ── one request ──▶ API server

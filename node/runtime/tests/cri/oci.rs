@@ -74,7 +74,7 @@ async fn containers_share_a_pod_and_outlive_the_server(handler: &str) {
         while :; do nc -l -p 80 -e echo page; done 2>/dev/null & echo serving; while :; do sleep 1; done";
     let server = node.run(&pod, shell(script)).await;
     wait_for_log(&mut node, &server, "serving").await;
-    // `nc` polls before it reads, which Debian 12's runsc needs (docs/runtime-classes.md).
+    // `nc` polls before it reads, which Debian 12's runsc needs (docs/applications/isolation.md).
     let script = "until nc 127.0.0.1 80 2>/dev/null; do sleep 0.1; done
         cat /dev/shm/f; hostname; echo $$; exit 3";
     assert_eq!(

@@ -64,7 +64,7 @@ impl Cell {
         cells
     }
 
-    /// By docs/network-policy.md.
+    /// By docs/applications/network-policy.md.
     pub(super) fn is_allowed(&self) -> bool {
         if self.from.role == Role::Jailed || self.way == Way::LinkLocal {
             return false;
@@ -77,7 +77,7 @@ impl Cell {
         self.from.role != Role::Stranger && !(has_nodes_address && self.crosses_nodes())
     }
 
-    /// By docs/wireguard.md: all but what a host sends straight to another's address.
+    /// By docs/operate/wireguard.md: all but what a host sends straight to another's address.
     pub(super) fn is_encrypted(&self) -> bool {
         let is_to_other_host = match self.way {
             Way::Direct => self.to.role == Role::Host && self.crosses_nodes(),
