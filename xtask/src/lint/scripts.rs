@@ -29,7 +29,8 @@ pub(super) fn run(workspace: &Path, vetted: Option<&str>) -> anyhow::Result<()> 
         all.filter(matches).collect()
     };
     let mut shellcheck = Command::new("shellcheck");
-    shellcheck.args([".ci/run", "try"]).args(with("sh"));
+    shellcheck.args([".ci/run", "try", "exercises/run"]);
+    shellcheck.args(with("sh"));
     run_in(workspace, &mut shellcheck)?;
     go(workspace, &with("go"), vetted)?;
     python(workspace, &with("py"))
@@ -119,6 +120,7 @@ fn new_scripts_are_checked_and_exempt_ones_are_not() {
     };
     let failure = || format!("{:#}", run(tree.path(), Some("HEAD")).unwrap_err());
     write(".ci/run", "#!/bin/sh\ntrue\n");
+    write("exercises/run", "#!/bin/sh\ntrue\n");
     write("try", "#!/bin/sh\ntrue\n");
     write("xtask/kinds/main.go", "not Go");
     write("target/built.sh", "#!/bin/sh\nrm $1\n");

@@ -1,0 +1,4 @@
+resources: [worker.yaml]
+configMapGenerator:
+- name: settings
+  literals: [COLOR=green]

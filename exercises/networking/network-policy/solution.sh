@@ -1,0 +1,10 @@
+: "${EXERCISE:?run this with exercises/run solution --apply}"
+
+kubectl apply -f - <<'END'
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: web}
+spec:
+  podSelector: {matchLabels: {app: web}}
+  ingress: [{from: [{podSelector: {matchLabels: {access: web}}}]}]
+END

@@ -1,0 +1,16 @@
+set_up() {
+  create_cluster --nodes 1 -- --node-monitor-grace-period 20s
+  kubectl label node node-1 pool=web
+  create_site 'nodeSelector: {pool: web}'
+  pintle cluster node disconnect cka node-1
+  await not is_ready node/node-1
+}
+
+check() {
+  expect "client does not reach http://web" reaches_web client http://web
+  expect "web has no running pod beside node-1" \
+    has pods '.items[*].status.phase' '.*Running.*' -l app=web --field-selector 'spec.nodeName!=node-1'
+  expect "the pods of web stay on an unreachable node for more than 30 seconds" \
+    has pods '.items[*].spec.tolerations[?(@.key!="node.kubernetes.io/not-ready")].tolerationSeconds' \
+    '([12]?[0-9]|30)( ([12]?[0-9]|30))*' -l app=web --field-selector 'spec.nodeName!=node-1'
+}
