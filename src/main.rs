@@ -26,12 +26,14 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
+use commands::cluster::fallback::{self, Next};
 use commands::{
     cluster, completion, doctor, down, help, image, import, install, join, keys, kubeconfig,
     rootless, server, service, snapshot, status, token, up, upgrade, version, volume,
 };
-use host::container;
-use running::{locate, roles, systemd, up_flags};
+use host::{container, sudo};
+use running::locate::{self, Invocation, Location};
+use running::{roles, systemd, up_flags};
 use state::config;
 
 #[cfg(feature = "jemalloc")]
@@ -104,6 +106,9 @@ fn main() -> ExitCode {
     if let Some(role) = called.and_then(roles::find) {
         return role.run(arguments);
     }
+    if let Some(code) = called.and_then(|it| local_cluster::systemctl::run(it, &arguments)) {
+        return code;
+    }
     if let Some(role) = arguments.get(1).and_then(|name| roles::find(name)) {
         arguments.remove(0);
         return role.run(arguments);
@@ -175,27 +180,52 @@ fn command() -> clap::Command {
 
 /// The command and its arguments, with the config files applied.
 fn configure(arguments: Vec<OsString>) -> anyhow::Result<(clap::Command, Vec<OsString>)> {
+    sudo::restore_environment(&arguments)?;
     systemd::notify::take_socket().context("failed to execute pintle again")?;
     config::apply(help::arrange(command()), arguments, service::config_files)
 }
 
-/// Reads the command line and the config files, and finds the data directory. Exits after printing help or a usage
-/// error, and prints any other error.
+/// Reads the command line and the config files, and finds the cluster. Exits after printing help or a usage error.
+/// Returns an exit code if it has printed another error, or if another process has run the command.
 fn parse_and_locate(arguments: Vec<OsString>) -> Result<Cli, ExitCode> {
     let (command, arguments) = configure(arguments).map_err(|error| {
         let _ = writeln!(std::io::stderr(), "pintle: {error:#}");
         ExitCode::from(2)
     })?;
-    let mut matches = command.clone().get_matches_from(&arguments);
+    let matches = command.clone().get_matches_from(&arguments);
     let name = matches.subcommand_name().unwrap_or("up");
-    let found = locate::data_dir(&matches).map_err(|error| end(name, Err(error.into())))?;
-    if let Some(path) = found {
-        if std::io::stderr().is_terminal() {
-            let _ = writeln!(std::io::stderr(), "Using the cluster in {}", path.display());
-        }
-        matches = locate::with_default(command, &path).get_matches_from(arguments);
-    }
+    let next = direct(&Invocation::of(&matches), arguments);
+    let matches = match next.map_err(|error| end(name, Err(error)))? {
+        Next::Unchanged => matches,
+        Next::Exit(code) => return Err(code),
+        Next::Run {
+            arguments,
+            data_dir,
+        } => locate::with_default(command, &data_dir).get_matches_from(arguments),
+    };
     Ok(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+}
+
+/// Directs a command to the cluster that it acts on.
+fn direct(invocation: &Invocation, mut arguments: Vec<OsString>) -> anyhow::Result<Next> {
+    match locate::cluster(invocation)? {
+        Location::Directory(data_dir) => {
+            if std::io::stderr().is_terminal() {
+                let shown = data_dir.display();
+                let _ = writeln!(std::io::stderr(), "Using the cluster in {shown}");
+            }
+            Ok(Next::Run {
+                arguments,
+                data_dir,
+            })
+        }
+        Location::Rootless => {
+            let rootless = rootless::Rootless::of(arguments.split_off(1));
+            rootless.run(rootless::Purpose::Other).map(Next::Exit)
+        }
+        Location::Missing if !container::is_rootless() => fallback::direct(invocation, &arguments),
+        Location::Missing | Location::AsGiven => Ok(Next::Unchanged),
+    }
 }
 
 /// Prints a command's error, if any, and returns its exit code.

@@ -7,12 +7,16 @@ use std::{fs, io};
 
 use anyhow::{Context, bail, ensure};
 
+use crate::host::progress::warn;
 use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
 use crate::running::local_node::lasting_data::Purge;
 use crate::running::local_node::{claim, pods};
+use crate::state::admin_kubeconfig::Access;
 use crate::state::data_dir;
 use crate::state::data_dir::lock::Lock;
+use crate::state::data_dir::membership::Membership;
 use crate::state::data_dir::removal::{self, Deletion};
+use crate::state::user_kubeconfig::UserKubeconfig;
 
 /// The flags of `pintle down`.
 #[derive(clap::Args)]
@@ -63,8 +67,14 @@ impl Down {
             writeln!(out, "ended all pods")?;
         }
         if self.purge {
+            let access = Access::read(&path);
+            let peer = Membership::read(&path).ok().and_then(|it| it.peer);
             let kept = removal::purge(&path, deletion, out)?;
             self.report(&kept, out)?;
+            if let Ok(access) = access {
+                let is_last_server = peer.is_none_or(|peer| peer.others.is_empty());
+                remove_contexts(&access, is_last_server, out)?;
+            }
         }
         if let Some(other) = other {
             let down = data_dir::command("down", &other);
@@ -111,6 +121,23 @@ impl Down {
         }
         Ok(())
     }
+}
+
+/// Removes the contexts that `pintle kubeconfig --merge` has added, except those that may lead to another server.
+fn remove_contexts(access: &Access, is_last_server: bool, out: &mut dyn Write) -> io::Result<()> {
+    let Ok(kubeconfig) = UserKubeconfig::locate() else {
+        return Ok(());
+    };
+    let server = (!is_last_server).then_some(access.server.as_str());
+    for name in kubeconfig.merged_names_of(&access.ca, server) {
+        match kubeconfig.remove(&name) {
+            Ok(()) => writeln!(out, "removed the kubectl context {name}")?,
+            Err(error) => warn(&format!(
+                "failed to remove the kubectl context {name}: {error}"
+            )),
+        }
+    }
+    Ok(())
 }
 
 /// The canonical form of a path whose end may not exist.

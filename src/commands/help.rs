@@ -48,11 +48,11 @@ const COMMON_FLAGS: &str = "api-port node-name node-ip tls-san disable";
 const EXAMPLES: [(&str, &str); 13] = [
     (
         "pintle",
-        "sudo pintle up                      # one node, in this terminal
-sudo pintle kubeconfig --merge      # point your kubectl at it
-sudo pintle image import app:1      # load an image from Docker or Podman
-sudo pintle down                    # stop it and its pods
-sudo pintle cluster create dev --servers 3 --nodes 2",
+        "pintle cluster create dev --private-files   # a cluster, as kubectl's current context
+pintle image import app:1                   # load an image from Docker or Podman
+pintle status
+pintle cluster delete dev
+sudo pintle up                              # or make this machine itself a node",
     ),
     (
         "up",

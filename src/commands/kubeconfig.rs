@@ -37,7 +37,7 @@ impl Kubeconfig {
         if let Some(url) = self.server.as_ref().or(floating.first()) {
             access.server.clone_from(url);
         }
-        let text = access.standalone()?;
+        let text = access.standalone();
         if !self.merge {
             return Ok(out.write_all(text.as_bytes())?);
         }

@@ -52,6 +52,12 @@ pub(crate) enum Purpose {
 }
 
 impl Rootless {
+    /// `pintle rootless` with this command, and no flags of its own.
+    pub(crate) fn of(command: Vec<OsString>) -> Self {
+        let publish = Vec::new();
+        Self { publish, command }
+    }
+
     /// Runs the command and returns its exit code. The process must have one thread.
     pub(crate) fn run(&self, purpose: Purpose) -> anyhow::Result<ExitCode> {
         ensure!(

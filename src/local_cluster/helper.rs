@@ -1,5 +1,8 @@
 //! The hidden subcommands that run a cluster's relay and its nodes: their start, and their errors.
 
+#[cfg(test)]
+mod tests;
+
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
@@ -7,9 +10,6 @@ use std::process::Command;
 use anyhow::Context;
 
 use super::state::Home;
-
-/// The error of a node's init.
-pub(crate) const START_FAILED: &str = "the node failed to start";
 
 /// This binary with a hidden subcommand for a cluster, and its stderr in `log`. The previous log is kept beside it.
 pub(crate) fn command(home: &Home, subcommand: &str, log: &Path) -> anyhow::Result<Command> {
@@ -28,15 +28,20 @@ pub(crate) fn command(home: &Home, subcommand: &str, log: &Path) -> anyhow::Resu
     Ok(command)
 }
 
-/// The error with which a `pintle` command has ended, in its output.
+/// The error with which a `pintle` command has ended, in its output, with the indented lines that continue it.
 pub(crate) fn last_error(output: &[u8]) -> String {
     let text = String::from_utf8_lossy(output);
-    let errors = text.lines().filter_map(|line| {
-        let (source, message) = line.split_once(": ")?;
-        (source == "error" || source.starts_with("pintle")).then_some(message)
-    });
-    // Those of a node's init follow that of the command that it ran.
-    let mut errors = errors.filter(|it| *it != START_FAILED);
-    let last = errors.next_back().or_else(|| text.lines().next_back());
+    let lines: Vec<&str> = text.lines().filter(|it| !it.is_empty()).collect();
+    for (index, line) in lines.iter().enumerate().rev() {
+        if let Some((source, message)) = line.split_once(": ")
+            && (source == "error" || source.starts_with("pintle"))
+        {
+            let rest = lines[index + 1..].iter();
+            let mut parts = vec![message];
+            parts.extend(rest.take_while(|it| it.starts_with(' ')));
+            return parts.join("\n");
+        }
+    }
+    let last = lines.last().copied();
     last.unwrap_or("it printed nothing").to_owned()
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use serde::Serialize;
 
 use super::state::{Cluster, Node, StateDir};
-use super::{api, machine, network};
+use super::{api, machine, network, service};
 use crate::host::table::{self, Format};
 
 #[derive(Default, Serialize)]
@@ -115,11 +115,15 @@ fn describe(cluster: &Cluster) -> ClusterEntry {
 
 fn describe_node(cluster: &Cluster, node: &Node) -> NodeEntry {
     let init = cluster.home.init(node);
-    let status = match init {
+    let status = match &init {
         None => "Stopped",
         Some(_) if node.is_disconnected || cluster.home.relay().is_none() => "Disconnected",
         Some(_) if machine::is_ready(cluster, node) => "Running",
-        Some(_) => "Starting",
+        Some(init) => match service::state(init) {
+            Some(service::State::Stopped) => "Inactive",
+            Some(service::State::Failed) => "Failed",
+            _ => "Starting",
+        },
     };
     NodeEntry {
         name: node.name.clone(),

@@ -11,6 +11,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::mounts::{CONFIG, DATA_DIR};
 use super::state::{Name, StateDir};
 use super::{init, machine};
+use crate::host::caller::{self, Caller};
 
 #[derive(clap::Args)]
 pub(crate) struct Shell {
@@ -28,10 +29,12 @@ impl Shell {
     pub(crate) async fn run(&self, all: &StateDir) -> anyhow::Result<ExitCode> {
         let cluster = all.read(&self.name)?;
         let node = cluster.node_or_first(self.node.as_deref())?;
-        let shell = std::env::var_os("SHELL").unwrap_or_else(|| "/bin/sh".into());
+        let shell = caller::variable("SHELL").unwrap_or_else(|| "/bin/sh".into());
         let (program, arguments) = self.command.split_first().unwrap_or((&shell, &[]));
         let mut command = Command::new(program);
-        command.args(arguments).env("PATH", init::path());
+        command.args(arguments).env("PATH", path());
+        // The node has other PIDs.
+        command.env_remove(caller::PROCESS_VARIABLE);
         command.env("PINTLE_CONFIG", CONFIG);
         match node.is_server {
             true => command.env("KUBECONFIG", format!("{DATA_DIR}/admin.kubeconfig")),
@@ -62,4 +65,14 @@ impl Shell {
             .and_then(|it| u8::try_from(it).ok())
             .map_or(ExitCode::FAILURE, ExitCode::from))
     }
+}
+
+/// The node's `PATH`, then the caller's, where kubectl may be.
+fn path() -> OsString {
+    let mut path = OsString::from(init::path());
+    if let Some(own) = Caller::get().and_then(|caller| caller.variable("PATH")) {
+        path.push(":");
+        path.push(own);
+    }
+    path
 }

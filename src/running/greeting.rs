@@ -6,13 +6,17 @@ use std::path::Path;
 use crate::host::{container, shell};
 use crate::state::admin_kubeconfig;
 
+/// What precedes the API's URL.
+pub(crate) const READY: &str = "Kubernetes is ready at";
+/// What precedes the path of the kubeconfig.
+pub(crate) const EXPORT: &str = "export KUBECONFIG=";
 const KUBECTL_DOWNLOAD: &str = "https://kubernetes.io/docs/tasks/tools/";
 
 /// The text that begins with the line that scripts wait for. `resource` is what kubectl is to list first.
 pub(crate) fn next_steps(url: &str, data_dir: &Path, resource: &str) -> String {
     let kubeconfig = shell::path(&admin_kubeconfig::path(data_dir));
-    let export = format!("export KUBECONFIG={kubeconfig}");
-    let mut text = format!("Kubernetes is ready at {url}\n\n");
+    let export = format!("{EXPORT}{kubeconfig}");
+    let mut text = format!("{READY} {url}\n\n");
     text += &match shell::is_under_sudo() {
         // The user's kubectl cannot read root's file.
         true => format!(

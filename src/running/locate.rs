@@ -2,7 +2,7 @@
 //!
 //! `./pintle-data` comes first, then the installed service's (see [`crate::state::config`]), then that of the cluster which runs
 //! on this machine, that is, in this network namespace. Only the caller's own processes count: a data directory can name
-//! programs to run, so root must not adopt one from another user.
+//! programs to run, so root must not adopt one from another user. What finds none of these may act on a local cluster.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command};
 
-use crate::host::shell;
+use crate::host::{container, shell};
 use crate::running::local_node::claim;
 use crate::state::config;
 use crate::state::data_dir::DEFAULT;
@@ -40,6 +40,53 @@ pub(crate) enum Error {
         shell::path(.0)
     )]
     NotNamed(PathBuf),
+    #[error("{} belongs to a rootless node: run this as the user who started it", .0.display())]
+    Rootless(PathBuf),
+}
+
+/// Where the cluster of a command is.
+pub(crate) enum Location {
+    /// The command line says it, or the command needs none.
+    AsGiven,
+    /// In this directory, which replaces the default.
+    Directory(PathBuf),
+    /// In the namespaces of this user's rootless node.
+    Rootless,
+    /// The command needs a cluster, and there is no data directory.
+    Missing,
+}
+
+/// A parsed command line.
+pub(crate) struct Invocation<'a> {
+    /// The command and its subcommands.
+    pub(crate) words: Vec<&'a str>,
+    /// The arguments of the last of them.
+    pub(crate) flags: &'a ArgMatches,
+}
+
+impl<'a> Invocation<'a> {
+    pub(crate) fn of(matches: &'a ArgMatches) -> Self {
+        let mut words = Vec::new();
+        let mut flags = matches;
+        while let Some((word, below)) = flags.subcommand() {
+            words.push(word);
+            flags = below;
+        }
+        Self { words, flags }
+    }
+
+    /// Whether the command has an argument with this ID, and the user has given it.
+    pub(crate) fn has(&self, id: &str) -> bool {
+        self.flags.ids().any(|it| it == id)
+            && self.flags.value_source(id) != Some(ValueSource::DefaultValue)
+    }
+
+    /// Whether a command with [`Access::Optional`] has been asked for something that only a cluster has.
+    fn wants_cluster(&self) -> bool {
+        let snapshot = self.flags.try_get_one::<PathBuf>("snapshot").ok().flatten();
+        let has_own_source = self.has("s3_bucket") || self.has("snapshot_dir");
+        self.has("pod") || (snapshot.is_some_and(|path| !path.exists()) && !has_own_source)
+    }
 }
 
 /// What a command does with its data directory.
@@ -57,25 +104,30 @@ enum Access {
     Creates,
 }
 
-/// Checks that the command may read its data directory. Returns another directory if that is to replace the default.
-pub(crate) fn data_dir(matches: &ArgMatches) -> Result<Option<PathBuf>, Error> {
-    let (mut words, mut leaf) = (Vec::new(), matches);
-    while let Some((word, below)) = leaf.subcommand() {
-        words.push(word);
-        leaf = below;
-    }
-    let (Some(access), Ok(Some(path))) = (access(&words, leaf), leaf.try_get_one::<PathBuf>(FLAG))
-    else {
-        return Ok(None);
+/// Finds the command's cluster, and checks that the command may read its data directory.
+pub(crate) fn cluster(invocation: &Invocation) -> Result<Location, Error> {
+    let leaf = invocation.flags;
+    let access = access(&invocation.words, leaf);
+    let (Some(access), Ok(Some(path))) = (access, leaf.try_get_one::<PathBuf>(FLAG)) else {
+        return Ok(Location::AsGiven);
     };
     if access != Access::Optional && is_denied(path) {
         return Err(Error::Denied(path.clone()));
+    }
+    let is_root = rustix::process::geteuid().is_root();
+    if connects_to_node(invocation)
+        && Lock::holder(path).is_some_and(container::is_apart_in_rootless)
+    {
+        if is_root {
+            return Err(Error::Rootless(path.clone()));
+        }
+        return Ok(Location::Rootless);
     }
     let is_named = path != Path::new(DEFAULT)
         || leaf.value_source(FLAG) != Some(ValueSource::DefaultValue)
         || !config::files(leaf).is_empty();
     if is_named || access == Access::Creates || path.symlink_metadata().is_ok() {
-        return Ok(None);
+        return Ok(Location::AsGiven);
     }
     let mut found = match access {
         Access::Node => Vec::new(),
@@ -85,15 +137,15 @@ pub(crate) fn data_dir(matches: &ArgMatches) -> Result<Option<PathBuf>, Error> {
         // This includes a node whose process has stopped, and whose pods keep running.
         found.extend(claim::holders().into_iter().map(|(_, it)| it.data_dir));
     }
-    let is_root = rustix::process::geteuid().is_root();
     match (access, found.as_slice()) {
-        (Access::Optional, [] | [_, _, ..]) => Ok(None),
+        (Access::Optional, []) if invocation.wants_cluster() => Ok(Location::Missing),
+        (Access::Optional, [] | [_, _, ..]) => Ok(Location::AsGiven),
         (_, []) if !is_root && claim::running_node().is_some() => Err(Error::RunsAsRoot),
-        (_, []) => Ok(None),
+        (_, []) => Ok(Location::Missing),
         // The pods of a `./pintle-data` that has been deleted.
-        (Access::Destroys, [one]) if !one.exists() => Ok(None),
+        (Access::Destroys, [one]) if !one.exists() => Ok(Location::AsGiven),
         (Access::Destroys, [one]) => Err(Error::NotNamed(one.clone())),
-        (_, [one]) => Ok(Some(one.clone())),
+        (_, [one]) => Ok(Location::Directory(one.clone())),
         _ => Err(Error::Several(found)),
     }
 }
@@ -127,6 +179,15 @@ fn access(words: &[&str], flags: &ArgMatches) -> Option<Access> {
         ] => Access::Cluster,
         _ => return None,
     })
+}
+
+/// Whether a command uses the store's port or the runtime's socket, which only the node's namespaces have.
+fn connects_to_node(invocation: &Invocation) -> bool {
+    let always = matches!(
+        invocation.words[..],
+        ["status" | "image" | "keys", ..] | ["server", "list"] | ["snapshot", "save"]
+    );
+    always || invocation.has("pod")
 }
 
 /// Whether the directory or its files are closed to this process.

@@ -37,7 +37,7 @@ pub(crate) struct Access {
     /// The URL of the API server.
     pub(crate) server: String,
     /// PEM in base64, like the next two.
-    ca: String,
+    pub(crate) ca: String,
     cert: String,
     key: String,
 }
@@ -108,9 +108,9 @@ impl Access {
     }
 
     /// A kubeconfig with the one context [`Self::name`].
-    pub(crate) fn standalone(&self) -> anyhow::Result<String> {
+    pub(crate) fn standalone(&self) -> String {
         let name = &self.name;
-        render(&json!({
+        goyaml::write(&json!({
             "apiVersion": "v1",
             "clusters": [{"cluster": {CA: self.ca, "server": self.server}, "name": name}],
             "contexts": [{"context": {"cluster": name, "user": name}, "name": name}],
@@ -141,7 +141,7 @@ impl Access {
         };
         let mut file = found.clone();
         self.merge_into(&mut file);
-        let text = self.with_aliases(&file)?;
+        let text = self.with_aliases(&file);
         let count = |text: &str| text.matches(CERTIFICATE).count();
         if file == found && count(&String::from_utf8_lossy(&bytes)) <= count(&text) {
             return Ok(());
@@ -157,17 +157,17 @@ impl Access {
 
     /// With aliases each value stands on one line only, which scripts that use grep rely on. kubectl expands them
     /// whenever it edits the file.
-    fn with_aliases(&self, file: &Value) -> anyhow::Result<String> {
+    fn with_aliases(&self, file: &Value) -> String {
         let is_faithful = |text: &str| parse(text.as_bytes()).as_ref() == Some(file);
         if is_faithful(&self.unedited()) {
-            return Ok(self.unedited());
+            return self.unedited();
         }
-        let mut text = render(file)?;
+        let mut text = goyaml::write(file);
         for (list, key) in [("clusters", "cluster"), ("users", "user")] {
             let Some(own) = find(file, list, &self.name) else {
                 continue;
             };
-            let body = serde_norway::to_string(&own[key])?;
+            let body = goyaml::write(&own[key]);
             let body = String::from_iter(body.lines().flat_map(|it| ["    ", it, "\n"]));
             let block = format!(" {key}:\n{body}");
             let aliased = text
@@ -177,7 +177,7 @@ impl Access {
                 text = aliased;
             }
         }
-        Ok(text)
+        text
     }
 
     fn unedited(&self) -> String {
@@ -266,23 +266,12 @@ fn former_name(file: &Value) -> Option<String> {
 
 /// None unless it is a mapping whose lists, if present, hold mappings.
 fn parse(bytes: &[u8]) -> Option<Value> {
-    let file: Value = serde_norway::from_slice(bytes).ok()?;
+    let file = goyaml::read(bytes).ok()?.value;
     let is_valid = |list: &&str| match &file[*list] {
         Value::Array(entries) => entries.iter().all(Value::is_object),
         other => other.is_null(),
     };
     (file.is_object() && LISTS.iter().all(is_valid)).then_some(file)
-}
-
-/// YAML, unless kubectl would take one of its plain strings, such as a namespace `no`, for a boolean: then JSON.
-fn render(file: &Value) -> anyhow::Result<String> {
-    let yaml = serde_norway::to_string(file)?;
-    let mut values = yaml.lines().filter_map(|line| line.rsplit(' ').next());
-    let is_boolean = |word: &str| ["y", "n", "yes", "no", "on", "off"].contains(&word);
-    Ok(match values.any(|it| is_boolean(&it.to_lowercase())) {
-        true => serde_json::to_string_pretty(file)? + "\n",
-        false => yaml,
-    })
 }
 
 fn find<'a>(file: &'a Value, list: &str, name: &str) -> Option<&'a Value> {

@@ -1,10 +1,10 @@
 //! The invoking user's kubeconfig, into which commands merge a cluster's context.
 //!
 //! A context `NAME` of Pintle's refers to a cluster and a user that are both called `pintle-NAME`. Nothing else in the
-//! file is changed, apart from the current context. As with kubectl, comments are not kept.
+//! file is changed, apart from the current context. As with kubectl, comments are not kept, but a backup has them.
 
 mod document;
-mod invoker;
+mod lookup;
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -13,10 +13,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use document::Document;
-use invoker::Invoker;
+
+use crate::host::caller::{self, Caller};
+use crate::host::shell;
 
 /// How long another program may hold the file's lock.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
+const BACKUP_SUFFIX: &str = ".pintle-backup";
 
 /// Why a kubeconfig was left as it is.
 #[derive(Debug, thiserror::Error)]
@@ -46,31 +49,62 @@ pub(crate) enum Error {
 pub(crate) struct UserKubeconfig {
     path: PathBuf,
     /// Under sudo, the user whose rights all file operations have.
-    invoker: Option<Invoker>,
+    caller: Option<&'static Caller>,
+    /// The further files in `$KUBECONFIG`. For kubectl, the first entry of each name counts.
+    later: Vec<Self>,
+}
+
+/// What to tell the user after the context `name` was merged into `path`. Its command reaches that cluster or none.
+pub(crate) fn next_step(name: &str, path: &Path) -> String {
+    let shown = path.display();
+    let text =
+        format!("It is the current context in {shown}.\n\n    kubectl get nodes --context {name}");
+    let is_guessed = Caller::get().is_some_and(|caller| !caller.has_environment())
+        && std::env::var_os("KUBECONFIG").is_none();
+    if !is_guessed {
+        return text;
+    }
+    format!(
+        "{text} --kubeconfig {}\n\nsudo hides your KUBECONFIG and proxy variables. Run pintle without it to use them.",
+        shell::path(path)
+    )
 }
 
 impl UserKubeconfig {
-    /// The first existing file in `$KUBECONFIG` (or its first, if none exists), or else `~/.kube/config`. Under sudo, the
-    /// home directory is that of the user who ran sudo.
+    /// The first existing file in `$KUBECONFIG` (or its first, if none exists), or else the caller's `~/.kube/config`.
     pub(crate) fn locate() -> Result<Self, Error> {
-        let invoker = Invoker::of_sudo();
         let listed = std::env::var_os("KUBECONFIG").unwrap_or_default();
         let listed = std::env::split_paths(&listed).filter(|it| !it.as_os_str().is_empty());
-        let listed: Vec<PathBuf> = listed.collect();
-        if let Some(path) = listed.iter().find(|it| it.exists()).or(listed.first()) {
-            // A file of root's that was named explicitly stays root's.
-            let is_roots = fs::metadata(path).is_ok_and(|it| it.uid() == 0);
-            return Ok(Self {
-                path: std::path::absolute(path).unwrap_or_else(|_| path.clone()),
-                invoker: invoker.filter(|_| !is_roots),
-            });
+        if let Some(found) = Self::of_list(listed) {
+            return Ok(found);
         }
-        let home = match &invoker {
-            Some(invoker) => invoker.home(),
-            None => std::env::home_dir(),
+        let home = caller::home().ok_or(Error::NoHome)?;
+        Ok(Self::at(home.join(".kube/config"), Caller::get()))
+    }
+
+    fn of_list(paths: impl IntoIterator<Item = PathBuf>) -> Option<Self> {
+        let file = |path: PathBuf| {
+            // A file of root's that was named explicitly to sudo stays root's.
+            let is_roots = fs::metadata(&path).is_ok_and(|it| it.uid() == 0);
+            let caller = Caller::get().filter(|caller| caller.has_environment() || !is_roots);
+            Self::at(std::path::absolute(&path).unwrap_or(path), caller)
         };
-        let path = home.ok_or(Error::NoHome)?.join(".kube/config");
-        Ok(Self { path, invoker })
+        let files: Vec<Self> = paths.into_iter().map(file).collect();
+        let exists = |file: &Self| file.as_caller(|| Ok(file.path.exists())).unwrap_or(false);
+        let missing = files.iter().position(exists).unwrap_or(0);
+        let mut files = files.into_iter().skip(missing);
+        let mut first = files.next()?;
+        first.later = files.collect();
+        Some(first)
+    }
+
+    fn at(path: PathBuf, caller: Option<&'static Caller>) -> Self {
+        let later = Vec::new();
+        Self {
+            path,
+            caller,
+            later,
+        }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -79,7 +113,8 @@ impl UserKubeconfig {
 
     /// Checks, without writing, that [`Self::merge`] would accept the file and the name.
     pub(crate) fn check(&self, name: &str) -> Result<(), Error> {
-        self.as_invoker(|| {
+        self.check_later(name)?;
+        self.as_caller(|| {
             self.check_name(&self.read()?, name)?;
             let target = self.target();
             let directory = target.ancestors().skip(1).find(|it| it.exists());
@@ -101,6 +136,7 @@ impl UserKubeconfig {
     ) -> Result<(), Error> {
         let access = Document::parse(source.as_bytes()).and_then(|it| it.current(server));
         let access = access.map_err(Error::Source)?;
+        self.check_later(name)?;
         self.update(|document| {
             self.check_name(document, name)?;
             document.insert(name, access);
@@ -108,15 +144,31 @@ impl UserKubeconfig {
         })
     }
 
-    /// Removes the context that [`Self::merge`] added, if it exists.
+    /// Removes the context that [`Self::merge`] added from each file that has it.
     pub(crate) fn remove(&self, name: &str) -> Result<(), Error> {
-        if !self.as_invoker(|| self.read())?.has_own(name) {
-            return Ok(());
+        for file in self.files() {
+            if file.as_caller(|| file.read())?.has_own(name) {
+                file.update(|document| {
+                    document.remove(name);
+                    Ok(())
+                })?;
+            }
         }
-        self.update(|document| {
-            document.remove(name);
-            Ok(())
-        })
+        Ok(())
+    }
+
+    fn files(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.later)
+    }
+
+    /// Refuses a name that would hide a context in a later file. Those files are not written, so they may be damaged.
+    fn check_later(&self, name: &str) -> Result<(), Error> {
+        for file in &self.later {
+            if let Ok(document) = file.as_caller(|| file.read()) {
+                file.check_name(&document, name)?;
+            }
+        }
+        Ok(())
     }
 
     fn check_name(&self, document: &Document, name: &str) -> Result<(), Error> {
@@ -133,23 +185,50 @@ impl UserKubeconfig {
         &self,
         change: impl FnOnce(&mut Document) -> Result<(), Error> + Send,
     ) -> Result<(), Error> {
-        self.as_invoker(|| {
+        self.as_caller(|| {
             osutil::fs::create_private_dir(osutil::fs::parent(&self.path))
                 .map_err(|cause| self.failed(cause))?;
             let _lock = self.lock()?;
-            let mut document = self.read()?;
+            let before = self.read()?;
+            let mut document = before.clone();
             change(&mut document)?;
-            let text = document.text().map_err(|cause| self.damaged(cause))?;
-            replace(&self.target(), &text).map_err(|cause| self.failed(cause))
+            if document == before {
+                return Ok(());
+            }
+            self.back_up(&before)?;
+            replace(&self.target(), &document.text()).map_err(|cause| self.failed(cause))
         })
     }
 
+    /// Copies the file, unless only Pintle has changed it since the last copy, which may still have the user's comments.
+    fn back_up(&self, document: &Document) -> Result<(), Error> {
+        let bytes = self.bytes()?;
+        let backup = Self::at(self.beside(BACKUP_SUFFIX), self.caller);
+        let is_covered = bytes == document.text().as_bytes()
+            && backup
+                .read()
+                .is_ok_and(|old| old.foreign_part() == document.foreign_part());
+        if bytes.is_empty() || is_covered {
+            return Ok(());
+        }
+        osutil::fs::write_private(&backup.path, &bytes).map_err(|cause| backup.failed(cause))
+    }
+
+    fn beside(&self, suffix: &str) -> PathBuf {
+        let mut path = self.path.clone();
+        path.as_mut_os_string().push(suffix);
+        path
+    }
+
     fn read(&self) -> Result<Document, Error> {
-        let bytes = match fs::read(&self.path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-            read => read.map_err(|cause| self.failed(cause))?,
-        };
-        Document::parse(&bytes).map_err(|cause| self.damaged(cause))
+        Document::parse(&self.bytes()?).map_err(|cause| self.damaged(cause))
+    }
+
+    fn bytes(&self) -> Result<Vec<u8>, Error> {
+        match fs::read(&self.path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+            read => read.map_err(|cause| self.failed(cause)),
+        }
     }
 
     /// The file to replace: a symlink stays one.
@@ -162,8 +241,7 @@ impl UserKubeconfig {
 
     /// Takes the lock that kubectl takes: a file beside the kubeconfig.
     fn lock(&self) -> Result<Lock, Error> {
-        let mut path = self.path.clone();
-        path.as_mut_os_string().push(".lock");
+        let path = self.beside(".lock");
         let began = Instant::now();
         loop {
             match File::create_new(&path) {
@@ -177,12 +255,12 @@ impl UserKubeconfig {
         }
     }
 
-    fn as_invoker<T: Send>(
+    fn as_caller<T: Send>(
         &self,
         work: impl FnOnce() -> Result<T, Error> + Send,
     ) -> Result<T, Error> {
-        match &self.invoker {
-            Some(invoker) => invoker.run(work).map_err(|cause| self.failed(cause))?,
+        match self.caller {
+            Some(caller) => caller.run(work).map_err(|cause| self.failed(cause))?,
             None => work(),
         }
     }

@@ -20,6 +20,7 @@ mod laptop;
 mod local_clusters;
 mod network;
 mod networks;
+mod pages;
 mod postgres;
 #[path = "../operate/power.rs"]
 mod power;

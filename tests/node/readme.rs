@@ -2,7 +2,7 @@
 //!
 //! A script named `cargo` lets `./try` find the binary under test in place of a build. Images that would come from Docker Hub
 //! are imported first, with busybox standing in for them. `cargo xtask test install` covers `cargo install` and
-//! `cargo xtask package`.
+//! `cargo xtask package`, and tests/drills/pages.rs the local cluster.
 
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
@@ -152,7 +152,7 @@ fn the_readme_is_short_and_has_no_untested_block() {
         "Install it",
     ];
     let tested: usize = sections.map(|heading| blocks(heading).len()).iter().sum();
-    assert_eq!(README.matches("```").count(), 2 * tested);
+    assert_eq!(README.matches("```sh").count(), tested);
 }
 
 #[test]

@@ -18,6 +18,7 @@ mod history;
 mod import;
 mod join;
 mod keys;
+mod kubeconfig;
 mod node_load;
 mod operator;
 mod power;

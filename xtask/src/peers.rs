@@ -90,6 +90,7 @@ const PACKAGES: [(&str, &str); 31] = [
     ("/usr/bin/slirp4netns", "slirp4netns"),
     ("/usr/bin/newuidmap", "uidmap"),
     ("/usr/bin/pgrep", "procps"),
+    ("/usr/bin/sudo", "sudo"),
     ("/usr/sbin/mkfs.ext4", "e2fsprogs"),
     ("/usr/sbin/mkfs.xfs", "xfsprogs"),
     // Other packages have a busybox that needs libraries.

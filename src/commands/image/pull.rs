@@ -10,13 +10,16 @@ use proto::cri::{ImageStatusRequest, PullImageRequest};
 use runtime::image::Progress;
 use tonic::Status;
 
+use crate::local_cluster::environment;
+
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 const SPINNER: &str = "{spinner} {msg} {elapsed}";
 const BAR: &str = "{msg} {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}";
 
 /// Pulls an image and returns its ID.
 pub(super) async fn pull(cri: &Cri, reference: &str) -> Result<String, Status> {
-    let found = DockerConfig::of_user().credentials(reference).await;
+    let logins = environment::node_logins().unwrap_or_else(DockerConfig::of_user);
+    let found = logins.credentials(reference).await;
     if let Some(error) = &found.error {
         // A failed write to stderr cannot be reported anywhere.
         let _ = writeln!(std::io::stderr(), "pintle image: warning: {error}");

@@ -7,6 +7,7 @@ use anyhow::{bail, ensure};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::volumes;
+use crate::host::output_owner;
 use crate::host::progress::{Progress, warn};
 use crate::operations::admin::Admin;
 use crate::operations::backup::encryption::Recipients;
@@ -67,6 +68,7 @@ impl Save {
         let (kind, progress) = (Kind::Manual, Progress::shown());
         let saved = save(data_dir, store, kind, destination, recipients, &progress).await?;
         drop(progress);
+        output_owner::hand_over(&saved.path);
         writeln!(out, "saved {}", saved.path.display())?;
         if saved.manifest.standing.confirmed == Some(false) {
             warn(

@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use super::archive;
 use super::inventory::{Inventory, Status, with_files};
 use super::partial::Partial;
+use crate::host::output_owner;
 
 #[derive(clap::Args)]
 pub(super) struct Export {
@@ -49,6 +50,7 @@ impl Export {
         let mut partial = Partial::create(&self.file).with_context(failed)?;
         write(&mut partial.file)?;
         partial.finish().with_context(failed)?;
+        output_owner::hand_over(&self.file);
         Ok(writeln!(out, "Exported {name} to {shown}.")?)
     }
 }

@@ -61,21 +61,45 @@ pub(crate) fn spawn(command: &mut Command) -> anyhow::Result<Pid> {
 /// Reaps all children until the one that `start` returns has exited. That one gets the first stop signal as SIGTERM,
 /// and further ones as SIGINT, which makes a server stop without waiting for its pods.
 pub(crate) fn supervise(start: impl FnOnce() -> anyhow::Result<Pid>) -> anyhow::Result<ExitCode> {
+    let mut stop = Signal::TERM;
+    let translate = |_| std::mem::replace(&mut stop, Signal::INT);
+    await_children(|| Ok(vec![start()?]), translate)
+}
+
+/// Waits for the children that `start` returns, and passes stop signals on as they are. Returns the code of one that
+/// has failed, or success.
+pub(crate) fn stand_in_for(
+    start: impl FnOnce() -> anyhow::Result<Vec<Pid>>,
+) -> anyhow::Result<ExitCode> {
+    await_children(start, |signal| signal)
+}
+
+fn await_children(
+    start: impl FnOnce() -> anyhow::Result<Vec<Pid>>,
+    mut translate: impl FnMut(Signal) -> Signal,
+) -> anyhow::Result<ExitCode> {
     let signals = Signals::new([SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM]);
     let mut signals = signals.context("failed to handle signals")?;
-    let child = start()?;
-    let mut stop = Signal::TERM;
+    let mut children = start()?;
+    let mut code = ExitCode::SUCCESS;
     loop {
         while let Some((pid, status)) =
             wait(WaitOptions::NOHANG).context("failed to wait for a child process")?
         {
-            if pid == child {
-                return Ok(exit_code(status));
+            if children.contains(&pid) && code == ExitCode::SUCCESS {
+                code = exit_code(status);
+            }
+            children.retain(|child| *child != pid);
+            if children.is_empty() {
+                return Ok(code);
             }
         }
-        for _ in signals.wait().filter(|signal| *signal != SIGCHLD) {
-            // The child is not reaped yet, so it exists.
-            let _ = kill_process(child, std::mem::replace(&mut stop, Signal::INT));
+        let stops = signals.wait().filter(|signal| *signal != SIGCHLD);
+        for signal in stops.filter_map(Signal::from_named_raw).map(&mut translate) {
+            for child in &children {
+                // The child is not reaped yet, so it exists.
+                let _ = kill_process(*child, signal);
+            }
         }
     }
 }

@@ -38,8 +38,8 @@ fn a_released_file_keeps_its_current_context_and_one_line_per_value() {
     assert!(find(&file, "contexts", &access.name).is_some());
 
     // kubectl expands the aliases when it edits the file.
-    entry(&mut file, "contexts", CONTEXT, "context")["namespace"] = "team".into();
-    assert_eq!(start_with(render(&file).unwrap()), file);
+    entry(&mut file, "contexts", CONTEXT, "context")["namespace"] = "2024_01".into();
+    assert_eq!(start_with(goyaml::write(&file)), file);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn edits_survive_a_new_address_and_do_not_affect_pintles_own_commands() {
     );
     assert_eq!(server(dir.path()).unwrap(), moved);
     let text = fs::read_to_string(path(dir.path())).unwrap();
-    assert!(text.contains("\"no\""), "{text}");
+    assert!(text.contains("namespace: \"no\""), "{text}");
     let selected = read(&path(dir.path())).unwrap().contexts.remove(0);
     assert_eq!(selected.context.unwrap().user.unwrap(), USER);
 }

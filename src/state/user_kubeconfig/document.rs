@@ -1,24 +1,20 @@
-//! A kubeconfig as untyped YAML, so that fields of other tools and later versions survive a change.
+//! A kubeconfig as untyped YAML, so that fields of other tools and later versions survive a change. It is read and
+//! written in kubectl's dialect, YAML 1.1, in which a bare `no` or `2024_01` is not a string.
 
-use serde_norway::{Mapping, Value};
+use serde_json::{Value, json};
 
 /// The lists of named entries.
 const LISTS: [&str; 3] = ["clusters", "contexts", "users"];
-/// Booleans in YAML 1.1, which kubectl reads, but strings in YAML 1.2, which is written here.
-const OLD_BOOLEANS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
-/// The fields in which those words mean booleans.
-const BOOLEAN_FIELDS: [&str; 4] = [
-    "colors",
-    "disable-compression",
-    "insecure-skip-tls-verify",
-    "provideClusterInfo",
-];
+/// What the names of Pintle's clusters and users begin with.
+pub(super) const PREFIX: &str = "pintle-";
 
 /// Why a text is no kubeconfig.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Invalid {
     #[error(transparent)]
-    Syntax(#[from] serde_norway::Error),
+    Syntax(#[from] goyaml::Error),
+    #[error(transparent)]
+    Ambiguous(#[from] serde_norway::Error),
     #[error("it is not a mapping of kind Config")]
     Kind,
     #[error("`{0}` is not a list of named entries")]
@@ -34,23 +30,25 @@ pub(super) struct Access {
 }
 
 /// A mapping, in which each of [`LISTS`] is a list of mappings.
+#[derive(Clone, PartialEq)]
 pub(super) struct Document(Value);
 
 impl Document {
     /// An empty text is an empty kubeconfig.
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, Invalid> {
-        let mut root: Value = serde_norway::from_slice(bytes)?;
-        root.apply_merge()?;
+        let mut root = goyaml::read(bytes)?.value;
+        // kubectl ignores a second document and the first of two equal keys, which a rewrite would lose.
+        serde_norway::from_slice::<serde_norway::Value>(bytes)?;
         if root.is_null() {
-            root = mapping([("apiVersion", "v1".into()), ("kind", "Config".into())]);
+            root = json!({"apiVersion": "v1", "kind": "Config"});
         }
-        if !root.is_mapping() || root.get("kind").is_some_and(|kind| kind != "Config") {
+        if !root.is_object() || root.get("kind").is_some_and(|kind| kind != "Config") {
             return Err(Invalid::Kind);
         }
         for list in LISTS {
             match &root[list] {
-                Value::Null => root[list] = Value::Sequence(Vec::new()),
-                Value::Sequence(entries) if entries.iter().all(Value::is_mapping) => {}
+                Value::Null => root[list] = Value::Array(Vec::new()),
+                Value::Array(entries) if entries.iter().all(Value::is_object) => {}
                 _ => return Err(Invalid::List(list)),
             }
         }
@@ -61,7 +59,7 @@ impl Document {
     pub(super) fn current(&self, server: Option<&str>) -> Result<Access, Invalid> {
         let body = |list, key, name: &Value| {
             let entry = name.as_str().and_then(|name| self.find(list, name));
-            let body = entry.map(|it| &it[key]).filter(|it| it.is_mapping());
+            let body = entry.map(|it| &it[key]).filter(|it| it.is_object());
             body.cloned().ok_or(Invalid::Incomplete)
         };
         let context = body("contexts", "context", &self.0["current-context"])?;
@@ -89,7 +87,7 @@ impl Document {
         self.set("clusters", &entry, "cluster", access.cluster);
         self.set("users", &entry, "user", access.user);
         if !self.has_own(name) {
-            let context = mapping([("cluster", (*entry).into()), ("user", entry.into())]);
+            let context = json!({"cluster": entry, "user": entry});
             self.set("contexts", name, "context", context);
         }
         self.0["current-context"] = name.into();
@@ -112,65 +110,60 @@ impl Document {
         }
     }
 
-    pub(super) fn text(mut self) -> Result<String, Invalid> {
-        // The serializer cannot be made to quote a string, so a marker stands where the quotes belong.
-        let marker = format!("q{:032x}q", rand::random::<u128>());
-        mark_old_booleans(&mut self.0, &marker);
-        Ok(serde_norway::to_string(&self.0)?.replace(&marker, "\""))
+    pub(super) fn text(&self) -> String {
+        goyaml::write(&self.0)
+    }
+
+    pub(super) fn current_context(&self) -> Option<&str> {
+        self.0["current-context"]
+            .as_str()
+            .filter(|name| !name.is_empty())
+    }
+
+    /// The names of the contexts that [`Self::insert`] wrote.
+    pub(super) fn own_names(&self) -> impl Iterator<Item = &str> {
+        let names = self.list("contexts").filter_map(|it| it["name"].as_str());
+        names.filter(|name| self.has_own(name))
+    }
+
+    /// All that Pintle never changes.
+    pub(super) fn foreign_part(&self) -> Self {
+        let mut rest = self.clone();
+        for name in self.own_names() {
+            rest.remove(name);
+        }
+        rest.0["current-context"] = Value::Null;
+        rest
     }
 
     fn list(&self, list: &str) -> impl Iterator<Item = &Value> {
-        self.0[list].as_sequence().into_iter().flatten()
+        self.0[list].as_array().into_iter().flatten()
     }
 
-    fn find(&self, list: &str, name: &str) -> Option<&Value> {
+    pub(super) fn find(&self, list: &str, name: &str) -> Option<&Value> {
         self.list(list).find(|it| it["name"] == name)
     }
 
     fn set(&mut self, list: &str, name: &str, key: &str, body: Value) {
-        let Some(entries) = self.0[list].as_sequence_mut() else {
+        let Some(entries) = self.0[list].as_array_mut() else {
             return;
         };
-        match entries.iter_mut().find(|it| it["name"] == name) {
-            Some(entry) => entry[key] = body,
-            None => entries.push(mapping([("name", name.into()), (key, body)])),
+        if entries.iter().all(|it| it["name"] != name) {
+            entries.push(json!({"name": name}));
+        }
+        if let Some(entry) = entries.iter_mut().find(|it| it["name"] == name) {
+            entry[key] = body;
         }
     }
 
     fn delete(&mut self, list: &str, name: &str) {
-        if let Some(entries) = self.0[list].as_sequence_mut() {
+        if let Some(entries) = self.0[list].as_array_mut() {
             entries.retain(|it| it["name"] != name);
         }
     }
 }
 
 /// The name of the cluster and of the user that belong to a context.
-fn entry_name(context: &str) -> String {
-    format!("pintle-{context}")
-}
-
-fn mapping<const N: usize>(fields: [(&str, Value); N]) -> Value {
-    let fields = fields.into_iter().map(|(key, value)| (key.into(), value));
-    Value::Mapping(fields.collect::<Mapping>())
-}
-
-fn mark_old_booleans(value: &mut Value, marker: &str) {
-    match value {
-        Value::String(text) if OLD_BOOLEANS.contains(&text.to_lowercase().as_str()) => {
-            *text = format!("{marker}{text}{marker}");
-        }
-        Value::Sequence(items) => {
-            for item in items {
-                mark_old_booleans(item, marker);
-            }
-        }
-        Value::Mapping(fields) => {
-            for (key, field) in fields {
-                if !BOOLEAN_FIELDS.iter().any(|it| key == it) {
-                    mark_old_booleans(field, marker);
-                }
-            }
-        }
-        _ => {}
-    }
+pub(super) fn entry_name(context: &str) -> String {
+    format!("{PREFIX}{context}")
 }

@@ -1,4 +1,4 @@
-use serde_norway::Value;
+use serde_json::Value;
 
 use super::*;
 
@@ -26,12 +26,11 @@ fn file_with(text: &str) -> (tempfile::TempDir, UserKubeconfig) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("config");
     fs::write(&path, text).unwrap();
-    let invoker = None;
-    (directory, UserKubeconfig { path, invoker })
+    (directory, UserKubeconfig::at(path, None))
 }
 
 fn content(file: &UserKubeconfig) -> Value {
-    serde_norway::from_slice(&fs::read(file.path()).unwrap()).unwrap()
+    goyaml::read(&fs::read(file.path()).unwrap()).unwrap().value
 }
 
 #[test]
@@ -51,7 +50,7 @@ fn merging_and_removing_keeps_everything_else() {
     assert_eq!(content(&file), before);
     let text = fs::read_to_string(file.path()).unwrap();
     assert!(text.contains("- \"off\"\n"), "{text}");
-    assert!(text.contains("verify: yes\n"), "{text}");
+    assert!(text.contains("verify: true\n"), "{text}");
 }
 
 #[test]
@@ -69,7 +68,15 @@ users: [{name: pintle-dev, user: {token: old}}]";
 
 #[test]
 fn a_damaged_file_or_a_foreign_context_is_refused_and_left_alone() {
-    for text in ["clusters: [", "just words", "users: 3", "kind: Pod", OTHERS] {
+    for text in [
+        "clusters: [",
+        "just words",
+        "users: 3",
+        "kind: Pod",
+        "users: []\nusers: []",
+        "users: []\n---\nusers: []",
+        OTHERS,
+    ] {
         let (directory, file) = file_with(text);
         for result in [file.check("work"), file.merge("work", &source("k"), None)] {
             match result {
@@ -88,13 +95,61 @@ fn concurrent_merges_through_a_symlink_all_arrive() {
     let (directory, real) = file_with("");
     let path = directory.path().join("link");
     std::os::unix::fs::symlink("config", &path).unwrap();
-    let invoker = None;
-    let link = &UserKubeconfig { path, invoker };
+    let link = &UserKubeconfig::at(path, None);
     std::thread::scope(|scope| {
         for name in ["a", "b", "c", "d"] {
             scope.spawn(move || link.merge(name, &source(name), None).unwrap());
         }
     });
     assert!(link.path().is_symlink());
-    assert_eq!(content(&real)["contexts"].as_sequence().unwrap().len(), 4);
+    assert_eq!(content(&real)["contexts"].as_array().unwrap().len(), 4);
+}
+
+#[test]
+fn the_backup_has_the_file_as_the_user_last_left_it() {
+    let original = format!("# Ask Kim before you change this.\n{OTHERS}");
+    let (_directory, file) = file_with(&original);
+    let backup = file.beside(BACKUP_SUFFIX);
+    file.merge("dev", &source("key"), None).unwrap();
+    file.merge("lab", &source("key"), None).unwrap();
+    file.remove("dev").unwrap();
+    assert_eq!(fs::read_to_string(&backup).unwrap(), original);
+    assert_eq!(backup.metadata().unwrap().mode() & 0o777, 0o600);
+
+    let edited = fs::read_to_string(file.path())
+        .unwrap()
+        .replace("billing", "sales");
+    fs::write(file.path(), &edited).unwrap();
+    file.remove("lab").unwrap();
+    assert_eq!(fs::read_to_string(&backup).unwrap(), edited);
+}
+
+#[test]
+fn a_file_that_cannot_be_backed_up_stays_as_it_is() {
+    let (_directory, file) = file_with(OTHERS);
+    fs::create_dir(file.beside(BACKUP_SUFFIX)).unwrap();
+    file.merge("dev", &source("key"), None).unwrap_err();
+    assert_eq!(fs::read_to_string(file.path()).unwrap(), OTHERS);
+}
+
+#[test]
+fn all_files_of_a_list_count() {
+    let (directory, first) = file_with("");
+    let (_other, second) = file_with(OTHERS);
+    let paths = [
+        directory.path().join("absent"),
+        first.path.clone(),
+        second.path.clone(),
+    ];
+    let list = UserKubeconfig::of_list(paths).unwrap();
+    assert_eq!(list.path(), first.path());
+    assert!(matches!(list.check("work"), Err(Error::Taken { .. })));
+    assert_eq!(list.current_target(), None);
+
+    second.merge("dev", &source("key"), None).unwrap();
+    assert_eq!(list.current_target().unwrap().merged_as.unwrap(), "dev");
+    list.merge("lab", &source("key"), None).unwrap();
+    assert_eq!(list.current_target().unwrap().merged_as.unwrap(), "lab");
+    list.remove("dev").unwrap();
+    assert_eq!(list.merged_names(), ["lab"]);
 }

@@ -18,20 +18,21 @@ use crate::{Error, eventually, free_port, image};
 /// A timeout that allows for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Builds the registry layout from the files that [`image::write`] left in the working directory.
+/// Builds the registry layout from the files that [`image::write`] left in the working directory. Its arguments are
+/// the repository and the tag.
 const SCRIPT: &str = r#"
-busybox=registry/v2/busybox
-mkdir -p $busybox/manifests $busybox/blobs
+repository=registry/v2/$1
+mkdir -p $repository/manifests $repository/blobs
 described() {
   digest=sha256:$(sha256sum "$1" | cut -d' ' -f1)
-  cp "$1" "$busybox/blobs/$digest"
+  cp "$1" "$repository/blobs/$digest"
   printf '{"mediaType": "application/vnd.oci.image.%s", "digest": "%s", "size": %s}' "$2" "$digest" "$(stat -c %s "$1")"
 }
 config=$(described config.json config.v1+json)
 layer=$(described layer.tar layer.v1.tar)
 printf '{"schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1+json", "config": %s, "layers": [%s]}' \
-  "$config" "$layer" > $busybox/manifests/1
-cp $busybox/manifests/1 "$busybox/manifests/sha256:$(sha256sum $busybox/manifests/1 | cut -d' ' -f1)"
+  "$config" "$layer" > $repository/manifests/$2
+cp $repository/manifests/$2 "$repository/manifests/sha256:$(sha256sum $repository/manifests/$2 | cut -d' ' -f1)"
 "#;
 
 /// A running registry. It ends when it is dropped.
@@ -54,7 +55,7 @@ impl Registry {
     /// # Errors
     /// [`Error::Script`] if there is no such image; [`Error::NotReady`] if nothing listens in time.
     pub fn start(dir: &Path) -> Result<Self, Error> {
-        image::run(SCRIPT, dir, &[])?;
+        image::run(SCRIPT, dir, &["busybox", "1"])?;
         let (port, files) = (free_port()?, dir.join("registry"));
         let mut command = Command::new("/bin/busybox");
         command
@@ -80,6 +81,15 @@ impl Registry {
             limit: TIMEOUT,
             log: String::new(),
         })
+    }
+
+    /// Also serves the image that was last written into the registry's `dir`, under this name.
+    ///
+    /// # Errors
+    /// [`Error::Script`] if there is no such image.
+    #[doc(hidden)]
+    pub fn publish(&self, repository: &str, tag: &str) -> Result<(), Error> {
+        image::run(SCRIPT, &self.files.join(".."), &[repository, tag])
     }
 
     /// The `host:port` prefix of image names.

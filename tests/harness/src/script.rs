@@ -131,30 +131,56 @@ pub fn run(
     environment: &[(&str, &str)],
     version: &str,
 ) -> Result<usize, String> {
+    let shell = |command: &str| {
+        let mut shell = Command::new("sh");
+        shell.arg("-c").arg(format!("{command} 2>&1"));
+        shell.current_dir(dir).envs(environment.iter().copied());
+        shell
+    };
+    run_in(script, dir, &shell, version).map_err(|mismatch| mismatch.0)
+}
+
+/// The step at which a script has stopped, with what it printed.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Mismatch(String);
+
+/// Like [`run`], with the process that `shell` returns for each command. Its stdout is compared.
+///
+/// # Errors
+/// The first step that times out or whose result does not match.
+#[doc(hidden)]
+pub fn run_in(
+    script: &str,
+    dir: &Path,
+    shell: &dyn Fn(&str) -> Command,
+    version: &str,
+) -> Result<usize, Mismatch> {
     let steps = parse(script);
     let supported = |step: &&Step| step.except.as_deref() != Some(version);
     for step in steps.iter().filter(supported) {
         for (name, text) in &step.files {
-            std::fs::write(dir.join(name), text).map_err(|error| error.to_string())?;
+            std::fs::write(dir.join(name), text).map_err(|error| Mismatch(error.to_string()))?;
         }
         let limit = if step.retry { DEADLINE } else { Duration::ZERO };
         let mut last = Ok(Default::default());
         // A terminated test gets a mismatch instead of a panic, so that it can run a script to clean up.
         poll(limit, || {
-            last = execute(step, dir, environment);
+            last = execute(shell(&step.command));
             termination::is_pending() || last.as_ref().map_or(true, |ended| step.is_met(ended))
         });
-        let ended = last.map_err(|error| format!("line {}: {error}", step.line))?;
+        let ended = last.map_err(|error| Mismatch(format!("line {}: {error}", step.line)))?;
         if !step.is_met(&ended) {
             let (found, code) = ended;
-            return Err(format!(
+            return Err(Mismatch(format!(
                 "line {}: {}\nexpected ({}):\n{}\nfound ({code}):\n{}\n\n",
                 step.line,
                 step.command,
                 step.code,
                 step.expected.join("\n"),
                 found.join("\n"),
-            ));
+            )));
         }
     }
     Ok(steps.len())
@@ -168,17 +194,7 @@ impl Step {
 }
 
 /// Runs the command of a step once: what it printed, and its exit code.
-fn execute(
-    step: &Step,
-    dir: &Path,
-    environment: &[(&str, &str)],
-) -> Result<(Vec<String>, i32), Error> {
-    let mut shell = Command::new("sh");
-    shell
-        .arg("-c")
-        .arg(format!("{} 2>&1", step.command))
-        .current_dir(dir)
-        .envs(environment.iter().copied());
+fn execute(mut shell: Command) -> Result<(Vec<String>, i32), Error> {
     let output = output(&mut shell, COMMAND_TIMEOUT)?;
     let found = printed(&String::from_utf8_lossy(&output.stdout));
     Ok((found, output.status.code().unwrap_or(-1)))

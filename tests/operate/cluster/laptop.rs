@@ -2,6 +2,9 @@
 
 #![allow(dead_code, reason = "two test binaries share this module")]
 
+#[path = "laptop/user.rs"]
+pub(crate) mod user;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,6 +16,8 @@ use serde_json::{Value, json};
 /// Dropping it deletes its clusters, whose cgroups would outlive the test's namespaces.
 pub(crate) struct Laptop {
     directory: tempfile::TempDir,
+    /// It holds `/etc` and root's home directory once there is a [`user::User`].
+    system: tempfile::TempDir,
 }
 
 impl Laptop {
@@ -33,7 +38,13 @@ impl Laptop {
         netns::script("echo 0 > /proc/sys/net/ipv4/ip_forward").unwrap();
         let directory = tempfile::tempdir().unwrap();
         harness::image::write(directory.path(), IMAGE).unwrap();
-        Some(Self { directory })
+        let system = tempfile::tempdir().unwrap();
+        Some(Self { directory, system })
+    }
+
+    /// Gives the home directory to an ordinary user with sudo. It replaces `/etc` with a copy, so it comes first.
+    pub(crate) fn user(&self) -> user::User {
+        user::User::create(self.system.path(), self.home(), self.state_dir())
     }
 
     /// The home and working directory. It has the archive `image.tar` of [`IMAGE`].

@@ -1,0 +1,190 @@
+//! Directs a command that has found no data directory to the local cluster of kubectl's current context.
+
+use std::ffi::OsString;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, bail, ensure};
+use rustix::fs::Access;
+
+use crate::host::caller::Caller;
+use crate::host::container::init;
+use crate::host::{output_owner, sudo};
+use crate::local_cluster::current::{self, Current};
+use crate::local_cluster::state::{Cluster, Node};
+use crate::local_cluster::{api, machine, visit};
+use crate::running::locate::Invocation;
+
+/// How the command goes on.
+pub(crate) enum Next {
+    /// There is no such cluster, so it runs as it was given.
+    Unchanged,
+    /// Another process has run it.
+    Exit(ExitCode),
+    /// This process runs another command line, or the same with another default for `--data-dir`.
+    Run {
+        arguments: Vec<OsString>,
+        data_dir: PathBuf,
+    },
+}
+
+/// Finds the cluster and names it. A child process may return from here too, inside a node.
+pub(crate) fn direct(invocation: &Invocation, arguments: &[OsString]) -> anyhow::Result<Next> {
+    let cluster = match current::find()? {
+        Current::Local(cluster) => cluster,
+        Current::Hidden => return sudo::run_again().map(Next::Exit),
+        Current::Other => return Ok(Next::Unchanged),
+    };
+    check_allowed(invocation, &cluster)?;
+    let name = &cluster.home.name;
+    let ready = |node: &&Node| machine::is_ready(&cluster, node);
+    let server = cluster.reachable_servers().find(ready);
+    let server = server.unwrap_or(cluster.node_or_first(None)?);
+    if let Some(arguments) = on_host(invocation, arguments, &cluster) {
+        say(&format!("Using the local cluster {name}."));
+        let data_dir = cluster.home.data_dir(server);
+        return Ok(Next::Run {
+            arguments,
+            data_dir,
+        });
+    }
+    cluster.check_running()?;
+    let mut nodes = vec![server];
+    if matches!(invocation.words[..], ["image", "pull" | "rm" | "self"]) {
+        let others = cluster.spec.nodes.iter().filter(ready);
+        nodes.extend(others.filter(|node| node.name != server.name));
+    }
+    let files = prepare_files(invocation)?;
+    let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
+    let names = names.join(", ");
+    say(&format!("Using the local cluster {name}, on {names}."));
+    let mut children = Vec::new();
+    for node in nodes {
+        let Some(child) = visit::fork_into(&cluster, node, &files)? else {
+            return Ok(Next::Run {
+                arguments: arguments.to_vec(),
+                data_dir: visit::DATA_DIR.into(),
+            });
+        };
+        children.push(child);
+    }
+    let code = init::stand_in_for(|| Ok(children))?;
+    if invocation.words == ["keys", "rotate"] && cluster.spec.has_context {
+        api::merge_kubeconfig(&cluster).context("failed to renew the kubectl context")?;
+    }
+    Ok(Next::Exit(code))
+}
+
+/// Refuses what destroys data, and what a local cluster has another way for.
+fn check_allowed(invocation: &Invocation, cluster: &Cluster) -> anyhow::Result<()> {
+    let name = &cluster.home.name;
+    let words = invocation.words.join(" ");
+    let on_node = format!("shell {name} NODE -- pintle {words} ...");
+    let named = match invocation.words[..] {
+        ["upgrade"] if !invocation.has("finalize") => bail!(
+            "the local cluster {name} runs the binary that starts it: run `pintle cluster stop {name}`, \
+             then `pintle cluster start {name}` with the other binary"
+        ),
+        ["down"] if invocation.has("purge") => format!("delete {name}"),
+        ["server", "remove"] => format!("node remove {name} NODE"),
+        ["server", "reset" | "recover"] | ["volume", "delete"] | ["upgrade"] => on_node,
+        _ if invocation.has("replace") => on_node,
+        _ => return Ok(()),
+    };
+    bail!(
+        "the current context is the local cluster {name}, whose data is only deleted or replaced by name: \
+         run `pintle cluster {named}`"
+    )
+}
+
+/// The command line that does the work from the host, if there is one.
+fn on_host(
+    invocation: &Invocation,
+    arguments: &[OsString],
+    cluster: &Cluster,
+) -> Option<Vec<OsString>> {
+    let name = cluster.home.name.as_str();
+    let cluster_command = |verb| Vec::from(["pintle", "cluster", verb, name].map(OsString::from));
+    let values = |id| invocation.flags.get_raw(id).into_iter().flatten();
+    match invocation.words[..] {
+        ["down"] => {
+            let mut line = cluster_command("stop");
+            if invocation.flags.get_flag("now") {
+                line.push("--grace-period=0s".into());
+            }
+            Some(line)
+        }
+        ["image", "import"] => {
+            let mut line = cluster_command("load");
+            line.extend(values("name").flat_map(|image| ["--name".into(), image.to_owned()]));
+            line.push("--".into());
+            line.extend(values("files").map(OsString::from));
+            Some(line)
+        }
+        ["kubeconfig"] => {
+            let mut line = arguments.to_vec();
+            for (flag, default) in [("context", name), ("server", &api::url(cluster))] {
+                if !invocation.has(flag) {
+                    line.push(format!("--{flag}={default}").into());
+                }
+            }
+            Some(line)
+        }
+        _ => None,
+    }
+}
+
+/// Returns the files of the host that the command names, and makes the one that it writes the caller's.
+fn prepare_files(invocation: &Invocation) -> anyhow::Result<Vec<PathBuf>> {
+    // Commands print paths in the node's data directory, and take them back.
+    let is_on_host =
+        |path: &&PathBuf| *path != Path::new("-") && !path.starts_with(visit::DATA_DIR);
+    let paths = |id: &str| {
+        let values = invocation.flags.try_get_many::<PathBuf>(id).ok().flatten();
+        values.into_iter().flatten().filter(is_on_host).cloned()
+    };
+    let ids = invocation.flags.ids().map(clap::Id::as_str);
+    let given = ids.filter(|id| invocation.has(id));
+    let mut files: Vec<PathBuf> = given.flat_map(paths).collect();
+    files.extend(std::env::var_os("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from));
+    for file in &files {
+        ensure!(
+            !file.starts_with("/proc") && !file.starts_with("/dev/fd"),
+            "a node cannot open {}: name a file, or `-` where the command takes it",
+            file.display()
+        );
+    }
+    let output = match invocation.words[..] {
+        ["snapshot", "save"] => {
+            let directory = paths("snapshot_dir").map(|it| it.join(""));
+            paths("path").chain(directory).next()
+        }
+        ["volume", "export"] => paths("file").next(),
+        _ => None,
+    };
+    if let Some(output) = output
+        && let Some(caller) = Caller::get()
+    {
+        let prepared = caller.run(|| prepare_directory(&output))?;
+        prepared.with_context(|| format!("failed to write {}", output.display()))?;
+        output_owner::set(caller);
+    }
+    Ok(files)
+}
+
+/// Creates the directory that an output goes into, and checks that it is writable.
+fn prepare_directory(output: &Path) -> std::io::Result<()> {
+    let directory = if output.is_dir() || output.to_string_lossy().ends_with('/') {
+        output
+    } else {
+        osutil::fs::parent(output)
+    };
+    std::fs::create_dir_all(directory)?;
+    Ok(rustix::fs::access(directory, Access::WRITE_OK)?)
+}
+
+fn say(text: &str) {
+    // A failed write to stderr cannot be reported anywhere.
+    let _ = writeln!(std::io::stderr(), "{text}");
+}
