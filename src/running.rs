@@ -16,6 +16,7 @@ pub(crate) mod report;
 pub(crate) mod role_label;
 pub(crate) mod roles;
 pub(crate) mod server_process;
+pub(crate) mod shared_files;
 pub(crate) mod systemd;
 pub(crate) mod tunnel_agent;
 pub(crate) mod up_flags;

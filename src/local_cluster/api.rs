@@ -1,6 +1,6 @@
 //! The administrator's access to a cluster, from the host.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::state::{Cluster, Node};
 use super::wait::POLL_INTERVAL;
 use crate::running::local_node::readiness::State;
+use crate::state::data_dir::membership::Peer;
 use crate::state::user_kubeconfig::UserKubeconfig;
 
 pub(crate) const API_PORT: u16 = 6443;
@@ -27,16 +28,34 @@ const TAINTS: [&str; 2] = [
 
 /// The API's URL on the host, which leads to any running server.
 pub(crate) fn url(cluster: &Cluster) -> String {
-    format!("https://127.0.0.1:{}", cluster.spec.api_port)
+    let mut address = cluster.spec.api_listen();
+    match address.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => address.set_ip(Ipv4Addr::LOCALHOST.into()),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => address.set_ip(Ipv6Addr::LOCALHOST.into()),
+        _ => {}
+    }
+    format!("https://{address}")
 }
 
 pub(crate) fn store_url(cluster: &Cluster, server: &Node) -> String {
     url_of(cluster, server, STORE_PORT)
 }
 
+/// A server as a new member of the store.
+pub(crate) fn peer(cluster: &Cluster, server: &Node) -> Peer {
+    Peer {
+        name: server.name.clone(),
+        address: SocketAddr::new(cluster.spec.primary_ip(server), PEER_PORT),
+        id: None,
+        others: Vec::new(),
+        initial_cluster: None,
+        is_contested: false,
+    }
+}
+
 /// The administrator's kubeconfig for the host.
 pub(crate) fn kubeconfig(cluster: &Cluster) -> anyhow::Result<String> {
-    kubeconfig_at(cluster, cluster.node_or_first(None)?, &url(cluster))
+    kubeconfig_at(cluster, cluster.serving(), &url(cluster))
 }
 
 /// The administrator's kubeconfig for one server's own address.
@@ -86,6 +105,18 @@ pub(crate) async fn await_schedulable(client: &Client, nodes: &[Node]) {
             is_schedulable,
         )
         .await;
+    }
+}
+
+/// Whether the cluster has a node's Node, once the API answers.
+pub(crate) async fn is_registered(client: &Client, node: &Node) -> bool {
+    let path = format!("/api/v1/nodes/{}", node.name);
+    loop {
+        match call::within(REQUEST_TIMEOUT, call::get(client, &path)).await {
+            Ok(_) => return true,
+            Err(error) if error.is_not_found() => return false,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL * 2).await,
+        }
     }
 }
 

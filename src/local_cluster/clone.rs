@@ -2,9 +2,13 @@
 //!
 //! ```text
 //! the source's store ─▶ snapshot ─▶ the first server's store, with new keys ─▶ the other nodes rejoin
-//! each node's images and volumes ─────── copied while the source is frozen ──▶ the node of that name
+//! each node's images, volumes and files ─ copied while the source is frozen ──▶ the node of that name
 //! ```
 
+mod host_data;
+mod node_data;
+
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -13,10 +17,11 @@ use apiserver::storage::route;
 use store::snapshot::{Digest, Import};
 use tokio::sync::watch;
 
+use self::host_data::Sharing;
 use super::cgroup::Cgroup;
 use super::create::Placement;
 use super::state::{Cluster, Name, Node, Spec, StateDir};
-use super::{api, copy, join, note, rekey, relay};
+use super::{api, copy, join, rekey, relay, space};
 use crate::clients::store::store_status;
 use crate::host::progress::Progress;
 use crate::operations::backup::install::Installer;
@@ -31,6 +36,8 @@ pub(crate) struct CloneCluster {
     source: Name,
     /// Name of the copy, and of its kubectl context
     name: Name,
+    #[command(flatten)]
+    sharing: Sharing,
     #[command(flatten)]
     placement: Placement,
 }
@@ -47,6 +54,7 @@ impl Drop for Frozen {
 impl CloneCluster {
     pub(crate) async fn run(&self, all: &StateDir, out: &mut dyn Write) -> anyhow::Result<()> {
         let source = all.lock(&self.source)?;
+        self.sharing.check(source.home.state_dir())?;
         let original = source.spec.clone();
         let describe = |spec: &mut Spec| {
             let nodes = original.nodes.iter().map(|node| Node {
@@ -59,13 +67,19 @@ impl CloneCluster {
             spec.nodes.sort_by_key(|it| !it.is_server);
             spec.ip_family = original.ip_family;
             spec.has_wireguard = original.has_wireguard;
+            spec.has_private_files = true;
+            spec.node_size = original.node_size;
+            spec.node_arguments.clone_from(&original.node_arguments);
+            spec.mounts.clone_from(&original.mounts);
+            spec.mirrors.clone_from(&original.mirrors);
             spec.images.clone_from(&original.images);
             spec.working_dir.clone_from(&original.working_dir);
             Ok(())
         };
         let build = async move |cluster: &mut Cluster| {
-            copy_store(&source, cluster).await?;
-            copy_nodes(&source, cluster).await?;
+            space::check(cluster)?;
+            let written = copy_store(&source, cluster).await?;
+            copy_nodes(&source, cluster, &self.sharing, &written).await?;
             drop(source);
             relay::start(cluster).await?;
             let (client, nodes) = (join::found(cluster).await?, cluster.spec.nodes.clone());
@@ -81,7 +95,8 @@ impl CloneCluster {
     }
 }
 
-async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<()> {
+/// Returns the paths of nodes that the copied objects write to.
+async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<BTreeSet<PathBuf>> {
     let installer = Installer::begin(&cluster.home.data_dir(cluster.first_server()))?;
     let scratch = installer.scratch();
     let is_running = source.servers().any(|it| source.home.init(it).is_some());
@@ -93,9 +108,9 @@ async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<()> {
         Import::open(&snapshot, Digest::Required).context("failed to read the snapshot")?;
     let files = ClusterFiles::read(&source.home.data_dir(source.first_server()))?;
     let files = rekey::files(&files, &scratch.join("keys"))?;
-    installer
-        .install(&database, files, &rekey::is_omitted)
-        .map(drop)
+    let written = host_data::written_paths(&database)?;
+    installer.install(&database, files, &rekey::is_omitted)?;
+    Ok(written)
 }
 
 async fn snapshot_of_leader(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
@@ -172,66 +187,29 @@ async fn snapshot_of_latest(source: &Cluster, scratch: &Path) -> anyhow::Result<
     Ok(path)
 }
 
-/// Copies images and volumes as of one instant, so that each volume is as after a power cut.
-async fn copy_nodes(source: &Cluster, cluster: &mut Cluster) -> anyhow::Result<()> {
+/// Copies images, volumes and files as of one instant, so that they are as after a power cut.
+async fn copy_nodes(
+    source: &Cluster,
+    cluster: &mut Cluster,
+    sharing: &Sharing,
+    written: &BTreeSet<PathBuf>,
+) -> anyhow::Result<()> {
     if source.home.images_dir().exists() {
         copy::links(&source.home.images_dir(), &cluster.home.images_dir()).await?;
     }
+    let nodes = &source.spec.nodes;
     let frozen = Frozen(Cgroup::of(&source.home)?);
-    if source
-        .spec
-        .nodes
-        .iter()
-        .any(|it| source.home.init(it).is_some())
-    {
+    if nodes.iter().any(|it| source.home.init(it).is_some()) {
         frozen.0.freeze().await?;
     }
-    for node in &source.spec.nodes {
-        let (from, to) = (source.home.data_dir(node), cluster.home.data_dir(node));
-        data_dir::create(&to)?;
-        let images = Path::new("runtime/images");
-        if from.join(images).exists() {
-            copy::links(&from.join(images), &to.join(images)).await?;
-            // The only files there that are used in place.
-            for name in ["lock", "reserve"] {
-                sys::fs::remove_tree(&to.join(images).join(name))?;
-            }
-            // Without these records, private images would be for all pods.
-            let access = Path::new("kubelet/image-access");
-            if from.join(access).exists() {
-                copy::tree(&from.join(access), &to.join(access)).await?;
-            }
-        } else if from
-            .join(crate::running::local_node::storage::IMAGE)
-            .exists()
-        {
-            note(&format!(
-                "{} keeps its images in a disk image: only loaded ones are cloned.",
-                node.name
-            ));
-            cluster.update(&node.name, |it| it.imported = 0)?;
-        }
-        if from.join("volumes").exists() {
-            flush_volumes(source, node);
-            copy::volumes(&from.join("volumes"), &to.join("volumes")).await?;
-        }
+    for node in nodes {
+        node_data::copy(source, cluster, node).await?;
+    }
+    sharing.copy_mounts(cluster).await?;
+    if !source.spec.has_private_files {
+        host_data::copy_shared(source, cluster, written).await?;
     }
     drop(frozen);
     let directory = std::fs::File::open(&cluster.home.path)?;
     rustix::fs::syncfs(directory).context("failed to write the copy to disk")
-}
-
-/// Has the file systems of a running node's image volumes write out their caches, so that the images hold still.
-fn flush_volumes(source: &Cluster, node: &Node) {
-    let Some(init) = source.home.init(node) else {
-        return;
-    };
-    let volumes =
-        std::fs::read_dir(init.entry(&format!("root{}/volumes", super::mounts::DATA_DIR)));
-    for volume in volumes.into_iter().flatten().flatten() {
-        if let Ok(mounted) = std::fs::File::open(volume.path().join("mount")) {
-            // If it fails, the copy is checked before its first mount, like any image.
-            let _ = rustix::fs::syncfs(mounted);
-        }
-    }
 }

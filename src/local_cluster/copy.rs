@@ -8,7 +8,13 @@ use tokio::process::Command;
 
 /// Copies `from` to the new path `to`, sharing blocks where the file system can.
 pub(crate) async fn tree(from: &Path, to: &Path) -> anyhow::Result<()> {
-    cp("--reflink=auto", from, to).await
+    // Without -H, the copy of a symlink would share its data with the source.
+    cp(&["-H", "--reflink=auto"], from, to).await
+}
+
+/// As [`tree`], but a symlink stays one: for what a node has made, whose symlinks mean something else on the host.
+pub(crate) async fn entry(from: &Path, to: &Path) -> anyhow::Result<()> {
+    cp(&["--reflink=auto"], from, to).await
 }
 
 /// As [`tree`], for a directory of volumes. A volume that is a symlink to another disk is copied too.
@@ -27,7 +33,7 @@ pub(crate) async fn volumes(from: &Path, to: &Path) -> anyhow::Result<()> {
 
 /// As [`tree`], with hard links: for files that are never written to.
 pub(crate) async fn links(from: &Path, to: &Path) -> anyhow::Result<()> {
-    if cp("--link", from, to).await.is_ok() {
+    if cp(&["-H", "--link"], from, to).await.is_ok() {
         return Ok(());
     }
     // The source may be a disk of its own.
@@ -35,11 +41,12 @@ pub(crate) async fn links(from: &Path, to: &Path) -> anyhow::Result<()> {
     tree(from, to).await
 }
 
-async fn cp(how: &str, from: &Path, to: &Path) -> anyhow::Result<()> {
+async fn cp(how: &[&str], from: &Path, to: &Path) -> anyhow::Result<()> {
     osutil::fs::create_private_dir(osutil::fs::parent(to))?;
     let mut command = Command::new("cp");
-    // Without -H, the copy of a symlink would share its data with the source.
-    command.args(["--archive", "-H", "--no-target-directory", how]);
+    command
+        .args(["--archive", "--no-target-directory"])
+        .args(how);
     let output = command.arg(from).arg(to).kill_on_drop(true).output().await;
     let output = output.context("failed to run cp: install GNU coreutils")?;
     let stderr = String::from_utf8_lossy(&output.stderr);

@@ -3,8 +3,7 @@
 //! With all data directories at hand, no token is needed. All further servers are added as learners before any of them
 //! starts: a store with two voters accepts another member only after five seconds.
 
-use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -15,10 +14,10 @@ use proto::etcdserverpb::{Member, MemberAddRequest, MemberListRequest, MemberRem
 use reconcile::call;
 use tokio::time::{Instant, sleep};
 
-use super::api::{self, PEER_PORT};
+use super::api::{self, peer};
 use super::init::JOIN_KUBECONFIG;
 use super::state::{Cluster, Node};
-use super::{images, machine, wait};
+use super::{images, machine, note, space, wait};
 use crate::clients::store::store_at;
 use crate::state::data_dir;
 use crate::state::data_dir::cluster_files::ClusterFiles;
@@ -28,9 +27,12 @@ use crate::state::data_dir::membership::{Membership, Peer};
 /// The store refuses a change of its members until they have been connected for five seconds.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// For the pods of a node that is restarted to register again.
+const REJOIN_GRACE: Duration = Duration::from_secs(10);
 
 /// Starts the first server, on a new or a restored store, and returns a client once its API serves.
 pub(crate) async fn found(cluster: &Cluster) -> anyhow::Result<Client> {
+    space::check(cluster)?;
     let server = cluster.first_server();
     let data_dir = cluster.home.data_dir(server);
     if !data_dir::exists(&data_dir) {
@@ -54,13 +56,36 @@ pub(crate) async fn begin(cluster: &Cluster, through: &Node, nodes: &[Node]) -> 
         add_servers(cluster, through, &servers).await?;
     }
     for worker in workers {
-        let directory = cluster.home.node_dir(worker).join("lib");
-        std::fs::create_dir_all(&directory)?;
-        let kubeconfig = api::kubeconfig_of(cluster, through)?;
-        osutil::fs::write_private(&directory.join(JOIN_KUBECONFIG), kubeconfig.as_bytes())?;
+        invite(cluster, through, worker)?;
     }
     for node in nodes {
         machine::boot(cluster, node).await?;
+    }
+    Ok(())
+}
+
+/// Restarts those of the nodes whose Node was deleted, so that they register again. They keep their data.
+pub(crate) async fn again(
+    cluster: &Cluster,
+    client: &Client,
+    nodes: &[Node],
+) -> anyhow::Result<()> {
+    for node in nodes {
+        if api::is_registered(client, node).await {
+            continue;
+        }
+        note(&format!(
+            "The Node {} was deleted, and joins again.",
+            node.name
+        ));
+        machine::halt(cluster, node, REJOIN_GRACE).await?;
+        // The deletion has revoked its certificates. A server issues its own.
+        if !node.is_server {
+            invite(cluster, cluster.serving(), node)?;
+        }
+        machine::boot(cluster, node).await?;
+        // One at a time, so that the store keeps its quorum.
+        machine::await_ready(cluster, std::slice::from_ref(node)).await?;
     }
     Ok(())
 }
@@ -73,19 +98,18 @@ pub(crate) async fn finish(
 ) -> anyhow::Result<()> {
     machine::await_ready(cluster, nodes).await?;
     for node in nodes.iter().filter(|it| !it.is_server) {
-        let path = cluster
-            .home
-            .node_dir(node)
-            .join("lib")
-            .join(JOIN_KUBECONFIG);
-        sys::fs::remove_tree(&path)?;
+        sys::fs::remove_tree(&invitation(cluster, node))?;
     }
     images::distribute(cluster).await?;
     let schedulable = async {
         api::await_schedulable(client, nodes).await;
         Ok(())
     };
-    machine::watching(cluster, nodes, schedulable).await
+    machine::watching(cluster, nodes, schedulable).await?;
+    if let Err(error) = space::check(cluster) {
+        note(&format!("Warning: {error}"));
+    }
+    Ok(())
 }
 
 /// Takes a node out of the store and the API, as far as it has joined.
@@ -142,6 +166,22 @@ pub(crate) fn store(cluster: &Cluster, server: &Node) -> anyhow::Result<Route> {
         &cluster.home.data_dir(server),
         &[api::store_url(cluster, server)],
     )
+}
+
+/// Gives a node the administrator's kubeconfig for its next start.
+fn invite(cluster: &Cluster, through: &Node, node: &Node) -> anyhow::Result<()> {
+    let path = invitation(cluster, node);
+    std::fs::create_dir_all(osutil::fs::parent(&path))?;
+    osutil::fs::write_private(&path, api::kubeconfig_of(cluster, through)?.as_bytes())
+        .with_context(|| format!("failed to write {}", path.display()))
+}
+
+fn invitation(cluster: &Cluster, node: &Node) -> PathBuf {
+    cluster
+        .home
+        .node_dir(node)
+        .join("lib")
+        .join(JOIN_KUBECONFIG)
 }
 
 /// Leaves each server's data directory as `pintle join` does before its first start.
@@ -201,17 +241,6 @@ async fn add_learner(
             }
             Err(_) => sleep(RETRY_INTERVAL).await,
         }
-    }
-}
-
-fn peer(cluster: &Cluster, server: &Node) -> Peer {
-    Peer {
-        name: server.name.clone(),
-        address: SocketAddr::new(cluster.spec.primary_ip(server), PEER_PORT),
-        id: None,
-        others: Vec::new(),
-        initial_cluster: None,
-        is_contested: false,
     }
 }
 

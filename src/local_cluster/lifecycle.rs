@@ -11,7 +11,9 @@ use rustix::process::Signal;
 use super::cgroup::Cgroup;
 use super::state::{Cluster, DEFAULT_DIR, Home, Name, Node, StateDir};
 use super::wait::{self, Grace, Timeout};
-use super::{api, boot_unit, environment, host, images, machine, note, relay};
+use super::{
+    api, boot_unit, environment, host, join, machine, note, program, registry, relay, service,
+};
 use crate::state::user_kubeconfig::UserKubeconfig;
 
 #[derive(clap::Args)]
@@ -40,10 +42,11 @@ impl Start {
             // Nodes that have outlived the relay have lost their switch.
             power_off(&cluster.home).await?;
             if !self.resume {
-                cluster.spec.environment = environment::inherited();
+                environment::refresh(&mut cluster.spec);
                 cluster.save()?;
             }
-            if let Err(error) = relay::start(&cluster).await {
+            registry::warn_of_obstacle(&cluster.spec);
+            if let Err(error) = relay::start(&mut cluster).await {
                 // The error to report is the first one.
                 let _ = power_off(&cluster.home).await;
                 return Err(error);
@@ -76,7 +79,11 @@ pub(crate) async fn start_nodes(cluster: &mut Cluster, nodes: &[Node]) -> anyhow
             (it.is_stopped, it.is_disconnected) = (false, false)
         })?;
         match cluster.home.init(node) {
-            Some(_) => machine::set_connected(cluster, node, true).await?,
+            Some(init) => {
+                machine::set_connected(cluster, node, true).await?;
+                service::resume(&init)
+                    .with_context(|| format!("failed to start Pintle on {}", node.name))?;
+            }
             None => machine::boot(cluster, node).await?,
         }
     }
@@ -86,22 +93,36 @@ pub(crate) async fn start_nodes(cluster: &mut Cluster, nodes: &[Node]) -> anyhow
         );
         return Ok(());
     }
-    machine::await_ready(cluster, nodes).await?;
-    images::distribute(cluster).await?;
-    let client = api::client(cluster, cluster.node_or_first(None)?).await?;
-    api::await_schedulable(&client, nodes).await;
-    Ok(())
+    let servers: Vec<Node> = nodes.iter().filter(|it| it.is_server).cloned().collect();
+    machine::await_ready(cluster, &servers).await?;
+    let client = api::client(cluster, cluster.serving()).await?;
+    join::again(cluster, &client, nodes).await?;
+    join::finish(cluster, &client, nodes).await
 }
 
 pub(crate) async fn stop(cluster: &mut Cluster, grace: Grace) -> anyhow::Result<()> {
-    for node in &mut cluster.spec.nodes {
-        node.is_stopped = true;
-    }
-    cluster.save()?;
-    Cgroup::of(&cluster.home)?.thaw();
-    let nodes = cluster.spec.nodes.iter();
-    try_join_all(nodes.map(|it| machine::halt(cluster, it, grace.grace_period))).await?;
+    let nodes = cluster.spec.nodes.clone();
+    stop_nodes(cluster, &nodes, grace).await?;
     power_off(&cluster.home).await
+}
+
+/// Stops nodes, also if the disk is full or read-only.
+pub(crate) async fn stop_nodes(
+    cluster: &mut Cluster,
+    nodes: &[Node],
+    grace: Grace,
+) -> anyhow::Result<()> {
+    for node in &mut cluster.spec.nodes {
+        node.is_stopped |= nodes.iter().any(|it| it.name == node.name);
+    }
+    if let Err(error) = cluster.home.save_without_space(&cluster.spec) {
+        note(&format!("The nodes may start again at boot: {error:#}"));
+    }
+    Cgroup::of(&cluster.home)?.thaw();
+    let halts = nodes
+        .iter()
+        .map(|it| machine::halt(cluster, it, grace.grace_period));
+    try_join_all(halts).await.map(drop)
 }
 
 /// Deletes a cluster in any state, and its context.
@@ -110,9 +131,9 @@ pub(crate) async fn delete(all: &StateDir, name: &Name) -> anyhow::Result<()> {
     let mut has_context = true;
     if let Ok(mut spec) = home.spec() {
         has_context = spec.has_context;
-        // So that a half-deleted cluster never starts. On a full disk, the deletion matters more.
+        // So that a half-deleted cluster never starts. If that fails, the deletion matters more.
         spec.is_complete = false;
-        let _ = home.save(&spec);
+        let _ = home.save_without_space(&spec);
     }
     destroy(&home).await?;
     let removed = || UserKubeconfig::locate()?.remove(name.as_str());
@@ -149,5 +170,7 @@ async fn power_off(home: &Home) -> anyhow::Result<()> {
     let are_gone = || processes.iter().all(|it| !it.is_running());
     wait::within(Duration::from_secs(60), are_gone).await;
     cgroup.remove().await?;
+    // It fails on a read-only disk, from which no node starts.
+    let _ = program::discard(home);
     host::disconnect(home, spec.as_ref()).await
 }

@@ -17,7 +17,7 @@ use super::host::SWITCH;
 use super::links::{self, Links};
 use super::process::{Process, on_thread};
 use super::state::{Cluster, Node};
-use super::{helper, init, relay, wait};
+use super::{helper, host_access, init, program, relay, service, wait};
 
 const LOG: &str = "init.log";
 /// Entries of `/proc/<pid>/ns`.
@@ -30,6 +30,7 @@ pub(crate) async fn boot(cluster: &Cluster, node: &Node) -> anyhow::Result<()> {
     let network = plug_in(cluster, node).await?;
     let directory = home.node_dir(node);
     fs::create_dir_all(&directory)?;
+    program::keep(home, node).with_context(|| format!("failed to start {}", node.name))?;
     let mut command = helper::command(home, "run-init", &directory.join(LOG))?;
     command.arg(&node.name).stdin(Stdio::piped());
     let spawned = on_thread(|| {
@@ -67,16 +68,17 @@ pub(crate) async fn set_connected(
 ) -> anyhow::Result<()> {
     let links = Links::of(&relay::switch(cluster)?)?;
     let switch = links.index(SWITCH).await?;
+    host_access::set_connected(cluster, node, is_on)?;
     links.attach(&node.name, is_on.then_some(switch)).await
 }
 
 /// Whether Pintle on the node has reported that it is ready.
 pub(crate) fn is_ready(cluster: &Cluster, node: &Node) -> bool {
     let init = cluster.home.init(node);
-    init.is_some_and(|it| it.entry(&format!("root{}", init::READY)).exists())
+    init.is_some_and(|it| it.entry(&format!("root{}", service::READY)).exists())
 }
 
-/// Runs `work`, unless one of the nodes exits first.
+/// Runs `work`, unless one of the nodes fails first.
 pub(crate) async fn watching<T>(
     cluster: &Cluster,
     nodes: &[Node],
@@ -84,7 +86,7 @@ pub(crate) async fn watching<T>(
 ) -> anyhow::Result<T> {
     let exited = async {
         loop {
-            if let Some(node) = nodes.iter().find(|it| cluster.home.init(it).is_none()) {
+            if let Some(node) = nodes.iter().find(|it| has_failed(cluster, it)) {
                 return node;
             }
             tokio::time::sleep(wait::POLL_INTERVAL * 5).await;
@@ -161,6 +163,11 @@ pub(crate) async fn pintle(
         helper::last_error(&output.stderr)
     );
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+fn has_failed(cluster: &Cluster, node: &Node) -> bool {
+    let init = cluster.home.init(node);
+    init.is_none_or(|it| service::state(&it) == Some(service::State::Failed))
 }
 
 /// Creates a node's network namespace, with a link to the switch.

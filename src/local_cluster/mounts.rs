@@ -1,88 +1,124 @@
-//! A node's view of the file system: the host's, with its own `/etc`, `/proc`, `/run`, `/sys`, `/var/lib` and
-//! `/var/log`. Nothing is created on the host but in the node's directory.
+//! A node's view of the file system. It is built in this order, in the node's mount namespace only:
+//!
+//! 1. the host's files, shared or behind a [`private_root`];
+//! 2. the node's own `/run`, `/proc`, `/sys` and [`etc`];
+//! 3. parts of its directory, such as `/var/lib`, and a clone's [`inherited`] copies;
+//! 4. the mounts that the user has [`requested`].
+//!
+//! The host sees none of these mounts, so removing or copying a node's directory never reaches through one.
 
-use std::ffi::CString;
-use std::fs::{self, File};
+mod etc;
+pub(crate) mod inherited;
+mod paths;
+mod private_root;
+mod requested;
+mod tree;
+mod upper;
+
+use std::fs;
 use std::io;
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use rustix::mount::{
-    MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_bind, mount_bind_recursive,
-    mount_change, mount_move, unmount,
+    MountPropagationFlags, UnmountFlags, mount_bind, mount_bind_recursive, mount_change,
+    mount_move, unmount,
 };
 
+pub(crate) use self::paths::{BIN_DIR, CONFIG, DATA_DIR, IMAGES_DIR};
+use self::paths::{OLD_SYS, PROGRAM_DIR};
+use self::requested::Requested;
+pub(crate) use self::requested::{check, check_source};
+use self::tree::{Tree, mount_new};
+pub(crate) use self::upper::IMAGE as FILES_IMAGE;
 use super::cgroup::Cgroup;
-use super::dns;
 use super::state::{Cluster, Node};
-use crate::state::settings::addons::Addon;
+use super::{node_flags, program};
+use crate::running::shared_files;
 
-/// The same on every node, so that paths in objects and records stay right in a clone.
-pub(crate) const DATA_DIR: &str = "/var/lib/pintle";
-/// The cluster's image archives.
-pub(crate) const IMAGES_DIR: &str = "/run/node/images";
-/// A directory with `pintle` in it.
-pub(crate) const BIN_DIR: &str = "/run/node/bin";
-/// A config file that names the data directory, for commands on the node.
-pub(crate) const CONFIG: &str = "/run/node/config.yaml";
-/// The directory of the binary, which may be in one that is covered. The runtime cannot seal a file that is a mount.
-const PROGRAM_DIR: &str = "/run/node/program";
-const OLD_SYS: &str = "/run/node/sys";
-const ETC_LAYERS: &str = "/run/node/etc";
+/// What a node has written outside `/var/lib`, `/var/log` and [`OPT`], relative to its directory.
+pub(crate) const WRITTEN: [&str; 4] = [upper::LAYER, upper::IMAGE, inherited::DIRECTORY, CERTS];
+/// The `/opt` of a node that shares the host's files and has no built-in pod network.
+pub(crate) const OPT: &str = "opt";
+const CERTS: &str = "certs.d";
 
 /// Sets up the mount namespace of this process, which is a new one.
 pub(crate) fn set_up(cluster: &Cluster, node: &Node, cgroup: &Cgroup) -> anyhow::Result<()> {
     // The host's later mounts and unmounts arrive here, and none of these leave.
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
     mount_change("/", downstream).context("failed to detach the mounts from the host's")?;
-    let (program, resolv_conf) = (
-        std::env::current_exe()?,
-        dns::resolv_conf(cluster.spec.name_server()),
-    );
-    let directory = cluster.home.node_dir(node);
-    // Opened before anything covers them.
-    let mut binds = vec![
-        (osutil::fs::parent(&program).to_owned(), PROGRAM_DIR),
-        (cluster.home.images_dir(), IMAGES_DIR),
-        (directory.join("log"), "/var/log"),
-        (directory.join("lib"), "/var/lib"),
-    ];
-    // CNI plugins install their programs in /opt/cni/bin.
-    let pod_network = Addon::PodNetwork.name();
-    if cluster
-        .spec
-        .arguments
-        .iter()
-        .flat_map(|it| it.split(['=', ',']))
-        .any(|it| it == pod_network)
-    {
-        binds.push((directory.join("opt"), "/opt"));
+    // All that comes from the host is read before anything covers it.
+    let program = program::of(&cluster.home, node)?;
+    let own = own_directories(cluster, node, &program)?;
+    let requested = Requested::open(cluster, node)?;
+    let etc = etc::Files::of(cluster, node);
+    let unshared = unshared_paths(cluster, node);
+
+    if cluster.spec.has_private_files {
+        private_root::enter(cluster, node, &etc).context("failed to set up private files")?;
     }
-    let binds = Vec::from_iter(binds.into_iter().map(|(from, to)| {
-        fs::create_dir_all(&from)
-            .and(File::open(from))
-            .map(|it| (it, to))
-    }));
-    new("tmpfs", "/run", "mode=755")?;
-    for bind in binds {
-        let (from, to) = bind.context("failed to open the node's directories")?;
-        fs::create_dir_all(to)?;
-        mount_bind_recursive(format!("/proc/self/fd/{}", from.as_raw_fd()), to)
-            .with_context(|| format!("failed to mount {to}"))?;
-    }
+    mount_new("tmpfs", "/run", "mode=755")?;
     populate(&program).context("failed to write the node's files")?;
-    new("proc", "/proc", "")?;
+    mount_new("proc", "/proc", "")?;
     sys(cgroup).context("failed to mount /sys")?;
-    etc(cluster, node, &resolv_conf).context("failed to set up /etc")?;
+    if !cluster.spec.has_private_files {
+        etc.cover().context("failed to set up /etc")?;
+        shared_files::announce(&unshared)?;
+    }
+    for tree in own {
+        tree.attach()?;
+    }
+    requested.attach()?;
     // For `mountPropagation` of pods.
     let shared = MountPropagationFlags::SHARED | MountPropagationFlags::REC;
     mount_change("/", shared).context("failed to make the mounts shared")
 }
 
+/// Where a node without private files does not simply have the host's.
+pub(crate) fn unshared_paths(cluster: &Cluster, node: &Node) -> Vec<PathBuf> {
+    let mut paths = Vec::from(paths::SPECIAL.map(PathBuf::from));
+    paths.push("/etc".into());
+    if has_own_opt(cluster) {
+        paths.push("/opt".into());
+    }
+    paths.extend(cluster.spec.mounts_of(node).map(|it| it.node_path.clone()));
+    paths
+}
+
+/// CNI plugins install their programs in `/opt/cni/bin`. Private files include that anyway.
+fn has_own_opt(cluster: &Cluster) -> bool {
+    !cluster.spec.has_private_files && node_flags::disables_pod_network(cluster)
+}
+
+fn own_directories(cluster: &Cluster, node: &Node, program: &Path) -> anyhow::Result<Vec<Tree>> {
+    let directory = cluster.home.node_dir(node);
+    let open = |from: PathBuf, to: &str| {
+        fs::create_dir_all(&from)
+            .with_context(|| format!("failed to create {}", from.display()))?;
+        Tree::of(&from, to)
+    };
+    let mut trees = vec![
+        Tree::of(osutil::fs::parent(program), PROGRAM_DIR)?.read_only(),
+        open(cluster.home.images_dir(), IMAGES_DIR)?.read_only(),
+        open(directory.join("log"), "/var/log")?,
+        open(directory.join("lib"), "/var/lib")?,
+        open(directory.join(CERTS), "/etc/containerd/certs.d")?,
+    ];
+    if has_own_opt(cluster) {
+        trees.push(open(directory.join(OPT), "/opt")?);
+    }
+    trees.extend(inherited::open(&directory)?);
+    for file in node_flags::config_files(&cluster.spec, node) {
+        if file.starts_with("/opt") && file.exists() && node_flags::disables_pod_network(cluster) {
+            trees.push(Tree::of(&file, &file)?.read_only());
+        }
+    }
+    Ok(trees)
+}
+
 fn populate(program: &Path) -> io::Result<()> {
-    fs::create_dir(BIN_DIR)?;
+    fs::create_dir_all(BIN_DIR)?;
     let program = Path::new(PROGRAM_DIR).join(program.file_name().unwrap_or_default());
     symlink(program, Path::new(BIN_DIR).join("pintle"))?;
     fs::write(CONFIG, format!("data-dir: {DATA_DIR}\n"))
@@ -96,7 +132,7 @@ fn sys(cgroup: &Cgroup) -> anyhow::Result<()> {
     fs::create_dir(OLD_SYS)?;
     mount_bind_recursive("/sys", OLD_SYS)?;
     unmount("/sys", UnmountFlags::DETACH)?;
-    new("sysfs", "/sys", "")?;
+    mount_new("sysfs", "/sys", "")?;
     let mut moved: Vec<PathBuf> = Vec::new();
     for point in sys::mount::points_below(Path::new(OLD_SYS))? {
         let target = Path::new("/sys").join(point.strip_prefix(OLD_SYS)?);
@@ -108,41 +144,4 @@ fn sys(cgroup: &Cgroup) -> anyhow::Result<()> {
     }
     unmount(OLD_SYS, UnmountFlags::DETACH)?;
     Ok(fs::remove_dir(OLD_SYS)?)
-}
-
-/// Covers `/etc` with an overlay. A file that is mounted over would reappear when the host replaces it.
-fn etc(cluster: &Cluster, node: &Node, resolv_conf: &str) -> anyhow::Result<()> {
-    let (upper, work) = (format!("{ETC_LAYERS}/upper"), format!("{ETC_LAYERS}/work"));
-    fs::create_dir_all(&upper)?;
-    fs::create_dir(&work)?;
-    let (name, address) = (&node.name, node.address);
-    let hosts = fs::read_to_string("/etc/hosts").unwrap_or_default();
-    let ips = cluster.spec.node_ips(node);
-    let own = Vec::from_iter(ips.iter().map(|ip| format!("{ip} {name}"))).join("\n");
-    let machine_id = format!("{:032x}\n", u128::from(address.to_bits()) | (1 << 127));
-    for (file, text) in [
-        ("resolv.conf", resolv_conf.to_owned()),
-        ("hostname", format!("{name}\n")),
-        ("hosts", format!("{}\n{own}\n", hosts.trim_end())),
-        ("machine-id", machine_id),
-    ] {
-        fs::write(Path::new(&upper).join(file), text)?;
-    }
-    let options = format!("lowerdir=/etc,upperdir={upper},workdir={work}");
-    new("overlay", "/etc", &options)?;
-    // A node would adopt the host's CNI configuration.
-    if Path::new("/etc/cni").is_dir() {
-        new("tmpfs", "/etc/cni", "mode=755")?;
-    }
-    Ok(())
-}
-
-fn new(kind: &str, target: &str, options: &str) -> anyhow::Result<()> {
-    let options = CString::new(options)?;
-    match mount(kind, target, kind, MountFlags::empty(), options.as_c_str()) {
-        Err(rustix::io::Errno::NODEV) => {
-            anyhow::bail!("the kernel has no {kind}: install its module and run `modprobe {kind}`")
-        }
-        mounted => mounted.with_context(|| format!("failed to mount {kind} at {target}")),
-    }
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 
-use super::state::{Cluster, Name, Node, StateDir};
+use super::state::{Cluster, Name, Node, Size, StateDir};
 use super::wait::{Grace, Timeout};
-use super::{api, join, lifecycle, list, machine, note};
+use super::{api, edit, join, lifecycle, list, machine, note};
 use crate::host::table::Format;
 
 #[derive(clap::Subcommand)]
@@ -28,6 +28,8 @@ pub(crate) enum Action {
         /// Add a server
         #[arg(long)]
         server: bool,
+        #[command(flatten)]
+        size: Size,
         #[command(flatten)]
         timeout: Timeout,
     },
@@ -78,10 +80,11 @@ impl Action {
             Self::Add {
                 name,
                 server,
+                size,
                 timeout,
             } => (
                 "Added",
-                vec![add(&mut all.lock(name)?, *server, *timeout).await?],
+                vec![add(&mut all.lock(name)?, *server, *size, *timeout).await?],
             ),
             Self::Remove {
                 selection,
@@ -99,13 +102,7 @@ impl Action {
             }
             Self::Stop { selection, grace } => {
                 let (mut cluster, nodes) = selection.lock(all)?;
-                for node in &nodes {
-                    cluster.update(&node.name, |it| it.is_stopped = true)?;
-                }
-                let halts = nodes
-                    .iter()
-                    .map(|it| machine::halt(&cluster, it, grace.grace_period));
-                futures::future::try_join_all(halts).await?;
+                lifecycle::stop_nodes(&mut cluster, &nodes, *grace).await?;
                 ("Stopped", nodes)
             }
             Self::Start { selection, timeout } => {
@@ -150,18 +147,23 @@ impl Selection {
     }
 }
 
-async fn add(cluster: &mut Cluster, is_server: bool, timeout: Timeout) -> anyhow::Result<Node> {
+async fn add(
+    cluster: &mut Cluster,
+    is_server: bool,
+    size: Size,
+    timeout: Timeout,
+) -> anyhow::Result<Node> {
     cluster.check_running()?;
     let name = cluster.home.name.clone();
     ensure!(
         cluster.has_quorum(),
         "a majority of the servers must be running and connected: run `pintle cluster start {name}`"
     );
-    let (through, mut guard) = (cluster.node_or_first(None)?.clone(), timeout.guard()?);
-    let nodes = [cluster.spec.add_node(is_server)?];
-    // An interrupted removal may have left a directory of that name.
-    sys::fs::remove_tree(&cluster.home.node_dir(&nodes[0]))?;
-    cluster.save()?;
+    let (through, mut guard) = (cluster.serving().clone(), timeout.guard()?);
+    // An interrupted removal may have left a directory of the next name.
+    let next = cluster.spec.clone().add_node(is_server)?;
+    sys::fs::remove_tree(&cluster.home.node_dir(&next))?;
+    let nodes = [edit::add_node(cluster, is_server, size).await?];
     let joining = async {
         let client = api::client(cluster, &through).await?;
         join::begin(cluster, &through, &nodes).await?;
@@ -212,6 +214,10 @@ async fn remove(cluster: &mut Cluster, node: &Node) -> anyhow::Result<()> {
     )
     .await?;
     cluster.spec.nodes.retain(|it| it.name != node.name);
+    cluster
+        .spec
+        .published
+        .retain(|it| it.node.as_ref() != Some(&node.name));
     cluster.save()?;
     Ok(sys::fs::remove_tree(&cluster.home.node_dir(node))?)
 }

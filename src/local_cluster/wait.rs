@@ -7,6 +7,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Short, since a start consists of several waits in a row.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// Ctrl-C also ends a helper that has just started, and that failure can be noticed before the signal.
+const SIGNAL_DELAY: Duration = Duration::from_millis(20);
 
 /// The flag that limits a start.
 #[derive(clap::Args, Clone, Copy)]
@@ -59,6 +61,13 @@ impl Guard {
                 _ = terminate.recv() => {}
                 _ = hangup.recv() => {}
             }
+        };
+        let work = async {
+            let done = work.await;
+            if done.is_err() {
+                tokio::time::sleep(SIGNAL_DELAY).await;
+            }
+            done
         };
         let limit = self.limit;
         tokio::select! {

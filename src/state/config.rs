@@ -9,6 +9,8 @@ mod file;
 mod tests;
 mod yaml;
 
+pub(crate) use yaml::decode;
+
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -90,6 +92,17 @@ pub(crate) fn files(matches: &ArgMatches) -> Vec<PathBuf> {
     }
     let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
     named.into_iter().map(PathBuf::from).collect()
+}
+
+/// The values of one key in a file, unchecked. A file that cannot be read has none: [`apply`] reports that.
+pub(crate) fn peek(path: &Path, key: &str) -> Vec<String> {
+    let text = yaml::decode(&std::fs::read(path).unwrap_or_default());
+    let entries = yaml::parse(&text).unwrap_or_default();
+    match entries.into_iter().find(|(name, _)| name == key) {
+        Some((_, yaml::Entry::Scalar(value))) => vec![value],
+        Some((_, yaml::Entry::List(values))) => values,
+        _ => Vec::new(),
+    }
 }
 
 /// The text of a config file that stands for the flags in `matches`, with absolute paths.

@@ -73,6 +73,10 @@ impl Image {
         Self { layers, config }
     }
 
+    pub(crate) fn layer_digests(&self) -> impl Iterator<Item = &str> {
+        self.layers.iter().map(|layer| layer.digest.as_str())
+    }
+
     /// The OCI manifest. Equal images have equal digests.
     pub(crate) fn manifest(&self) -> Manifest {
         let architecture = gocompat::runtime::arch();

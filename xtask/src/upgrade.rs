@@ -25,6 +25,8 @@ const OF_A_CLUSTER: &[Tests] = &[
     ("drills", "upgrade::"),
     ("drills", "a_node_of_the_last_release_has_dns"),
 ];
+/// For the last release. Local clusters are newer than the others.
+const OF_A_LOCAL_CLUSTER: Tests = ("drills", "a_local_cluster_of_the_last_release");
 
 /// The options of `cargo xtask upgrade`.
 #[derive(clap::Args)]
@@ -45,7 +47,9 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
             continue;
         }
         let binary = binary(workspace, release)?;
-        for (target, filter) in if index == 0 { OF_A_NODE } else { OF_A_CLUSTER } {
+        let tests = if index == 0 { OF_A_NODE } else { OF_A_CLUSTER };
+        let of_last = release.is_last().then_some(&OF_A_LOCAL_CLUSTER);
+        for (target, filter) in tests.iter().chain(of_last) {
             let listed = run_quietly(test_target::cargo_test(workspace, target)?.args([
                 "--",
                 "--list",
@@ -66,7 +70,8 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     test_target::run_all(commands)
 }
 
-fn binary(workspace: &Path, release: &Release) -> anyhow::Result<PathBuf> {
+/// The binary of a release, which is built unless it is cached or named by the environment.
+pub(crate) fn binary(workspace: &Path, release: &Release) -> anyhow::Result<PathBuf> {
     match std::env::var_os(VARIABLE).filter(|_| release.is_last()) {
         Some(binary) => {
             std::fs::canonicalize(binary).with_context(|| format!("failed to find {VARIABLE}"))

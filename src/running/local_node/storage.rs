@@ -59,7 +59,7 @@ pub(crate) fn prepare(data_dir: &Path) -> anyhow::Result<()> {
     if image.exists() || sys::fs::is_mount_point(&runtime)? {
         bail!("{unfit}: {advice}");
     }
-    if let Err(error) = create(&image).and_then(|()| attach(data_dir)) {
+    if let Err(error) = create(&image, &runtime).and_then(|()| attach(data_dir)) {
         // It is empty, and would be taken for a good one by the next start.
         let _ = fs::remove_file(&image);
         bail!("{unfit}: {advice} (an ext4 image in its place failed: {error:#})");
@@ -99,7 +99,7 @@ pub(crate) fn detach(data_dir: &Path) -> io::Result<()> {
 }
 
 /// Mounts an overlay in `directory`, which also makes the kernel load its module.
-fn probe(directory: &Path) -> io::Result<()> {
+pub(crate) fn probe(directory: &Path) -> io::Result<()> {
     let root = directory.join("overlay-probe");
     let clean = || sys::mount::unmount_below(&root).and_then(|()| sys::fs::remove_tree(&root));
     // The second attempt is for kernels before 5.10. Without `volatile`, the unmount syncs the whole disk.
@@ -129,10 +129,10 @@ fn probe(directory: &Path) -> io::Result<()> {
     Ok(mounted?)
 }
 
-/// Makes an empty file system; it gets its name only when it is complete.
-fn create(image: &Path) -> anyhow::Result<()> {
+/// Makes an empty file system in the directory `staging`; it gets its name only when it is complete.
+pub(crate) fn create(image: &Path, staging: &Path) -> anyhow::Result<()> {
     let disk = rustix::fs::statvfs(osutil::fs::parent(image))?;
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-    let staged = image.with_file_name(RUNTIME).join(IMAGE);
+    let staged = staging.join(IMAGE);
     ext4::create(image, &staged, free.saturating_sub(MARGIN).min(MAX_SIZE))
 }

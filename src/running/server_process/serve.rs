@@ -83,7 +83,7 @@ impl UpFlags {
             });
             let api = apiserver::run::serve_with_plugin(
                 flags,
-                Some(Arc::new(plugin)),
+                Some(crate::running::shared_files::with_warning(plugin)),
                 route.clone(),
                 stop,
                 ready,

@@ -1,5 +1,7 @@
-//! `cargo xtask bench cluster`: the time from `pintle cluster create` to a pod's first DNS answer, and the memory of the
-//! idle cluster.
+//! `cargo xtask bench cluster`: the time from `pintle cluster create` to a pod's first DNS answer, the memory of the
+//! idle cluster, and the layers that it downloads, beside the last release.
+
+mod downloads;
 
 use std::fs;
 use std::io::Write as _;
@@ -13,16 +15,14 @@ use serde_json::json;
 
 use crate::images::{Image, stand_ins};
 use crate::local_cluster::Host;
-use crate::{isolation, peers, process, run_quietly};
+use crate::releases::RELEASES;
+use crate::{isolation, peers, process, run_quietly, upgrade};
 
 const IMAGE: &str = "localhost/busybox:1";
 const ROUNDS: usize = 3;
-/// Numbers of servers and of further nodes.
-const SIZES: [(u8, u8); 2] = [(1, 0), (3, 2)];
 const LOOKUP: &str = "until nslookup -type=a kubernetes.default.svc.cluster.local. >/out/lookup; do usleep 10000; done
     mv /out/lookup /out/answer";
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
-const IDLE: Duration = Duration::from_secs(30);
 
 #[derive(clap::Parser)]
 #[command(no_binary_name = true, bin_name = "cargo xtask bench cluster")]
@@ -30,6 +30,9 @@ struct Options {
     /// Measure this binary instead of a release build of the workspace
     #[arg(long, value_name = "FILE")]
     pintle: Option<PathBuf>,
+    /// How long a cluster idles before its memory is measured
+    #[arg(long, default_value_t = 30, value_name = "SECONDS")]
+    idle: u64,
 }
 
 /// The measurements of one cluster.
@@ -39,48 +42,132 @@ struct Round {
     pss_kib: u64,
 }
 
+/// A row of the table.
+struct Setup<'a> {
+    label: &'a str,
+    host: &'a Host,
+    servers: u8,
+    nodes: u8,
+    has_private_files: bool,
+}
+
 pub(super) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
+    let options = Options::parse_from(arguments);
+    let [.., release] = &RELEASES;
+    // Also outside the namespaces, where it can be built.
+    let released = upgrade::binary(workspace, release)?;
     let Some(pintle) = isolation::binary() else {
-        let options = Options::parse_from(arguments);
         return isolation::enter(workspace, options.pintle.as_deref());
     };
     let directory = workspace.join("target/bench-cluster");
-    fs::create_dir_all(&directory)?;
-    let archive = Image::new(&[&stand_ins::base()?], json!({})).archive(IMAGE)?;
-    archive.write(&directory.join("image.tar"))?;
+    fs::create_dir_all(directory.join("out"))?;
+    let image = Image::new(&[&stand_ins::base()?], json!({}));
+    image.archive(IMAGE)?.write(&directory.join("image.tar"))?;
     let kubectl = peers::directory(workspace)?.join("kubectl");
     let host = Host { pintle, directory };
+    let released = Host {
+        pintle: released,
+        ..host.clone()
+    };
     process::catch_interrupts()?;
+
+    let plain = Setup {
+        label: "this build",
+        host: &host,
+        servers: 3,
+        nodes: 2,
+        has_private_files: false,
+    };
+    let baseline = Setup {
+        label: release.version,
+        host: &released,
+        ..plain
+    };
+    let private = Setup {
+        has_private_files: true,
+        ..plain
+    };
+    let single = Setup {
+        servers: 1,
+        nodes: 0,
+        ..plain
+    };
+    let setups = [baseline, private, plain, single];
+    let ratio = compare(&setups, &kubectl, Duration::from_secs(options.idle))?;
 
     let mut out = std::io::stdout();
     writeln!(
         out,
-        "| servers | nodes | `create` returns | a pod has a DNS answer | idle PSS |\n|--:|--:|--:|--:|--:|"
+        "\nWith private files, the answer takes {ratio:.2} times as long as with {}.\n",
+        release.version
     )?;
-    for (servers, nodes) in SIZES {
-        let rounds = (0..ROUNDS).map(|_| round(&host, &kubectl, servers, nodes));
-        let rounds = rounds.collect::<anyhow::Result<Vec<_>>>()?;
-        let ready = median(&rounds, |it| it.ready).as_secs_f64();
-        let answered = median(&rounds, |it| it.answered).as_secs_f64();
-        let pss = median(&rounds, |it| it.pss_kib) / 1024;
-        writeln!(
-            out,
-            "| {servers} | {nodes} | {ready:.2} s | {answered:.2} s | {pss} MiB |"
-        )?;
+    writeln!(
+        out,
+        "| binary | layer downloads of a first cluster | of a second |\n|---|--:|--:|"
+    )?;
+    for setup in &setups[..2] {
+        let [first, second] = downloads::count(setup.host, &kubectl, &image)?;
+        writeln!(out, "| {} | {first} | {second} |", setup.label)?;
     }
     Ok(())
 }
 
-fn round(host: &Host, kubectl: &Path, servers: u8, nodes: u8) -> anyhow::Result<Round> {
-    let (directory, answer) = (&host.directory, host.directory.join("answer"));
+/// Prints the medians, and returns the second setup's time to the answer as a multiple of the first one's.
+fn compare(setups: &[Setup<'_>], kubectl: &Path, idle: Duration) -> anyhow::Result<f64> {
+    let mut results: Vec<Vec<Round>> = setups.iter().map(|_| Vec::new()).collect();
+    // In turns, so that a change in the machine's load affects all alike.
+    for _ in 0..ROUNDS {
+        for (setup, rounds) in setups.iter().zip(&mut results) {
+            rounds.push(round(setup, kubectl, idle)?);
+        }
+    }
+    let mut out = std::io::stdout();
+    writeln!(
+        out,
+        "| binary | files | servers | nodes | `create` returns | a pod has a DNS answer | idle PSS |\n\
+         |---|---|--:|--:|--:|--:|--:|"
+    )?;
+    let answered = |rounds: &[Round]| median(rounds, |it| it.answered).as_secs_f64();
+    for (setup, rounds) in setups.iter().zip(&results) {
+        let Setup {
+            label,
+            servers,
+            nodes,
+            ..
+        } = setup;
+        let files = if setup.has_private_files {
+            "private"
+        } else {
+            "shared"
+        };
+        let ready = median(rounds, |it| it.ready).as_secs_f64();
+        let pss = median(rounds, |it| it.pss_kib) / 1024;
+        writeln!(
+            out,
+            "| {label} | {files} | {servers} | {nodes} | {ready:.2} s | {:.2} s | {pss} MiB |",
+            answered(rounds)
+        )?;
+    }
+    Ok(answered(&results[1]) / answered(&results[0]))
+}
+
+fn round(setup: &Setup<'_>, kubectl: &Path, idle: Duration) -> anyhow::Result<Round> {
+    let host = setup.host;
+    let directory = host.directory.join("out");
+    let answer = directory.join("answer");
     if answer.exists() {
         fs::remove_file(&answer)?;
     }
-    let flags = [
-        format!("--servers={servers}"),
-        format!("--nodes={nodes}"),
-        format!("--image={}", directory.join("image.tar").display()),
+    let mut flags = vec![
+        format!("--servers={}", setup.servers),
+        format!("--nodes={}", setup.nodes),
+        format!("--image={}", host.directory.join("image.tar").display()),
     ];
+    if setup.has_private_files {
+        flags.push("--private-files".to_owned());
+        flags.push(format!("--mount={0}:{0}", directory.display()));
+    }
+    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let overrides = json!({"spec": {
         "volumes": [{"name": "out", "hostPath": {"path": directory}}],
         "containers": [{
@@ -90,7 +177,7 @@ fn round(host: &Host, kubectl: &Path, servers: u8, nodes: u8) -> anyhow::Result<
     }});
 
     let began = Instant::now();
-    let cluster = host.create("bench", &flags.each_ref().map(String::as_str))?;
+    let cluster = host.create("bench", &flags)?;
     let ready = began.elapsed();
     let mut run = cluster.client(kubectl);
     run.args(["run", "lookup", "--restart=Never", "--image", IMAGE]);
@@ -104,7 +191,7 @@ fn round(host: &Host, kubectl: &Path, servers: u8, nodes: u8) -> anyhow::Result<
     ensure!(text.contains("10.96.0.1\n"), "the answer is {text:?}");
 
     process::wait_for("the idle time", Duration::MAX, || {
-        Ok((began.elapsed() > answered + IDLE).then_some(()))
+        Ok((began.elapsed() > answered + idle).then_some(()))
     })?;
     Ok(Round {
         ready,

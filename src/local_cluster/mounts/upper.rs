@@ -1,0 +1,136 @@
+//! The upper layer of a node with private files: all that it has written to the host's directories.
+//!
+//! ```text
+//! files/upper/<path>   one tree for all of the host's file systems, so it stays valid when the host's layout changes
+//! files/work/<n>       the work directory of each overlay
+//! files.img            holds `files` where the state directory's file system cannot, as in a container
+//! ```
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{MetadataExt as _, chown};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use rustix::fs::XattrFlags;
+use rustix::io::Errno;
+use rustix::mount::{
+    FsMountFlags, FsOpenFlags, MountAttrFlags, fsconfig_create, fsconfig_set_string, fsmount,
+    fsopen,
+};
+
+use crate::running::local_node::storage;
+
+pub(super) const LAYER: &str = "files/upper";
+pub(crate) const IMAGE: &str = "files.img";
+const DIRECTORY: &str = "files";
+/// These features tie an upper layer to the inodes and paths of the lower one, which the host keeps changing.
+const FEATURES_OFF: [&str; 4] = ["index", "metacopy", "redirect_dir", "xino"];
+
+pub(super) struct Upper {
+    layer: PathBuf,
+    work: PathBuf,
+    overlays: usize,
+}
+
+impl Upper {
+    /// Opens the layer in a node's directory, or creates it.
+    pub(super) fn open(node_dir: &Path) -> anyhow::Result<Self> {
+        let directory = node_dir.join(DIRECTORY);
+        let image = node_dir.join(IMAGE);
+        let layer = node_dir.join(LAYER);
+        fs::create_dir_all(&directory)?;
+        if !image.exists() && !layer.exists() && !holds_overlays(&directory)? {
+            storage::create(&image, &directory).context(
+                "the state directory cannot hold overlays, and an ext4 image in it failed: pass a --state-dir on \
+                 ext4, xfs or btrfs",
+            )?;
+        }
+        if image.exists() {
+            addons::ext4::mount(&image, &directory)?;
+        }
+        fs::create_dir_all(&layer)?;
+        Ok(Self {
+            layer,
+            work: directory.join("work"),
+            overlays: 0,
+        })
+    }
+
+    /// The layer's directory for one of the host. What is missing of it gets the host's owners and modes. There is none
+    /// if the node has deleted it, or has put a file or a symlink in its way.
+    pub(super) fn directory(&self, path: &Path) -> io::Result<Option<PathBuf>> {
+        let mut own = self.layer.clone();
+        let mut of_host = PathBuf::from("/");
+        for name in path.iter().skip(1) {
+            own.push(name);
+            of_host.push(name);
+            match own.symlink_metadata() {
+                Ok(found) if found.is_dir() => {}
+                Ok(_) => return Ok(None),
+                Err(_) => create_like(&own, &of_host)?,
+            }
+        }
+        Ok(Some(own))
+    }
+
+    /// Keeps the host's files in a directory out of the node's sight.
+    pub(super) fn hide(&self, path: &Path) -> io::Result<()> {
+        if let Some(own) = self.directory(path)? {
+            rustix::fs::setxattr(own, "trusted.overlay.opaque", b"y", XattrFlags::empty())?;
+        }
+        Ok(())
+    }
+
+    /// A detached overlay of the host's file system at `point`, unless the layer has no [`Self::directory`] for it.
+    pub(super) fn overlay(&mut self, point: &Path) -> io::Result<Option<OwnedFd>> {
+        let Some(upper) = self.directory(point)? else {
+            return Ok(None);
+        };
+        self.overlays += 1;
+        let work = self.work.join(self.overlays.to_string());
+        fs::create_dir_all(&work)?;
+        // By descriptor, as a path may contain the separators of mount options.
+        let layers = [
+            ("lowerdir", File::open(point)?),
+            ("upperdir", File::open(upper)?),
+            ("workdir", File::open(work)?),
+        ];
+        let overlay = fsopen("overlay", FsOpenFlags::FSOPEN_CLOEXEC)?;
+        for (option, directory) in &layers {
+            fsconfig_set_string(&overlay, *option, beneath::path_of(directory))?;
+        }
+        for feature in FEATURES_OFF {
+            fsconfig_set_string(&overlay, feature, "off")?;
+        }
+        fsconfig_create(&overlay)?;
+        let flags = FsMountFlags::FSMOUNT_CLOEXEC;
+        Ok(Some(fsmount(&overlay, flags, MountAttrFlags::empty())?))
+    }
+}
+
+fn holds_overlays(directory: &Path) -> anyhow::Result<bool> {
+    let Err(error) = storage::probe(directory) else {
+        return Ok(true);
+    };
+    match Errno::from_io_error(&error) {
+        Some(Errno::INVAL) => Ok(false),
+        Some(Errno::NODEV) => {
+            bail!("the kernel has no overlay: install its module and run `modprobe overlay`")
+        }
+        _ => Err(error).context(format!(
+            "failed to mount an overlay in {}",
+            directory.display()
+        )),
+    }
+}
+
+fn create_like(directory: &Path, model: &Path) -> io::Result<()> {
+    fs::create_dir(directory)?;
+    if let Ok(model) = model.metadata() {
+        chown(directory, Some(model.uid()), Some(model.gid()))?;
+        fs::set_permissions(directory, model.permissions())?;
+    }
+    Ok(())
+}

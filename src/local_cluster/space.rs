@@ -1,0 +1,67 @@
+//! The free space that a cluster's nodes need. Below their default eviction thresholds they are Ready, and run no pod.
+
+use std::path::{Path, PathBuf};
+
+use super::state::Cluster;
+use super::{layer_cache, node_flags};
+
+const FREE_BYTES_MIN: u64 = 1 << 30;
+const FREE_INODES_PERCENT_MIN: u64 = 1;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DiskFull {
+    #[error(
+        "the disk of {} has {} MiB free, and nodes run no pods with less than 1 GiB: free some space",
+        directory.display(),
+        free_bytes >> 20
+    )]
+    Bytes { directory: PathBuf, free_bytes: u64 },
+    #[error(
+        "the disk of {} has less than {FREE_INODES_PERCENT_MIN}% of its inodes free, so nodes run no pods: delete some \
+         files",
+        .0.display()
+    )]
+    Inodes(PathBuf),
+}
+
+/// Fails if the disk keeps pods from running, unless the user has chosen the thresholds.
+pub(crate) fn check(cluster: &Cluster) -> Result<(), DiskFull> {
+    let state_dir = cluster.home.state_dir();
+    if check_disk(state_dir, 0).is_ok() || has_own_thresholds(cluster) {
+        return Ok(());
+    }
+    layer_cache::trim(state_dir);
+    check_disk(state_dir, 0)
+}
+
+/// Whether pods can still run after `bytes` more are written.
+pub(crate) fn has_room_for(directory: &Path, bytes: u64) -> bool {
+    check_disk(directory, bytes).is_ok()
+}
+
+fn check_disk(directory: &Path, more_bytes: u64) -> Result<(), DiskFull> {
+    // A kubelet that cannot measure its disk reports no pressure either.
+    let Ok(disk) = rustix::fs::statvfs(directory) else {
+        return Ok(());
+    };
+    let directory = directory.to_owned();
+    let free_bytes = disk.f_bavail.saturating_mul(disk.f_frsize);
+    if disk.f_blocks > 0 && free_bytes < FREE_BYTES_MIN + more_bytes {
+        return Err(DiskFull::Bytes {
+            directory,
+            free_bytes,
+        });
+    }
+    if disk.f_ffree < disk.f_files / 100 * FREE_INODES_PERCENT_MIN {
+        return Err(DiskFull::Inodes(directory));
+    }
+    Ok(())
+}
+
+fn has_own_thresholds(cluster: &Cluster) -> bool {
+    let flags = node_flags::values(cluster, cluster.first_server(), "kubelet-arg");
+    let mut names = flags
+        .iter()
+        .filter_map(|it| it.trim_start_matches('-').split('=').next());
+    names.any(|it| matches!(it, "eviction-hard" | "config"))
+}

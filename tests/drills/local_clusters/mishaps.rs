@@ -1,0 +1,151 @@
+//! What happens to a cluster on a laptop: a deleted Node, a full disk, a removed binary, and a new release.
+
+use std::fs;
+use std::path::Path;
+
+use harness::machines::result;
+use harness::{DEADLINE, output};
+use serde_json::json;
+
+use super::NODE_NAMES;
+use super::files::{on_host, pod_with};
+use crate::laptop::{Laptop, web_pod};
+
+#[test]
+fn start_brings_back_deleted_nodes_with_their_data() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    laptop.cluster("create dev --nodes 1 --image image.tar");
+    run_database(&laptop, "db");
+    laptop.await_kubectl("exec db -- mkdir -v /data/row", "row");
+    for (is_stopped, reader) in [(false, "first"), (true, "second")] {
+        laptop.kubectl("delete node node-1 server-1");
+        if is_stopped {
+            laptop.cluster("stop dev");
+        }
+        laptop.cluster("start dev --timeout 90s");
+        assert_eq!(laptop.kubectl(NODE_NAMES), "node-1 server-1");
+        run_database(&laptop, reader);
+        laptop.await_kubectl(&format!("exec {reader} -- ls /data"), "row");
+    }
+    assert_eq!(
+        on_host(&laptop, "find clusters -maxdepth 5 -name join.kubeconfig"),
+        ""
+    );
+}
+
+#[test]
+fn create_names_a_full_disk_and_stop_and_delete_need_no_space() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    on_host(
+        &laptop,
+        "mkdir clusters; mount -t tmpfs -o size=600m none clusters",
+    );
+    let before = laptop.traces();
+    laptop.refused("create dev", "MiB free");
+    assert!(laptop.list().is_empty());
+
+    laptop.cluster("create dev --nodes 1 -- --kubelet-arg=eviction-hard=nodefs.available<1Mi");
+    let fill = || on_host(&laptop, "cat /dev/zero >> clusters/.filler || true");
+    for command in ["node stop dev node-1", "stop dev"] {
+        fill();
+        laptop.cluster(command);
+    }
+    assert_eq!(laptop.traces(), before);
+    assert!(
+        laptop
+            .cluster("start dev --resume")
+            .contains("stays stopped")
+    );
+    fill();
+    laptop.refused("start dev", "No space left");
+    on_host(&laptop, "rm clusters/.filler");
+    laptop.cluster("start dev");
+    fill();
+    laptop.cluster("delete dev");
+    assert_eq!(laptop.traces(), before);
+    on_host(&laptop, "test ! -e clusters/dev; umount clusters");
+}
+
+#[test]
+fn nodes_outlive_the_binary_that_started_them() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    let binary = laptop.home().join("target/pintle");
+    fs::create_dir(laptop.home().join("target")).unwrap();
+    fs::copy(harness::binary("pintle").unwrap(), &binary).unwrap();
+    cluster_with(&laptop, &binary, "create dev");
+    on_host(&laptop, "rm target/pintle; cp /bin/false target/pintle");
+    laptop.cluster("load dev image.tar");
+    on_host(&laptop, "rm -r target");
+    laptop.cluster("shell dev -- systemctl restart pintle");
+    laptop.cluster("start dev");
+    laptop.apply(&web_pod("web", "server-1"));
+    laptop.await_kubectl("exec web -- hostname", "web");
+}
+
+#[test]
+fn a_local_cluster_of_the_last_release_starts_with_its_data() {
+    let Some(released) = harness::released_binary() else {
+        return;
+    };
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    let before = laptop.traces();
+    let has_data = || laptop.await_kubectl("exec db -- ls /data", "row");
+    cluster_with(&laptop, &released, "create dev --nodes 1 --image image.tar");
+    run_database(&laptop, "db");
+    laptop.apply(&pod_with("shared", "node-1", &laptop.home().join("shared")));
+    laptop.await_kubectl("exec db -- mkdir -v /data/row", "row");
+
+    // Its nodes and its relay still run the released binary.
+    for command in [
+        "start dev",
+        "load dev image.tar",
+        "node add dev",
+        "node remove dev node-2",
+    ] {
+        laptop.cluster(command);
+    }
+    has_data();
+    laptop.cluster("clone dev copy");
+    has_data();
+    laptop.cluster("delete copy");
+
+    cluster_with(&laptop, &released, "stop dev");
+    laptop.cluster("start dev");
+    has_data();
+    laptop.await_kubectl("exec shared -- mkdir -v /data/on-host", "on-host");
+    assert_eq!(on_host(&laptop, "ls shared"), "on-host\n");
+
+    laptop.cluster("stop dev");
+    cluster_with(&laptop, &released, "start dev");
+    has_data();
+    laptop.cluster("delete dev");
+    assert_eq!(laptop.traces(), before);
+}
+
+/// Starts a pod on `node-1` that has the claim `rows` at `/data`.
+fn run_database(laptop: &Laptop, name: &str) {
+    laptop.apply(&json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "rows"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "16Mi"}}},
+    }));
+    let mut pod = web_pod(name, "node-1");
+    pod["spec"]["volumes"] =
+        json!([{"name": "data", "persistentVolumeClaim": {"claimName": "rows"}}]);
+    pod["spec"]["containers"][0]["volumeMounts"] = json!([{"name": "data", "mountPath": "/data"}]);
+    laptop.apply(&pod);
+}
+
+/// Runs `pintle cluster` of another binary.
+fn cluster_with(laptop: &Laptop, binary: &Path, arguments: &str) {
+    let mut command = laptop.command(binary);
+    command.arg("cluster").args(arguments.split(' '));
+    result(output(&mut command, DEADLINE * 2).unwrap()).unwrap();
+}
