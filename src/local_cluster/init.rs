@@ -1,70 +1,44 @@
-//! Process 1 of a node. It sets up the node's other namespaces, runs `pintle up` or `pintle join` as a service manager
-//! would, and reaps orphans. When it exits, the kernel kills all that is left.
+//! Process 1 of a node. It sets up the node's other namespaces, and runs `pintle up` or `pintle join` as
+//! [a service](super::service). When it exits, the kernel kills all that is left.
 
 use std::io::Read as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
-use anyhow::{Context, bail};
-use rustix::process::{Pid, Signal, WaitOptions, kill_process};
+use anyhow::Context;
 use rustix::thread::UnshareFlags;
-use tokio::net::UnixDatagram;
-use tokio::signal::unix::{self, SignalKind, signal};
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::cgroup::Cgroup;
-use super::helper::START_FAILED;
+use super::host_access::HostAccess;
 use super::mounts::{self, BIN_DIR, CONFIG, DATA_DIR};
-use super::network::{comma_separated, subnet_of};
+use super::network::comma_separated;
 use super::state::{Cluster, MAX_SERVERS, Node, Spec};
+use super::supervisor::Supervisor;
+use super::{api, environment, node_files, note};
+use crate::state::data_dir::lifecycle::{Lifecycle, State};
+use crate::state::data_dir::lock::Lock;
+use crate::state::data_dir::membership::Membership;
 
-/// Exists on a node once Pintle has reported that it is ready.
-pub(crate) const READY: &str = "/run/node/ready";
 /// The kubeconfig with which a node joins, below `/var/lib`. It is deleted afterwards.
 pub(crate) const JOIN_KUBECONFIG: &str = "join.kubeconfig";
-const NOTIFY_SOCKET: &str = "/run/node/notify";
-const RESTART_DELAY: Duration = Duration::from_secs(2);
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Runs until SIGTERM, or until Pintle has failed to get ready.
+/// Runs until SIGTERM.
 pub(crate) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     let node = cluster.node(node)?;
     // The command that started this process writes a byte once it has recorded the PID.
     std::io::stdin().read_exact(&mut [0]).context("abandoned")?;
-    let (mut terminate, mut exits) = (
-        signal(SignalKind::terminate())?,
-        signal(SignalKind::child())?,
-    );
+    let terminate = signal(SignalKind::terminate())?;
+    let host = HostAccess::open(cluster)?;
     isolate(cluster, node)?;
-    let notifications = UnixDatagram::bind(NOTIFY_SOCKET)?;
-    tokio::spawn(mark_ready(notifications));
-    loop {
-        let mut command = pintle(cluster);
-        command
-            .args(arguments(&cluster.spec, node))
-            .args(&cluster.spec.arguments);
-        let pid = spawn(command.env("NOTIFY_SOCKET", NOTIFY_SOCKET))?;
-        tokio::select! {
-            () = reap_until(pid, &mut exits) => {}
-            _ = terminate.recv() => {
-                // It may have exited just now.
-                let _ = kill_process(pid, Signal::TERM);
-                reap_until(pid, &mut exits).await;
-                break;
-            }
-        }
-        if !Path::new(READY).exists() {
-            bail!(START_FAILED);
-        }
-        tokio::select! {
-            () = tokio::time::sleep(RESTART_DELAY) => {}
-            _ = terminate.recv() => break,
-        }
-    }
-    let pid = spawn(pintle(cluster).args(["service", "stop-pods"]))?;
-    reap_until(pid, &mut exits).await;
-    Ok(())
+    host.publish(cluster)?;
+    node_files::link_commands(Path::new(BIN_DIR)).context("failed to add the node's commands")?;
+    let mut stop_pods = pintle(cluster);
+    stop_pods.args(["service", "stop-pods"]);
+    let supervisor = Supervisor::new(|| prepare_start(cluster, node))?;
+    supervisor.run(terminate, &mut stop_pods).await
 }
 
 /// The `PATH` on a node: `pintle`, then the caller's, then the system's.
@@ -88,56 +62,84 @@ fn isolate(cluster: &Cluster, node: &Node) -> anyhow::Result<()> {
     rustix::process::umask(rustix::fs::Mode::WGRP | rustix::fs::Mode::WOTH);
     let cgroup = Cgroup::of(&cluster.home)?.child(&node.name);
     cgroup.enter()?;
+    cgroup.limit(node.size)?;
     let kinds = UnshareFlags::NEWNS | UnshareFlags::NEWUTS | UnshareFlags::NEWIPC;
     sys::process::unshare(kinds | UnshareFlags::NEWCGROUP)
         .context("failed to create the node's namespaces")?;
     cgroup.vacate()?;
     rustix::system::sethostname(node.name.as_bytes()).context("failed to set the host name")?;
+    // A node of an earlier release starts without them, also on a full disk.
+    if let Err(error) = node_files::create(&cluster.home.node_dir(node)) {
+        note(&format!("failed to create {}: {error}", node_files::CONFIG));
+    }
     mounts::set_up(cluster, node, &cgroup)
+}
+
+fn prepare_start(cluster: &Cluster, node: &Node) -> Command {
+    if let Err(error) = adopt_data_dir(cluster, node) {
+        note(&format!("failed to prepare {DATA_DIR}: {error:#}"));
+    }
+    let mut command = pintle(cluster);
+    command.args(role(node));
+    command.args(arguments(&cluster.spec, node));
+    command.args(cluster.spec.arguments_of(node));
+    command
+}
+
+/// Follows up on `pintle server reset` and `pintle snapshot restore` in a shell.
+fn adopt_data_dir(cluster: &Cluster, node: &Node) -> anyhow::Result<()> {
+    let data_dir = Path::new(DATA_DIR);
+    match Lifecycle::read(data_dir)?.state() {
+        State::Left if !Path::new(node_files::TOKEN).exists() => note(&format!(
+            "To join again, write a token from `pintle token create` to {}.",
+            node_files::TOKEN
+        )),
+        // A restored store would listen on loopback only, where `clone` and `node add` do not reach it.
+        State::Server if Membership::read(data_dir)?.peer.is_none() => {
+            let _lock = Lock::take(data_dir)?;
+            Membership::update(data_dir, |it| it.peer = Some(api::peer(cluster, node)))?;
+        }
+        _ => {}
+    }
+    Ok(())
 }
 
 fn pintle(cluster: &Cluster) -> Command {
     let (mut command, spec) = (admin_command(), &cluster.spec);
-    command.env_remove("PINTLE_CONFIG").envs(&spec.environment);
-    // The nodes reach each other and their own ranges directly.
-    if spec
-        .environment
-        .keys()
-        .any(|it| it.to_lowercase().ends_with("_proxy"))
-    {
-        let own = ["NO_PROXY", "no_proxy"].map(|it| spec.environment.get(it).cloned());
-        let subnets = spec
-            .gateways()
-            .into_iter()
-            .map(|it| subnet_of(it).to_string());
-        let all = own.into_iter().flatten().chain(subnets);
-        let all = Vec::from_iter(all).join(",");
-        command.env("NO_PROXY", &all).env("no_proxy", all);
-    }
+    command
+        .env_remove("PINTLE_CONFIG")
+        .envs(environment::of_node(spec));
     if !spec.arguments.is_empty() && spec.working_dir.is_dir() {
         command.current_dir(&spec.working_dir);
     }
     command
 }
 
-fn arguments(spec: &Spec, node: &Node) -> Vec<String> {
-    let role = match node.is_server {
-        // The further servers of a new cluster are added at once.
-        true => [
-            "up".to_owned(),
-            format!("--etcd-arg=max-learners={}", MAX_SERVERS - 1),
-        ],
-        false => [
-            "join".to_owned(),
-            format!("--kubeconfig=/var/lib/{JOIN_KUBECONFIG}"),
-        ],
+/// The subcommand, and its way to join.
+fn role(node: &Node) -> Vec<String> {
+    let credential = if Path::new(node_files::TOKEN).exists() {
+        format!("--token-file={}", node_files::TOKEN)
+    } else if node.is_server {
+        return vec!["up".to_owned()];
+    } else {
+        format!("--kubeconfig=/var/lib/{JOIN_KUBECONFIG}")
     };
-    let common = [
+    vec!["join".to_owned(), credential]
+}
+
+fn arguments(spec: &Spec, node: &Node) -> Vec<String> {
+    let mut all = vec![
         format!("--data-dir={DATA_DIR}"),
         format!("--node-name={}", node.name),
         format!("--node-ip={}", comma_separated(&spec.node_ips(node))),
     ];
-    let mut all = Vec::from_iter(role.into_iter().chain(common));
+    if Path::new(node_files::CONFIG).exists() {
+        all.push(format!("--config={}", node_files::CONFIG));
+    }
+    if node.is_server {
+        // The further servers of a new cluster are added at once.
+        all.push(format!("--etcd-arg=max-learners={}", MAX_SERVERS - 1));
+    }
     if node.is_server && spec.ip_family.has_ipv6() {
         all.push(format!("--ip-family={}", spec.ip_family.name()));
     }
@@ -145,30 +147,4 @@ fn arguments(spec: &Spec, node: &Node) -> Vec<String> {
         all.push("--wireguard".to_owned());
     }
     all
-}
-
-fn spawn(command: &mut Command) -> anyhow::Result<Pid> {
-    let child = command.spawn().context("failed to run pintle")?;
-    Ok(Pid::from_child(&child))
-}
-
-/// Reaps children until this one has exited.
-async fn reap_until(pid: Pid, exits: &mut unix::Signal) {
-    loop {
-        match rustix::process::wait(WaitOptions::NOHANG) {
-            Ok(Some((exited, _))) if exited != pid => {}
-            Ok(None) => drop(exits.recv().await),
-            _ => return,
-        }
-    }
-}
-
-async fn mark_ready(notifications: UnixDatagram) -> std::io::Result<()> {
-    let mut message = [0; 256];
-    loop {
-        let length = notifications.recv(&mut message).await?;
-        if message[..length].starts_with(b"READY=1") {
-            std::fs::write(READY, "")?;
-        }
-    }
 }
