@@ -14,6 +14,10 @@ mod digest;
 mod error;
 mod import;
 mod layer;
+#[doc(hidden)]
+pub mod layer_cache;
+#[doc(hidden)]
+pub mod local_host;
 mod manifest;
 mod progress;
 mod reference;
@@ -37,6 +41,7 @@ use archive::{Archive, ArchivedImage, ArchivedLayer};
 use digest::Digest;
 pub use error::Error;
 use layer::Layer;
+use local_host::LocalHost;
 use manifest::Platform;
 pub use progress::Progress;
 use progress::Pulls;
@@ -69,6 +74,7 @@ pub struct Images {
 struct Inner {
     store: Store,
     settings: Settings,
+    local_host: Option<LocalHost>,
     machine: Platform,
     pending_layers: Mutex<PendingLayer>,
     pulls: Pulls,
@@ -139,6 +145,7 @@ impl Images {
             inner: Arc::new(Inner {
                 store,
                 settings,
+                local_host: LocalHost::of_process()?,
                 machine: manifest::host_platform(),
                 pending_layers: Mutex::default(),
                 pulls: Pulls::default(),

@@ -5,7 +5,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::ffi::OsString;
+use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -20,6 +20,9 @@ use super::exec;
 use super::keyring::{self, Keyring};
 use super::name::registry;
 
+/// Tells a credential helper the image, of which Docker's protocol passes only the registry.
+#[doc(hidden)]
+pub const IMAGE_VARIABLE: &str = "PINTLE_PULLED_IMAGE";
 const CONFIG: &str = "config.json";
 /// The older format: the content of `auths` alone.
 const LEGACY_CONFIG: &str = ".dockercfg";
@@ -37,8 +40,8 @@ const DENIED_METADATA: &str = "pintle-pull-denied";
 #[derive(Clone, Debug)]
 pub struct DockerConfig {
     files: Vec<PathBuf>,
-    /// The `PATH` for helpers, if it is not the process's.
-    helper_path: Option<OsString>,
+    /// The environment of helpers, if it is not the process's.
+    helper_environment: Option<BTreeMap<String, String>>,
     helper_timeout: Duration,
 }
 
@@ -104,6 +107,18 @@ impl DockerConfig {
         )
     }
 
+    /// The files of another user, whose helpers get that user's environment.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_other_user(files: Vec<PathBuf>, environment: BTreeMap<String, String>) -> Self {
+        Self {
+            files,
+            helper_environment: Some(environment),
+            // The caller is a helper itself, and has to end its own before it is killed.
+            helper_timeout: HELPER_TIMEOUT * 4 / 5,
+        }
+    }
+
     /// The files that Kubernetes' kubelet reads, in its order.
     pub(crate) fn of_kubelet(root_dir: &Path) -> Self {
         let directories = |home: Option<PathBuf>, root: &str| {
@@ -123,7 +138,7 @@ impl DockerConfig {
     fn new(files: Vec<PathBuf>) -> Self {
         Self {
             files,
-            helper_path: None,
+            helper_environment: None,
             helper_timeout: HELPER_TIMEOUT,
         }
     }
@@ -159,7 +174,7 @@ impl DockerConfig {
         let config = document.root().object()?;
         let host = keyring::normalize_registry(registry(image));
         if let Some(name) = helper_name(&config, &host) {
-            match self.run_helper(&name, &host).await {
+            match self.run_helper(&name, &host, image).await {
                 Ok(auth) => found.auths.extend(auth),
                 Err(error) => {
                     let error =
@@ -171,12 +186,20 @@ impl DockerConfig {
         Ok(found.add(image, &config.field("auths"))?)
     }
 
-    async fn run_helper(&self, name: &str, host: &str) -> Result<Option<AuthConfig>, HelperError> {
+    async fn run_helper(
+        &self,
+        name: &str,
+        host: &str,
+        image: &str,
+    ) -> Result<Option<AuthConfig>, HelperError> {
         if name.contains('/') {
             return Err(HelperError::NameIsPath);
         }
         let mut command = Command::new(format!("docker-credential-{name}"));
-        command.envs(self.helper_path.iter().map(|path| ("PATH", path)));
+        if let Some(environment) = &self.helper_environment {
+            command.env_clear().envs(environment);
+        }
+        command.env(IMAGE_VARIABLE, image);
         let server = if host == "docker.io" {
             HUB_SERVER
         } else {

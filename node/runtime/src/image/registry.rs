@@ -1,7 +1,7 @@
 //! Image pull from OCI registries.
 //!
 //! Layers are streamed from the network straight into their directories, a few in parallel, and hashed on the way.
-//! Nothing is stored twice, and only the chunks in flight are held in memory. An interrupted download resumes at the
+//! Only the chunks in flight are held in memory. An interrupted download resumes at the
 //! offset that it reached. An image that is present and unchanged costs one HEAD request.
 //!
 //! `sources` chooses the endpoint for each manifest and blob, `remote` knows the API's paths, and `transport` handles
@@ -10,50 +10,39 @@
 mod access;
 mod body;
 mod download;
+mod fetch;
 mod hosts;
 pub(super) mod ignored;
+mod local;
 mod redirect;
 mod remote;
 mod resolve;
 mod retry;
+mod route;
 mod sources;
 mod transport;
 
 use std::collections::BTreeMap;
-use std::io::Read;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use proto::cri::AuthConfig;
-use reqwest::Response;
-use tokio::sync::mpsc;
 
 use super::digest::Digest;
-use super::layer::{Layer, Plain};
+use super::layer::Layer;
+use super::local_host::{HostThread, is_bare};
 use super::manifest::{Descriptor, Manifest, Search};
 use super::reference::{Reference, Version};
 use super::table::ImageRecord;
 use super::{Error, Images, blocking};
-use download::Download;
-use remote::Remote;
+use fetch::WantedLayer;
 use resolve::{Resolved, resolve};
-use retry::Cause;
 pub(super) use retry::Failure;
 use sources::Sources;
 
 /// Layers of one image that are fetched at once, as many as containerd fetches.
 const MAX_CONCURRENT_LAYERS: usize = 3;
-/// Chunks of a layer that are buffered between network and disk.
-const CHUNKS: usize = 32;
-
-/// A layer that a pull needs.
-struct WantedLayer<'a> {
-    descriptor: &'a Descriptor,
-    diff_id: &'a Digest,
-    /// The bytes that have been downloaded.
-    progress: &'a AtomicU64,
-}
 
 impl Images {
     /// Pulls an image's missing layers, and returns its ID. Concurrent pulls share the downloads of common layers.
@@ -87,16 +76,34 @@ impl Images {
         reference: &Reference,
         auth: &AuthConfig,
     ) -> Result<Digest, Failure> {
-        let registries = self.inner.settings.registries.as_deref();
-        let endpoints = hosts::endpoints(registries, &reference.host).map_err(Error::Unusable)?;
-        let sources = Sources::new(reference, endpoints, auth);
-        match resolve(&self.inner.store, reference, &sources).await? {
-            Resolved::Present(image) => {
+        let local_host = self.inner.local_host.as_ref();
+        let loaded = local_host.and_then(|_| local::loaded_latest(&self.inner.store, reference));
+        if let Some(id) = &loaded
+            && is_bare(&reference.to_string())
+        {
+            return Ok(id.clone());
+        }
+        let sources = self.sources(reference, auth).await?;
+        match resolve(&self.inner.store, reference, &sources).await {
+            Ok(Resolved::Present(image)) => {
                 let (this, name) = (self.clone(), reference.to_string());
                 Ok(blocking(move || this.inner.store.add_name(&image, name)).await?)
             }
-            Resolved::Document(document) => self.download(reference, &sources, document).await,
+            Ok(Resolved::Document(document)) => self.download(reference, &sources, document).await,
+            Err(failure) => loaded.ok_or(failure),
         }
+    }
+
+    async fn sources(&self, reference: &Reference, auth: &AuthConfig) -> Result<Sources, Error> {
+        let directory = self.inner.settings.registries.as_deref();
+        let Some(host) = &self.inner.local_host else {
+            let endpoints =
+                hosts::endpoints(directory, &reference.host).map_err(Error::Unusable)?;
+            return Ok(Sources::new(reference, endpoints, auth, None));
+        };
+        let thread = HostThread::start(host).await?;
+        let endpoints = local::endpoints(&thread, directory, &reference.host).await?;
+        Ok(Sources::new(reference, endpoints, auth, Some(thread)))
     }
 
     /// Downloads the missing blobs of the image that a manifest or index describes.
@@ -188,74 +195,6 @@ impl Images {
             .progress
             .store(wanted.descriptor.size, Ordering::Relaxed);
         layer.map_err(fetching("layer", digest))
-    }
-
-    /// Downloads a layer from one endpoint, and unpacks it.
-    async fn fetch_layer(
-        &self,
-        remote: Arc<Remote>,
-        wanted: &WantedLayer<'_>,
-    ) -> Result<Layer, Failure> {
-        let Descriptor { digest, size, .. } = wanted.descriptor;
-        let response = remote.open_blob(digest, 0).await?;
-        if !body::is_encoded(&response) {
-            return self.receive(&remote, wanted, response, false).await;
-        }
-        // Object stores also label a compressed blob as encoded, and send it as it is. The length is only a hint.
-        let seems_encoded = response.content_length() != Some(*size);
-        let first = match self.receive(&remote, wanted, response, seems_encoded).await {
-            Err(failure) if failure.cause == Cause::Content => failure,
-            result => return result,
-        };
-        let response = remote.open_blob(digest, 0).await?;
-        match self
-            .receive(&remote, wanted, response, !seems_encoded)
-            .await
-        {
-            // The less likely reading says nothing about what is wrong with the layer.
-            Err(second) if matches!(second.cause, Cause::Content | Cause::Rejected) => Err(first),
-            result => result,
-        }
-    }
-
-    /// Streams a response into a new layer.
-    async fn receive(
-        &self,
-        remote: &Remote,
-        wanted: &WantedLayer<'_>,
-        response: Response,
-        is_encoded: bool,
-    ) -> Result<Layer, Failure> {
-        let (sender, receiver) = mpsc::channel(CHUNKS);
-        let this = self.clone();
-        let packed = wanted.descriptor.digest.clone();
-        let size = wanted.descriptor.size;
-        let diff_id = wanted.diff_id.clone();
-        let unpacked = blocking(move || {
-            let mut blob: Box<dyn Read> = Box::new(body::Chunks::new(receiver));
-            if is_encoded {
-                let decoded = Plain::of(blob).map_err(|source| Error::Layer {
-                    digest: diff_id.to_string(),
-                    source,
-                })?;
-                let limit = if size == 0 { u64::MAX } else { size };
-                blob = Box::new(decoded.take(limit));
-            }
-            let staged = this.inner.store.stage_layer()?;
-            staged.fill(blob, Some(&packed), &diff_id)
-        });
-        let download = Download {
-            remote,
-            descriptor: wanted.descriptor,
-            is_encoded,
-            sender,
-            sent: 0,
-            progress: wanted.progress,
-        };
-        let (sent, unpacked) = tokio::join!(download.run(response), unpacked);
-        // A download error also fails the unpacking, so report it first.
-        sent?;
-        Ok(unpacked?)
     }
 }
 

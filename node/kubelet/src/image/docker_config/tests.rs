@@ -10,8 +10,9 @@ use super::{DockerConfig, is_denied};
 /// `config.json` and `.dockercfg` in a directory that also holds the helpers.
 fn config(directory: &Path, content: &Value) -> DockerConfig {
     fs::write(directory.join("config.json"), content.to_string()).unwrap();
+    let path = format!("{}:/usr/bin:/bin", directory.display());
     DockerConfig {
-        helper_path: Some(format!("{}:/usr/bin:/bin", directory.display()).into()),
+        helper_environment: Some([("PATH".to_owned(), path)].into()),
         helper_timeout: Duration::from_secs(60),
         files: ["missing/config.json", "config.json", ".dockercfg"]
             .map(|it| directory.join(it))

@@ -8,9 +8,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use proto::cri::AuthConfig;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, WWW_AUTHENTICATE};
-use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
+use reqwest::{Method, RequestBuilder, StatusCode, Url};
 
 use super::retry::Failure;
+use super::route::Route;
 use super::{body, redirect};
 use crate::image::Error;
 
@@ -38,7 +39,7 @@ struct Challenge {
 
 /// Answers the challenge of one host.
 pub(super) struct Authorizer<'a> {
-    pub(super) client: &'a Client,
+    pub(super) route: &'a Route,
     /// The configured headers that this host, and so its token service, may see.
     pub(super) headers: &'a HeaderMap,
     pub(super) login: &'a Credentials,
@@ -120,7 +121,7 @@ impl Authorizer<'_> {
             _ => Method::GET,
         };
         let request = self.token_request(&method, challenge)?;
-        let mut response = redirect::follow(request).await?;
+        let mut response = redirect::follow(self.route, request).await?;
         // Some services take passwords only by OAuth.
         if matches!(self.login, Credentials::Password(..))
             && matches!(
@@ -130,7 +131,7 @@ impl Authorizer<'_> {
         {
             method = Method::POST;
             let request = self.token_request(&method, challenge)?;
-            response = redirect::follow(request).await?;
+            response = redirect::follow(self.route, request).await?;
         }
         if !response.status().is_success() {
             let context = |cause| format!("failed to authorize: failed to fetch token: {cause}");
@@ -172,7 +173,7 @@ impl Authorizer<'_> {
         if method == Method::GET {
             let scopes = scopes.into_iter().map(|scope| ("scope", scope));
             url.query_pairs_mut().extend_pairs(scopes.chain(service));
-            let mut request = self.client.get(url);
+            let mut request = self.route.client.get(url);
             if let Credentials::Password(user, password) = self.login {
                 headers.remove(AUTHORIZATION);
                 request = request.basic_auth(user, Some(password));
@@ -198,7 +199,7 @@ impl Authorizer<'_> {
         let mut form = url.clone();
         form.query_pairs_mut().clear().extend_pairs(fields);
         let form = form.query().unwrap_or_default().to_owned();
-        let request = self.client.post(url).headers(headers).body(form);
+        let request = self.route.client.post(url).headers(headers).body(form);
         Ok(request.header(CONTENT_TYPE, "application/x-www-form-urlencoded"))
     }
 }

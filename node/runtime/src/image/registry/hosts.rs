@@ -24,6 +24,8 @@ use std::path::{Path, PathBuf};
 
 use toml::{Table, Value};
 
+use crate::image::Error;
+
 /// One endpoint, possibly a mirror, that serves a registry's images.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Endpoint {
@@ -37,6 +39,8 @@ pub(super) struct Endpoint {
     pub(super) authorities: Vec<PathBuf>,
     /// The files of client certificates and their keys, which may be the same file.
     pub(super) identities: Vec<(PathBuf, PathBuf)>,
+    /// Whether those files are on a local node's host.
+    pub(super) has_files_on_host: bool,
     pub(super) skip_verify: bool,
     /// The `resolve` capability: whether it is trusted to resolve tags to digests.
     pub(super) resolves: bool,
@@ -82,6 +86,14 @@ pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<End
         }
     }
     Ok(own(host))
+}
+
+/// The endpoint for a URL in containerd's `registry.mirrors`, where a path is the API's root.
+pub(super) fn mirror(url: &str, host: &str) -> Result<Option<Endpoint>, Error> {
+    let address = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let has_path = address.trim_end_matches('/').contains('/');
+    let options = Table::from_iter([("override_path".to_owned(), Value::Boolean(has_path))]);
+    endpoint(url, &options, Path::new("/"), host).map_err(Error::Unusable)
 }
 
 /// The sorted entries of a directory; none if it cannot be read.
@@ -135,7 +147,7 @@ fn from_certificates(directory: &Path, host: &str) -> Option<Vec<Endpoint>> {
 }
 
 /// The endpoints of a registry without configuration. One on loopback rarely has a certificate.
-fn own(host: &str) -> Vec<Endpoint> {
+pub(super) fn own(host: &str) -> Vec<Endpoint> {
     if host == "docker.io" {
         return vec![Endpoint::new("https", "registry-1.docker.io")];
     }
@@ -248,6 +260,7 @@ fn endpoint(
             .map(|path| directory.join(path))
             .collect(),
         identities: identities.collect(),
+        has_files_on_host: false,
         skip_verify: flag("skip_verify"),
         resolves: can("resolve"),
         pulls: can("pull"),

@@ -12,18 +12,17 @@ use reqwest::header::{
 use reqwest::{Method, RequestBuilder, Response, Url};
 
 use super::retry::{Failure, display_url};
+use super::route::Route;
 use crate::image::Error;
 
 pub(super) const MAX_REDIRECTS: usize = 10;
 
 /// Sends a request, and returns the first response that is no redirect.
-pub(super) async fn follow(request: RequestBuilder) -> Result<Response, Failure> {
-    let (client, request) = request.build_split();
-    let mut request = request.map_err(Failure::network)?;
+pub(super) async fn follow(route: &Route, request: RequestBuilder) -> Result<Response, Failure> {
+    let mut request = request.build().map_err(Failure::network)?;
     let first = request.url().clone();
     for _ in 0..=MAX_REDIRECTS {
-        let copy = request.try_clone().expect("the body is in memory");
-        let response = client.execute(copy).await.map_err(Failure::network)?;
+        let response = route.send(&request).await?;
         let Some(url) = target(&response) else {
             return Ok(response);
         };

@@ -3,6 +3,8 @@
 //! (The `oci-client` crate panics on a host without trusted CAs, authenticates again before every request, and hides
 //! why a registry rejected the credentials.)
 
+use std::sync::Arc;
+
 use proto::cri::AuthConfig;
 use reqwest::header::{ACCEPT, HeaderMap, HeaderValue, RANGE};
 use reqwest::{Method, Response, Url};
@@ -14,6 +16,7 @@ use super::retry::{Cause, Failure};
 use super::transport::Transport;
 use crate::image::Error;
 use crate::image::digest::Digest;
+use crate::image::local_host::HostThread;
 use crate::image::reference::{Reference, Version};
 
 /// The largest manifest or config, as in containerd.
@@ -44,10 +47,11 @@ impl Remote {
         reference: &Reference,
         endpoint: &Endpoint,
         auth: &AuthConfig,
+        host: Option<Arc<HostThread>>,
     ) -> Result<Self, Error> {
         let credentials = Credentials::of(auth, &endpoint.host)?;
         Ok(Self {
-            transport: Transport::new(endpoint, Some(credentials), &reference.repository)?,
+            transport: Transport::new(endpoint, Some(credentials), &reference.repository, host)?,
             location: Location::Repository {
                 url: format!("{}/{}", endpoint.url, reference.repository),
                 mirror_of: endpoint.mirror.then(|| reference.host.clone()),
@@ -57,10 +61,14 @@ impl Remote {
 
     /// A client for one of a descriptor's `urls`. It has none of the registry's credentials, headers and certificates.
     /// Nor does it fetch a token: an image could have the node ask any service for one, and pass it on.
-    pub(super) fn external(reference: &Reference, url: &Url) -> Result<Self, Error> {
+    pub(super) fn external(
+        reference: &Reference,
+        url: &Url,
+        host: Option<Arc<HostThread>>,
+    ) -> Result<Self, Error> {
         let endpoint = Endpoint::default();
         Ok(Self {
-            transport: Transport::new(&endpoint, None, &reference.repository)?,
+            transport: Transport::new(&endpoint, None, &reference.repository, host)?,
             location: Location::External(url.clone()),
         })
     }
@@ -70,14 +78,8 @@ impl Remote {
     pub(super) async fn head(&self, version: &Version) -> Result<Option<Digest>, Failure> {
         let response = match self.request(Method::HEAD, &manifest_path(version), 0).await {
             Ok(response) => response,
-            Err(failure) => {
-                let is_final = failure.retry.is_some()
-                    || matches!(
-                        failure.cause,
-                        Cause::Network | Cause::Certificate | Cause::Unauthorized
-                    );
-                return if is_final { Err(failure) } else { Ok(None) };
-            }
+            Err(failure) if is_final(&failure) => return Err(failure),
+            Err(_) => return Ok(None),
         };
         let digest = response.headers().get("docker-content-digest");
         Ok(match version {
@@ -103,6 +105,27 @@ impl Remote {
         let bytes = body::read(self.open_blob(digest, 0).await?, MAX_DOCUMENT).await?;
         Error::compare(&Digest::of(&bytes), digest)?;
         Ok(bytes)
+    }
+
+    /// The scheme, host and port of a registry. Other hosts have none: their responses say nothing about a digest.
+    pub(super) fn origin(&self) -> Option<String> {
+        match &self.location {
+            Location::Repository { url, .. } => {
+                Some(Url::parse(url).ok()?.origin().ascii_serialization())
+            }
+            Location::External(_) => None,
+        }
+    }
+
+    /// Fails unless this pull may download a blob.
+    pub(super) async fn check_access(&self, digest: &Digest) -> Result<(), Failure> {
+        match self
+            .request(Method::HEAD, &format!("blobs/{digest}"), 0)
+            .await
+        {
+            Err(failure) if !is_final(&failure) => self.open_blob(digest, 0).await.map(drop),
+            result => result.map(drop),
+        }
     }
 
     /// Requests a blob from an offset.
@@ -138,6 +161,15 @@ impl Remote {
             }
         }
     }
+}
+
+/// Whether a GET request would fail as this HEAD request has.
+fn is_final(failure: &Failure) -> bool {
+    failure.retry.is_some()
+        || matches!(
+            failure.cause,
+            Cause::Network | Cause::Certificate | Cause::Unauthorized
+        )
 }
 
 fn manifest_path(version: &Version) -> String {

@@ -5,11 +5,12 @@ mod tests;
 
 use std::time::Duration;
 
+use hyper_util::client::proxy::matcher::Matcher;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use reqwest::header::RETRY_AFTER;
 use reqwest::{Method, Response, StatusCode};
-use rustls::CertificateError;
+use rustls::{CertificateError, InvalidMessage};
 
 use super::body;
 use crate::image::Error;
@@ -81,6 +82,7 @@ impl Failure {
             || error.is_redirect()
             || error.is_builder());
         let url = error.url().map(|url| format!("{}: ", display_url(url)));
+        let hint = hint(&error);
         let error = error.without_url();
         let mut text = error.to_string();
         let mut source = std::error::Error::source(&error);
@@ -90,16 +92,15 @@ impl Failure {
             is_transient &= !cause.downcast_ref().is_some_and(hyper::Error::is_parse);
             source = cause.source();
         }
-        let certificate = certificate_error(&error);
-        if matches!(certificate, Some(CertificateError::UnknownIssuer)) {
-            text.push_str("; put the registry's CA into <registry config dir>/<host>/ca.crt");
+        if let Some(hint) = hint {
+            text = format!("{text}; {hint}");
         }
         let url = url.unwrap_or_default();
         Self {
             error: Error::Silent(format!("failed to do request: {url}{text}")),
-            cause: match certificate {
-                Some(_) => Cause::Certificate,
-                None => Cause::Network,
+            cause: match tls_error(&error) {
+                Some(rustls::Error::InvalidCertificate(_)) => Cause::Certificate,
+                _ => Cause::Network,
             },
             retry: is_transient.then_some(Duration::ZERO),
         }
@@ -194,17 +195,43 @@ impl Backoff {
     }
 }
 
-/// Why the server's certificate was rejected, if that is among an error's causes.
-fn certificate_error<'a>(
+/// What to change so that a request gets through.
+fn hint(error: &reqwest::Error) -> Option<String> {
+    let url = error.url()?;
+    match tls_error(error) {
+        Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
+            Some("put the registry's CA into <registry config dir>/<host>/ca.crt".to_owned())
+        }
+        Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
+            let host = url.authority().rsplit('@').next()?;
+            Some(format!(
+                "http: server gave HTTP response to HTTPS client; to allow plain HTTP, write server = \"http://{host}\" \
+                 into {host}/hosts.toml in /etc/containerd/certs.d, or in --registry-config-dir"
+            ))
+        }
+        None if error.is_connect() => {
+            // This URI has no login in it.
+            let proxy = Matcher::from_env().intercept(&url.as_str().parse().ok()?)?;
+            Some(format!(
+                "check the proxy {}, or add the registry to NO_PROXY",
+                proxy.uri().authority()?
+            ))
+        }
+        _ => None,
+    }
+}
+
+/// The failure of TLS among an error's causes.
+pub(super) fn tls_error<'a>(
     error: &'a (dyn std::error::Error + 'static),
-) -> Option<&'a CertificateError> {
-    if let Some(rustls::Error::InvalidCertificate(cause)) = error.downcast_ref() {
+) -> Option<&'a rustls::Error> {
+    if let Some(cause) = error.downcast_ref() {
         return Some(cause);
     }
     // The `source` of an I/O error skips the error that it wraps.
     match error.downcast_ref::<std::io::Error>() {
-        Some(error) => certificate_error(error.get_ref()?),
-        None => certificate_error(error.source()?),
+        Some(error) => tls_error(error.get_ref()?),
+        None => tls_error(error.source()?),
     }
 }
 

@@ -15,6 +15,7 @@ use super::remote::Remote;
 use super::retry::{Backoff, Cause, Failure};
 use crate::image::Error;
 use crate::image::digest::Digest;
+use crate::image::local_host::HostThread;
 use crate::image::reference::{Reference, Version};
 
 /// How many of a descriptor's `urls` are tried.
@@ -25,6 +26,7 @@ pub(super) struct Sources {
     reference: Reference,
     auth: AuthConfig,
     endpoints: Vec<Source>,
+    host: Option<Arc<HostThread>>,
 }
 
 #[derive(Default)]
@@ -38,7 +40,12 @@ struct Source {
 }
 
 impl Sources {
-    pub(super) fn new(reference: &Reference, endpoints: Vec<Endpoint>, auth: &AuthConfig) -> Self {
+    pub(super) fn new(
+        reference: &Reference,
+        endpoints: Vec<Endpoint>,
+        auth: &AuthConfig,
+        host: Option<HostThread>,
+    ) -> Self {
         let source = |endpoint| Source {
             endpoint,
             ..Source::default()
@@ -47,6 +54,7 @@ impl Sources {
             reference: reference.clone(),
             auth: auth.clone(),
             endpoints: endpoints.into_iter().map(source).collect(),
+            host: host.map(Arc::new),
         }
     }
 
@@ -179,13 +187,7 @@ impl Sources {
     where
         F: Future<Output = Result<T, Failure>>,
     {
-        let create = || async {
-            let remote = match &source.external {
-                Some(url) => Remote::external(&self.reference, url),
-                None => Remote::new(&self.reference, &source.endpoint, &self.auth),
-            };
-            remote.map(Arc::new)
-        };
+        let create = || async { self.remote(source).await.map(Arc::new) };
         let remote = source.remote.get_or_try_init(create).await?;
         let result = request(Arc::clone(remote)).await;
         let mut is_unreachable = false;
@@ -197,6 +199,21 @@ impl Sources {
             .is_unreachable
             .store(is_unreachable, Ordering::Relaxed);
         result
+    }
+
+    async fn remote(&self, source: &Source) -> Result<Remote, Error> {
+        let host = self.host.clone();
+        if let Some(url) = &source.external {
+            return Remote::external(&self.reference, url, host);
+        }
+        let reference = self.reference.clone();
+        let endpoint = source.endpoint.clone();
+        let auth = self.auth.clone();
+        let create = async move { Remote::new(&reference, &endpoint, &auth, host) };
+        match &self.host {
+            Some(host) if source.endpoint.has_files_on_host => host.run(create).await?,
+            _ => create.await,
+        }
     }
 }
 

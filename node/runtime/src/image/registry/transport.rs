@@ -4,6 +4,7 @@
 //! redirect gets an anonymous token, and never sees the token of another origin.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -16,7 +17,9 @@ use super::access::{Authorizer, Credentials};
 use super::hosts::Endpoint;
 use super::redirect::{self, MAX_REDIRECTS, is_same_registry};
 use super::retry::{Cause, Failure};
+use super::route::Route;
 use crate::image::Error;
+use crate::image::local_host::HostThread;
 
 /// How long a registry may take for a response's headers, or pause within its body.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -24,8 +27,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The connections and tokens of one pull at one endpoint.
 pub(super) struct Transport {
-    /// It follows no redirect by itself.
-    client: Client,
+    route: Route,
     /// The endpoint's configured headers.
     headers: HeaderMap,
     /// `None` for a host that is no registry, whose challenges get no answer.
@@ -40,6 +42,7 @@ impl Transport {
         endpoint: &Endpoint,
         credentials: Option<Credentials>,
         repository: &str,
+        host_thread: Option<Arc<HostThread>>,
     ) -> Result<Self, Error> {
         let options = tls::HttpsOptions {
             authorities: &endpoint.authorities,
@@ -59,7 +62,7 @@ impl Transport {
             headers.append(name, HeaderValue::try_from(value).map_err(|_| invalid())?);
         }
         Ok(Self {
-            client: client(config)?,
+            route: Route::new(client(config)?, host_thread),
             headers,
             credentials,
             repository: repository.to_owned(),
@@ -118,12 +121,9 @@ impl Transport {
             if let Some(authorization) = &authorization {
                 all.insert(AUTHORIZATION, authorization.clone());
             }
-            let request = self.client.request(method.clone(), url.clone());
-            let response = request
-                .headers(all)
-                .send()
-                .await
-                .map_err(Failure::network)?;
+            let request = self.route.client.request(method.clone(), url.clone());
+            let request = request.headers(all).build().map_err(Failure::network)?;
+            let response = self.route.send(&request).await?;
             if response.status() != StatusCode::UNAUTHORIZED {
                 return Ok(response);
             }
@@ -133,7 +133,7 @@ impl Transport {
                 return Err(Error::Denied.into());
             }
             let authorizer = Authorizer {
-                client: &self.client,
+                route: &self.route,
                 headers: &configured,
                 login,
                 repository: &self.repository,
