@@ -67,6 +67,18 @@ pub(crate) fn has_controller(name: &str) -> bool {
     }
 }
 
+/// A CPU quota, lowered to that of the node. cgroup v1 refuses a quota above an ancestor's, while v2 accepts it.
+pub(crate) fn quota_within_node(quota: i64) -> i64 {
+    let of_node = |file: &str| {
+        let text = fs::read_to_string(Path::new(MOUNT).join("cpu").join(file)).ok()?;
+        text.trim().parse::<i64>().ok().filter(|it| *it > 0)
+    };
+    match of_node("cpu.cfs_quota_us").zip(of_node("cpu.cfs_period_us")) {
+        Some((limit, period)) => quota.min(resources::quota(limit.saturating_mul(1000) / period)),
+        None => quota,
+    }
+}
+
 fn path(settings: &Settings, class: Class, uid: &str) -> String {
     format!("{}/pod{uid}", class_path(settings, class))
 }
@@ -273,7 +285,8 @@ fn limits_v1(pod: &Pod) -> Vec<(&'static str, String)> {
     let shares = resources::shares(requests.get("cpu").copied().unwrap_or(0));
     let mut all = vec![("cpu.shares", shares.to_string())];
     if let Some(milli) = limits.get("cpu") {
-        all.push(("cpu.cfs_quota_us", resources::quota(*milli).to_string()));
+        let quota = quota_within_node(resources::quota(*milli));
+        all.push(("cpu.cfs_quota_us", quota.to_string()));
     }
     if let Some(memory) = limits.get("memory") {
         all.push(("memory.limit_in_bytes", memory.to_string()));

@@ -8,6 +8,7 @@ use std::time::Duration;
 use api::quantity::{Format, Quantity};
 use serde_json::{Value, json};
 
+use crate::capacity::Capacity;
 use crate::image::provider::config::Provider;
 use crate::log_links::LogLinks;
 use crate::settings::Settings;
@@ -60,7 +61,7 @@ impl Config {
     }
 }
 
-/// The options for eviction, images, logs, sysctls and cloud providers.
+/// The options for eviction, images, logs, sysctls, cloud providers and the node's capacity.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Tuning {
     pub(crate) eviction: Policy,
@@ -72,6 +73,7 @@ pub(crate) struct Tuning {
     pub(crate) has_cloud_provider: bool,
     pub(crate) credential_providers: Vec<Provider>,
     pub(crate) server_tls_bootstrap: bool,
+    pub(crate) capacity: Capacity,
 }
 
 /// When unused images are removed.

@@ -77,6 +77,7 @@ mod trust_bundles;
 
 // Access to the runtime, the API server and the host.
 pub mod action;
+mod capacity;
 mod cgroup;
 pub mod cri;
 pub mod events;

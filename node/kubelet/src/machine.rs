@@ -11,6 +11,7 @@ use api::quantity::{Format, Quantity as Amount};
 use k8s_openapi::api::core::v1::NodeSystemInfo;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
+use crate::capacity::Capacity;
 use crate::resources::{self, List};
 use crate::settings::Settings;
 
@@ -33,10 +34,20 @@ impl Machine {
     /// Detects this machine's resources. `runtime` is the container runtime's name and version.
     #[must_use]
     pub fn detect(settings: &Settings, runtime: &str) -> Self {
-        let memory = memory();
-        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+        Self::limited_to(Capacity::default(), settings, runtime)
+    }
+
+    /// As [`Self::detect`], for a node that may have only a part of the machine.
+    pub(crate) fn limited_to(limits: Capacity, settings: &Settings, runtime: &str) -> Self {
+        let memory = limits.memory.unwrap_or_else(memory);
+        let cpus = match limits.millicores {
+            Some(millicores) => Amount::milli(millicores, Format::DecimalSi).to_string(),
+            None => std::thread::available_parallelism()
+                .map_or(1, usize::from)
+                .to_string(),
+        };
         let mut capacity = BTreeMap::from([
-            ("cpu".to_owned(), Quantity(cpus.to_string())),
+            ("cpu".to_owned(), Quantity(cpus)),
             ("memory".to_owned(), kibibytes(memory)),
             ("pods".to_owned(), Quantity(settings.max_pods.to_string())),
         ]);

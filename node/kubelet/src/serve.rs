@@ -252,7 +252,11 @@ fn share(
     let (settings, mut tuning) = (config.settings, config.tuning);
     tuning.eviction.set_thresholds(settings.eviction_hard);
     let events = Recorder::start(client.clone(), &settings.node_name);
-    let machine = Machine::detect(&settings, &format!("{runtime}://{version}"));
+    let machine = Machine::limited_to(
+        tuning.capacity,
+        &settings,
+        &format!("{runtime}://{version}"),
+    );
     Shared {
         csi: Csi::restore(&settings.root_dir),
         devices: DeviceManager::load(&settings.root_dir, &machine.info.boot_id),

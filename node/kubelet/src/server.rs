@@ -43,6 +43,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
+use crate::capacity::Capacity;
 use crate::credentials::serving::Issued;
 use crate::hooks::Hooks;
 use crate::metrics::HEALTH;
@@ -81,6 +82,7 @@ pub(crate) struct Options {
     pub(crate) stream_idle_timeout: Option<Duration>,
     /// The settings that locate the pods' cgroups, if they have any.
     pub(crate) cgroups: Option<crate::settings::Settings>,
+    pub(crate) capacity: Capacity,
     /// They may serve further paths.
     pub(crate) hooks: Option<Arc<dyn Hooks>>,
 }
@@ -99,6 +101,7 @@ struct Server {
     stats: stats::StatsState,
     stream_idle_timeout: Option<Duration>,
     cgroups: Option<crate::settings::Settings>,
+    capacity: Capacity,
     hooks: Option<Arc<dyn Hooks>>,
 }
 
@@ -152,6 +155,7 @@ pub(crate) async fn serve_with(
         stats: stats::StatsState::default(),
         stream_idle_timeout: options.stream_idle_timeout,
         cgroups: options.cgroups,
+        capacity: options.capacity,
         hooks: options.hooks,
     });
     if let Some(health) = settings.health {

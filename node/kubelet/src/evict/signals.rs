@@ -79,10 +79,9 @@ impl Observer {
         if let [node, image] = devices[..] {
             self.is_image_fs_separate = node != image;
         }
-        add(
-            Signal::Memory,
-            (pressure::available_memory(), shared.machine.memory),
-        );
+        let within_limit = shared.tuning.capacity.available_memory();
+        let available = pressure::available_memory().min(within_limit.unwrap_or(i64::MAX));
+        add(Signal::Memory, (available, shared.machine.memory));
         add(Signal::Pids, pressure::pids());
         let limit = shared.limits.memory();
         if limit < shared.machine.memory

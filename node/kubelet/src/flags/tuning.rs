@@ -13,6 +13,7 @@ use gocompat::duration::parse_non_negative;
 use unenforced::Warnings;
 
 use super::File;
+use crate::capacity::Capacity;
 use crate::config::{ImageGc, LogRotation, Tuning};
 use crate::image::provider::config::{self as providers, Provider};
 use crate::sysctls::Allowlist;
@@ -58,6 +59,9 @@ pub(crate) struct Flags {
     /// Obtain and renew the serving certificate by CertificateSigningRequests, which need approval (default: false)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     rotate_server_certificates: Option<bool>,
+    /// Limits of a node in a cgroup namespace, such as cpu=2,memory=4Gi; its usage is then that of the root cgroup (default: the whole machine)
+    #[arg(long, value_name = "RESOURCES")]
+    capacity: Option<Capacity>,
 }
 
 /// A setting with an invalid value.
@@ -84,6 +88,7 @@ impl Flags {
             );
         }
         Ok(Tuning {
+            capacity: self.capacity.unwrap_or_default(),
             eviction: self.eviction.resolve(file, warnings)?,
             image_gc: self.image_gc(file)?,
             log_rotation: self.log_rotation(file)?,

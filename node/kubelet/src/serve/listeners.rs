@@ -141,6 +141,7 @@ pub(super) async fn serve(
     let options = server::Options {
         stream_idle_timeout: hardening.stream_idle_timeout,
         cgroups: settings.cgroups_per_qos.then(|| settings.clone()),
+        capacity: shared.tuning.capacity,
         hooks: Some(shared.hooks.clone()),
     };
     let (publish, issued) = watch::channel(None);

@@ -65,7 +65,7 @@ pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Resp
     let parameter = first(query.unwrap_or_default(), "only_cpu_and_memory");
     let is_short = parameter.as_deref() == Some("true");
     let failed = |error: String| Reply::internal(format!("Internal Error: {error}"));
-    let node = Node::read(&server.root)
+    let node = Node::read(&server.root, server.capacity)
         .map_err(|error| failed(format!("failed to get node info: {error}")))?;
     let pods = pods::list(server).await;
     let pods = pods.map_err(|error| failed(format!("failed to list pod stats: {error}")))?;
@@ -91,7 +91,7 @@ pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Resp
 
 /// Serves `/metrics/resource`, which metrics-server scrapes.
 pub(super) async fn resource(server: &Server) -> Response {
-    let node = Node::read(&server.root);
+    let node = Node::read(&server.root, server.capacity);
     let pods = pods::list(server).await;
     if let Err(error) = &pods {
         tracing::warn!(%error, "failed to get pod stats from container runtime");
@@ -104,7 +104,7 @@ pub(super) async fn resource(server: &Server) -> Response {
 
 /// Serves `/metrics/cadvisor`.
 pub(super) async fn cadvisor(server: &Server) -> Result<Response, Reply> {
-    let node = Node::read(&server.root).unwrap_or_default();
+    let node = Node::read(&server.root, server.capacity).unwrap_or_default();
     let pods = pods::list(server).await.unwrap_or_else(|error| {
         tracing::warn!(%error, "failed to get pod stats from container runtime");
         Vec::new()

@@ -48,6 +48,7 @@ impl Worker {
         let (machine, container) = (&self.shared.machine, &member.container);
         let mut resources = resources::of_container(pod, container, machine.memory);
         cgroup::Host::detect().confine(&mut resources, pod, container, &machine.capacity);
+        resources.cpu_quota = cgroup::quota_within_node(resources.cpu_quota);
         for (controller, limit) in [
             ("cpu", resources.cpu_quota),
             ("memory", resources.memory_limit_in_bytes),

@@ -6,6 +6,8 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
+use crate::capacity::Capacity;
+
 /// Node stats, in bytes and nanoseconds. Counters are cumulative since boot.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Node {
@@ -75,7 +77,24 @@ impl Disk {
 
 impl Node {
     /// Samples the node's stats; `root` is a path on `nodefs`.
-    pub(super) fn read(root: &Path) -> io::Result<Self> {
+    pub(super) fn read(root: &Path, capacity: Capacity) -> io::Result<Self> {
+        let mut node = Self::of_machine(root)?;
+        if let Some(millicores) = capacity.millicores {
+            node.cores = millicores.unsigned_abs().div_ceil(1000);
+        }
+        if let Some(bytes) = capacity.memory {
+            node.memory.total = bytes.unsigned_abs();
+        }
+        if let Some(usage) = capacity.usage() {
+            node.cpu = usage.cpu;
+            node.memory.used = usage.memory;
+            node.memory.working_set = usage.working_set;
+            node.memory.anonymous = usage.anonymous;
+        }
+        Ok(node)
+    }
+
+    fn of_machine(root: &Path) -> io::Result<Self> {
         let text = |name: &str| std::fs::read_to_string(Path::new("/proc").join(name));
         let stat = text("stat")?;
         let tick = rustix::param::clock_ticks_per_second();
