@@ -5,6 +5,8 @@
 //! /pintle-cluster-<id>/<node>      the root of the node's cgroup namespace, with `init` and the pods below it
 //! ```
 
+mod limits;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,11 +15,14 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::state::Home;
+use super::state::{Home, Size};
 use super::wait;
 
 /// For the kernel to end or freeze a group's processes, which may be waiting for a disk.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// As the kubelet's, so that the kernel kills any pod first.
+const OOM_SCORE_ADJ: i32 = -999;
 
 /// A mounted hierarchy.
 struct Hierarchy {
@@ -76,6 +81,16 @@ impl Cgroup {
             join(&directory)?;
         }
         Ok(())
+    }
+
+    /// Limits a new group to a node's size. This process is the node's first, and has to outlive its pods.
+    pub(crate) fn limit(&self, size: Size) -> anyhow::Result<()> {
+        if size.memory.is_some() {
+            sys::process::set_oom_score_adj(OOM_SCORE_ADJ)
+                .context("failed to set the OOM score")?;
+        }
+        let directories: Vec<PathBuf> = self.directories().map(|(it, _)| it).collect();
+        limits::set(&directories, size)
     }
 
     /// Moves this process one level down in the unified hierarchy, where a group with processes can have no pods below.

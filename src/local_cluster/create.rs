@@ -8,38 +8,39 @@ use anyhow::{Context, bail};
 
 use super::addresses::{Published, Subnet};
 use super::allocation::Taken;
+use super::mount_sources::MountSources;
 use super::network::IpFamily;
-use super::state::{Cluster, MAX_SERVERS, Name, Spec, StateDir};
+use super::owner::Owner;
+use super::plan::{self, MAX_WORKERS, Plan};
+use super::registry::RegistryFlags;
+use super::state::{Cluster, MAX_SERVERS, Mount, Name, Size, Spec, StateDir};
 use super::wait::{TimedOut, Timeout};
-use super::{api, boot_unit, environment, host, images, join, lifecycle, machine, note, relay};
-use crate::state::user_kubeconfig::UserKubeconfig;
+use super::{
+    api, boot_unit, environment, file, host, images, join, lifecycle, machine, note, relay,
+    routing, summary,
+};
+use crate::state::user_kubeconfig::{UserKubeconfig, next_step};
 
-/// The flags of `up` and `join` that Pintle sets for each node, or that a node cannot work with.
-const RESERVED_FLAGS: [&str; 13] = [
-    "--api-port",
-    "--bind-address",
-    "--container-runtime-endpoint",
-    "--data-dir",
-    "--kubeconfig",
-    "--no-node",
-    "--node-ip",
-    "--node-name",
-    "--peer-port",
-    "--server",
-    "--store-port",
-    "--token",
-    "--token-file",
-];
+/// The name of a cluster whose file has none, as in kind.
+const DEFAULT_NAME: &str = "kind";
 
+#[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
 #[derive(clap::Args)]
 pub(crate) struct Create {
-    /// Name of the cluster, and of its kubectl context
-    name: Name,
+    /// Name of the cluster, and of its kubectl context; with --config, the default is the file's, or else `kind`
+    #[arg(required_unless_present = "config")]
+    name: Option<Name>,
+    /// Cluster file, which may be one for kind, or - for standard input
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["servers", "nodes", "ip_family"])]
+    config: Option<PathBuf>,
+    /// Check the cluster file, and print its nodes instead of creating them
+    #[arg(long, requires = "config")]
+    dry_run: bool,
     /// Number of servers, which run the control plane and pods
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_SERVERS)))]
     servers: u8,
     /// Number of further nodes, which run only pods
-    #[arg(long, default_value_t = 0, value_name = "N", value_parser = clap::value_parser!(u8).range(..=240))]
+    #[arg(long, default_value_t = 0, value_name = "N", value_parser = clap::value_parser!(u8).range(..=i64::from(MAX_WORKERS)))]
     nodes: u8,
     /// IP families of nodes, pods and Services
     #[arg(long, value_enum, default_value_t = IpFamily::Ipv4, value_name = "FAMILY")]
@@ -50,6 +51,19 @@ pub(crate) struct Create {
     /// Image to load, as with `pintle cluster load`; repeatable
     #[arg(long, value_name = "SOURCE")]
     image: Vec<PathBuf>,
+    /// Mount a file or directory of the host in every node; repeatable
+    #[arg(long, value_name = "HOST_PATH:NODE_PATH[:ro]")]
+    mount: Vec<Mount>,
+    /// Keep what nodes and hostPath volumes write out of the host's directories, as --config and --mount do
+    #[arg(long)]
+    private_files: bool,
+    /// Let this machine reach Services at their cluster IPs, and as SERVICE.NAMESPACE.NAME.pintle.internal
+    #[arg(long)]
+    route_services: bool,
+    #[command(flatten)]
+    size: Size,
+    #[command(flatten)]
+    registry: RegistryFlags,
     #[command(flatten)]
     placement: Placement,
     /// Flags for `pintle up` and `pintle join` on every node
@@ -60,8 +74,8 @@ pub(crate) struct Create {
 /// The flags for a new cluster's placement on the host.
 #[derive(clap::Args)]
 pub(crate) struct Placement {
-    /// Forward a TCP port on 127.0.0.1 to a port of the nodes, such as 8080:80 for Ingress; repeatable
-    #[arg(long, short, value_name = "[ADDRESS:]HOST_PORT:NODE_PORT")]
+    /// Forward a port on 127.0.0.1 to a port of the nodes, such as 8080:80 for Ingress; repeatable
+    #[arg(long, short, value_name = "[ADDRESS:]HOST_PORT:NODE_PORT[/udp][@NODE]")]
     publish: Vec<Published>,
     /// Port of the API on 127.0.0.1 [default: a free one from 6451]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
@@ -77,35 +91,70 @@ pub(crate) struct Placement {
 }
 
 impl Create {
+    pub(crate) fn needs_root(&self) -> bool {
+        !self.dry_run
+    }
+
     pub(crate) async fn run(&self, all: &StateDir, out: &mut dyn Write) -> anyhow::Result<()> {
-        let mut flags = self.arguments.iter().filter_map(|it| it.split('=').next());
-        if flags.clone().any(|it| it == "--ip-family") {
-            bail!("--ip-family also determines the nodes' addresses: pass it before `--`");
+        let plan = self.plan()?;
+        let name = plan.name.clone().map_or_else(|| DEFAULT_NAME.parse(), Ok)?;
+        if self.dry_run {
+            return summary::write_plan(&name, &plan, out);
         }
-        if let Some(flag) = flags.find(|it| RESERVED_FLAGS.contains(it)) {
-            bail!("{flag} cannot be passed to the nodes of a local cluster: omit it");
-        }
-        self.ip_family.check_ranges(&self.arguments)?;
         let describe = |spec: &mut Spec| {
-            spec.ip_family = self.ip_family;
-            spec.has_wireguard = self.wireguard;
-            let servers = (0..self.servers).map(|_| true);
-            let mut roles = servers.chain((0..self.nodes).map(|_| false));
-            roles.try_for_each(|is_server| spec.add_node(is_server).map(drop))
+            spec.has_private_files =
+                self.private_files || self.config.is_some() || !self.mount.is_empty();
+            plan.describe(spec)?;
+            self.registry.reserve(all, spec)
         };
         let build = async |cluster: &mut Cluster| {
-            for source in &self.image {
+            for source in &plan.images {
                 images::add(cluster, source, None).await?;
             }
             relay::start(cluster).await?;
             let (client, nodes) = (join::found(cluster).await?, cluster.spec.nodes.clone());
             join::begin(cluster, &nodes[0], &nodes[1..]).await?;
-            join::finish(cluster, &client, &nodes).await
+            join::finish(cluster, &client, &nodes).await?;
+            self.registry.announce(cluster, &client).await
         };
-        let (name, arguments) = (&self.name, &self.arguments);
-        self.placement
-            .make(all, name, arguments, describe, build, out)
-            .await
+        let placement = Placement {
+            publish: plan.published.clone(),
+            api_port: plan.api_port,
+            subnet: plan.subnet,
+            ..self.placement
+        };
+        let sources = MountSources::prepare(plan.all_mounts(), all.path())?;
+        placement
+            .make(all, &name, &plan.arguments, describe, build, out)
+            .await?;
+        sources.keep();
+        Ok(())
+    }
+
+    /// The cluster file with the flags, which add to its lists and replace its other values.
+    fn plan(&self) -> anyhow::Result<Plan> {
+        let mut plan = match &self.config {
+            Some(path) => file::read(path)?,
+            None => Plan::new(self.servers, self.nodes, self.ip_family),
+        };
+        for argument in &self.arguments {
+            plan::check_flag(argument)?;
+        }
+        plan.ip_family.check_ranges(&self.arguments)?;
+        plan.arguments.extend_from_slice(&self.arguments);
+        plan.published.extend_from_slice(&self.placement.publish);
+        plan.mounts.extend_from_slice(&self.mount);
+        plan.images.extend_from_slice(&self.image);
+        plan.has_wireguard |= self.wireguard;
+        plan.routes_services |= self.route_services;
+        plan.name = self.name.clone().or(plan.name);
+        plan.api_port = self.placement.api_port.or(plan.api_port);
+        plan.subnet = self.placement.subnet.or(plan.subnet);
+        plan.size = self.size.or(plan.size);
+        for node in &mut plan.nodes {
+            node.size = self.size.or(node.size);
+        }
+        Ok(plan)
     }
 }
 
@@ -132,7 +181,7 @@ impl Placement {
             UserKubeconfig::locate()?.check(name.as_str())?;
         }
         let mut guard = self.timeout.guard()?;
-        let mut cluster = self.reserve(all, name, arguments, describe)?;
+        let mut cluster = self.reserve(all, name, arguments, describe).await?;
         let built = guard.run(build(&mut cluster)).await;
         let merged = match built.and_then(|()| commit(&mut cluster)) {
             Ok(merged) => merged,
@@ -151,21 +200,18 @@ impl Placement {
             out,
             "The cluster {name} is ready at {url} after {took:.1} s."
         )?;
-        for Published { listen, port } in &cluster.spec.published {
-            writeln!(out, "{listen} leads to port {port} of its nodes.")?;
+        if let Some(port) = cluster.spec.registry_port {
+            writeln!(out, "Its registry is at localhost:{port}.")?;
         }
+        summary::write(&cluster.spec, out)?;
         if let Some(path) = merged {
-            let path = path.display();
-            writeln!(
-                out,
-                "It is the current context in {path}.\n\n    kubectl get nodes"
-            )?;
+            writeln!(out, "{}", next_step(name.as_str(), &path))?;
         }
         Ok(())
     }
 
     /// Takes the name, a subnet and the ports.
-    fn reserve(
+    async fn reserve(
         &self,
         all: &StateDir,
         name: &Name,
@@ -182,24 +228,22 @@ impl Placement {
         let others = others.filter_map(|it| Some((it.clone(), all.read(&it).ok()?.spec)));
         let taken = Taken {
             clusters: &Vec::from_iter(others),
-            routes: &crate::host::machine::routes(),
+            routes: &routing::host_routes().await?,
             arguments,
         };
+        let subnet = taken.subnet(self.subnet)?;
+        let api_port = taken.ports(self.api_port, &self.publish)?;
         let mut spec = Spec {
-            is_complete: false,
-            subnet: taken.subnet(self.subnet)?,
-            ip_family: IpFamily::default(),
-            has_wireguard: false,
-            api_port: taken.ports(self.api_port, &self.publish)?,
             published: self.publish.clone(),
-            nodes: Vec::new(),
             arguments: arguments.to_vec(),
             working_dir: std::env::current_dir().unwrap_or_else(|_| "/".into()),
             environment: environment::inherited(),
-            images: Vec::new(),
+            owner: Some(Owner::current()),
             has_context: !self.no_kubeconfig,
+            ..Spec::new(subnet, api_port)
         };
         describe(&mut spec)?;
+        taken.complete(&mut spec)?;
         spec.ip_family.check_host()?;
         all.add(name, spec)
     }

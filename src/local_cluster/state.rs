@@ -8,13 +8,16 @@
 //! <name>/nodes/<node>/{lib,log}    the node's /var/lib and /var/log; lib/pintle is its data directory
 //! ```
 
+mod format;
 mod ips;
+mod mount;
+mod size;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
 use std::hash::Hasher as _;
-use std::net::Ipv4Addr;
-use std::os::unix::fs::MetadataExt as _;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::{fmt, io};
@@ -22,9 +25,13 @@ use std::{fmt, io};
 use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::mount::{Mount, Propagation};
+pub(crate) use self::size::Size;
 use super::addresses::{Published, Subnet};
 use super::network::IpFamily;
+use super::owner::Owner;
 use super::process::Process;
+use super::service;
 
 pub(crate) const DEFAULT_DIR: &str = "/var/lib/pintle-clusters";
 const SPEC: &str = "cluster.json";
@@ -67,6 +74,33 @@ pub(crate) struct Spec {
     /// In the order of loading.
     pub(crate) images: Vec<Archive>,
     pub(crate) has_context: bool,
+    /// Whether what a node writes stays out of the host's directories.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) has_private_files: bool,
+    /// Whether the host has a route to the Services, and their names.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) routes_services: bool,
+    /// The mounts that every node has.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) mounts: Vec<Mount>,
+    /// The URLs to try first, by registry. `*` stands for all other registries.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) mirrors: BTreeMap<String, Vec<String>>,
+    /// The API's address on the host, if that is not 127.0.0.1.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) api_address: Option<IpAddr>,
+    /// Missing in a record that an earlier release has written.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) owner: Option<Owner>,
+    /// The port of the cluster's own registry on 127.0.0.1.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) registry_port: Option<u16>,
+    /// The size of a new node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) node_size: Size,
+    /// The own flags of a new node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) node_arguments: Vec<String>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -80,6 +114,14 @@ pub(crate) struct Node {
     pub(crate) is_disconnected: bool,
     /// The number of the last archive that it has imported.
     pub(crate) imported: u64,
+    /// Its mounts besides the cluster's.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) mounts: Vec<Mount>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) size: Size,
+    /// Its flags for `up` or `join` besides the cluster's.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) arguments: Vec<String>,
 }
 
 /// An image archive that every node imports.
@@ -115,6 +157,10 @@ impl StateDir {
     pub(crate) fn new(path: &Path) -> anyhow::Result<Self> {
         let path = path.canonicalize().or_else(|_| std::path::absolute(path));
         Ok(Self(path.context("failed to resolve --state-dir")?))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.0
     }
 
     /// The names of the clusters, sorted.
@@ -220,15 +266,39 @@ impl Home {
             let path = path.display();
             format!("{path} is damaged; repair it, or run `pintle cluster delete {name}`")
         };
-        let spec: Spec = serde_json::from_slice(&bytes).with_context(damaged)?;
+        let spec = match format::decode(&bytes) {
+            Err(error @ format::Error::Newer(_)) => {
+                bail!("failed to read {}: {error}", path.display())
+            }
+            decoded => decoded.with_context(damaged)?,
+        };
         ensure!(spec.nodes.iter().any(|it| it.is_server), damaged());
         Ok(spec)
     }
 
     pub(crate) fn save(&self, spec: &Spec) -> anyhow::Result<()> {
         let path = self.path.join(SPEC);
-        osutil::fs::write_private(&path, &serde_json::to_vec_pretty(spec)?)
+        osutil::fs::write_private(&path, &format::encode(spec)?)
             .with_context(|| format!("failed to write {}", path.display()))
+    }
+
+    /// As [`Self::save`], for a change that adds next to nothing. On a full disk it overwrites the file's own blocks, with
+    /// the room that its indentation leaves.
+    pub(crate) fn save_without_space(&self, spec: &Spec) -> anyhow::Result<()> {
+        let Err(error) = self.save(spec) else {
+            return Ok(());
+        };
+        let record: serde_json::Value = serde_json::from_slice(&format::encode(spec)?)?;
+        let mut bytes = serde_json::to_vec(&record)?;
+        let mut overwrite = || {
+            let file = File::options().write(true).open(self.path.join(SPEC))?;
+            let length = usize::try_from(file.metadata()?.len())?;
+            ensure!(bytes.len() <= length, "the record has grown");
+            bytes.resize(length, b' ');
+            file.write_all_at(&bytes, 0)?;
+            Ok(file.sync_data()?)
+        };
+        overwrite().map_err(|_| error)
     }
 
     /// Whether a command is changing the cluster.
@@ -284,8 +354,21 @@ impl Cluster {
         self.servers().next().expect("a spec has a server")
     }
 
-    /// The servers that run and are connected.
+    /// The servers that run and are connected, unless Pintle was stopped in their shell.
     pub(crate) fn reachable_servers(&self) -> impl Iterator<Item = &Node> {
+        self.connected_servers().filter(|server| {
+            let state = self.home.init(server).and_then(|it| service::state(&it));
+            state != Some(service::State::Stopped)
+        })
+    }
+
+    /// The server to send requests to: the first reachable one, or else the first.
+    pub(crate) fn serving(&self) -> &Node {
+        let first = self.reachable_servers().next();
+        first.unwrap_or(self.first_server())
+    }
+
+    fn connected_servers(&self) -> impl Iterator<Item = &Node> {
         let servers = self.servers().filter(|it| !it.is_disconnected);
         servers.filter(|it| self.home.init(it).is_some())
     }
@@ -304,7 +387,7 @@ impl Cluster {
 
     /// The node of that name, or else the first server that runs, or else the first server.
     pub(crate) fn node_or_first(&self, name: Option<&str>) -> anyhow::Result<&Node> {
-        let first = self.reachable_servers().next();
+        let first = self.connected_servers().next();
         name.map_or(Ok(first.unwrap_or(self.first_server())), |it| self.node(it))
     }
 
@@ -331,6 +414,76 @@ impl Cluster {
 }
 
 impl Spec {
+    /// An incomplete cluster without nodes.
+    pub(crate) fn new(subnet: Subnet, api_port: u16) -> Self {
+        Self {
+            is_complete: false,
+            subnet,
+            ip_family: IpFamily::default(),
+            has_wireguard: false,
+            api_port,
+            published: Vec::new(),
+            nodes: Vec::new(),
+            arguments: Vec::new(),
+            working_dir: PathBuf::from("/"),
+            environment: BTreeMap::new(),
+            owner: None,
+            registry_port: None,
+            images: Vec::new(),
+            has_context: false,
+            has_private_files: false,
+            routes_services: false,
+            mounts: Vec::new(),
+            mirrors: BTreeMap::new(),
+            api_address: None,
+            node_size: Size::default(),
+            node_arguments: Vec::new(),
+        }
+    }
+
+    /// Where the API listens on the host.
+    pub(crate) fn api_listen(&self) -> SocketAddr {
+        let address = self.api_address.unwrap_or(Ipv4Addr::LOCALHOST.into());
+        SocketAddr::new(address, self.api_port)
+    }
+
+    /// The cluster's mounts, and then the node's own.
+    pub(crate) fn mounts_of<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Mount> {
+        self.mounts.iter().chain(&node.mounts)
+    }
+
+    /// The flags for a node's `up` or `join` that follow from the user's choices.
+    pub(crate) fn arguments_of(&self, node: &Node) -> Vec<String> {
+        [&node.size.arguments()[..], &self.arguments, &node.arguments].concat()
+    }
+
+    /// Checks each node's size and mounts.
+    pub(crate) fn check_nodes(&self) -> anyhow::Result<()> {
+        for node in &self.nodes {
+            node.size.check(node.is_server)?;
+            let mut paths = BTreeSet::new();
+            for path in self.mounts_of(node).map(|it| &it.node_path) {
+                ensure!(
+                    paths.insert(path),
+                    "{} would mount {} twice",
+                    node.name,
+                    path.display()
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether every release can read its record.
+    pub(crate) fn is_version_1(&self) -> bool {
+        serde_json::to_value(self).is_ok_and(|record| format::is_version_1(&record))
+    }
+
+    /// Whether the user has stopped all nodes.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.nodes.iter().all(|it| it.is_stopped)
+    }
+
     /// Adds a node with the next number and the first free address.
     pub(crate) fn add_node(&mut self, is_server: bool) -> anyhow::Result<Node> {
         let prefix = if is_server { "server-" } else { "node-" };
@@ -350,6 +503,9 @@ impl Spec {
             is_stopped: false,
             is_disconnected: false,
             imported: 0,
+            mounts: Vec::new(),
+            size: self.node_size,
+            arguments: self.node_arguments.clone(),
         };
         self.nodes.push(node.clone());
         Ok(node)
@@ -378,4 +534,9 @@ impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
+}
+
+/// Fields with their default are not written, so that a cluster without them has a record of version 1.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }

@@ -1,5 +1,14 @@
 //! The procedures of docs/start/local-clusters.md.
 
+mod network;
+mod cluster_files;
+mod entry;
+mod files;
+mod images;
+mod inside;
+mod mishaps;
+mod tilt;
+
 use std::fs;
 use std::net::UdpSocket;
 use std::os::unix::fs::MetadataExt as _;

@@ -18,7 +18,7 @@ pub(super) enum Entry {
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte-order mark. Invalid bytes, which are harmless in comments, become U+FFFD.
-pub(super) fn decode(bytes: &[u8]) -> String {
+pub(crate) fn decode(bytes: &[u8]) -> String {
     let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = rest.as_chunks::<2>().0.iter().copied().map(unit).collect();
         String::from_utf16_lossy(&units)

@@ -14,6 +14,8 @@ use anyhow::{Context, anyhow, bail};
 use store::config::NoticeLevel;
 use unenforced::Warnings;
 
+pub(crate) use self::refused::refusal;
+
 /// Flags of kube-apiserver whose values add to Pintle's, which nodes and service accounts depend on.
 const ADDITIVE: [&str; 2] = ["enable-admission-plugins", "service-account-key-file"];
 

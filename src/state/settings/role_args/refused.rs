@@ -53,18 +53,25 @@ const KUBELET_FIELDS: [&str; 5] = [
 /// Fails on the first flag that the role cannot honor here.
 pub(super) fn check(role: &str, given: &[RoleArg]) -> anyhow::Result<()> {
     for RoleArg { name, .. } in given {
-        let lists = |list: &str, word: &str| {
-            list.split(' ').any(|entry| match entry.strip_suffix('*') {
-                Some(prefix) => word.starts_with(prefix),
-                None => word == entry,
-            })
-        };
-        let mut rules = FLAGS.iter();
-        if let Some((.., reason)) = rules.find(|rule| lists(rule.0, role) && lists(rule.1, name)) {
+        if let Some(reason) = refusal(role, name) {
             bail!("--{role}-arg: --{name} cannot be set: {reason}");
         }
     }
     Ok(())
+}
+
+/// Why the role cannot honor a flag here, if it cannot.
+pub(crate) fn refusal(role: &str, name: &str) -> Option<&'static str> {
+    let lists = |list: &str, word: &str| {
+        list.split(' ').any(|entry| match entry.strip_suffix('*') {
+            Some(prefix) => word.starts_with(prefix),
+            None => word == entry,
+        })
+    };
+    let rule = FLAGS
+        .iter()
+        .find(|(roles, flags, _)| lists(roles, role) && lists(flags, name));
+    rule.map(|(.., reason)| *reason)
 }
 
 /// Fails on the first field of the kubelet's `--config` file that cannot be honored here.

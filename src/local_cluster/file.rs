@@ -1,0 +1,151 @@
+//! The cluster file: kind's `v1alpha4` format, with some further fields.
+//!
+//! ```text
+//! text ─▶ items with lines ─┬─▶ nodes, sizes, mounts, ports, mirrors ──────────────────┬─▶ Plan
+//!                           └─▶ labels, ranges, patches ─▶ flags ─▶ the roles' parsers ─┘
+//! ```
+//! Every setting takes effect, gets a warning with its line, or is refused with its line.
+
+mod check;
+mod components;
+mod containerd;
+mod flags;
+mod item;
+mod kubeadm;
+mod networking;
+mod nodes;
+mod patch;
+mod problem;
+mod registration;
+mod resources;
+#[cfg(test)]
+mod tests;
+mod warnings;
+mod yaml;
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use anyhow::{Context, anyhow};
+
+use self::flags::{Flag, Flags, Role};
+use self::item::{Content, Item};
+use self::problem::{Problem, Result};
+use self::warnings::Warnings;
+use super::note;
+use super::plan::{self, Plan};
+
+const FIELDS: &str = "kind apiVersion name nodes networking featureGates runtimeConfig kubeadmConfigPatches \
+     kubeadmConfigPatchesJSON6902 containerdConfigPatches containerdConfigPatchesJSON6902 cpus memory extraMounts \
+     extraPortMappings images flags";
+const BYTES_MAX: u64 = 256 << 10;
+
+/// Reads a cluster file, or standard input for `-`, and prints its warnings.
+pub(crate) fn read(path: &Path) -> anyhow::Result<Plan> {
+    let is_stdin = path == Path::new("-");
+    let name = if is_stdin { Path::new("stdin") } else { path }.display();
+    let bytes = if is_stdin {
+        read_all(io::stdin())
+    } else {
+        File::open(path).and_then(read_all)
+    };
+    let bytes = bytes.with_context(|| format!("failed to read {name}"))?;
+    let mut warnings = Warnings::default();
+    let plan = parse(&bytes, &mut warnings).map_err(|problem| anyhow!("{name}:{problem}"))?;
+    for warning in warnings.0 {
+        note(&format!("Warning: {name}:{warning}"));
+    }
+    Ok(plan)
+}
+
+fn read_all(source: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let mut limited = source.take(BYTES_MAX);
+    limited.read_to_end(&mut bytes)?;
+    if limited.limit() == 0 {
+        return Err(io::Error::other(
+            "a cluster file must be smaller than 256 KiB",
+        ));
+    }
+    Ok(bytes)
+}
+
+fn parse(bytes: &[u8], warnings: &mut Warnings) -> Result<Plan> {
+    let root = document(bytes)?;
+    root.read("apiVersion", |it| it.one_of("kind.x-k8s.io/v1alpha4"))?;
+    root.read("kind", |it| it.one_of("Cluster"))?;
+    root.check_fields(FIELDS)?;
+    let mut flags = given_flags(&root)?;
+    let mut plan = Plan {
+        name: root.read("name", Item::parse)?,
+        size: resources::size(&root)?,
+        mounts: resources::mounts(&root, &[], warnings)?,
+        mirrors: containerd::read(&root, &mut flags, warnings)?,
+        images: root
+            .list_at("images")?
+            .iter()
+            .map(Item::parse)
+            .collect::<Result<_>>()?,
+        ..Plan::default()
+    };
+    resources::add_ports(&root, None, &mut plan.published, warnings)?;
+    if let Some(section) = root.get("networking") {
+        networking::read(section, &mut plan, &mut flags, warnings)?;
+    }
+    nodes::read(&root, &flags, &mut plan, warnings)?;
+    Ok(plan)
+}
+
+/// The file's only document, without the fields that begin with `x-`, which are a place for anchors.
+fn document(bytes: &[u8]) -> Result<Item> {
+    let text = crate::state::config::decode(bytes);
+    let source = Item::new(
+        "",
+        1,
+        Content::Block {
+            text,
+            first_line: 1,
+        },
+    );
+    match &yaml::documents(&source)?[..] {
+        [] => Err(Problem::new(1, "the file is empty")),
+        [root] => {
+            let fields = root
+                .entries()?
+                .iter()
+                .filter(|it| !it.key.starts_with("x-"));
+            Ok(Item::new(
+                "",
+                root.line,
+                Content::Map(fields.cloned().collect()),
+            ))
+        }
+        [_, second, ..] => {
+            Err(second.mistake("a second document begins here, but a file describes one cluster"))
+        }
+    }
+}
+
+/// Reads `featureGates`, `runtimeConfig` and `flags`.
+fn given_flags(root: &Item) -> Result<Flags> {
+    let mut flags = Flags::default();
+    for (field, flag) in [
+        ("featureGates", "feature-gates"),
+        ("runtimeConfig", "runtime-config"),
+    ] {
+        for entry in root.entries_at(field)? {
+            let value = format!("{}={}", entry.key, entry.boolean()?);
+            flags.add(Role::ApiServer, flag, &value, entry);
+        }
+    }
+    for item in root.list_at("flags")? {
+        if !item.text()?.starts_with("--") {
+            return Err(item.mistake("expected a flag with its value, such as --disable=ingress"));
+        }
+        let flag = Flag::parse(Role::Pintle, item.text()?, item.line);
+        plan::check_flag(&flag.to_string()).map_err(|error| item.mistake(error))?;
+        flags.0.push(flag);
+    }
+    Ok(flags)
+}
