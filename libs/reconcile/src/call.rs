@@ -18,6 +18,8 @@ use crate::{Error, decode};
 const TRIES: usize = 5;
 /// Objects in one page of a list.
 const PAGE: u32 = 500;
+/// For callers that keep little of each object. As a JSON value, a pod takes over 100 kB.
+const SMALL_PAGE: u32 = 50;
 const JSON: &str = "application/json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
 const METADATA: &str =
@@ -156,7 +158,7 @@ pub async fn get_metadata(client: &Client, path: &str) -> Result<Value, Error> {
 /// As [`get`].
 pub async fn list(client: &Client, path: &str) -> Result<Vec<Value>, Error> {
     let mut items = Vec::new();
-    for_each_page(client, path, |page| items.extend(page)).await?;
+    pages(client, path, JSON, PAGE, |page| items.extend(page)).await?;
     Ok(items)
 }
 
@@ -170,7 +172,7 @@ pub async fn for_each_page(
     path: &str,
     visit: impl FnMut(Vec<Value>),
 ) -> Result<(), Error> {
-    pages(client, path, JSON, visit).await
+    pages(client, path, JSON, SMALL_PAGE, visit).await
 }
 
 /// As [`list`], with metadata only.
@@ -180,7 +182,31 @@ pub async fn for_each_page(
 /// As [`get`].
 pub async fn list_metadata(client: &Client, path: &str) -> Result<Vec<Value>, Error> {
     let mut items = Vec::new();
-    pages(client, path, METADATA_LIST, |page| items.extend(page)).await?;
+    pages(client, path, METADATA_LIST, PAGE, |page| items.extend(page)).await?;
+    Ok(items)
+}
+
+/// As [`list_metadata`], with only these members of the metadata.
+///
+/// # Errors
+///
+/// As [`get`].
+#[doc(hidden)]
+pub async fn list_metadata_members(
+    client: &Client,
+    path: &str,
+    members: &[&str],
+) -> Result<Vec<Value>, Error> {
+    let mut items = Vec::new();
+    let collect = |page: Vec<Value>| {
+        for mut object in page {
+            if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
+                metadata.retain(|name, _| members.contains(&name.as_str()));
+            }
+            items.push(object);
+        }
+    };
+    pages(client, path, METADATA_LIST, SMALL_PAGE, collect).await?;
     Ok(items)
 }
 
@@ -221,13 +247,16 @@ pub async fn delete(client: &Client, path: &str, options: &Value) -> Result<Valu
     send(client, Method::DELETE, path, JSON, Some(options)).await
 }
 
-/// Deletes a collection without decoding the response, which lists all its objects.
+/// Deletes a collection without keeping the response, which lists all its objects.
 ///
 /// # Errors
 ///
 /// As [`get`].
 pub async fn delete_collection(client: &Client, path: &str, options: &Value) -> Result<(), Error> {
-    fetch(client, Method::DELETE, path, METADATA_LIST, Some(options)).await?;
+    let request = build_request(Method::DELETE, path, METADATA_LIST, Some(options))?;
+    let response = client.request_stream(request).await?;
+    let discarded = futures::io::copy_buf(response, &mut futures::io::sink()).await;
+    discarded.map_err(kube::Error::ReadEvents)?;
     Ok(())
 }
 
@@ -315,12 +344,13 @@ async fn pages(
     client: &Client,
     path: &str,
     accept: &str,
+    limit: u32,
     mut visit: impl FnMut(Vec<Value>),
 ) -> Result<(), Error> {
     let mut next = String::new();
     let separator = if path.contains('?') { '&' } else { '?' };
     loop {
-        let mut page = format!("{path}{separator}limit={PAGE}");
+        let mut page = format!("{path}{separator}limit={limit}");
         if !next.is_empty() {
             let next = utf8_percent_encode(&next, NON_ALPHANUMERIC);
             page.push_str(&format!("&continue={next}"));
@@ -390,6 +420,16 @@ async fn fetch(
     accept: &str,
     body: Option<&Value>,
 ) -> Result<String, Error> {
+    let request = build_request(method, path, accept, body)?;
+    Ok(client.request_text(request).await?)
+}
+
+fn build_request(
+    method: Method,
+    path: &str,
+    accept: &str,
+    body: Option<&Value>,
+) -> Result<Request<Vec<u8>>, Error> {
     let content_type = if method == Method::PATCH {
         MERGE_PATCH
     } else {
@@ -405,11 +445,10 @@ async fn fetch(
         bytes.reserve(1024);
         serde_json::to_writer(&mut bytes, body).expect("a tree can be written to memory");
     }
-    let request = request.body(bytes).map_err(|source| Error::Request {
+    request.body(bytes).map_err(|source| Error::Request {
         path: path.to_owned(),
         source,
-    })?;
-    Ok(client.request_text(request).await?)
+    })
 }
 
 /// The text at a JSON pointer; empty where there is none.

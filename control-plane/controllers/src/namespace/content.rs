@@ -199,7 +199,7 @@ async fn delete_each(client: &Client, resource: &Resource, namespace: &str) -> R
     Ok(())
 }
 
-/// The metadata of the objects; `None` if they cannot be listed.
+/// The names, UIDs and finalizers of the objects; `None` if they cannot be listed.
 async fn list_if_possible(
     client: &Client,
     resource: &Resource,
@@ -208,7 +208,7 @@ async fn list_if_possible(
     if !resource.has_verbs(&["list"]) {
         return Ok(None);
     }
-    match call::list_metadata(client, path).await {
+    match call::list_metadata_members(client, path, &["name", "uid", "finalizers"]).await {
         Ok(objects) => Ok(Some(objects)),
         Err(error) if error.is_method_not_supported() || error.is_not_found() => Ok(None),
         Err(error) => Err(error),

@@ -58,7 +58,7 @@ async fn watch(client: Client, remaining: Remaining) -> (String, bool) {
         let (store, empty) = (Store::default(), &empty);
         let known = store.clone();
         let api = informer::metadata_api(&client, resource, &remaining.namespace);
-        informer::follow(
+        informer::follow_without_managed_fields(
             api,
             informer::config(),
             store,
