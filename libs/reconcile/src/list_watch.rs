@@ -66,7 +66,13 @@ pub async fn run_with<K>(
     K: Resource + DeserializeOwned,
 {
     let path = api.resource_url().to_owned();
-    let mut source = Source::new(api.into_client(), path, config, K::metadata_api());
+    let mut source = Source::new(
+        api.into_client(),
+        path,
+        config,
+        K::metadata_api(),
+        managed_fields,
+    );
     let mut decoder = Decoder {
         managed_fields,
         handle,

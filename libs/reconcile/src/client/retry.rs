@@ -11,7 +11,7 @@ use crate::Error;
 pub(super) const HEALTHY_AFTER: Duration = Duration::from_secs(1);
 /// The first backoff; it doubles with each failure.
 const MIN_BACKOFF: Duration = Duration::from_millis(100);
-/// The longest backoff while the server is unreachable, when attempts cost it nothing.
+/// The longest backoff while the server is unreachable or starting, when attempts cost it little.
 const MAX_BACKOFF_UNREACHABLE: Duration = Duration::from_secs(5);
 /// The longest backoff otherwise.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
@@ -55,8 +55,9 @@ impl Retry {
         } else {
             self.failures.transient(ACTION, name, error);
         }
-        let is_unreachable =
-            accepted.is_none() && matches!(error, Error::Call(_)) && error.code().is_none();
+        let is_unreachable = accepted.is_none()
+            && matches!(error, Error::Call(_))
+            && matches!(error.code(), None | Some(503));
         let longest = if is_unreachable {
             MAX_BACKOFF_UNREACHABLE
         } else {

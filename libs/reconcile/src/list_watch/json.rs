@@ -6,8 +6,8 @@ use std::sync::Arc;
 use kube::Client;
 use kube::runtime::watcher::Config;
 
-use super::Event;
 use super::source::{Sink, Source};
+use super::{Event, ManagedFields};
 
 /// Receives the events of [`run`].
 pub trait Handler: Send + Sync {
@@ -20,11 +20,17 @@ pub trait Handler: Send + Sync {
 
     /// Handles any other event.
     fn notify(&self, event: Event<Infallible>);
+
+    /// Whether the handler reads `metadata.managedFields`. If not, they may be `null`.
+    #[doc(hidden)]
+    fn managed_fields(&self) -> ManagedFields {
+        ManagedFields::Keep
+    }
 }
 
 /// As [`super::run`], for the collection at `path`.
 pub async fn run(client: Client, path: String, config: Config, mut handler: Arc<dyn Handler>) {
-    let mut source = Source::new(client, path, config, false);
+    let mut source = Source::new(client, path, config, false, handler.managed_fields());
     loop {
         let input = source.read().await;
         source.report(input, &mut handler);

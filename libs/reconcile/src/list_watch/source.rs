@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::time::timeout;
 
-use super::Event;
+use super::{Event, ManagedFields};
 use crate::client::REQUEST_TIMEOUT;
 use crate::client::retry::Retry;
 use crate::client::watch::{RESUME_HEADER, TOLERANCE, Watch, WatchClient};
@@ -27,6 +27,8 @@ use crate::{Error, decode};
 
 /// The type of the events that carry resume tokens.
 const RESUME_EVENT: &str = "RESUME";
+/// Lets Pintle's API server leave `metadata.managedFields` out of a list.
+const SKIPS_MANAGED_FIELDS: &str = "pintle-skips-managed-fields";
 
 /// Receives what a [`Source`] has read.
 pub(super) trait Sink {
@@ -50,6 +52,7 @@ pub(super) struct Source {
     client: WatchClient,
     config: Config,
     is_metadata_only: bool,
+    managed_fields: ManagedFields,
     retry: Retry,
     state: State,
     /// The resource version that has been reported; `None` until the list is complete.
@@ -72,6 +75,7 @@ impl Source {
         path: String,
         config: Config,
         is_metadata_only: bool,
+        managed_fields: ManagedFields,
     ) -> Self {
         Self {
             name: match &config.field_selector {
@@ -82,6 +86,7 @@ impl Source {
             client: WatchClient::new(client),
             config,
             is_metadata_only,
+            managed_fields,
             retry: Retry::default(),
             state: State::Start,
             version: None,
@@ -157,7 +162,11 @@ impl Source {
         } else {
             self.requests.list(&params)
         };
-        let request = request.map_err(kube::Error::BuildRequest)?;
+        let mut request = request.map_err(kube::Error::BuildRequest)?;
+        if self.managed_fields == ManagedFields::Drop {
+            let value = HeaderValue::from_static("true");
+            request.headers_mut().insert(SKIPS_MANAGED_FIELDS, value);
+        }
         let text = timeout(REQUEST_TIMEOUT, self.client.list(request)).await;
         text.map_err(|_| Error::timeout(REQUEST_TIMEOUT))?
     }
@@ -180,10 +189,12 @@ impl Source {
             self.requests.watch(&params, version)
         };
         let mut request = request.map_err(kube::Error::BuildRequest)?;
-        let token = self
+        let mut token = self
             .resume_token
             .clone()
             .unwrap_or(HeaderValue::from_static("new"));
+        // This keeps it out of HTTP/2's header table, where each entry holds a 4 KiB buffer of the server.
+        token.set_sensitive(true);
         request.headers_mut().insert(RESUME_HEADER, token);
         let mut watch = self.client.watch(request, seconds).await?;
         self.retry.accepted();
