@@ -6,6 +6,7 @@ mod cursor;
 mod digests;
 mod event;
 mod index;
+mod key_watch;
 mod reader;
 mod ring;
 mod routes;
@@ -28,6 +29,7 @@ use index::FieldIndex;
 use ring::Ring;
 pub(crate) use routes::FieldValue;
 use routes::Routes;
+use shared_frames::SharedFrames;
 use snapshot::Objects;
 pub use snapshot::Snapshot;
 use unpacked::Unpacked;
@@ -204,14 +206,16 @@ impl Bucket {
         self.notify_watchers();
     }
 
-    /// The memory that the recent events hold.
+    /// The memory that the recent events and their frames hold.
     pub(super) fn history_memory(&self) -> usize {
-        self.state.lock().ring.memory()
+        let ring = &self.state.lock().ring;
+        ring.memory() + ring.frames().map(SharedFrames::memory).sum::<usize>()
     }
 
-    /// Drops the oldest events until the rest hold at most this much memory, or only the newest is left.
+    /// Drops all frames, and the oldest events until the rest hold at most this much memory, or only the newest is left.
     pub(super) fn shrink_history(&self, memory: usize) {
         let state = &mut *self.state.lock();
+        state.ring.frames().for_each(SharedFrames::release);
         while let Some(oldest) = state.ring.oldest()
             && state.ring.len() > 1
             && state.ring.memory() > memory

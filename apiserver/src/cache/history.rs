@@ -69,6 +69,27 @@ mod tests {
     }
 
     #[test]
+    fn shared_frames_count_and_are_dropped_first() {
+        let bucket = written(100_000);
+        let share = |revision, frame: &[u8]| {
+            let events = bucket.follow(revision).unwrap().take(1).unwrap();
+            let encode = || Some(frame.to_vec());
+            events[0]
+                .frames
+                .get_or_encode("", "MODIFIED", encode)
+                .unwrap()
+        };
+        let before = bucket.history_memory();
+        share(99, b"new");
+        assert_eq!(bucket.history_memory(), before + 3);
+        shrink(std::slice::from_ref(&bucket), before);
+        assert_eq!(bucket.history_memory(), before);
+        // An old event keeps no frame beyond its readers.
+        share(0, b"old");
+        assert_eq!(share(0, b"again"), "again");
+    }
+
+    #[test]
     fn the_newest_event_stays() {
         let bucket = written(100_000);
         shrink(std::slice::from_ref(&bucket), 0);

@@ -17,7 +17,6 @@ use crate::fault::Status;
 use crate::serve::Body;
 
 /// Names a request in the log. Its query is left out, since it can hold a command or a token.
-#[derive(Clone)]
 pub(super) struct RequestLine(Method, Uri);
 
 impl RequestLine {
@@ -30,7 +29,8 @@ impl RequestLine {
         if response.body().size_hint().exact().is_some() {
             return response;
         }
-        let request = self.clone();
+        // The URI is a slice of the connection's header buffer, which a long stream must not keep allocated.
+        let request = self.to_string();
         response.map(|body| {
             let body = Some(body);
             Body::new(Contained { request, body })
@@ -51,7 +51,7 @@ pub(super) fn response() -> Response<Body> {
 }
 
 struct Contained {
-    request: RequestLine,
+    request: String,
     /// `None` after a panic.
     body: Option<Body>,
 }

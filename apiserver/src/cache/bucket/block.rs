@@ -19,13 +19,20 @@ const MAX_OBJECT_BYTES: usize = 30 << 10;
 pub(super) type Events = Arc<[Arc<Event>]>;
 
 #[derive(Debug)]
-pub(super) enum Block {
+pub(super) struct Block {
+    content: Content,
+    /// A copy of the events, while a reader holds it. The frames that readers share are freed with it.
+    open: Mutex<Weak<[Arc<Event>]>>,
+}
+
+#[derive(Debug)]
+enum Content {
     Plain(Events),
     Compressed(Compressed),
 }
 
 #[derive(Debug)]
-pub(super) struct Compressed {
+struct Compressed {
     /// For each event: its kind, revision and time, and whether it has a previous object.
     headers: Box<[(EventKind, i64, Instant, bool)]>,
     objects: Box<[u8]>,
@@ -33,13 +40,11 @@ pub(super) struct Compressed {
     field_hashes: Box<[u32]>,
     /// The number of selectable fields that all of them have.
     common_fields: usize,
-    /// The events, while a reader holds them.
-    open: Mutex<Weak<[Arc<Event>]>>,
 }
 
 impl Block {
     /// Compresses the events if that frees memory. Objects that are current stay in memory anyway.
-    pub(super) fn new(events: Events, is_current: impl Fn(&Arc<Entry>) -> bool) -> Self {
+    pub(super) fn new(events: &[Arc<Event>], is_current: impl Fn(&Arc<Entry>) -> bool) -> Self {
         let is_suitable = |it: &Entry| it.bare.is_ok() && it.size() <= MAX_OBJECT_BYTES;
         let freed = |event: &Arc<Event>| match &event.before {
             Some(before) => before.size(),
@@ -47,24 +52,24 @@ impl Block {
             None => event.object.size(),
         };
         let freed: usize = events.iter().map(freed).sum();
-        if freed == 0 || !entries(&events).all(is_suitable) {
-            return Self::Plain(events);
-        }
-        let compressed = Compressed::new(&events);
-        match compressed.objects.len() < freed {
-            true => Self::Compressed(compressed),
-            false => Self::Plain(events),
+        let may_compress = freed > 0 && entries(events).all(is_suitable);
+        let content = match may_compress.then(|| Compressed::new(events)) {
+            Some(compressed) if compressed.objects.len() < freed => Content::Compressed(compressed),
+            _ => Content::Plain(without_frames(events)),
+        };
+        Self {
+            content,
+            open: Mutex::new(Weak::<[Arc<Event>; 0]>::new()),
         }
     }
 
     pub(super) fn events(&self) -> Events {
-        let compressed = match self {
-            Self::Plain(events) => return events.clone(),
-            Self::Compressed(compressed) => compressed,
-        };
-        let mut open = compressed.open.lock();
+        let mut open = self.open.lock();
         open.upgrade().unwrap_or_else(|| {
-            let events = compressed.decompress();
+            let events = match &self.content {
+                Content::Plain(events) => without_frames(events),
+                Content::Compressed(compressed) => compressed.decompress(),
+            };
             *open = Arc::downgrade(&events);
             events
         })
@@ -72,9 +77,9 @@ impl Block {
 
     /// False only if no event [concerns](FieldValue::concerns) the value.
     pub(super) fn may_concern(&self, field: &FieldValue) -> bool {
-        match self {
-            Self::Plain(events) => events.iter().any(|event| field.concerns(event)),
-            Self::Compressed(it) => {
+        match &self.content {
+            Content::Plain(events) => events.iter().any(|event| field.concerns(event)),
+            Content::Compressed(it) => {
                 let hash = field_hash(field.position, &field.value);
                 let is_hashed =
                     field.position < it.common_fields || field.position == FieldValue::KEY;
@@ -85,9 +90,9 @@ impl Block {
 
     /// The memory that it holds, at most.
     pub(super) fn memory(&self) -> usize {
-        match self {
-            Self::Plain(events) => events.iter().map(|event| event.memory()).sum(),
-            Self::Compressed(it) => {
+        match &self.content {
+            Content::Plain(events) => events.iter().map(|event| event.memory()).sum(),
+            Content::Compressed(it) => {
                 it.objects.len() + size_of_val(&*it.headers) + size_of_val(&*it.field_hashes)
             }
         }
@@ -95,16 +100,16 @@ impl Block {
 
     #[cfg(test)]
     pub(super) fn compressed_bytes(&self) -> usize {
-        match self {
-            Self::Plain(_) => 0,
-            Self::Compressed(compressed) => compressed.objects.len(),
+        match &self.content {
+            Content::Plain(_) => 0,
+            Content::Compressed(compressed) => compressed.objects.len(),
         }
     }
 }
 
 impl Compressed {
     fn new(events: &[Arc<Event>]) -> Self {
-        let mut buffer = Vec::with_capacity(entries(events).map(|it| it.size() + 512).sum());
+        let mut buffer = Vec::with_capacity(entries(events).map(|it| it.memory() + 512).sum());
         entries(events).for_each(|entry| write_entry(entry, &mut buffer));
         let fields = entries(events).flat_map(|entry| entry.fields.iter().enumerate());
         let mut hashes: Vec<u32> = fields.map(|(at, value)| field_hash(at, value)).collect();
@@ -122,7 +127,6 @@ impl Compressed {
             objects: lz4_flex::compress_prepend_size(&buffer).as_slice().into(),
             field_hashes: hashes.as_slice().into(),
             common_fields: entries(events).map(|it| it.fields.len()).min().unwrap_or(0),
-            open: Mutex::new(Weak::<[Arc<Event>; 0]>::new()),
         }
     }
 
@@ -143,6 +147,12 @@ impl Compressed {
         };
         self.headers.iter().map(event).collect()
     }
+}
+
+/// Copies events. The copies share their objects with them.
+fn without_frames(events: &[Arc<Event>]) -> Events {
+    let copy = |event: &Arc<Event>| event.with_objects(event.object.clone(), event.before.clone());
+    events.iter().map(copy).map(Arc::new).collect()
 }
 
 /// Each event's object, followed by its previous one.

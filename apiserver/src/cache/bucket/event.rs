@@ -35,7 +35,7 @@ pub struct Event {
 }
 
 impl Event {
-    pub(in crate::cache) fn put(object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
+    pub(crate) fn put(object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
         Self {
             kind: match before {
                 Some(_) => EventKind::Modified,
@@ -50,7 +50,7 @@ impl Event {
         }
     }
 
-    pub(in crate::cache) fn deletion(before: Arc<Entry>, revision: i64) -> Self {
+    pub(crate) fn deletion(before: Arc<Entry>, revision: i64) -> Self {
         Self {
             kind: EventKind::Deleted,
             ..Self::put(Arc::new(before.as_of(revision)), Some(before))

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use super::Event;
 use super::block::{Block, Events};
+use super::shared_frames::MAX_FRAMES;
 
 /// How many blocks stay decompressed for each reader but the first, and the limit of their memory.
 const BLOCKS_PER_READER: usize = 4;
@@ -72,7 +73,8 @@ impl Reader {
 
 fn keep(opened: &Arc<OpenedBlocks>, events: &Events) {
     let other_readers = Arc::strong_count(opened) - 1;
-    let memory = events.iter().map(|event| event.memory()).sum();
+    let with_frames = |event: &Arc<Event>| event.memory() + MAX_FRAMES * event.object.size();
+    let memory = events.iter().map(with_frames).sum();
     let mut blocks = opened.lock();
     blocks.retain(|block| !Arc::ptr_eq(&block.events, events));
     blocks.push_front(OpenedBlock {

@@ -11,6 +11,7 @@ use std::time::Instant;
 
 use super::block::{BLOCK_EVENTS, Block, Events};
 use super::reader::{Location, OpenedBlocks};
+use super::shared_frames::SharedFrames;
 use super::{Event, FieldValue};
 use crate::cache::Entry;
 
@@ -79,6 +80,11 @@ impl Ring {
         self.memory
     }
 
+    /// The frames that watchers share. Only the tail keeps any.
+    pub(super) fn frames(&self) -> impl Iterator<Item = &SharedFrames> {
+        self.tail.iter().map(|event| &event.frames)
+    }
+
     pub(super) fn oldest(&self) -> Option<Header> {
         self.headers.front().copied()
     }
@@ -111,10 +117,7 @@ impl Ring {
         let events: Events = self.tail.drain(..BLOCK_EVENTS).collect();
         self.tail_bytes -= events.iter().map(|it| it.object.size()).sum::<usize>();
         self.memory -= events.iter().map(|it| it.memory()).sum::<usize>();
-        for event in &*events {
-            event.frames.release();
-        }
-        let block = Block::new(events, is_current);
+        let block = Block::new(&events, is_current);
         self.memory += block.memory();
         self.blocks.push_back(Arc::new(block));
     }

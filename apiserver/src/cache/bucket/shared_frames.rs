@@ -6,7 +6,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 /// Enough for JSON and protobuf. Each takes as much memory as the object.
-const MAX_FRAMES: usize = 2;
+pub(super) const MAX_FRAMES: usize = 2;
 
 #[derive(Debug, Default)]
 pub(crate) struct SharedFrames {
@@ -50,6 +50,12 @@ impl SharedFrames {
             bytes: bytes.clone(),
         });
         Some(bytes)
+    }
+
+    /// The size of the frames, unless a watcher is just using them.
+    pub(super) fn memory(&self) -> usize {
+        let frames = self.frames.try_lock();
+        frames.map_or(0, |frames| frames.iter().map(|it| it.bytes.len()).sum())
     }
 
     /// Frees the frames, unless a watcher is just using them.

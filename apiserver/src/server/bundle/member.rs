@@ -8,7 +8,7 @@ use futures::{Stream, stream};
 use http::Uri;
 use serde_json::{Value, json};
 
-use crate::cache::{Cache, Cursor, Decompressor, FieldValue, Object};
+use crate::cache::{Cache, Decompressor, Object};
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 
@@ -93,28 +93,17 @@ impl Member {
     }
 
     async fn next_line(&mut self) -> Result<Bytes> {
-        // Boxed, since this future stays in memory for as long as the object is unchanged.
-        Box::pin(self.cache.has_resource(&self.resource.folder)).await;
         loop {
-            let (object, mut changes) = self.read();
+            let (object, watch) = self
+                .cache
+                .bucket(&self.resource.folder)
+                .watch_key(&self.key);
             let fingerprint = object.as_ref().map_or(0, Object::fingerprint);
             if self.fingerprint.replace(fingerprint) != Some(fingerprint) {
                 return self.line(object.as_ref(), fingerprint);
             }
-            // An expired cursor wakes too, as after a restore.
-            changes.more().await;
+            watch.changed().await;
         }
-    }
-
-    /// The object's current state, and a cursor over its changes from there.
-    fn read(&self) -> (Option<Object>, Cursor) {
-        let snapshot = self.cache.snapshot(&self.resource.folder);
-        let mut cursor = self
-            .cache
-            .bucket(&self.resource.folder)
-            .follow_on(&snapshot);
-        cursor.narrow(FieldValue::key(&*self.key));
-        (snapshot.object(&self.key).cloned(), cursor)
     }
 
     fn line(&self, object: Option<&Object>, fingerprint: u64) -> Result<Bytes> {
