@@ -1,4 +1,4 @@
-//! The watch cache: every object in encoded form, kept current by one watch of the whole store.
+//! The watch cache: every object but Events in encoded form, kept current by one watch of the whole store.
 //!
 //! ```text
 //! store ─ one watch of /registry/ ─▶ reflector ─┬─▶ bucket (a resource): objects by key, a ring of events
@@ -34,6 +34,7 @@ pub(crate) mod protobuf;
 mod reflector;
 mod shape;
 mod trees;
+mod uncached;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -48,7 +49,7 @@ pub(crate) use consistent::{Consistent, Wait};
 pub(crate) use delta::Decompressor;
 pub use entry::{Entry, set_revision};
 pub use fresh::NotFresh;
-pub(crate) use object::{Object, View};
+pub(crate) use object::{Object, Packer, View};
 pub use reflector::run;
 pub use shape::ObjectShape;
 
@@ -93,8 +94,8 @@ pub struct Cache {
     history: history::Limit,
     pub(crate) messages: messages::Messages,
     pub(crate) trees: trees::Trees,
-    /// True from [`Cache::with_deferred_events`] until the Events are cached.
-    events_pending: watch::Sender<bool>,
+    /// The number of stored Events when they were last counted.
+    stored_events: AtomicI64,
 }
 
 impl Cache {
@@ -122,22 +123,7 @@ impl Cache {
             history: history::Limit::default(),
             messages: messages::Messages::default(),
             trees: trees::Trees::default(),
-            events_pending: watch::Sender::new(false),
-        }
-    }
-
-    /// Lets the cache count as filled before it has the Events, which are most objects of a large cluster. Their
-    /// readers must wait for [`Cache::has_resource`].
-    pub(crate) fn with_deferred_events(self) -> Self {
-        self.events_pending.send_replace(true);
-        self
-    }
-
-    /// Waits until a resource is no longer deferred.
-    pub(crate) async fn has_resource(&self, resource_prefix: &str) {
-        if resource_prefix == EVENTS {
-            // The sender lives as long as this cache does.
-            let _ = self.events_pending.subscribe().wait_for(|it| !it).await;
+            stored_events: AtomicI64::new(0),
         }
     }
 
@@ -159,7 +145,8 @@ impl Cache {
         &self.store
     }
 
-    /// Returns the bucket of a resource prefix (see [`crate::storage::keys`]), creating it on first use.
+    /// Returns the bucket of a resource prefix (see [`crate::storage::keys`]), creating it on first use. That of
+    /// Events is always empty.
     #[must_use]
     pub fn bucket(&self, resource_prefix: &str) -> Arc<Bucket> {
         if let Some(found) = self.buckets.read().get(resource_prefix) {

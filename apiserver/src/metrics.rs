@@ -46,6 +46,7 @@ pub struct Metrics {
     pub(crate) aggregator: aggregator::Aggregator,
     pub(crate) health: HealthMetrics,
     pub(crate) writes_by_section: IntCounterVec,
+    pub(crate) replica_creates: prometheus::IntCounter,
     objects: IntGaugeVec,
     resources: IntGaugeVec,
     process: process::Process,
@@ -82,6 +83,10 @@ impl Metrics {
             webhooks: crate::webhook_endpoint::Metrics::new(&register.0)?,
             aggregator: aggregator::Aggregator::new(&register)?,
             health: HealthMetrics::default(),
+            replica_creates: register.add(prometheus::IntCounter::new(
+                "pintle_apiserver_replica_creates_total",
+                "Pods that were created as a copy of the result of an equal request.",
+            ))?,
             writes_by_section: register.add(IntCounterVec::new(
                 Opts::new(
                     "pintle_apiserver_writes_by_section_total",
@@ -120,7 +125,7 @@ impl Metrics {
         self.objects.reset();
         self.resources.reset();
         for (prefix, endpoint) in served.resource_prefixes() {
-            let count = i64::try_from(cache.bucket(prefix).len()).unwrap_or(i64::MAX);
+            let count = cache.object_count(prefix);
             let (group, plural) = (&*endpoint.group, &*endpoint.plural);
             let qualified = match group {
                 "" => plural.to_owned(),

@@ -17,6 +17,7 @@ use serde_json::Value;
 use crate::blocking;
 use crate::cache::encodings::{Encodings, Framing};
 use crate::cache::{Cache, Decompressor, Entry, Object};
+use crate::chain::budget::Held;
 use crate::chain::joined;
 use crate::chain::media::{self, Accepted, Encoding, Form};
 use crate::chain::reply::with;
@@ -47,6 +48,8 @@ pub(crate) struct Page {
     pub(crate) revision: i64,
     pub(crate) next: String,
     pub(crate) remaining: Option<usize>,
+    /// The share of the list memory budget for the items that were read from the store. It is kept as long as they are.
+    pub(crate) held: Option<Held>,
 }
 
 impl Page {
@@ -244,6 +247,7 @@ pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
         revision: listed.revision,
         next: listed.next.clone(),
         remaining: listed.remaining,
+        held: None,
     };
     page(ctx, objects)
 }

@@ -19,6 +19,7 @@ mod presentation;
 mod provision;
 mod request;
 mod route;
+mod starting;
 mod swagger;
 
 use std::io;
@@ -89,8 +90,10 @@ pub struct Server {
     /// The memory budget of request bodies.
     bodies: Budget,
     decoding: DecodeLimit,
+    prototypes: create::Prototypes,
     pub(crate) filters: Filters,
     node_streams: node_stream::NodeStreams,
+    waiting_room: starting::WaitingRoom,
     stop: watch::Receiver<bool>,
 }
 
@@ -112,8 +115,10 @@ impl Server {
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
             bodies: Budget::default(),
             decoding: DecodeLimit::default(),
+            prototypes: create::Prototypes::default(),
             filters: Filters::default(),
             node_streams: node_stream::NodeStreams::default(),
+            waiting_room: starting::WaitingRoom::default(),
             stop,
         }
     }
@@ -301,6 +306,7 @@ impl Server {
                     .await?
             }
         };
+        let turn = self.wait_for_start(&peer, &user, &info).await?;
         let is_revoked = self.check_revocation(&peer, &user).await?;
         audit::authenticated(&user).await?;
         if info.path == tunnel::PATH && self.shared.kubelets.accepts_tunnels() {
@@ -327,6 +333,7 @@ impl Server {
                 return Ok(concurrency::too_many_requests(retry_after));
             }
         };
+        drop(turn);
         if let Some(request) = feed_request {
             return Ok(Box::pin(self.serve_feed(request, parts, &query, is_revoked)).await);
         }
@@ -430,9 +437,11 @@ impl Server {
         let own = &self.shared.metrics;
         let text = match query.get(targets::PARAMETER) {
             _ if path != "/metrics" => own.health.render(),
-            None => own
-                .gather(&self.served(), &self.cache)
-                .map_err(Status::internal)?,
+            None => {
+                Box::pin(self.cache.count_events()).await;
+                own.gather(&self.served(), &self.cache)
+                    .map_err(Status::internal)?
+            }
             Some(component) => match targets::Host::ApiServer.scrape(component).await {
                 Ok(text) => text,
                 Err(error) => {
@@ -467,9 +476,6 @@ impl Server {
             Box::pin(self.provision_namespace(ctx)).await?;
         }
         let is_create = ctx.info.verb == "create" && has(Verb::Create);
-        if !is_create {
-            cache.has_resource(&ctx.endpoint.folder).await;
-        }
         // Both are held to the end of the request.
         let (mut held, mut _permit) = (self.bodies.held(), None);
         let read = async {
@@ -511,7 +517,9 @@ impl Server {
             "get" if has(Verb::Get) => get::get(cache, ctx).await,
             "list" if has(Verb::List) => list::respond(cache, ctx).await,
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
-            "create" if has(Verb::Create) => create::create(cache, ctx, &read.await?).await,
+            "create" if has(Verb::Create) => {
+                create::create_or_copy(cache, ctx, &read.await?, &self.prototypes).await
+            }
             "update" if has(Verb::Update) => update::update(cache, ctx, &read.await?).await,
             "patch" if has(Verb::Patch) => patch::patch(cache, ctx, &read.await?).await,
             "delete" if has(Verb::Delete) => delete::delete(cache, ctx, &read.await?).await,

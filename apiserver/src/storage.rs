@@ -28,6 +28,7 @@ pub(crate) use quota_batch::QuotaBatches;
 pub(crate) use store::is_store_full;
 pub use store::{Current, Lost, Outcome, Page, Route, Store, StoreError, Stored};
 pub use streams::{Change, ProgressRequester, WatchBatch, Watching};
+pub(crate) use streams::{Transition, Transitions};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_storage::*;

@@ -152,6 +152,21 @@ impl Authorizers {
 }
 
 impl AuthChain {
+    /// If a node's request for this resource cannot be decided yet, returns a future that waits until it can. Leases do
+    /// not wait for the graph of pods.
+    pub(crate) fn pending_sync<'a>(
+        &'a self,
+        resource: &str,
+    ) -> Option<impl Future<Output = ()> + use<'a>> {
+        let authorizers = &self.authorizers;
+        let sync = if resource == "leases" {
+            &authorizers.rules_sync
+        } else {
+            &authorizers.nodes_sync
+        };
+        (!sync.is_done() && authorizers.has("Node")).then(|| sync.done())
+    }
+
     /// Authorizes a request without blocking.
     ///
     /// A kubelet can see a new pod before the Node authorizer does. It is not denied the pod's token or volumes for that.

@@ -146,7 +146,7 @@ pub(super) async fn follow_kind(
             let mut decompressor = Decompressor::default();
             for object in snapshot.range("", "") {
                 reported.insert(object.shared_key());
-                let entry = object.entry(&mut decompressor);
+                let entry = object.brief_entry(&mut decompressor);
                 on_change(entry.namespace(), entry.name(), decode(&entry));
             }
         });

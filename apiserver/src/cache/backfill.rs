@@ -2,7 +2,6 @@
 //! The previous server may not have delivered them.
 
 use std::collections::VecDeque;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,14 +12,13 @@ use tokio::time::{sleep, timeout};
 use super::listing::decode_one;
 use super::{Cache, Decompressor, Event};
 use crate::storage::keys::after_prefix;
-use crate::storage::{Change, StoreError, Stored, WatchBatch, Watching};
+use crate::storage::{Change, StoreError, Stored};
 
 /// The limits of one backfill. Beyond them, a list is cheaper.
 const MAX_MEMORY: usize = 16 << 20;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a backfill is kept for other clients, which all reconnect at about the same time.
 const KEPT_FOR: Duration = Duration::from_secs(30);
-const PROGRESS_REQUEST_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A bucket's latest backfill. The lock is held while one is read.
 pub(super) type Slot = Mutex<Option<Arc<Backfill>>>;
@@ -99,7 +97,7 @@ impl Cache {
         let (mut events, mut memory, mut reached) = (VecDeque::new(), 0, since);
         let mut is_complete = true;
         while reached < until {
-            let batch = next_batch(&mut watch).await?;
+            let batch = watch.next_or_progress().await?;
             for change in batch.changes.iter().filter(|it| it.revision() <= until) {
                 if let Some(event) = self.read_event(change).await? {
                     memory += event.memory();
@@ -130,17 +128,5 @@ impl Cache {
             Change::Put(stored) => decode(stored).map(|object| Event::put(object, before)),
             Change::Delete { .. } => before.map(|before| Event::deletion(before, *revision)),
         })
-    }
-}
-
-/// Only a progress notification shows that no more events exist, and the store ignores requests for one until then.
-async fn next_batch(watch: &mut Watching) -> Result<WatchBatch, StoreError> {
-    let requester = watch.progress_requester();
-    let mut next = pin!(watch.next());
-    loop {
-        match timeout(PROGRESS_REQUEST_INTERVAL, &mut next).await {
-            Ok(batch) => return batch,
-            Err(_) => requester.request_progress(),
-        }
     }
 }

@@ -82,17 +82,17 @@ impl Consistent<'_> {
         resource_prefix: &str,
         key: &str,
     ) -> Result<Option<Object>, StoreError> {
-        if self.uncached.is_none() {
+        if self.uncached.is_none() && Cache::holds(resource_prefix) {
             return Ok(self.cache.bucket(resource_prefix).object(key));
         }
         let (object, _) = Box::pin(self.read(resource_prefix, key)).await?;
         Ok(object)
     }
 
-    /// Makes [`Bucket::get`](super::Bucket::get) as recent as this view for one key.
+    /// Makes [`Bucket::get`](super::Bucket::get) as recent as this view for one key of a cached resource.
     pub(crate) async fn load(&self, resource_prefix: &str, key: &str) -> Result<(), StoreError> {
         let has_name = !key.is_empty() && !key.ends_with('/');
-        if self.uncached.is_none() || !has_name {
+        if self.uncached.is_none() || !has_name || !Cache::holds(resource_prefix) {
             return Ok(());
         }
         let bucket = self.cache.bucket(resource_prefix);
@@ -115,20 +115,30 @@ impl Consistent<'_> {
         let bucket = self.cache.bucket(resource_prefix);
         let epoch = bucket.epoch();
         let prefix = format!("{namespace}/");
-        let start = self.full_key(resource_prefix, &prefix);
-        let end = after_prefix(&start);
-        let page = Box::pin(self.cache.store.list(&start, &end, 0, 0)).await?;
-        let objects: Vec<Object> = page.items.iter().filter_map(|it| self.decode(it)).collect();
+        let (objects, revision) = self.read_all(resource_prefix, &prefix).await?;
         for cached in bucket.newest().range(&prefix, "") {
             let position = objects.binary_search_by_key(&cached.key(), Object::key);
             if position.is_err() {
-                bucket.set_ahead(cached.key(), None, page.revision, epoch);
+                bucket.set_ahead(cached.key(), None, revision, epoch);
             }
         }
         for object in objects {
-            bucket.set_ahead(&object.shared_key(), Some(object), page.revision, epoch);
+            bucket.set_ahead(&object.shared_key(), Some(object), revision, epoch);
         }
         Ok(())
+    }
+
+    /// Reads the objects whose keys begin with `prefix` from the store, with the store's revision.
+    pub(crate) async fn read_all(
+        &self,
+        resource_prefix: &str,
+        prefix: &str,
+    ) -> Result<(Vec<Object>, i64), StoreError> {
+        let start = self.full_key(resource_prefix, prefix);
+        let end = after_prefix(&start);
+        let page = Box::pin(self.cache.store.list(&start, &end, 0, 0)).await?;
+        let objects = page.items.iter().filter_map(|it| self.decode(it));
+        Ok((objects.collect(), page.revision))
     }
 
     /// Reads an object from the store, with the store's revision.

@@ -1,6 +1,7 @@
 //! A watch cache entry: one object's JSON, revision, labels and selectable fields.
 
 use std::hash::BuildHasher as _;
+use std::ops::Range;
 
 use api::wire::json::span;
 use bytes::Bytes;
@@ -150,9 +151,10 @@ impl Entry {
     }
 
     pub(crate) fn set_revision(&mut self, revision: i64) {
-        if std::mem::replace(&mut self.revision, revision) != revision
+        let former = std::mem::replace(&mut self.revision, revision);
+        if former != revision
             && let Ok(json) = &mut self.bare
-            && let Some(changed) = with_revision(json, revision)
+            && let Some(changed) = with_revision(json, former, revision)
         {
             *json = changed;
         }
@@ -224,11 +226,22 @@ fn serialize(object: &Value) -> Result<Bytes, String> {
 }
 
 /// Replaces the resource version in an object's JSON; `None` if it has none.
-fn with_revision(json: &[u8], revision: i64) -> Option<Bytes> {
-    let old = span::find(json, &["metadata", "resourceVersion"])?;
+fn with_revision(json: &[u8], former: i64, revision: i64) -> Option<Bytes> {
+    let old = find_revision(json, former)?;
     let new = format!("\"{revision}\"");
     let parts = [&json[..old.start], new.as_bytes(), &json[old.end..]];
     Some(parts.concat().into())
+}
+
+/// Where the JSON of an object at this revision has it. A search is much faster than a walk over `managedFields`.
+fn find_revision(json: &[u8], revision: i64) -> Option<Range<usize>> {
+    const NAME: &str = "\"resourceVersion\":";
+    let member = format!("{NAME}\"{revision}\"");
+    let mut starts = memchr::memmem::find_iter(json, &member);
+    match (starts.next(), starts.next()) {
+        (Some(only), None) => Some(only + NAME.len()..only + member.len()),
+        _ => span::find(json, &["metadata", "resourceVersion"]),
+    }
 }
 
 /// Sets `metadata.resourceVersion`.

@@ -4,6 +4,7 @@
 //! count the rest of the range for each of them.
 
 mod decode;
+mod moving;
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -13,6 +14,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::task::JoinError;
 
 use super::{Cache, Object};
+use crate::storage::keys::after_prefix;
 use crate::storage::{StoreError, Stored};
 pub(super) use decode::decode_one;
 use decode::decode_page;
@@ -24,13 +26,10 @@ const KEYS: u16 = 25_000;
 /// Limits the memory of the pages that are not yet decoded.
 const MAX_CONCURRENT_PAGES: usize = 8;
 
-/// The objects of one or more ranges at one revision.
+/// All objects of the cache at one revision.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// If it is 0, the first read sets it to the current one.
     pub(super) revision: i64,
-    /// Requests are served meanwhile, so the listing takes one core instead of all.
-    pub(super) is_background: bool,
     /// The object that was written last.
     pub(super) newest: Option<Stored>,
     /// By resource prefix.
@@ -43,9 +42,33 @@ struct Page {
     objects: Vec<(String, Object)>,
 }
 
+impl Page {
+    fn decode(cache: &Cache, values: &[Stored]) -> Self {
+        Self {
+            newest: values.iter().max_by_key(|stored| stored.revision).cloned(),
+            objects: decode_page(cache, values),
+        }
+    }
+}
+
 impl Listing {
+    /// Reads all pages at a revision. With 0, each is read at the then current one.
+    pub(super) async fn at(cache: &Arc<Cache>, revision: i64) -> Result<Self, StoreError> {
+        let mut listing = Self {
+            revision,
+            ..Self::default()
+        };
+        let prefix = cache.prefix.as_bytes();
+        let skipped = cache.uncached_keys();
+        listing.read(cache, prefix, &skipped.start).await?;
+        listing
+            .read(cache, &skipped.end, &after_prefix(prefix))
+            .await?;
+        Ok(listing)
+    }
+
     /// Adds the objects from `start` to before `end`.
-    pub(super) async fn read(
+    async fn read(
         &mut self,
         cache: &Arc<Cache>,
         start: &[u8],
@@ -55,23 +78,27 @@ impl Listing {
         let revision = self.revision;
         let mut pages = stream::iter(ranges)
             .map(|range| read_page(cache.clone(), range, revision))
-            .buffered(self.concurrent_pages());
+            .buffered(concurrent_pages());
         while let Some(page) = pages.try_next().await? {
-            let candidates = page.newest.into_iter().chain(self.newest.take());
-            self.newest = candidates.max_by_key(|stored| stored.revision);
-            for (resource_prefix, object) in page.objects {
-                self.entries
-                    .entry(resource_prefix)
-                    .or_default()
-                    .push(object);
-            }
+            self.add(page);
         }
         Ok(())
     }
 
+    fn add(&mut self, page: Page) {
+        let candidates = page.newest.into_iter().chain(self.newest.take());
+        self.newest = candidates.max_by_key(|stored| stored.revision);
+        for (resource_prefix, object) in page.objects {
+            self.entries
+                .entry(resource_prefix)
+                .or_default()
+                .push(object);
+        }
+    }
+
     /// Divides the keys into adjacent ranges of at most a page each.
     async fn page_ranges(
-        &mut self,
+        &self,
         cache: &Cache,
         start: &[u8],
         end: &[u8],
@@ -83,9 +110,6 @@ impl Listing {
                 .store
                 .list_keys(&start, end, KEYS.into(), self.revision)
                 .await?;
-            if self.revision == 0 {
-                self.revision = keys.revision;
-            }
             for last in keys.items.chunks(PAGE).filter_map(<[Stored]>::last) {
                 let next = [&last.key[..], &[0]].concat();
                 ranges.push(start..next.clone());
@@ -96,15 +120,12 @@ impl Listing {
             }
         }
     }
+}
 
-    fn concurrent_pages(&self) -> usize {
-        if self.is_background {
-            return 1;
-        }
-        // One more than there are cores, so that none is idle while the store is read.
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        MAX_CONCURRENT_PAGES.min(cores + 1)
-    }
+fn concurrent_pages() -> usize {
+    // One more than there are cores, so that none is idle while the store is read.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    MAX_CONCURRENT_PAGES.min(cores + 1)
 }
 
 async fn read_page(
@@ -117,11 +138,8 @@ async fn read_page(
         .list(&keys.start, &keys.end, 0, revision)
         .await?
         .items;
-    let is_full = values.len() == PAGE;
-    let decode = move || Page {
-        newest: values.iter().max_by_key(|stored| stored.revision).cloned(),
-        objects: decode_page(&cache, &values),
-    };
+    let is_full = values.len() >= PAGE;
+    let decode = move || Page::decode(&cache, &values);
     // A small store starts no threads.
     if !is_full {
         return Ok(decode());

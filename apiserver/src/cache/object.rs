@@ -1,6 +1,7 @@
 //! An object as a bucket holds it. Objects of the most numerous resources are packed (compressed) soon after their last
 //! write. Selectors are evaluated without unpacking, and an [`Entry`] is rebuilt on demand.
 
+mod layout;
 mod packed;
 mod recent;
 mod selectable;
@@ -15,7 +16,8 @@ use bytes::Bytes;
 use super::Entry;
 use super::delta::Decompressor;
 use super::pod_row::PodRow;
-pub(super) use packed::{Packed, Packer};
+pub(super) use packed::Packed;
+pub(crate) use packed::Packer;
 pub(super) use recent::{PackInput, Recent};
 
 /// One version of an object. Cheap to clone.
@@ -73,6 +75,28 @@ impl Object {
         match self.view() {
             View::Entry(entry) => entry.clone(),
             View::Packed(packed) => Arc::new(packed.unpack(decompressor)),
+        }
+    }
+
+    /// As [`Object::entry`], for a reader that ignores the managed fields. They may be `null`.
+    pub(crate) fn brief_entry(&self, decompressor: &mut Decompressor) -> Arc<Entry> {
+        match self.view() {
+            View::Entry(entry) => entry.clone(),
+            View::Packed(packed) => {
+                let mut json = Vec::new();
+                packed.write_brief_json(decompressor, &mut json);
+                Arc::new(packed.entry_of(json))
+            }
+        }
+    }
+
+    /// The approximate memory that its JSON, labels and fields hold.
+    pub(crate) fn memory(&self) -> usize {
+        /// For the key, the fields and the headers of the allocations.
+        const PACKED_OVERHEAD: usize = 400;
+        match self.view() {
+            View::Entry(entry) => entry.memory(),
+            View::Packed(packed) => packed.json.compressed.len() + PACKED_OVERHEAD,
         }
     }
 

@@ -11,10 +11,9 @@ use super::{Cache, Entry, Object};
 use crate::storage::Stored;
 
 /// The resources that are written most. Their objects are read back as they were written; debug builds check that.
-const RESOURCES: [&str; 8] = [
+const RESOURCES: [&str; 7] = [
     "pods",
     "leases",
-    "events",
     "endpointslices",
     "services/endpoints",
     "replicasets",

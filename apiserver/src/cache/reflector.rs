@@ -4,19 +4,16 @@
 //! accepts a watch from a future revision, so a store restored from a snapshot would otherwise go unnoticed.
 
 use std::convert::Infallible;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use failures::FailureLog;
-use futures::future::{BoxFuture, Either, select};
 use tokio::sync::watch;
 
 use super::listing::{Listing, decode_one};
 use super::shape::ShapesGuard;
-use super::{Cache, Decompressor, EVENTS, Object};
-use crate::blocking;
+use super::{Cache, Object};
 use crate::storage::keys::after_prefix;
 use crate::storage::{Change, StoreError, Stored, WatchBatch};
 
@@ -43,6 +40,8 @@ struct Position {
     is_restored: bool,
     /// The next list is read at `lost`, so that watches can go on.
     keeps_revision: bool,
+    /// A compaction has overtaken the last list or watch, and may overtake the next list too.
+    is_compacted: bool,
 }
 
 async fn run_with_retries(cache: &Arc<Cache>) {
@@ -57,6 +56,7 @@ async fn run_with_retries(cache: &Arc<Cache>) {
             None => tracing::info!("encryption keys have changed, relisting"),
             Some(StoreError::Compacted) => {
                 tracing::warn!("watch cache revision was compacted, relisting");
+                position.is_compacted = true;
             }
             Some(StoreError::Future) => {
                 tracing::warn!("store was restored or replaced, relisting");
@@ -65,10 +65,7 @@ async fn run_with_retries(cache: &Arc<Cache>) {
             Some(error) => {
                 failures.warn("watch the store", &cache.prefix, error);
                 tokio::time::sleep(RETRY_INTERVAL).await;
-                // The changes of Events that were held back are lost with the watch.
-                if !*cache.events_pending.borrow() {
-                    continue;
-                }
+                continue;
             }
         }
         position.lost = position.lost.max(cache.revision.send_replace(0));
@@ -100,9 +97,7 @@ async fn list_and_watch(
     if cache.is_filled() {
         check_history(cache, position).await?;
     } else {
-        let defers_events = *cache.events_pending.borrow() && position.lost == 0;
-        let revision = fill(cache, position, defers_events).await?;
-        cache.events_pending.send_replace(defers_events);
+        let revision = fill(cache, position).await?;
         cache.revision.send_replace(revision);
     }
     let (prefix, listed) = (cache.prefix.as_bytes(), cache.revision());
@@ -111,74 +106,25 @@ async fn list_and_watch(
     cache
         .fresh
         .set_progress_requester(watching.progress_requester());
-    let mut deferred = cache.events_pending.borrow().then(|| DeferredEvents {
-        listing: Box::pin(list_events(cache, listed)),
-        changes: Vec::new(),
-    });
     loop {
-        let mut next = pin!(watching.next());
-        if let Some(events) = &mut deferred {
-            match select(&mut events.listing, next.as_mut()).await {
-                Either::Left((entries, _)) => {
-                    let (entries, bucket) = (entries?, cache.bucket(EVENTS));
-                    blocking::for_objects(entries.len(), || bucket.reset(entries, listed));
-                    apply(cache, std::mem::take(&mut events.changes));
-                    cache.events_pending.send_replace(false);
-                }
-                Either::Right((batch, _)) => {
-                    apply_batch(cache, position, batch?, Some(&mut events.changes));
-                    continue;
-                }
-            }
-        }
-        deferred = None;
-        apply_batch(cache, position, next.await?, None);
+        apply_batch(cache, position, watching.next().await?);
     }
-}
-
-/// Events are listed while everything else is served; their changes are held back until then.
-struct DeferredEvents<'a> {
-    listing: BoxFuture<'a, Result<Vec<Object>, StoreError>>,
-    changes: Vec<Change>,
-}
-
-fn events_prefix(cache: &Cache) -> Vec<u8> {
-    format!("{}{EVENTS}/", cache.prefix).into_bytes()
-}
-
-async fn list_events(cache: &Arc<Cache>, revision: i64) -> Result<Vec<Object>, StoreError> {
-    let start = events_prefix(cache);
-    let mut listing = Listing {
-        revision,
-        is_background: true,
-        ..Listing::default()
-    };
-    listing.read(cache, &start, &after_prefix(&start)).await?;
-    Ok(listing.entries.remove(EVENTS).unwrap_or_default())
 }
 
 /// Lists the store into the cache, which was at revision `position.lost` before.
-async fn fill(
-    cache: &Arc<Cache>,
-    position: &mut Position,
-    defers_events: bool,
-) -> Result<i64, StoreError> {
-    let mut start = cache.prefix.as_bytes().to_vec();
-    let (end, mut listing) = (after_prefix(&start), Listing::default());
-    if position.keeps_revision {
-        listing.revision = position.lost;
-    }
-    if defers_events {
-        let events = events_prefix(cache);
-        listing.read(cache, &start, &events).await?;
-        start = after_prefix(&events);
-    }
-    listing.read(cache, &start, &end).await?;
+async fn fill(cache: &Arc<Cache>, position: &mut Position) -> Result<i64, StoreError> {
+    let listing = if position.is_compacted {
+        Listing::despite_compactions(cache).await?
+    } else if position.keeps_revision && position.lost > 0 {
+        Listing::at(cache, position.lost).await?
+    } else {
+        let current = cache.store.revision(cache.prefix.as_bytes()).await?;
+        Listing::at(cache, current).await?
+    };
     let Listing {
         revision,
         newest,
         entries: mut found,
-        ..
     } = listing;
     // Set before the buckets are enumerated, so that any bucket created later starts at this revision.
     cache.listed.store(revision, Ordering::SeqCst);
@@ -210,23 +156,10 @@ async fn fill(
     Ok(revision)
 }
 
-/// Applies a batch. Changes of Events are put into `held_back`, if that is given.
-fn apply_batch(
-    cache: &Cache,
-    position: &mut Position,
-    mut batch: WatchBatch,
-    held_back: Option<&mut Vec<Change>>,
-) {
+fn apply_batch(cache: &Cache, position: &mut Position, batch: WatchBatch) {
     let mut changes = batch.changes.iter().rev();
     if let Some(Change::Put(put)) = changes.find(|it| matches!(it, Change::Put(_))) {
         position.last_put = Some(put.clone());
-    }
-    if let Some(held_back) = held_back {
-        let prefix = events_prefix(cache);
-        held_back.extend(batch.changes.extract_if(.., |change| {
-            let (Change::Put(Stored { key, .. }) | Change::Delete { key, .. }) = change;
-            key.starts_with(&prefix)
-        }));
     }
     apply(cache, batch.changes);
     cache.revision.send_if_modified(|now| {
@@ -239,11 +172,15 @@ fn apply_batch(
 fn apply(cache: &Cache, changes: Vec<Change>) {
     let shapes = cache.shapes.hold();
     let mut pack_queue = cache.pack_queue.lock();
-    for change in changes {
+    let is_cached = |change: &Change| {
+        let key = cache.split_key(change.key());
+        key.is_some_and(|(resource_prefix, _)| Cache::holds(resource_prefix))
+    };
+    for change in changes.into_iter().filter(is_cached) {
         match change {
             Change::Put(stored) => {
                 if let Some((resource_prefix, object)) = written_object(cache, &shapes, &stored) {
-                    let memory = object.entry(&mut Decompressor::default()).memory();
+                    let memory = object.memory();
                     if let Object::Recent(recent) = &object {
                         pack_queue.push(recent);
                     }

@@ -7,16 +7,20 @@ use serde_json::{Map, Value, json};
 
 use super::Page;
 use super::{can_copy_metadata, partial, table_options, tree, write_partial};
-use crate::cache::{Decompressor, Entry, Object};
+use crate::cache::{Decompressor, Entry, Object, View};
 use crate::chain::media::Form;
 use crate::fault::Result;
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 
+/// With this header, Pintle's informers say that they ignore `metadata.managedFields`.
+const SKIPS_MANAGED_FIELDS: &str = "pintle-skips-managed-fields";
+
 /// Builds the items of one list, one at a time.
 pub(super) struct Items {
     pub(super) endpoint: Arc<ServedResource>,
     shape: Shape,
+    skips_managed_fields: bool,
 }
 
 enum Shape {
@@ -42,7 +46,11 @@ impl Items {
                 Shape::Rows { options, default }
             }
         };
-        Ok(Self { endpoint, shape })
+        Ok(Self {
+            endpoint,
+            shape,
+            skips_managed_fields: ctx.headers.contains_key(SKIPS_MANAGED_FIELDS),
+        })
     }
 
     /// The list without items, and the field that they belong in.
@@ -77,7 +85,13 @@ impl Items {
                     Some(_) => &endpoint.head,
                     None => b"{",
                 };
-                object.write_json(head, decompressor, out);
+                match object.view() {
+                    // Custom objects are never packed.
+                    View::Packed(packed) if self.skips_managed_fields => {
+                        packed.write_brief_json(decompressor, out);
+                    }
+                    _ => object.write_json(head, decompressor, out),
+                }
             }
             Shape::Metadata(version) if can_copy_metadata(endpoint) => {
                 write_partial(version, out, |out| object.write_metadata(decompressor, out));

@@ -73,6 +73,7 @@ pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<B
             .then(|| ctx.shared.encodings.clone()),
         format: Format::Json,
         objects: page.items,
+        _objects_held: page.held,
         next: 0,
         ready: VecDeque::new(),
         held: ctx.shared.lists.held(),
@@ -157,6 +158,7 @@ struct Chunks {
     encodings: Option<Arc<Encodings>>,
     format: Format,
     objects: Vec<Object>,
+    _objects_held: Option<Held>,
     /// The first entry that is neither sent nor in `ready`.
     next: usize,
     /// Chunks that were kept when the list was measured, and their share of the budget.

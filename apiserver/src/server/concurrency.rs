@@ -11,6 +11,7 @@ use super::Server;
 use super::request::is_long;
 use crate::authn::User;
 use crate::authz::node::node_of;
+use crate::cache::Cache;
 use crate::chain::info::Info;
 use crate::chain::limit;
 use crate::chain::query::Query;
@@ -99,6 +100,10 @@ impl Server {
         let Some(resource) = served.find(&info.group, &info.version, &info.resource) else {
             return 1;
         };
+        if !Cache::holds(&resource.folder) {
+            // With a selector, even one page may scan the whole collection.
+            return LIST_SEATS_MAX;
+        }
         let snapshot = self.cache.snapshot(&resource.folder);
         let limit = query.text("limit").parse().ok().filter(|limit| *limit > 0);
         let count = snapshot.len().min(limit.unwrap_or(usize::MAX));

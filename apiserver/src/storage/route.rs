@@ -12,6 +12,7 @@ use dial::{Stream, Target};
 use futures::future::BoxFuture;
 use http_body::Frame;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use proto::etcdserverpb::{TxnRequest, TxnResponse};
 use tonic::transport::{Channel, Endpoint};
 use tower::ServiceExt as _;
@@ -28,9 +29,23 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
 const WATCH_PATH: &str = "/etcdserverpb.Watch/Watch";
+/// The windows of the watches [`ForClient`]. Thousands can stall before they hold up the others.
+const CLIENT_STREAM_WINDOW: u32 = 64 * 1024;
+const CLIENTS_CONNECTION_WINDOW: u32 = 1 << 30;
+
+/// The extension of a watch that is read at the pace of a client of the API. There may be many, so they share a connection.
+#[derive(Clone, Copy)]
+pub(super) struct ForClient;
+
+/// The connection of the watches [`ForClient`].
+struct ClientsChannel {
+    /// The number of the target that the other requests had when it was opened.
+    target: usize,
+    channel: Channel,
+}
 
 /// Returns a transport to the first reachable server, which fails over to the next when its connection is lost.
-/// Each watch has a connection of its own, so that no response queues behind its events. It goes to the server of the
+/// Each watch of the cache has a connection of its own, so that no response queues behind its events. It goes to the server of the
 /// other requests, and ends when that loses its leader.
 ///
 /// # Errors
@@ -60,6 +75,7 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
     let next = Arc::new(AtomicUsize::new(0));
     let targets = Arc::new(targets);
     let shared = channel(&endpoint, targets.clone(), tls.clone(), next.clone());
+    let for_clients = Arc::new(Mutex::new(None::<ClientsChannel>));
     let service = tower::service_fn(move |mut request: http::Request<tonic::body::Body>| {
         if request.uri().path() != WATCH_PATH {
             return shared.clone().oneshot(request);
@@ -67,13 +83,29 @@ pub fn to_servers(servers: &[String], tls: Option<tls::Client>) -> Result<Route,
         let required = http::HeaderValue::from_static("true");
         request.headers_mut().insert("hasleader", required);
         let current = next.load(Ordering::Relaxed).saturating_sub(1);
-        channel(
-            &endpoint,
-            targets.clone(),
-            tls.clone(),
-            Arc::new(current.into()),
-        )
-        .oneshot(request)
+        let open = |endpoint: &Endpoint| {
+            channel(
+                endpoint,
+                targets.clone(),
+                tls.clone(),
+                Arc::new(current.into()),
+            )
+        };
+        if request.extensions().get::<ForClient>().is_none() {
+            return open(&endpoint).oneshot(request);
+        }
+        let mut slot = for_clients.lock();
+        slot.take_if(|it| it.target != current);
+        let opened = slot.get_or_insert_with(|| {
+            let endpoint = Endpoint::clone(&endpoint)
+                .initial_stream_window_size(CLIENT_STREAM_WINDOW)
+                .initial_connection_window_size(CLIENTS_CONNECTION_WINDOW);
+            ClientsChannel {
+                target: current,
+                channel: open(&endpoint),
+            }
+        });
+        opened.channel.clone().oneshot(request)
     });
     let service = service.map_err(|error| Lost(error_chain(&error)));
     Ok(BoxCloneSyncService::new(service))

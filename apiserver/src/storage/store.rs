@@ -252,12 +252,23 @@ impl Store {
     /// # Errors
     /// The store cannot be read.
     pub async fn revision(&self, key: &[u8]) -> Result<i64, StoreError> {
-        let page = self.range(RangeRequest {
+        let request = RangeRequest {
             key: Bytes::copy_from_slice(key),
             count_only: true,
             ..RangeRequest::default()
-        });
-        Ok(page.await?.revision)
+        };
+        let Some(local) = &self.local_txn else {
+            return Ok(self.range(request).await?.revision);
+        };
+        // Each consistent read asks this, and gRPC would take most of the time.
+        let read = TxnRequest {
+            success: vec![RequestOp {
+                request: Some(Request::RequestRange(request)),
+            }],
+            ..TxnRequest::default()
+        };
+        let header = local.run(read).await?.header;
+        Ok(header.map_or(0, |it| it.revision))
     }
 
     async fn range(&self, request: RangeRequest) -> Result<Page, StoreError> {
@@ -449,7 +460,7 @@ fn page(response: RangeResponse) -> Page {
     }
 }
 
-fn stored(kv: proto::mvccpb::KeyValue) -> Stored {
+pub(super) fn stored(kv: proto::mvccpb::KeyValue) -> Stored {
     Stored {
         key: kv.key,
         value: kv.value,

@@ -1,6 +1,10 @@
 //! The etcd watch stream that feeds the watch cache, and progress notification requests on it.
 
+mod transitions;
+
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use proto::etcdserverpb::watch_request::RequestUnion;
@@ -9,10 +13,14 @@ use proto::mvccpb::event::EventType;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
+use super::store::stored;
 use super::{Encryption, Store, StoreError, Stored};
+pub(crate) use transitions::{Transition, Transitions};
 
 /// The maximum of queued requests on one stream: the create request and progress requests.
 const REQUESTS_MAX: usize = 16;
+/// The store ignores requests for progress until it has sent all changes, so they are repeated.
+const PROGRESS_REQUEST_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A key was written or deleted.
 #[derive(Clone, Debug)]
@@ -56,6 +64,17 @@ impl ProgressRequester {
             request_union: Some(request),
         });
     }
+
+    /// Requests a progress notification after each `interval` in which `next` has not completed.
+    async fn until<T>(self, interval: Duration, next: impl Future<Output = T>) -> T {
+        let mut next = pin!(next);
+        loop {
+            match tokio::time::timeout(interval, &mut next).await {
+                Ok(output) => return output,
+                Err(_) => self.request_progress(),
+            }
+        }
+    }
 }
 
 impl Store {
@@ -69,25 +88,32 @@ impl Store {
         end: &[u8],
         revision: i64,
     ) -> Result<Watching, StoreError> {
-        let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
-        let create = RequestUnion::CreateRequest(WatchCreateRequest {
+        let create = WatchCreateRequest {
             key: Bytes::copy_from_slice(start),
             range_end: Bytes::copy_from_slice(end),
             start_revision: revision,
             progress_notify: true,
             ..WatchCreateRequest::default()
-        });
+        };
+        self.open_watch(create, http::Extensions::new()).await
+    }
+
+    /// The extensions are for the transport.
+    async fn open_watch(
+        &self,
+        create: WatchCreateRequest,
+        extensions: http::Extensions,
+    ) -> Result<Watching, StoreError> {
+        let (requests, waiting) = mpsc::channel(REQUESTS_MAX);
         let create = WatchRequest {
-            request_union: Some(create),
+            request_union: Some(RequestUnion::CreateRequest(create)),
         };
         requests
             .try_send(create)
             .map_err(|_| StoreError::Other("failed to send the watch create request".to_owned()))?;
-        let mut client = self.watch.clone();
-        let responses = client
-            .watch(ReceiverStream::new(waiting))
-            .await?
-            .into_inner();
+        let mut request = tonic::Request::new(ReceiverStream::new(waiting));
+        *request.extensions_mut() = extensions;
+        let responses = self.watch.clone().watch(request).await?.into_inner();
         Ok(Watching {
             requests,
             responses,
@@ -108,6 +134,26 @@ impl Watching {
     /// # Errors
     /// The stream has ended: its start revision was compacted, or the store is unavailable.
     pub async fn next(&mut self) -> Result<WatchBatch, StoreError> {
+        let response = self.response().await?;
+        let revision = delivered(&response);
+        let mut changes: Vec<Change> = response.events.into_iter().filter_map(change).collect();
+        for change in &mut changes {
+            if let (Some(encryption), Change::Put(put)) = (&self.encryption, change) {
+                encryption.decrypt(&put.key, &mut put.value).await;
+            }
+        }
+        Ok(WatchBatch { changes, revision })
+    }
+
+    /// As [`Watching::next`], but soon returns an empty batch if the store has no further changes.
+    pub(crate) async fn next_or_progress(&mut self) -> Result<WatchBatch, StoreError> {
+        let requester = self.progress_requester();
+        requester
+            .until(PROGRESS_REQUEST_INTERVAL, self.next())
+            .await
+    }
+
+    async fn response(&mut self) -> Result<WatchResponse, StoreError> {
         loop {
             let response = self.responses.message().await?;
             let Some(response) = response else {
@@ -121,27 +167,27 @@ impl Watching {
             if response.canceled {
                 return Err(StoreError::Unavailable(response.cancel_reason));
             }
-            if response.created {
-                continue;
+            if !response.created {
+                return Ok(response);
             }
-            let revision = response.header.map_or(0, |header| header.revision);
-            let mut changes: Vec<Change> = response.events.into_iter().filter_map(change).collect();
-            for change in &mut changes {
-                if let (Some(encryption), Change::Put(put)) = (&self.encryption, change) {
-                    encryption.decrypt(&put.key, &mut put.value).await;
-                }
-            }
-            // The header's revision may be ahead of the events delivered so far.
-            let last = changes.last().map(Change::revision);
-            return Ok(WatchBatch {
-                revision: last.unwrap_or(revision),
-                changes,
-            });
         }
     }
 }
 
+/// The revision up to which a response has delivered all changes. That of its header may be ahead of its events.
+fn delivered(response: &WatchResponse) -> i64 {
+    match response.events.last().and_then(|event| event.kv.as_ref()) {
+        Some(last) => last.mod_revision,
+        None => response.header.as_ref().map_or(0, |header| header.revision),
+    }
+}
+
 impl Change {
+    pub(crate) fn key(&self) -> &Bytes {
+        let (Self::Put(Stored { key, .. }) | Self::Delete { key, .. }) = self;
+        key
+    }
+
     /// Returns the revision of the change.
     #[must_use]
     pub fn revision(&self) -> i64 {
@@ -156,12 +202,7 @@ fn change(event: proto::mvccpb::Event) -> Option<Change> {
     let kind = event.r#type();
     let kv = event.kv?;
     Some(match kind {
-        EventType::Put => Change::Put(Stored {
-            key: kv.key,
-            value: kv.value,
-            revision: kv.mod_revision,
-            lease: kv.lease,
-        }),
+        EventType::Put => Change::Put(stored(kv)),
         EventType::Delete => Change::Delete {
             key: kv.key,
             revision: kv.mod_revision,

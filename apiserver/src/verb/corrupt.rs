@@ -2,8 +2,7 @@
 
 use api::status::{Cause, Details, Reason, full};
 
-use super::list::Listed;
-use crate::cache::Cache;
+use crate::cache::{Cache, Object};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::storage::encoding::CORRUPT;
@@ -11,16 +10,19 @@ use crate::storage::encoding::CORRUPT;
 /// The most objects that are named, as in Kubernetes.
 const CAUSES_MAX: usize = 100;
 
-pub(crate) fn check(cache: &Cache, ctx: &RequestContext, listed: &Listed) -> Result<()> {
+pub(crate) fn check(cache: &Cache, ctx: &RequestContext, objects: &[Object]) -> Result<()> {
     let resource = &ctx.endpoint;
-    let causes = listed.items.iter().filter_map(|entry| {
-        let error = entry.bare.as_ref().err();
-        Some(Cause {
-            message: error.filter(|error| error.starts_with(CORRUPT))?.clone(),
-            reason: "UnexpectedServerResponse".to_owned(),
-            field: format!("{}{}/{}", cache.prefix(), resource.folder, entry.key),
-        })
-    });
+    let causes = objects
+        .iter()
+        .filter_map(Object::as_plain)
+        .filter_map(|entry| {
+            let error = entry.bare.as_ref().err();
+            Some(Cause {
+                message: error.filter(|error| error.starts_with(CORRUPT))?.clone(),
+                reason: "UnexpectedServerResponse".to_owned(),
+                field: format!("{}{}/{}", cache.prefix(), resource.folder, entry.key),
+            })
+        });
     let causes: Vec<Cause> = causes.take(CAUSES_MAX).collect();
     let Some(first) = causes.first() else {
         return Ok(());

@@ -16,7 +16,7 @@ use super::store::{Attempts, Change, Written};
 pub use super::write_options::read_delete as read_options;
 use super::{strategy, unsafe_delete, write_options};
 use crate::admission::Operation;
-use crate::cache::Cache;
+use crate::cache::{Cache, Decompressor};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::serve::Body;
@@ -87,10 +87,12 @@ pub async fn delete_collection(
     let selector = Selector::of(ctx, &listing)?;
     let (options, _) = write_options::delete(ctx, body)?;
     warn_of_default_policy(ctx, &options);
-    let listed = list::list(cache, ctx, &listing, &selector).await?;
-    super::corrupt::check(cache, ctx, &listed)?;
+    let listed = list::read_page(cache, ctx, &listing, &selector).await?;
+    super::corrupt::check(cache, ctx, &listed.items)?;
     let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
-    for entry in &listed.items {
+    let mut decompressor = Decompressor::default();
+    for object in &listed.items {
+        let entry = object.brief_entry(&mut decompressor);
         let metadata = entry
             .metadata_json()
             .and_then(|it| serde_json::from_str::<Identity>(it).ok());
@@ -104,7 +106,7 @@ pub async fn delete_collection(
             _ => {}
         }
     }
-    response::list(ctx, &listed)
+    response::page(ctx, listed)
 }
 
 /// Deletes one object, or marks it for deletion.

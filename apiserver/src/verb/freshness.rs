@@ -16,7 +16,8 @@ pub(super) async fn view<'a>(
     version: Version,
     wait: Wait,
 ) -> Result<Consistent<'a>> {
-    let view = reach(cache, version, wait).await?;
+    let in_store = revision_in_store(cache, ctx, version).await?;
+    let view = reach(cache, in_store.map_or(version, Version::NotOlder), wait).await?;
     if view.uncached.is_some() {
         Box::pin(check_rules(cache, ctx)).await?;
     }
@@ -27,6 +28,23 @@ pub(super) async fn view<'a>(
 pub(super) async fn check_rules(cache: &Cache, ctx: &RequestContext) -> Result<()> {
     outdated::check_permissions(cache, ctx).await?;
     outdated::check_schema(cache, ctx).await
+}
+
+/// For a resource that is not cached, returns the revision to read. The cache is still waited for, since it has the
+/// rules that the request was authorized by.
+async fn revision_in_store(
+    cache: &Cache,
+    ctx: &RequestContext,
+    version: Version,
+) -> Result<Option<i64>> {
+    if Cache::holds(&ctx.endpoint.folder) {
+        return Ok(None);
+    }
+    let current = cache.store_revision().await?;
+    Ok(Some(match version {
+        Version::Latest | Version::Any => current,
+        Version::NotOlder(revision) | Version::Exact(revision) => current.max(revision),
+    }))
 }
 
 async fn reach(cache: &Cache, version: Version, wait: Wait) -> Result<Consistent<'_>> {
@@ -51,8 +69,8 @@ async fn reach(cache: &Cache, version: Version, wait: Wait) -> Result<Consistent
     Ok(view)
 }
 
-/// Like [`view`], for a collection. Returns the revision at which to read the store if the cache lags. The reader
-/// must [check the rules](check_rules).
+/// Like [`view`], for a collection. Returns the revision at which to read the store if the cache lags or does not
+/// hold the resource. The reader must [check the rules](check_rules).
 pub(super) async fn uncached(
     cache: &Cache,
     ctx: &RequestContext,
@@ -60,5 +78,7 @@ pub(super) async fn uncached(
 ) -> Result<Option<i64>> {
     let is_small = cache.is_filled() && cache.bucket(&ctx.endpoint.folder).len() <= FEW_OBJECTS;
     let wait = if is_small { Wait::Short } else { Wait::Long };
-    Ok(reach(cache, version, wait).await?.uncached)
+    let in_store = revision_in_store(cache, ctx, version).await?;
+    let view = reach(cache, in_store.map_or(version, Version::NotOlder), wait).await?;
+    Ok(view.uncached.or(in_store))
 }

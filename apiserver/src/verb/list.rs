@@ -1,12 +1,14 @@
 //! The LIST verb, with selectors and pagination: served from the watch cache, or from etcd for a revision that the
 //! cache does not hold.
 
+mod decoder;
 mod past;
 mod token;
 
 use api::selector::{FieldSelector, LabelSelector};
 use http::Response;
 
+pub(super) use self::decoder::Decoder;
 use self::past::past;
 use self::token::Token;
 use super::options::{ListOptions, Version};
@@ -168,7 +170,7 @@ pub(crate) fn options(ctx: &RequestContext) -> Result<(ListOptions, Selector)> {
 
 /// Whether Kubernetes reads this resource from its watch cache, which behaves slightly differently from its storage.
 pub(super) fn is_cached_upstream(ctx: &RequestContext) -> bool {
-    ctx.endpoint.folder != "events"
+    Cache::holds(&ctx.endpoint.folder)
 }
 
 /// Checks that a custom resource's selectable fields are those of the requested version. The cache indexes all versions'.
@@ -245,16 +247,7 @@ pub async fn list(
 pub(crate) async fn respond(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
     let (options, selector) = options(ctx)?;
     let page = read_page(cache, ctx, &options, &selector).await?;
-    let undecodable = Page {
-        items: page
-            .items
-            .iter()
-            .filter(|it| !it.is_decodable())
-            .cloned()
-            .collect(),
-        ..Page::default()
-    };
-    super::corrupt::check(cache, ctx, &undecodable.unpack())?;
+    super::corrupt::check(cache, ctx, &page.items)?;
     response::page(ctx, page)
 }
 
@@ -388,7 +381,8 @@ async fn stored(
             };
             // Also for a page from the cache, the store decides whether the revision has expired.
             let kept = cache.bucket(resource_prefix).kept_for_paging(token.rv);
-            if let Some(same) = kept.or_else(|| cache.snapshot(resource_prefix).as_of(token.rv)) {
+            let same = kept.or_else(|| cache.snapshot(resource_prefix).as_of(token.rv));
+            if let Some(same) = same.filter(|_| Cache::holds(resource_prefix)) {
                 check_not_compacted(cache, token.rv).await.map_err(gone)?;
                 return Ok(page(same, &token.start));
             }
@@ -410,10 +404,8 @@ fn select_page(
 ) -> Page {
     let start = format!("{}{start}", selector.prefix);
     let mut listed = Page {
-        items: Vec::new(),
         revision: snapshot.revision,
-        next: String::new(),
-        remaining: None,
+        ..Page::default()
     };
     if let Some(only) = selector.only(ctx.endpoint.namespaced) {
         let found = snapshot

@@ -131,7 +131,7 @@ async fn edit_whole(
                 view.load(&ctx.endpoint.folder, &ctx.rest()).await?;
                 // A webhook can give the same answer, and would repeat it.
                 let has_no_rival = view.uncached.is_none() && bucket.event_count() == events;
-                if has_no_rival && bucket.object(&ctx.rest()).is_none() {
+                if has_no_rival && view.get(&ctx.endpoint.folder, &ctx.rest()).await?.is_none() {
                     return Err(status);
                 }
             }

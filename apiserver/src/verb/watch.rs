@@ -4,6 +4,7 @@
 
 mod batch;
 mod definition;
+mod direct;
 mod outbox;
 mod pacing;
 mod resume;
@@ -18,6 +19,7 @@ use tokio::sync::watch as signal;
 use tokio::time::Instant;
 
 use self::definition::Definition;
+use self::direct::Direct;
 use self::outbox::Outbox;
 use self::pacing::{Pace, Pacer};
 use self::resume::Resumable;
@@ -26,6 +28,7 @@ use super::freshness;
 use super::list::{Selector, read_page};
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object};
+use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::response;
@@ -121,12 +124,16 @@ struct Watch<F> {
     converter: Option<EventConverter>,
     framer: F,
     cursor: Cursor,
+    /// Has the events of a resource that is not cached. The cursor then only expires, as after a restore.
+    direct: Option<Box<Direct>>,
     definition: Definition,
     resumable: Option<Resumable>,
     pacer: Pacer,
     outbox: Outbox,
     /// Initial objects that have not been sent yet.
     initial: VecDeque<Object>,
+    /// Their share of the list memory budget.
+    held: Option<Held>,
     is_protobuf: bool,
     /// The revision of the bookmark that ends them, until it is sent.
     initial_end: Option<i64>,
@@ -162,6 +169,8 @@ pub async fn watch<F: Framer>(
     let has_initial_end = options.initial == Some(true) && options.bookmarks;
     let mut initial = VecDeque::new();
     let mut initial_end = None;
+    let mut held = None;
+    let mut direct = None;
     let mut too_old = None;
     let mut resumable = None;
     let uncached = match options.version {
@@ -181,6 +190,8 @@ pub async fn watch<F: Framer>(
         };
         let page = Box::pin(read_page(cache, ctx, &whole, &selector)).await?;
         initial.extend(page.items);
+        held = page.held;
+        direct = Direct::after(cache, ctx, &selector, revision);
         initial_end = has_initial_end.then_some(revision);
         cursor
     } else if wants_initial {
@@ -201,7 +212,10 @@ pub async fn watch<F: Framer>(
             Version::Latest | Version::Any => uncached.unwrap_or_else(|| cache.revision()),
         };
         cache.filled().await;
-        if let Some(request) = resume::Request::parse(ctx)? {
+        direct = Direct::after(cache, ctx, &selector, from);
+        if direct.is_some() {
+            bucket.follow_on(&cache.snapshot(&ctx.endpoint.folder))
+        } else if let Some(request) = resume::Request::parse(ctx)? {
             let started = Resumable::start(cache, ctx, options, &selector, request, from);
             let (state, cursor) = Box::pin(started).await?;
             resumable = Some(state);
@@ -246,11 +260,13 @@ pub async fn watch<F: Framer>(
         converter: EventConverter::of(ctx),
         framer,
         cursor,
+        direct,
         definition,
         resumable,
         pacer,
         outbox: Outbox::default(),
         initial,
+        held,
         is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
         initial_end,
         bookmarks: options.bookmarks,
@@ -315,6 +331,7 @@ impl<F: Framer> Watch<F> {
             };
             tokio::select! {
                 () = self.cursor.more() => {}
+                () = Direct::more(self.direct.as_deref_mut()) => {}
                 () = self.definition.withdrawn() => {
                     // The deletions of its objects are still sent.
                     self.end = now;
@@ -339,8 +356,11 @@ impl<F: Framer> Watch<F> {
     }
 
     fn bookmark(&mut self) -> Bytes {
-        // The cache's revision is read before the cursor's position, so no event up to it can be pending.
-        let revision = self.cursor.reached(self.cache.revision());
+        let revision = match &self.direct {
+            Some(direct) => direct.reached,
+            // The cache's revision is read before the cursor's position, so no event up to it can be pending.
+            None => self.cursor.reached(self.cache.revision()),
+        };
         let content = Content::Bookmark {
             revision,
             is_initial_end: false,

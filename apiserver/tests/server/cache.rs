@@ -1,7 +1,5 @@
 //! The watch cache serves what the store holds.
 
-use std::ops::Range;
-
 use futures::StreamExt as _;
 use serde_json::json;
 
@@ -27,38 +25,6 @@ async fn a_restart_reads_several_pages_of_objects_as_they_were_written() {
 
     let second = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
     assert_eq!(second.client.get(LEASES).await.ok()["items"], before);
-}
-
-/// Events are listed last, while the server already serves.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_restart_has_the_events_from_before_and_right_after_it() {
-    const EVENTS: &str = "/api/v1/namespaces/default/events";
-    let create = async |server: &ApiServer, numbers: Range<usize>| {
-        let create = async |number| {
-            let name = format!("e{number}");
-            let event =
-                json!({"metadata": {"name": name}, "involvedObject": {"namespace": "default"}});
-            server.client.post(EVENTS, &event).await.ok();
-        };
-        futures::stream::iter(numbers)
-            .for_each_concurrent(16, create)
-            .await;
-    };
-    let environment = Environment::new();
-    let first = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
-    create(&first, 0..2100).await;
-    drop(first);
-
-    let second = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
-    let count = async || {
-        second.client.get(EVENTS).await.ok()["items"]
-            .as_array()
-            .unwrap()
-            .len()
-    };
-    let (early, ()) = tokio::join!(count(), create(&second, 2100..2200));
-    assert!(early >= 2100, "{early}");
-    assert_eq!(count().await, 2200);
 }
 
 #[tokio::test]

@@ -58,9 +58,8 @@ async fn stalled_after(prepare: impl AsyncFnOnce(&Client)) -> (ApiServer, Stall)
     (server, stall)
 }
 
-/// No read has yet shown this server that its cache lags.
-async fn stalled_unnoticed(prepare: impl AsyncFnOnce(&Client)) -> (ApiServer, Stall) {
-    let environment = Environment::new();
+/// Returns the flag for a stalled relay to etcd.
+async fn start_relay(environment: &Environment) -> (String, Stall) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let flag = format!("--etcd-servers=http://{}", listener.local_addr().unwrap());
     let etcd = environment.etcd.client_url().replace("http://", "");
@@ -70,6 +69,13 @@ async fn stalled_unnoticed(prepare: impl AsyncFnOnce(&Client)) -> (ApiServer, St
             tokio::spawn(relay(near, etcd.clone(), is_stalled.clone()));
         }
     });
+    (flag, stall)
+}
+
+/// No read has yet shown this server that its cache lags.
+async fn stalled_unnoticed(prepare: impl AsyncFnOnce(&Client)) -> (ApiServer, Stall) {
+    let environment = Environment::new();
+    let (flag, stall) = start_relay(&environment).await;
     let server = environment
         .start(&[&flag, "--enable-bootstrap-token-auth=true"])
         .await
@@ -377,4 +383,40 @@ async fn a_write_does_not_warn_of_what_only_the_cached_object_has() {
         assert_eq!(response.warnings(), [""; 0], "{path}");
         assert_eq!(response.ok()["spec"]["externalName"], Value::Null);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_is_told_to_retry_while_the_cache_is_filled() {
+    const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/a";
+    let environment = Environment::new();
+    let first = environment
+        .start_pintle(&["--authorization-mode=AlwaysAllow"])
+        .await
+        .unwrap();
+    first.client.post(CONFIG_MAPS, &marked("a")).await.ok();
+    let mut node = first.client.with_token("node");
+    drop(first);
+
+    let (etcd_flag, stall) = start_relay(&environment).await;
+    let port = harness::free_port().unwrap();
+    node.url = format!("https://127.0.0.1:{port}");
+    let port_flag = format!("--secure-port={port}");
+    let flags = [&*etcd_flag, &*port_flag, "--authorization-mode=Node"];
+    let asking = async {
+        until("the server listens", async || {
+            TcpStream::connect(("127.0.0.1", port)).await.is_ok()
+        })
+        .await;
+        let response = node.get(LEASE).await;
+        stall.send_replace(false);
+        response
+    };
+    let (second, early) = tokio::join!(environment.start_pintle(&flags), asking);
+    let _second = second.unwrap();
+    assert_eq!(
+        (early.code, early.message()),
+        (503, "apiserver is starting")
+    );
+    assert_eq!(early.header("retry-after"), "1");
+    assert_eq!(node.get(LEASE).await.code, 404);
 }

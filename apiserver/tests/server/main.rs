@@ -20,6 +20,7 @@ mod crd_rules;
 mod crd_watches;
 mod documents;
 mod encryption;
+mod events;
 mod expiry;
 mod fan_out;
 mod flow_control;

@@ -4,7 +4,7 @@ use apiserver::storage::encoding;
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::support::{Client, Environment};
+use crate::support::{Client, Environment, Response};
 
 const FLAGS: [&str; 2] = [
     "--authorization-mode=AlwaysAllow",
@@ -81,6 +81,18 @@ async fn pods_are_the_same_in_every_form() {
     let second = environment.start_pintle(&FLAGS).await.unwrap();
     let (recent, packed) = tokio::join!(check_forms(&first.client), check_forms(&second.client));
     assert!(recent == packed);
+
+    let request = second.client.request(Method::GET, PODS);
+    let brief = Response::of(request.header("pintle-skips-managed-fields", "true")).await;
+    let mut expected = packed;
+    for number in 0..2 {
+        assert!(
+            expected[number]["metadata"]["managedFields"]
+                .take()
+                .is_array()
+        );
+    }
+    assert!(brief.ok()["items"] == expected);
 }
 
 /// A stored pod. Every hundredth lacks its defaults, as one of an earlier release may.

@@ -8,9 +8,10 @@ use api::validate::tree::text;
 use serde_json::Value;
 
 use crate::admission::dynamic::Attributes;
-use crate::cache::{Cache, Entry, Wait};
+use crate::cache::{Cache, Decompressor, Entry, Wait};
 use crate::custom::Custom;
 use crate::registry::{Served, ServedResource};
+use crate::storage::StoreError;
 
 /// A binding's `paramRef`.
 #[derive(Debug)]
@@ -85,8 +86,11 @@ impl ParamRef {
             (true, "", namespace) | (true, namespace, _) => namespace,
         };
         let mut entries = self.entries(request.cache, source, namespace)?;
-        // The object may have been created a moment ago.
-        if entries.is_empty() && !self.name.is_empty() {
+        if !Cache::holds(&source.folder) {
+            let reading = Box::pin(self.stored_entries(request.cache, source, namespace));
+            entries = reading.await.map_err(|it| it.to_string())?;
+        } else if entries.is_empty() && !self.name.is_empty() {
+            // The object may have been created a moment ago.
             let key = source.rest(namespace, &self.name);
             let loading = async {
                 let view = request.cache.latest(Wait::Short).await?;
@@ -112,6 +116,24 @@ impl ParamRef {
             Ok(object)
         };
         entries.iter().map(present).collect()
+    }
+
+    /// As [`Self::entries`], for a resource that is not cached.
+    async fn stored_entries(
+        &self,
+        cache: &Cache,
+        source: &ServedResource,
+        namespace: &str,
+    ) -> Result<Vec<Arc<Entry>>, StoreError> {
+        let key = source.rest(namespace, &self.name);
+        let view = cache.latest(Wait::Short).await?;
+        let (objects, _) = view.read_all(&source.folder, &key).await?;
+        let selected = objects.iter().filter(|object| match &self.selector {
+            Ok(selector) if self.name.is_empty() => selector.matches(|label| object.label(label)),
+            _ => object.key() == key,
+        });
+        let mut decompressor = Decompressor::default();
+        Ok(selected.map(|it| it.entry(&mut decompressor)).collect())
     }
 
     fn entries(

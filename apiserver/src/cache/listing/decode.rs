@@ -6,11 +6,11 @@ use api::versions::stored::Series;
 
 use crate::cache::object::{PackInput, Packer};
 use crate::cache::shape::ShapesGuard;
-use crate::cache::{Cache, EVENTS, Entry, Object, set_revision};
+use crate::cache::{Cache, Entry, Object, set_revision};
 use crate::storage::{Stored, encoding};
 
 /// The resources whose objects mostly resemble their neighbours in key order.
-const SIMILAR_RESOURCES: [&str; 3] = ["pods", EVENTS, "minions"];
+const SIMILAR_RESOURCES: [&str; 2] = ["pods", "minions"];
 
 /// Decodes values in key order, and returns each with its resource prefix. Each is packed at once, so that a large
 /// store is never in memory uncompressed.

@@ -1,13 +1,11 @@
 //! A packed object: its encodings as deltas from a similar object, and its labels and fields.
 
 use std::collections::HashMap;
-use std::ops::Range;
 use std::sync::{Arc, Weak};
 
-use api::wire::json::span;
-
+use super::layout::Layout;
 use super::selectable::{Selectable, Variants};
-use super::{Object, Recent};
+use super::{Object, PackInput, Recent};
 use crate::cache::Entry;
 use crate::cache::delta::{self, Compressor, Decompressor, Delta};
 use crate::cache::pod_row::PodRow;
@@ -20,10 +18,8 @@ pub(crate) struct Packed {
     lease: i64,
     selectable: Selectable,
     pub(super) json: Arc<Delta>,
-    /// The position of the metadata in the JSON; empty if there is none.
-    metadata: Range<u32>,
-    /// Boxed, because most packed objects are Events.
-    pub(super) pod: Option<Box<PodForms>>,
+    layout: Layout,
+    pub(super) pod: Option<PodForms>,
 }
 
 /// The forms that are cached only for pods.
@@ -55,6 +51,10 @@ impl Packed {
     pub(in crate::cache) fn unpack(&self, decompressor: &mut Decompressor) -> Entry {
         let mut json = Vec::with_capacity(self.json.len);
         decompressor.append(&self.json, &mut json);
+        self.entry_of(json)
+    }
+
+    pub(super) fn entry_of(&self, json: Vec<u8>) -> Entry {
         let labels = self
             .selectable
             .labels()
@@ -71,19 +71,22 @@ impl Packed {
     }
 
     pub(super) fn write_metadata(&self, decompressor: &mut Decompressor, out: &mut Vec<u8>) {
-        if self.metadata.is_empty() {
-            return out.extend_from_slice(b"{}");
-        }
         let start = out.len();
         decompressor.append(&self.json, out);
-        out.truncate(start + self.metadata.end as usize);
-        out.drain(start..start + self.metadata.start as usize);
+        self.layout.keep_metadata(out, start);
+    }
+
+    /// Appends the JSON with `null` for its managed fields, which are almost half of a pod.
+    pub(crate) fn write_brief_json(&self, decompressor: &mut Decompressor, out: &mut Vec<u8>) {
+        let start = out.len();
+        decompressor.append(&self.json, out);
+        self.layout.clear_managed_fields(out, start);
     }
 }
 
 /// Packs objects, and remembers their dictionaries by resource prefix.
 #[derive(Debug, Default)]
-pub(in crate::cache) struct Packer(HashMap<&'static str, Dictionaries>);
+pub(crate) struct Packer(HashMap<&'static str, Dictionaries>);
 
 #[derive(Debug, Default)]
 struct Dictionaries {
@@ -103,6 +106,14 @@ struct Group {
 }
 
 impl Packer {
+    /// Packs an object that is not for the cache against earlier ones, if it can be packed.
+    pub(crate) fn pack_entry(&mut self, entry: Entry) -> Object {
+        match Object::new(entry, Some(PackInput::default())) {
+            Object::Recent(recent) => self.pack(&recent),
+            plain => plain,
+        }
+    }
+
     pub(in crate::cache) fn pack(&mut self, recent: &Recent) -> Object {
         let Dictionaries {
             json,
@@ -116,7 +127,6 @@ impl Packer {
         }
         let (entry, group) = (&recent.entry, groups.entry(recent.group).or_default());
         let text = entry.bare.as_deref().unwrap_or_default();
-        let metadata = span::find(text, &["metadata"]).unwrap_or_default();
         let pod = recent.protobuf.as_ref().map(|message| PodForms {
             protobuf: protobuf.compress(message, &mut group.protobuf),
             row: recent.row.clone(),
@@ -128,8 +138,8 @@ impl Packer {
             lease: entry.lease,
             selectable: Selectable::new(entry, &mut group.variants),
             json: json.compress(text, &mut group.json),
-            metadata: metadata.start as u32..metadata.end as u32,
-            pod: pod.map(Box::new),
+            layout: Layout::of(text),
+            pod,
         }))
     }
 }

@@ -11,9 +11,8 @@ use crate::cache::{Entry, protobuf};
 use crate::storage::encoding::seal;
 
 /// The prefixes of the resources that are packed: they grow with the cluster, and the server seldom scans them itself.
-const PACKED_RESOURCES: [&str; 10] = [
+const PACKED_RESOURCES: [&str; 9] = [
     "pods",
-    "events",
     "minions",
     "replicasets",
     "deployments",
@@ -24,8 +23,8 @@ const PACKED_RESOURCES: [&str; 10] = [
     "endpointslices",
 ];
 
-/// The data that packing needs from the decoded object.
-#[derive(Debug)]
+/// The data that packing needs from the decoded object. By default, objects are one group and have only JSON.
+#[derive(Debug, Default)]
 pub(in crate::cache) struct PackInput {
     resource: &'static str,
     group: u64,
@@ -44,13 +43,11 @@ impl PackInput {
     ) -> Option<Self> {
         let resource = PACKED_RESOURCES.into_iter().find(|it| *it == resource)?;
         let owner = object["metadata"]["ownerReferences"][0]["uid"].as_str();
-        let group = owner.or(object["reason"].as_str());
-        let container = object["involvedObject"]["fieldPath"].as_str();
         let pod = Some(object).filter(|_| resource == "pods");
         let encode = |pod| written.cloned().or_else(|| seal(pod).ok().map(Bytes::from));
         Some(Self {
             resource,
-            group: foldhash::fast::FixedState::default().hash_one((group, container)),
+            group: foldhash::fast::FixedState::default().hash_one(owner),
             envelope: pod.and_then(encode),
             row: pod.and_then(PodRow::new),
         })
@@ -62,7 +59,7 @@ pub(crate) struct Recent {
     pub(in crate::cache) entry: Arc<Entry>,
     /// The resource prefix.
     pub(in crate::cache) resource: &'static str,
-    /// Equal for objects that are probably alike: those of one owner, or Events with one reason and container name.
+    /// Equal for objects that are probably alike: those of one owner.
     pub(super) group: u64,
     /// Only pods have these two.
     pub(super) protobuf: Option<Vec<u8>>,

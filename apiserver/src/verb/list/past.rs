@@ -1,28 +1,32 @@
-//! LIST at a revision that the cache has passed or not yet reached. The keys come from etcd; an object that is the same
-//! in the cache is shared, and only the others are read, in small batches and under the list memory budget.
-
-use std::sync::Arc;
-
-use bytes::Bytes;
-use parking_lot::Mutex;
+//! LIST from the store: of Events, or at a revision that the cache has passed or not yet reached. The keys are read
+//! first. An object that is the same in the cache is shared, and only the others are read, in batches and under the list
+//! memory budget.
+//!
+//! The store counts all keys of a range, whatever the limit. So keys are read in growing batches, and each batch of
+//! values has its own end.
 
 use super::token::Token;
-use super::{Page, Selector};
-use crate::cache::{Cache, Entry};
+use super::{Decoder, Page, Selector};
+use crate::cache::{Cache, Object, Packer, Snapshot};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
+use crate::storage::Stored;
 use crate::storage::keys::after_prefix;
-use crate::storage::{Stored, encoding};
 use crate::verb::freshness::check_rules;
 use crate::verb::options::ListOptions;
 
-/// Keys that are read from the store at once.
-const KEYS: i64 = 1000;
-/// Values that are read from the store at once; each may take more than a megabyte.
-const VALUES: i64 = 16;
+/// The keys that are read at once.
+const MIN_KEYS: i64 = 500;
+const MAX_KEYS: i64 = 32_000;
+/// The values that are read at once. Each may take more than a megabyte, so a batch grows only after a small one.
+const MIN_VALUES: usize = 16;
+const MAX_VALUES: usize = 256;
+const SMALL_BATCH_BYTES: usize = 256 << 10;
+/// Once a list's own objects hold this much memory, the further ones are packed.
+const PACKED_FROM: usize = 1 << 20;
 
-/// Reads a page of a past revision, starting at the key `start` within the resource prefix.
+/// Reads a page at a revision, starting at the key `start` within the resource prefix.
 pub(super) async fn past(
     cache: &Cache,
     ctx: &RequestContext,
@@ -34,110 +38,131 @@ pub(super) async fn past(
     if revision > cache.revision() {
         Box::pin(check_rules(cache, ctx)).await?;
     }
-    let prefix = format!("{}{}/", cache.prefix(), ctx.endpoint.folder);
-    // The selector of one object needs only the keys that begin with its name.
-    let only = selector.only(ctx.endpoint.namespaced);
-    let scope = only.as_ref().unwrap_or(&selector.prefix);
-    let end = after_prefix(format!("{prefix}{scope}").as_bytes());
-    let start = if start.is_empty() { scope } else { start };
-    let mut from = format!("{prefix}{start}").into_bytes();
-    let current = cache.snapshot(&ctx.endpoint.folder);
-    let mut changed = Changed {
-        end: &end,
+    let mut reader = Reader {
+        cache,
+        selector,
+        decoder: Decoder::new(cache, ctx, selector),
+        cached: cache.snapshot(&ctx.endpoint.folder),
         revision,
-        read_ahead: Vec::new(),
-        held: Arc::new(Mutex::new(ctx.shared.lists.held())),
-        bytes: 0,
+        read_ahead: Vec::new().into_iter(),
+        batch_size: MIN_VALUES,
+        packer: Packer::default(),
+        held: ctx.shared.lists.held(),
+        memory: 0,
     };
-    let mut listed = Page {
-        items: Vec::new(),
-        revision,
-        next: String::new(),
-        remaining: None,
-    };
-    loop {
-        let page = cache.store().list_keys(&from, &end, KEYS, revision).await?;
-        for (at, key) in page.items.iter().enumerate() {
-            let rest = String::from_utf8_lossy(key.key.get(prefix.len()..).unwrap_or_default());
-            let entry = match current
-                .object(&rest)
-                .filter(|it| it.revision() == key.revision)
-            {
-                Some(same) if selector.matches_object(same) => same.clone(),
-                Some(_) => continue,
-                None => {
-                    let stored = changed.read(cache, &key.key).await?;
-                    let object = encoding::decode_stored(&ctx.endpoint.folder, stored);
-                    let shape = ctx.endpoint.object_shape();
-                    let entry = Entry::new(&rest, stored.revision, stored.lease, object, &shape);
-                    if !selector.matches(&entry) {
-                        continue;
-                    }
-                    changed.charge(entry)?.into()
+    let mut page = Box::pin(reader.read_page(start, options.limit)).await?;
+    page.held = Some(reader.held);
+    Ok(page)
+}
+
+struct Reader<'a> {
+    cache: &'a Cache,
+    selector: &'a Selector,
+    decoder: Decoder,
+    cached: Snapshot,
+    revision: i64,
+    read_ahead: std::vec::IntoIter<Stored>,
+    /// The number of values that are read next.
+    batch_size: usize,
+    packer: Packer,
+    /// The share of the budget for `memory`, which is that of the selected objects that the cache does not have.
+    held: Held,
+    memory: usize,
+}
+
+impl Reader<'_> {
+    async fn read_page(&mut self, start: &str, limit: usize) -> Result<Page> {
+        let selected = self.decoder.selected_prefix.as_bytes();
+        let end = after_prefix(selected);
+        let mut from = if start.is_empty() {
+            selected.to_vec()
+        } else {
+            format!("{}{start}", self.decoder.resource_prefix).into_bytes()
+        };
+        let mut page = Page {
+            revision: self.revision,
+            ..Page::default()
+        };
+        let store = self.cache.store();
+        let mut key_limit = MIN_KEYS;
+        loop {
+            let keys = store
+                .list_keys(&from, &end, key_limit, self.revision)
+                .await?;
+            let mut remaining = usize::try_from(keys.total).unwrap_or(0);
+            for position in 0..keys.items.len() {
+                remaining = remaining.saturating_sub(1);
+                let Some(object) = self.select_first(&keys.items[position..]).await? else {
+                    continue;
+                };
+                page.items.push(object.clone());
+                if page.items.len() == limit && remaining > 0 {
+                    let last = &object.key()[self.selector.prefix.len()..];
+                    page.next = Token::after(self.revision, last);
+                    page.remaining = self.selector.is_everything().then_some(remaining);
+                    return Ok(page);
                 }
-            };
-            listed.items.push(entry);
-            if listed.items.len() == options.limit {
-                let remaining = usize::try_from(page.total)
-                    .unwrap_or(0)
-                    .saturating_sub(at + 1);
-                if remaining > 0 {
-                    listed.next = Token::after(revision, &rest[selector.prefix.len()..]);
-                    listed.remaining = selector.is_everything().then_some(remaining);
-                }
-                return Ok(listed);
             }
-        }
-        match page.items.last() {
-            Some(last) if page.items.len() == KEYS as usize => {
-                from = [&last.key[..], &[0]].concat()
+            match keys.items.last() {
+                Some(last) if remaining > 0 => from = successor(last),
+                _ => return Ok(page),
             }
-            _ => return Ok(listed),
+            key_limit = MAX_KEYS.min(4 * key_limit);
         }
     }
-}
 
-/// Reads the objects that have changed since the revision of a list, by ascending key.
-struct Changed<'a> {
-    end: &'a [u8],
-    revision: i64,
-    read_ahead: Vec<Stored>,
-    /// The list's share of the budget, returned when the last of its objects is dropped.
-    held: Arc<Mutex<Held>>,
-    bytes: usize,
-}
-
-impl Changed<'_> {
-    async fn read(&mut self, cache: &Cache, key: &[u8]) -> Result<&Stored> {
-        if !self.read_ahead.iter().any(|stored| stored.key == key) {
-            let page = cache.store().list(key, self.end, VALUES, self.revision);
-            self.read_ahead = page.await?.items;
+    /// Returns the object of the first key if the selector matches it. Fails with 429 if the budget is exhausted.
+    async fn select_first(&mut self, keys: &[Stored]) -> Result<Option<Object>> {
+        let cached = self.cached.object(&self.decoder.relative_key(&keys[0]));
+        if let Some(same) = cached.filter(|it| it.revision() == keys[0].revision) {
+            return Ok(self.selector.matches_object(same).then(|| same.clone()));
         }
-        let found = self.read_ahead.iter().find(|stored| stored.key == key);
+        let stored = self.read_first(keys).await?;
+        if !self.decoder.may_match(&stored) {
+            return Ok(None);
+        }
+        let entry = self.decoder.decode(&stored);
+        if !self.selector.matches(&entry) {
+            return Ok(None);
+        }
+        let object = if self.memory < PACKED_FROM {
+            entry.into()
+        } else {
+            self.packer.pack_entry(entry)
+        };
+        self.memory += object.memory();
+        self.held.grow_required(self.memory)?;
+        Ok(Some(object))
+    }
+
+    /// Returns the value of the first key, and reads those of the next ones ahead.
+    async fn read_first(&mut self, keys: &[Stored]) -> Result<Stored> {
+        let is_wanted = |stored: &Stored| stored.key == keys[0].key;
+        if let Some(stored) = self.read_ahead.find(is_wanted) {
+            return Ok(stored);
+        }
+        // The store of this process may respond without ever making the task wait.
+        tokio::task::yield_now().await;
+        let end = successor(&keys[self.batch_size.min(keys.len()) - 1]);
+        let store = self.cache.store();
+        let values = store
+            .list(&keys[0].key, &end, 0, self.revision)
+            .await?
+            .items;
+        let bytes: usize = values.iter().map(|stored| stored.value.len()).sum();
+        // With cached objects, most values that are read ahead are not needed.
+        self.batch_size = if bytes <= SMALL_BATCH_BYTES && self.cached.is_empty() {
+            MAX_VALUES.min(2 * self.batch_size)
+        } else {
+            MIN_VALUES.max(self.batch_size / 2)
+        };
+        self.read_ahead = values.into_iter();
+        let found = self.read_ahead.find(is_wanted);
         found.ok_or_else(|| Status::internal("the store listed a key but returned no value for it"))
     }
-
-    /// Counts an object against the budget for as long as it lives. Returns 429 if the budget is exhausted.
-    fn charge(&mut self, mut entry: Entry) -> Result<Entry> {
-        self.bytes += entry.size();
-        self.held.lock().grow_required(self.bytes)?;
-        entry.bare = entry.bare.map(|bytes| {
-            Bytes::from_owner(Charged {
-                bytes,
-                _held: self.held.clone(),
-            })
-        });
-        Ok(entry)
-    }
 }
 
-struct Charged {
-    bytes: Bytes,
-    _held: Arc<Mutex<Held>>,
-}
-
-impl AsRef<[u8]> for Charged {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
+/// The smallest key after that of `stored`.
+fn successor(stored: &Stored) -> Vec<u8> {
+    [&stored.key[..], &[0]].concat()
 }

@@ -33,6 +33,7 @@ impl<F: Framer> Watch<F> {
             return;
         }
         self.initial.shrink_to_fit();
+        drop(self.held.take());
         if let Some(revision) = self.initial_end.take() {
             let content = Content::Bookmark {
                 revision,
@@ -48,6 +49,9 @@ impl<F: Framer> Watch<F> {
         let mut events = self
             .take_events()
             .map_err(|expired| Status::expired(expired.to_string()))?;
+        if let Some(direct) = &mut self.direct {
+            events = direct.take()?;
+        }
         if events.is_empty() {
             return Ok(false);
         }

@@ -184,12 +184,15 @@ impl Environment {
 }
 
 /// Runs Pintle's server on a runtime of its own, and returns its port. `PINTLE_TEST_LOG` sets a log verbosity.
-async fn start_thread(arguments: Vec<String>) -> Result<(Process, u16), String> {
+async fn start_thread(mut arguments: Vec<String>) -> Result<(Process, u16), String> {
     if let Ok(verbosity) = std::env::var("PINTLE_TEST_LOG") {
         run::log(verbosity.parse().unwrap());
     }
-    let fixed = ["kube-apiserver", "--secure-port=0"].map(str::to_owned);
-    let options = Options::try_parse_from(fixed.into_iter().chain(arguments));
+    if !arguments.iter().any(|it| it.starts_with("--secure-port=")) {
+        arguments.push("--secure-port=0".to_owned());
+    }
+    arguments.insert(0, "kube-apiserver".to_owned());
+    let options = Options::try_parse_from(arguments);
     let options = options.map_err(|error| error.to_string())?;
     let (stop, stopped) = watch::channel(false);
     let (ready, is_ready) = oneshot::channel();

@@ -1,0 +1,45 @@
+//! Events, which are not cached, as in Kubernetes. A cluster has several for each pod, and they are seldom read.
+
+use std::ops::Range;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::{Cache, EVENTS};
+use crate::storage::keys::after_prefix;
+
+/// Metrics are also scraped while the store is down.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Cache {
+    /// Whether a resource is cached. If not, its bucket stays empty, and its readers go to the store.
+    pub(crate) fn holds(resource_prefix: &str) -> bool {
+        resource_prefix != EVENTS
+    }
+
+    /// The keys that are not cached.
+    pub(super) fn uncached_keys(&self) -> Range<Vec<u8>> {
+        let start = format!("{}{EVENTS}/", self.prefix).into_bytes();
+        let end = after_prefix(&start);
+        start..end
+    }
+
+    /// The number of a resource's objects. For Events, it is that of the last [`Cache::count_events`].
+    pub(crate) fn object_count(&self, resource_prefix: &str) -> i64 {
+        if Self::holds(resource_prefix) {
+            i64::try_from(self.bucket(resource_prefix).len()).unwrap_or(i64::MAX)
+        } else {
+            self.stored_events.load(Ordering::Relaxed)
+        }
+    }
+
+    /// Asks the store for the number of Events. Without a timely response, the last number stays.
+    pub(crate) async fn count_events(&self) {
+        let keys = self.uncached_keys();
+        let counting = self.store.list_keys(&keys.start, &keys.end, 1, 0);
+        if let Ok(Ok(page)) = timeout(COUNT_TIMEOUT, counting).await {
+            self.stored_events.store(page.total, Ordering::Relaxed);
+        }
+    }
+}
