@@ -9,7 +9,7 @@
 //! | any after `<!-- suite: NAME -->` | commands that this suite of tests/qualify/suites.yaml runs instead |
 //!
 //! A command goes on after a trailing backslash, and to the end of a here-document `<<EOF`. In output, a line `...` stands for any
-//! lines, `/home/you` for any directory, and a word with a digit for any word, unless it is a count such as `1/1`.
+//! lines, `/home/you` for any directory, and a unit of size or a word with a digit for any word, except a count such as `1/1`.
 
 use std::iter::Peekable;
 
@@ -123,7 +123,8 @@ fn file(name: &str, lines: &[&str]) -> String {
 fn pattern(line: &str) -> String {
     let is_count =
         |word: &str| word.contains('/') && word.split('/').all(|it| it.parse::<u8>().is_ok());
-    let varies = |word: &str| word.contains(|it: char| it.is_ascii_digit()) && !is_count(word);
+    let has_digit = |word: &str| word.contains(|it: char| it.is_ascii_digit());
+    let varies = |word: &str| word.ends_with("iB") || (has_digit(word) && !is_count(word));
     let words = line.split_whitespace();
     let words = words.flat_map(|word| [" ", if varies(word) { "*" } else { word }]);
     words.collect::<String>().replace("/home/you", "*")
