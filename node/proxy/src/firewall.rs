@@ -25,7 +25,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use iptables::Iptables;
-use policy::{Direction, Policy};
+#[doc(hidden)]
+pub use policy::LOCAL_CLUSTERS_BRIDGE;
+use policy::{Direction, Owner, Policy};
 pub use survey::{HostFirewall, survey};
 
 /// How often the generation of the nftables ruleset is read: one netlink request.
@@ -173,10 +175,11 @@ impl Firewall {
     }
 
     async fn clear_backend(&self, backend: &Backend) -> io::Result<()> {
+        let owner = Owner::of(&self.interface);
         match backend {
-            Backend::Iptables(iptables) => iptables.clear().await,
+            Backend::Iptables(iptables) => iptables.clear(owner).await,
             Backend::Firewalld => firewalld::clear(&self.state_dir).await,
-            Backend::Nft(table, _) => nft::clear(table).await,
+            Backend::Nft(table, _) => nft::clear(table, owner).await,
         }
     }
 
@@ -201,12 +204,16 @@ impl Firewall {
         if progress.backends.is_empty() && legacy.is_empty() {
             return Ok(());
         }
-        let policy = Policy {
+        let mut policy = Policy {
             interface: self.interface.clone(),
             cluster: cluster.to_vec(),
-            peers: &crate::routes::peers().await? | &progress.servers,
-            wireguard: crate::wireguard::listener().await,
+            peers: progress.servers.clone(),
+            wireguard: None,
         };
+        if policy.owner() == Owner::Node {
+            policy.peers.extend(crate::routes::peers().await?);
+            policy.wireguard = crate::wireguard::listener().await;
+        }
         let rewrite = progress.applied.as_ref() != Some(&policy);
         let backends = progress.backends.iter().filter(|_| changed || rewrite);
         let mut result = Ok(());

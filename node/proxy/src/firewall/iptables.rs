@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use nftables::Family;
 
 use super::placement::{Action, Chains};
-use super::policy::{Direction, Match, Policy};
+use super::policy::{Direction, Match, Owner, Policy};
 use crate::command;
 
 /// iptables or ip6tables, in one of two implementations; a host can have rules in all four.
@@ -57,11 +57,11 @@ impl Iptables {
         let Listing { chains, dropping } = self.list().await?;
         let (mut declarations, mut commands) = (String::new(), String::new());
         for direction in Direction::ALL {
-            let (builtin, ours) = (direction.builtin(), direction.chain());
+            let (builtin, ours) = (direction.builtin(), policy.owner().chain(direction));
             let rules = policy.rules(direction, self.family);
             let current = !rewrite && chains.rules(ours).len() == rules.len();
             let drops = dropping.iter().any(|chain| chain == builtin);
-            let Some(change) = chains.plan(builtin, drops, current) else {
+            let Some(change) = chains.plan(policy.owner(), builtin, drops, current) else {
                 continue;
             };
             // Declaring a chain creates or flushes it. Writing to a string cannot fail.
@@ -76,13 +76,14 @@ impl Iptables {
         self.restore(&(declarations + &commands)).await
     }
 
-    /// Removes our chains and the jumps to them.
-    pub(super) async fn clear(self) -> io::Result<()> {
+    /// Removes an owner's chains and the jumps to them.
+    pub(super) async fn clear(self, owner: Owner) -> io::Result<()> {
         let chains = self.list().await?.chains;
         let mut commands = String::new();
         for direction in Direction::ALL {
-            let (builtin, ours) = (direction.builtin(), direction.chain());
-            commands += &format!("-D {builtin} -j {ours}\n").repeat(chains.jumps(builtin).len());
+            let (builtin, ours) = (direction.builtin(), owner.chain(direction));
+            commands +=
+                &format!("-D {builtin} -j {ours}\n").repeat(chains.jumps(owner, builtin).len());
             if chains.0.contains_key(ours) {
                 commands += &format!("-F {ours}\n-X {ours}\n");
             }

@@ -8,7 +8,7 @@ use nftables::{Family, FilterChain, Table};
 use serde_json::Value;
 
 use super::placement::{Action, Chains};
-use super::policy::{Direction, Match, Policy};
+use super::policy::{Direction, Match, Owner, Policy};
 use crate::command;
 
 /// The table names that distributions use for the host's firewall. Other tables may belong to a program that must
@@ -60,11 +60,11 @@ pub(super) async fn reconcile(
         };
         let (host, ours, rules) = (
             &chain.name,
-            direction.chain(),
+            policy.owner().chain(direction),
             policy.rules(direction, family),
         );
         let current = !rewrite && chains.rules(ours).len() == rules.len();
-        let Some(change) = chains.plan(host, chain.drops, current) else {
+        let Some(change) = chains.plan(policy.owner(), host, chain.drops, current) else {
             continue;
         };
         // Writing to a string cannot fail.
@@ -96,19 +96,23 @@ pub(super) async fn reconcile(
     apply(&script).await
 }
 
-/// Removes our chains and the jumps to them.
-pub(super) async fn clear(table: &Table) -> io::Result<()> {
+/// Removes an owner's chains and the jumps to them.
+pub(super) async fn clear(table: &Table, owner: Owner) -> io::Result<()> {
     if !is_host_firewall(table) || command::find("nft").is_none() {
         return Ok(());
     }
     let Listing { chains, handles } = parse(&list(table).await?)?;
     let (table, mut script) = (name(table), String::new());
     for (chain, handles) in &handles {
-        for position in chains.jumps(chain) {
+        for position in chains.jumps(owner, chain) {
             script += &format!("delete rule {table} {chain} handle {}\n", handles[position]);
         }
     }
-    for ours in chains.0.keys().filter(|chain| Direction::is_ours(chain)) {
+    for ours in chains
+        .0
+        .keys()
+        .filter(|chain| Owner::of_chain(chain) == Some(owner))
+    {
         script += &format!("flush chain {table} {ours}\ndelete chain {table} {ours}\n");
     }
     apply(&script).await

@@ -8,7 +8,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use super::policy::Direction;
+use super::policy::Owner;
 
 /// The kernel's limit on nested jumps.
 const DEPTH_MAX: usize = 16;
@@ -39,13 +39,17 @@ pub(super) struct Chains(pub(super) BTreeMap<String, Vec<Action>>);
 pub(super) struct Change {
     /// The positions of our jumps, which are deleted first.
     pub(super) delete: Vec<usize>,
-    /// How many of the host's own rules precede the new jump.
+    /// How many of the other rules precede the new jump.
     pub(super) insert: usize,
 }
 
 impl Action {
-    pub(super) fn is_ours(&self) -> bool {
-        matches!(self, Self::Jump(target) if Direction::is_ours(target))
+    /// The owner of the chain that it jumps to, if that is one of Pintle's.
+    fn owner(&self) -> Option<Owner> {
+        match self {
+            Self::Jump(target) => Owner::of_chain(target),
+            _ => None,
+        }
     }
 }
 
@@ -54,29 +58,44 @@ impl Chains {
         self.0.get(chain).map_or(&[], Vec::as_slice)
     }
 
-    /// The positions of jumps to our chains.
-    pub(super) fn jumps(&self, chain: &str) -> Vec<usize> {
+    /// The positions of jumps to an owner's chains.
+    pub(super) fn jumps(&self, owner: Owner, chain: &str) -> Vec<usize> {
         let rules = self.rules(chain).iter().enumerate();
-        let ours = rules.filter(|(_, action)| action.is_ours());
+        let ours = rules.filter(|(_, action)| action.owner() == Some(owner));
         ours.map(|(position, _)| position).collect()
     }
 
     /// Whether a base chain denies by default; `drops` is its policy.
     pub(super) fn denies(&self, chain: &str, drops: bool) -> bool {
-        self.position(chain, drops).is_some()
+        self.position(Owner::Node, chain, drops).is_some()
     }
 
     /// The change that a base chain needs, if any. `current` says that our own chain has the right rules.
     ///
     /// A jump stays when the chain stops denying: a reload passes through such a state.
-    pub(super) fn plan(&self, chain: &str, drops: bool, current: bool) -> Option<Change> {
-        let delete = self.jumps(chain);
-        let insert = self.position(chain, drops).or(delete.first().copied())?;
-        (!current || delete != [insert]).then_some(Change { delete, insert })
+    pub(super) fn plan(
+        &self,
+        owner: Owner,
+        chain: &str,
+        drops: bool,
+        current: bool,
+    ) -> Option<Change> {
+        let delete = self.jumps(owner, chain);
+        let insert = self
+            .position(owner, chain, drops)
+            .or(delete.first().copied())?;
+        // The owners' jumps may stand in either order, or each would keep displacing the other.
+        let following = self.rules(chain).iter().skip(insert);
+        let mut owners = following.map_while(Action::owner);
+        let is_placed = delete.len() == 1 && owners.any(|it| it == owner);
+        (!current || !is_placed).then_some(Change { delete, insert })
     }
 
-    fn position(&self, chain: &str, drops: bool) -> Option<usize> {
-        let rules = self.rules(chain).iter().filter(|action| !action.is_ours());
+    fn position(&self, owner: Owner, chain: &str, drops: bool) -> Option<usize> {
+        let rules = self
+            .rules(chain)
+            .iter()
+            .filter(|action| action.owner() != Some(owner));
         let rules: Vec<&Action> = rules.collect();
         let is_final = |action: &&Action| **action == Action::Pass || self.is_deny(action, 0);
         let end = match rules.iter().position(is_final) {
@@ -84,7 +103,7 @@ impl Chains {
             Some(end) => end,
             None => drops.then_some(rules.len())?,
         };
-        let explicit = |action: &&Action| !self.only_logs(action, 0);
+        let explicit = |action: &&Action| action.owner().is_none() && !self.only_logs(action, 0);
         Some(
             rules[..end]
                 .iter()

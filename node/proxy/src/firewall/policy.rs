@@ -13,6 +13,17 @@ use nftables::{Family, Hook, Prefix};
 
 use crate::routes::VXLAN_DEVICES;
 
+/// The bridge that connects local clusters to their host.
+#[doc(hidden)]
+pub const LOCAL_CLUSTERS_BRIDGE: &str = "pintle-local";
+
+/// Who makes exceptions. Each has its own chains, because they start and stop independently on one host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Owner {
+    Node,
+    LocalClusters,
+}
+
 /// The inputs of the rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Policy {
@@ -68,19 +79,38 @@ impl Direction {
             Self::Output => "OUTPUT",
         }
     }
+}
 
-    /// The name of the chain that holds our rules, in any table.
-    pub(super) fn chain(self) -> &'static str {
-        match self {
-            Self::Input => "PINTLE-INPUT",
-            Self::Forward => "PINTLE-FORWARD",
-            Self::Output => "PINTLE-OUTPUT",
+impl Owner {
+    /// The owner of the exceptions for a bridge.
+    pub(super) fn of(interface: &str) -> Self {
+        if interface == LOCAL_CLUSTERS_BRIDGE {
+            Self::LocalClusters
+        } else {
+            Self::Node
         }
     }
 
-    /// Whether a chain is one of ours.
-    pub(super) fn is_ours(chain: &str) -> bool {
-        Self::ALL.iter().any(|direction| direction.chain() == chain)
+    /// The owner of a chain, if that is one of Pintle's.
+    pub(super) fn of_chain(chain: &str) -> Option<Self> {
+        let owns = |owner: &Self| {
+            Direction::ALL
+                .into_iter()
+                .any(|it| owner.chain(it) == chain)
+        };
+        [Self::Node, Self::LocalClusters].into_iter().find(owns)
+    }
+
+    /// The name of the chain that holds its rules, in any table.
+    pub(super) fn chain(self, direction: Direction) -> &'static str {
+        match (self, direction) {
+            (Self::Node, Direction::Input) => "PINTLE-INPUT",
+            (Self::Node, Direction::Forward) => "PINTLE-FORWARD",
+            (Self::Node, Direction::Output) => "PINTLE-OUTPUT",
+            (Self::LocalClusters, Direction::Input) => "PINTLE-LOCAL-INPUT",
+            (Self::LocalClusters, Direction::Forward) => "PINTLE-LOCAL-FORWARD",
+            (Self::LocalClusters, Direction::Output) => "PINTLE-LOCAL-OUTPUT",
+        }
     }
 }
 
@@ -95,6 +125,10 @@ impl Match {
 }
 
 impl Policy {
+    pub(super) fn owner(&self) -> Owner {
+        Owner::of(&self.interface)
+    }
+
     /// Whether a table of this family sees any of the cluster's traffic.
     pub(super) fn concerns(&self, table: Family) -> bool {
         !self.rules(Direction::Input, table).is_empty()
@@ -153,6 +187,13 @@ impl Policy {
                         rules.push(vec![Match::InputInterface(device.to_owned())]);
                     }
                 }
+            }
+            // The subnets on that bridge come and go with the clusters.
+            Direction::Forward if self.owner() == Owner::LocalClusters => {
+                let to_bridge = Match::OutputInterface(self.interface.clone());
+                rules.push(vec![from_bridge]);
+                rules.push(vec![to_bridge.clone(), Match::Established]);
+                rules.push(vec![to_bridge, Match::Dnat]);
             }
             Direction::Forward => {
                 rules.push(vec![from_bridge]);

@@ -1,11 +1,11 @@
-use super::Change;
+use super::{Change, Owner};
 use crate::firewall::{iptables, nft};
 
 /// The plan for `FORWARD`, given rules as `iptables -S` prints them.
 fn plan(rules: &[&str]) -> Option<Change> {
     let listing = iptables::parse(&rules.join("\n"));
     let drops = !listing.dropping.is_empty();
-    listing.chains.plan("FORWARD", drops, true)
+    listing.chains.plan(Owner::Node, "FORWARD", drops, true)
 }
 
 fn position(rules: &[&str]) -> Option<usize> {
@@ -87,6 +87,20 @@ fn a_jump_is_moved_only_when_it_is_misplaced() {
 }
 
 #[test]
+fn the_jumps_of_a_node_and_of_local_clusters_stay_in_either_order() {
+    let node = "-A FORWARD -j PINTLE-FORWARD\n-A PINTLE-FORWARD -i pintle0 -j ACCEPT";
+    let local =
+        "-A FORWARD -j PINTLE-LOCAL-FORWARD\n-A PINTLE-LOCAL-FORWARD -i pintle-local -j ACCEPT";
+    for rules in [[node, local], [local, node]] {
+        let chains = iptables::parse(&rules.join("\n")).chains;
+        for owner in [Owner::Node, Owner::LocalClusters] {
+            assert_eq!(chains.plan(owner, "FORWARD", true, true), None);
+        }
+    }
+    assert!(plan(&["-P FORWARD DROP", local]).unwrap().delete.is_empty());
+}
+
+#[test]
 fn a_rate_limited_reject_of_nftables_is_part_of_the_default_deny() {
     let rule = |handle: u64, statements: &str| {
         format!(r#"{{"rule": {{"chain": "input", "handle": {handle}, "expr": [{statements}]}}}}"#)
@@ -105,6 +119,9 @@ fn a_rate_limited_reject_of_nftables_is_part_of_the_default_deny() {
         rule(6, r#"{"counter": {}}"#),
     ];
     let listing = nft::parse(&format!(r#"{{"nftables": [{}]}}"#, rules.join(","))).unwrap();
-    let change = listing.chains.plan("input", true, true).unwrap();
+    let change = listing
+        .chains
+        .plan(Owner::Node, "input", true, true)
+        .unwrap();
     assert_eq!(change.insert, 1);
 }
