@@ -11,30 +11,33 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use nftables::{Batch, Chain, Family, Field, Hook, Rule, Table, Value, priority};
+use nftables::{Batch, Chain, Family, Field, Hook, Prefix, Rule, Table, Value, priority};
 use proxy::firewall::Firewall;
 use proxy::uplink::Uplink;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::addresses::Subnet;
-use super::links::{self, Links};
-use super::network::{IpFamily, pool_of, subnet_of};
+use super::links::{self, BRIDGE, Links};
+use super::network::{IpFamily, subnet_of};
 use super::state::{Home, Spec};
+use super::{hosts_file, note, routing};
 use crate::host::ip_family::HasFamily as _;
 use crate::host::machine;
 use crate::running::local_node::claim;
 
-/// The bridge on the host.
-pub(crate) const BRIDGE: &str = "pintle-local";
 /// The bridge in a cluster's own namespace.
 pub(crate) const SWITCH: &str = "switch";
+/// The bridge of a node on the host itself.
+const NODE_BRIDGE: &str = "pintle0";
 /// Records what was changed on the host; emptied at boot.
 const RUN_DIR: &str = "/run/pintle/clusters";
 /// Exists in [`RUN_DIR`] once a cluster with IPv6 has started.
 const IPV6_MARKER: &str = "has-ipv6";
 const IP_FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
-const REPAIR_INTERVAL: Duration = Duration::from_secs(2);
+/// A file in [`RUN_DIR`], locked by the relay that maintains the exceptions in the firewall.
+const FIREWALL_TURN: &str = "firewall.lock";
+pub(super) const REPAIR_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Serializes the choice of addresses, and changes to what the clusters share.
 pub(crate) fn lock() -> anyhow::Result<File> {
@@ -66,19 +69,27 @@ pub(crate) async fn connect(home: &Home, spec: &Spec) -> anyhow::Result<File> {
     host.add_pair(&name, bridge, &namespace, spec.subnet.address(0))
         .await?;
     let inside = Links::of(&namespace)?;
+    let mtu = routing::cluster_mtu(&host).await?;
+    host.set_mtu(&name, mtu).await?;
+    inside.set_mtu("eth0", mtu).await?;
     let switch = inside.add_bridge(SWITCH).await?;
     inside.attach("eth0", Some(switch)).await?;
     inside.set_up("eth0").await?;
     for link in [&name, BRIDGE] {
         host.index(link).await?;
     }
-    forward(spec.ip_family).context("failed to enable IP forwarding")?;
+    forward(spec.ip_family)?;
     Ok(namespace)
 }
 
 /// Removes what [`connect`] and the cluster's relay have added. The relay has ended.
 pub(crate) async fn disconnect(home: &Home, spec: Option<&Spec>) -> anyhow::Result<()> {
     let (_lock, host) = (lock()?, Links::of_host()?);
+    if let Err(error) = hosts_file::set(home, &[]) {
+        note(&format!(
+            "The names of the Services were not removed: {error:#}"
+        ));
+    }
     for table in [table(home, false), table(home, true)] {
         // A kernel without nftables has no table either.
         if nftables::exists(&table).unwrap_or(false) {
@@ -88,74 +99,76 @@ pub(crate) async fn disconnect(home: &Home, spec: Option<&Spec>) -> anyhow::Resu
         }
     }
     host.delete(&link_name(home)).await?;
-    if let Some(bridge) = host.find(BRIDGE).await? {
-        if host.has_ports(bridge).await? {
-            // While this cluster was stopped, one of another state directory may have taken its subnet.
-            return match spec.filter(|_| claim_of(home).exists()) {
-                Some(spec) => {
-                    for gateway in spec.gateways() {
-                        host.delete_address(bridge, gateway).await?;
-                    }
-                    Ok(fs::remove_file(claim_of(home))?)
-                }
-                None => Ok(()),
-            };
+    sys::fs::remove_tree(&control_socket(home))?;
+    if let Some(bridge) = host.find(BRIDGE).await?
+        && host.has_ports(bridge).await?
+    {
+        // While this cluster was stopped, one of another state directory may have taken its subnet.
+        if let Some(spec) = spec.filter(|_| claim_of(home).exists()) {
+            routing::remove_node_routes(&host, &spec.subnets()).await?;
+            for gateway in spec.gateways() {
+                host.delete_address(bridge, gateway).await?;
+            }
+            fs::remove_file(claim_of(home))?;
         }
+    } else {
         host.delete(BRIDGE).await?;
+        clear_shared().await?;
     }
-    let run_dir = Path::new(RUN_DIR);
-    if !run_dir.exists() {
-        return Ok(());
-    }
-    if !has_node() {
-        let cleared = Uplink::clear(run_dir, &[BRIDGE]).await;
-        cleared.context("failed to restore IP forwarding")?;
-        let any = "0.0.0.0/0".parse()?;
-        let cleared = firewall(any).clear().await;
-        cleared.context("failed to remove the rules in the host firewall")?;
-    }
-    Ok(sys::fs::remove_tree(run_dir)?)
+    routing::remove_unused_rules(&host).await
+}
+
+/// Where the cluster's relay listens for commands.
+pub(super) fn control_socket(home: &Home) -> PathBuf {
+    claim_of(home).with_extension("sock")
 }
 
 /// Replaces the cluster's tables. `dns` has the relay's UDP and TCP sockets.
 pub(crate) fn apply_rules(home: &Home, spec: &Spec, dns: [SocketAddr; 2]) -> anyhow::Result<()> {
     let mut batch = Batch::default();
     for gateway in spec.gateways() {
-        add_table(&mut batch, home, gateway, dns);
+        add_table(&mut batch, home, spec, gateway, dns);
     }
     nftables::apply(&batch).map_err(|error| {
         anyhow!("failed to add NAT rules ({error}): the kernel needs the modules nf_tables, nft_nat and nft_masq")
     })
 }
 
-/// Restores the cluster's tables and IP forwarding, which a reload of the host's firewall or sysctls removes.
-pub(crate) async fn repair(home: &Home, spec: &Spec, dns: [SocketAddr; 2]) {
-    let failures = reconcile::FailureLog::default();
-    loop {
+/// Whether the cluster's tables exist. A reload of the host's firewall removes them.
+pub(super) fn has_rules(home: &Home, spec: &Spec) -> bool {
+    let has_table = |it: &IpAddr| nftables::exists(&table(home, it.is_ipv6())).unwrap_or(true);
+    spec.gateways().iter().all(has_table)
+}
+
+/// Maintains the firewall's exceptions for the bridge, in the relay of one cluster at a time.
+pub(super) async fn maintain_firewall(subnet: Subnet) -> anyhow::Result<()> {
+    let turn = File::create(Path::new(RUN_DIR).join(FIREWALL_TURN))?;
+    while turn.try_lock().is_err() {
         tokio::time::sleep(REPAIR_INTERVAL).await;
-        failures.track("enable", "IP forwarding", &forward(spec.ip_family));
-        let has_table = |it: &IpAddr| nftables::exists(&table(home, it.is_ipv6())).unwrap_or(true);
-        if !spec.gateways().iter().all(has_table) {
-            let applied = apply_rules(home, spec, dns);
-            failures.track("restore the rules of", &home.name, &applied);
+    }
+    loop {
+        let stop = CancellationToken::new();
+        let _stop = stop.clone().drop_guard();
+        let family = shared_family();
+        let subnets = family.on_link(subnet.gateway()).into_iter().map(subnet_of);
+        let (_sender, machines) = watch::channel(BTreeSet::new());
+        tokio::spawn(firewall(BRIDGE, subnet.pool()).run_for(subnets.collect(), machines, stop));
+        while shared_family() == family {
+            tokio::time::sleep(REPAIR_INTERVAL).await;
         }
     }
 }
 
-/// Maintains the firewall's exceptions and the limits of forwarding, in the relay of one cluster at a time. A node of
-/// `pintle up` on the host uses the same chains, and has precedence.
-pub(crate) async fn maintain_shared(subnet: Subnet) -> anyhow::Result<()> {
+/// Maintains the limits of forwarding, in the relay of one cluster at a time. A node of `pintle up` on the host uses
+/// the same table, and has precedence.
+pub(super) async fn limit_forwarding(subnet: Subnet) -> anyhow::Result<()> {
     let turn = File::open(RUN_DIR)?;
     loop {
         if !has_node() && turn.try_lock().is_ok() {
             let stop = CancellationToken::new();
             let _stop = stop.clone().drop_guard();
             let family = shared_family();
-            let gateways = family.on_link(subnet.gateway());
-            let pools = Vec::from_iter(gateways.iter().copied().map(pool_of));
-            let (_sender, machines) = watch::channel(BTreeSet::new());
-            tokio::spawn(firewall(subnet.pool()).run_for(pools, machines, stop.clone()));
-            for gateway in gateways {
+            for gateway in family.on_link(subnet.gateway()) {
                 // Without a default route, there are no neighbors to keep out.
                 if machine::address_of(gateway.family()).is_ok() {
                     tokio::spawn(uplink(gateway)?.run(stop.clone()));
@@ -169,8 +182,28 @@ pub(crate) async fn maintain_shared(subnet: Subnet) -> anyhow::Result<()> {
     }
 }
 
+/// Removes what all clusters share, after the last one has left the bridge.
+async fn clear_shared() -> anyhow::Result<()> {
+    let run_dir = Path::new(RUN_DIR);
+    if !run_dir.exists() {
+        return Ok(());
+    }
+    let mut bridges = vec![BRIDGE];
+    if !has_node() {
+        let cleared = Uplink::clear(run_dir, &[BRIDGE]).await;
+        cleared.context("failed to restore IP forwarding")?;
+        // A relay of an earlier release has its exceptions in the chains of a node.
+        bridges.push(NODE_BRIDGE);
+    }
+    for bridge in bridges {
+        let cleared = firewall(bridge, "0.0.0.0/0".parse()?).clear().await;
+        cleared.context("failed to remove the rules in the host firewall")?;
+    }
+    Ok(sys::fs::remove_tree(run_dir)?)
+}
+
 /// Adds the cluster's table of the gateway's family.
-fn add_table(batch: &mut Batch, home: &Home, gateway: IpAddr, dns: [SocketAddr; 2]) {
+fn add_table(batch: &mut Batch, home: &Home, spec: &Spec, gateway: IpAddr, dns: [SocketAddr; 2]) {
     let (table, nodes) = (table(home, gateway.is_ipv6()), subnet_of(gateway));
     let bridge = || Value::interface(BRIDGE);
     batch.replace_table(&table);
@@ -194,12 +227,23 @@ fn add_table(batch: &mut Batch, home: &Home, gateway: IpAddr, dns: [SocketAddr; 
             .is(Field::DestinationPort, 53_u16);
         batch.add_rule(&table, "prerouting", &query.dnat(relay));
     }
-    let inbound = Rule::new()
-        .to(&nodes)
-        .is_not(Field::InputInterface, bridge())
-        .lacks(Field::State, Field::ESTABLISHED | Field::RELATED)
-        .lacks(Field::Status, Field::DNAT);
-    batch.add_rule(&table, "forward", &inbound.drop());
+    let mut ranges = vec![nodes];
+    if spec.routes_services {
+        ranges.extend(spec.service_ranges());
+    }
+    for range in ranges.iter().filter(|it| it.is_ipv6() == gateway.is_ipv6()) {
+        let inbound = Rule::new()
+            .to(range)
+            .is_not(Field::InputInterface, bridge())
+            .is(Field::OutputInterface, bridge())
+            .lacks(Field::State, Field::ESTABLISHED | Field::RELATED)
+            .lacks(Field::Status, Field::DNAT);
+        batch.add_rule(&table, "forward", &inbound.drop());
+    }
+    // A route may have a smaller MTU than the nodes, as that of a VPN, and its far end may send no ICMP.
+    for direction in [Rule::new().from(&nodes), Rule::new().to(&nodes)] {
+        batch.add_rule(&table, "forward", &direction.clamp_mss_to_route());
+    }
     let outbound = Rule::new()
         .from(&nodes)
         .is_not(Field::OutputInterface, bridge())
@@ -225,7 +269,7 @@ fn has_node() -> bool {
 /// Records whether the host forwards. Its neighbors may then reach only the gateway, which is its own address.
 fn uplink(gateway: IpAddr) -> anyhow::Result<Uplink> {
     let address = machine::address_of(gateway.family()).unwrap_or(gateway);
-    let own = nftables::Prefix::new(gateway, if gateway.is_ipv6() { 128 } else { 32 })?;
+    let own = routing::single_address(gateway);
     let (nodes, run_dir) = (subnet_of(gateway), Path::new(RUN_DIR));
     Ok(Uplink::prepare(address, nodes, Some(own), run_dir)?)
 }
@@ -238,22 +282,24 @@ fn shared_family() -> IpFamily {
     }
 }
 
-fn firewall(pool: nftables::Prefix) -> Firewall {
+fn firewall(bridge: &str, pool: Prefix) -> Firewall {
     Firewall {
-        interface: BRIDGE.to_owned(),
+        interface: bridge.to_owned(),
         cluster_cidr: pool,
         state_dir: RUN_DIR.into(),
     }
 }
 
-fn forward(family: IpFamily) -> std::io::Result<()> {
+/// Enables IP forwarding, unless it is on.
+pub(super) fn forward(family: IpFamily) -> anyhow::Result<()> {
+    let failed = "failed to enable IP forwarding";
     if family.has_ipv6() {
-        osutil::net::enable_ipv6_forwarding()?;
+        osutil::net::enable_ipv6_forwarding().context(failed)?;
     }
-    match fs::read_to_string(IP_FORWARD)?.trim() {
-        "0" => fs::write(IP_FORWARD, "1"),
-        _ => Ok(()),
+    if fs::read_to_string(IP_FORWARD).context(failed)?.trim() == "0" {
+        fs::write(IP_FORWARD, "1").context(failed)?;
     }
+    Ok(())
 }
 
 fn link_name(home: &Home) -> String {

@@ -1,5 +1,6 @@
 //! Links, addresses and routes in one network namespace, over rtnetlink.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::fd::{AsFd as _, AsRawFd as _};
@@ -7,7 +8,7 @@ use std::os::fd::{AsFd as _, AsRawFd as _};
 use anyhow::{Context, anyhow};
 use futures::TryStreamExt as _;
 use rtnetlink::packet_route::address::AddressHeaderFlags;
-use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute};
+use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage};
 use rtnetlink::{
     Handle, LinkBridge, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder,
 };
@@ -16,6 +17,10 @@ use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space}
 
 use super::network::subnet_of;
 use super::process::on_thread;
+
+/// The bridge on the host.
+pub(crate) const BRIDGE: &str = proxy::firewall::LOCAL_CLUSTERS_BRIDGE;
+pub(super) const ETHERNET_MTU: u32 = 1500;
 
 /// A netlink socket. It stays in the namespace in which it was opened.
 pub(crate) struct Links(Handle);
@@ -55,6 +60,48 @@ impl Links {
         Ok(Self(handle))
     }
 
+    pub(super) fn handle(&self) -> &Handle {
+        &self.0
+    }
+
+    /// The names of the links, by index.
+    pub(super) async fn names(&self) -> anyhow::Result<BTreeMap<u32, String>> {
+        let mut names = BTreeMap::new();
+        for link in self.list().await? {
+            for attribute in link.attributes {
+                if let LinkAttribute::IfName(name) = attribute {
+                    names.insert(link.header.index, name);
+                }
+            }
+        }
+        Ok(names)
+    }
+
+    /// The MTU of a link. That of a bridge is the smallest of its ports'.
+    pub(super) async fn mtu(&self, index: u32) -> anyhow::Result<u32> {
+        let links = self
+            .list()
+            .await?
+            .into_iter()
+            .filter(|it| it.header.index == index);
+        let mtu = links.flat_map(|it| it.attributes).find_map(|it| match it {
+            LinkAttribute::Mtu(mtu) => Some(mtu),
+            _ => None,
+        });
+        Ok(mtu.unwrap_or(ETHERNET_MTU))
+    }
+
+    pub(super) async fn set_mtu(&self, name: &str, mtu: u32) -> anyhow::Result<()> {
+        let link = LinkUnspec::new_with_index(self.index(name).await?).mtu(mtu);
+        let set = self.0.link().set(link.build()).execute().await;
+        set.with_context(|| format!("failed to set the MTU of the link {name}"))
+    }
+
+    async fn list(&self) -> anyhow::Result<Vec<LinkMessage>> {
+        let links = self.0.link().get().execute().try_collect().await;
+        links.context("failed to list the links")
+    }
+
     /// The index of a link, if it exists. The request also has the kernel process a pending change of its carrier,
     /// which would otherwise wait for up to a second.
     pub(crate) async fn find(&self, name: &str) -> anyhow::Result<Option<u32>> {
@@ -84,7 +131,8 @@ impl Links {
         self.set_up(name).await
     }
 
-    /// Creates a veth pair from a bridge here to `eth0` in another namespace, where it is still down.
+    /// Creates a veth pair from a bridge here to `eth0` in another namespace, where it is still down. Both ends
+    /// have the bridge's MTU.
     pub(crate) async fn add_pair(
         &self,
         name: &str,
@@ -94,11 +142,13 @@ impl Links {
     ) -> anyhow::Result<()> {
         // That of a namespace that has just ended may linger.
         self.delete(name).await?;
+        let mtu = self.mtu(bridge).await?;
         let peer = LinkMessageBuilder::<LinkUnspec>::new()
             .name("eth0")
+            .mtu(mtu)
             .address(hardware_address(address))
             .setns_by_fd(namespace.as_raw_fd());
-        let pair = LinkVeth::new(name, "eth0").controller(bridge).up();
+        let pair = LinkVeth::new(name, "eth0").mtu(mtu).controller(bridge).up();
         let pair = pair.set_info_data(InfoData::Veth(InfoVeth::Peer(peer.build())));
         let added = self.0.link().add(pair.build()).execute().await;
         added.map_err(|error| not_created(name, "veth", &error))
@@ -121,8 +171,7 @@ impl Links {
     }
 
     pub(crate) async fn has_ports(&self, bridge: u32) -> anyhow::Result<bool> {
-        let links = self.0.link().get().execute().try_collect::<Vec<_>>().await;
-        let mut links = links.context("failed to list the links")?.into_iter();
+        let mut links = self.list().await?.into_iter();
         Ok(links.any(|it| it.attributes.contains(&LinkAttribute::Controller(bridge))))
     }
 
@@ -170,7 +219,7 @@ impl Links {
     }
 }
 
-fn errno(error: &rtnetlink::Error) -> Option<Errno> {
+pub(super) fn errno(error: &rtnetlink::Error) -> Option<Errno> {
     match error {
         rtnetlink::Error::NetlinkError(message) => Errno::from_io_error(&message.to_io()),
         _ => None,

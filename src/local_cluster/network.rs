@@ -86,7 +86,7 @@ pub(crate) fn subnet_of(address: IpAddr) -> Prefix {
     Prefix::new(address, length).expect("the length fits the family")
 }
 
-/// The network of all local clusters around an address. The host's firewall has one exception for all of them.
+/// The network around an address from which further clusters preferably take their subnets.
 pub(crate) fn pool_of(address: IpAddr) -> Prefix {
     let length = if address.is_ipv6() { 48 } else { 16 };
     Prefix::new(address, length).expect("the length fits the family")

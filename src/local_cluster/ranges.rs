@@ -2,9 +2,10 @@
 
 use nftables::Prefix;
 
+pub(super) const SERVICE_FLAG: &str = "--service-cidr";
 /// The flags of `up` for ranges that nodes route themselves, and their defaults.
 pub(super) const INNER_RANGES: [(&str, &str); 2] = [
-    ("--service-cidr", "10.96.0.0/12"),
+    (SERVICE_FLAG, "10.96.0.0/12"),
     ("--cluster-cidr", "10.244.0.0/16"),
 ];
 

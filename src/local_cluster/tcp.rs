@@ -1,5 +1,6 @@
 //! Forwards TCP connections.
 
+use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -16,8 +17,16 @@ pub(crate) async fn forward(
     targets: impl Fn(SocketAddr) -> Vec<SocketAddr>,
 ) {
     loop {
+        let (client, from) = accept(&listener).await;
+        tokio::spawn(splice(client, targets(from)));
+    }
+}
+
+/// The next connection, and its client's address.
+pub(super) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
+    loop {
         match listener.accept().await {
-            Ok((client, from)) => drop(tokio::spawn(splice(client, targets(from)))),
+            Ok(accepted) => return accepted,
             Err(error) => {
                 tracing::warn!(%error, "failed to accept a connection");
                 tokio::time::sleep(ACCEPT_BACKOFF).await;
@@ -26,15 +35,21 @@ pub(crate) async fn forward(
     }
 }
 
-async fn splice(mut client: TcpStream, targets: Vec<SocketAddr>) -> std::io::Result<()> {
+/// Connects to the first target that accepts.
+pub(super) async fn connect(targets: Vec<SocketAddr>) -> io::Result<TcpStream> {
     for target in targets {
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(target));
-        if let Ok(Ok(mut server)) = connecting.await {
-            client.set_nodelay(true)?;
-            server.set_nodelay(true)?;
-            tokio::io::copy_bidirectional(&mut client, &mut server).await?;
-            break;
+        if let Ok(Ok(server)) = connecting.await {
+            return Ok(server);
         }
     }
+    Err(io::ErrorKind::ConnectionRefused.into())
+}
+
+async fn splice(mut client: TcpStream, targets: Vec<SocketAddr>) -> io::Result<()> {
+    let mut server = connect(targets).await?;
+    client.set_nodelay(true)?;
+    server.set_nodelay(true)?;
+    tokio::io::copy_bidirectional(&mut client, &mut server).await?;
     Ok(())
 }

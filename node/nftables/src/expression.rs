@@ -10,7 +10,7 @@ use crate::{Element, Family, Set, Value};
 pub use crate::deprecated::in_expression::*;
 
 /// One of the sixteen 4-byte registers, 0 to 15. Longer values continue in the following registers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Register(pub u8);
 
 impl Register {
@@ -32,7 +32,7 @@ impl Register {
 }
 
 /// A named set, or an anonymous set that belongs to one rule.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SetUse {
     /// A named set.
     Named(String),
@@ -53,7 +53,7 @@ impl From<String> for SetUse {
 }
 
 /// A header of a packet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Header {
     /// The network (IP) header.
     Network = 1,
@@ -62,7 +62,7 @@ pub enum Header {
 }
 
 /// Keys of `meta` (`enum nft_meta_keys`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum MetaKey {
     /// The packet's mark.
     Mark = 3,
@@ -77,7 +77,7 @@ pub enum MetaKey {
 }
 
 /// Keys of `ct` (`enum nft_ct_keys`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CtKey {
     /// `ct state`
     State = 0,
@@ -94,7 +94,7 @@ pub enum CtKey {
 }
 
 /// The address that a `fib` expression looks up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FibKey {
     /// The source address.
     Source = 1,
@@ -103,7 +103,7 @@ pub enum FibKey {
 }
 
 /// How a register is compared (`enum nft_cmp_ops`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Comparison {
     /// `==`
     Equal = 0,
@@ -120,7 +120,7 @@ pub enum Comparison {
 }
 
 /// How a lookup's result is used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LookupResult {
     /// The rule matches if the element exists.
     Required,
@@ -133,7 +133,7 @@ pub enum LookupResult {
 }
 
 /// An operation on a dynamic set (`enum nft_dynset_ops`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Change {
     /// Adds an element, leaving an existing one unchanged.
     Add = 0,
@@ -144,7 +144,7 @@ pub enum Change {
 }
 
 /// One expression of a rule.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[allow(
     missing_docs,
     reason = "`to` and `from` are registers, the rest is named by nft's manual"
@@ -238,7 +238,7 @@ pub enum Expression {
 const RANDOM_FULLY: u32 = 16;
 
 /// What a rule loads into the first register before its steps. The public [`Expression`] cannot gain variants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Prologue {
     Direction,
     SocketUser,
@@ -246,10 +246,12 @@ pub(crate) enum Prologue {
 }
 
 /// Where a rule stores the first register after its steps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Epilogue {
     /// TCP's MSS option, which the kernel never raises.
     Mss,
+    /// The same option, with the largest size that the routes to both ends of the packet allow.
+    RouteMss,
     ConnectionMark,
 }
 
@@ -277,6 +279,20 @@ impl Epilogue {
                 out.u32(6, 1); // NFTA_EXTHDR_OP: NFT_EXTHDR_OP_TCPOPT
                 out.u32(7, Register(0).number());
             }),
+            Self::RouteMss => {
+                write_named(out, "rt", |out| {
+                    out.u32(1, Register(0).number()); // NFTA_RT_DREG
+                    out.u32(2, 3); // NFTA_RT_KEY: NFT_RT_TCPMSS
+                });
+                write_named(out, "byteorder", |out| {
+                    out.u32(1, Register(0).number()); // NFTA_BYTEORDER_SREG
+                    out.u32(2, Register(0).number()); // NFTA_BYTEORDER_DREG
+                    out.u32(3, 1); // NFTA_BYTEORDER_OP: NFT_BYTEORDER_HTON
+                    out.u32(4, 2); // NFTA_BYTEORDER_LEN
+                    out.u32(5, 2); // NFTA_BYTEORDER_SIZE
+                });
+                Self::Mss.write(out);
+            }
             Self::ConnectionMark => write_named(out, "ct", |out| {
                 out.u32(2, CtKey::Mark as u32);
                 out.u32(4, Register(0).number()); // NFTA_CT_SREG

@@ -13,7 +13,7 @@ const TCP_FLAGS: u32 = 13;
 const SYN: u8 = 2;
 
 /// A rule: matches, then statements, in the order of the builder calls.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Rule {
     pub(crate) prologue: Option<Prologue>,
     pub(crate) steps: Vec<Expression>,
@@ -243,8 +243,25 @@ impl Rule {
     /// Lowers the maximum segment size that a TCP SYN announces to `mss`. It must be the last step of its rule.
     #[must_use]
     pub fn clamp_mss(self, mss: u16) -> Self {
-        let mut rule = self
-            .is(Field::Protocol, crate::TCP)
+        let mut rule = self.match_syn().step(Expression::Constant {
+            to: FIRST,
+            value: mss.into(),
+        });
+        rule.epilogue = Some(Epilogue::Mss);
+        rule
+    }
+
+    /// As [`Self::clamp_mss`], to what the MTUs of the packet's routes allow. It requires a hook after routing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn clamp_mss_to_route(self) -> Self {
+        let mut rule = self.match_syn();
+        rule.epilogue = Some(Epilogue::RouteMss);
+        rule
+    }
+
+    fn match_syn(self) -> Self {
+        self.is(Field::Protocol, crate::TCP)
             .step(Expression::Payload {
                 to: FIRST,
                 header: Header::Transport,
@@ -261,12 +278,6 @@ impl Rule {
                 by: Comparison::Different,
                 value: 0_u8.into(),
             })
-            .step(Expression::Constant {
-                to: FIRST,
-                value: mss.into(),
-            });
-        rule.epilogue = Some(Epilogue::Mss);
-        rule
     }
 
     /// Sets bits of the connection's mark. It must be the last step of its rule.

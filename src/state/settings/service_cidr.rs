@@ -60,7 +60,7 @@ impl ServiceCidr {
     }
 }
 
-pub(super) fn default_range(family: Family) -> Prefix {
+pub(crate) fn default_range(family: Family) -> Prefix {
     let text = match family {
         Family::V4 => "10.96.0.0/12",
         Family::V6 => "fd00:10:96::/112",
