@@ -18,6 +18,9 @@ mod node;
 mod pod;
 mod token;
 
+#[doc(hidden)]
+pub use node::is_forbidden as is_forbidden_label;
+
 /// The plugin's name.
 pub const NAME: &str = "NodeRestriction";
 

@@ -96,7 +96,9 @@ fn forbidden(new: &Value, old: &Value) -> String {
     keys.into_iter().collect::<Vec<_>>().join(", ")
 }
 
-fn is_forbidden(key: &str) -> bool {
+/// Whether a kubelet may not set this label on its Node.
+#[must_use]
+pub fn is_forbidden(key: &str) -> bool {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
     let is_under = |parent: &str| {
         domain
