@@ -60,7 +60,7 @@ pub trait Plugin: fmt::Debug + Send + Sync {
     fn handles(&self, operation: Operation) -> bool;
 
     /// Whether the plugin of an embedding program can decide on the excerpts in `verb/sections/outlines.rs`, without
-    /// reading other objects or changing `managedFields`.
+    /// reading other objects or changing `managedFields`. It is not asked again about the replicas of a pod.
     #[doc(hidden)]
     fn accepts_excerpts(&self) -> bool {
         false

@@ -19,7 +19,8 @@ pub mod references;
 pub const NAME: &str = "ServiceAccount";
 
 const DEFAULT: &str = "default";
-const VOLUME: &str = "kube-api-access-";
+/// The prefix of the token volume's name.
+pub(crate) const VOLUME: &str = "kube-api-access-";
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const MIRROR: &str = "kubernetes.io/config.mirror";
 const ENFORCE: &str = "kubernetes.io/enforce-mountable-secrets";

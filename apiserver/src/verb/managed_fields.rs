@@ -43,6 +43,17 @@ impl Versions for VersionConverter<'_> {
     }
 }
 
+/// The name of a request's field manager.
+pub(super) fn manager(ctx: &RequestContext) -> String {
+    let agent = ctx.headers.get(http::header::USER_AGENT);
+    let agent = agent.and_then(|agent| agent.to_str().ok());
+    let agent = match ctx.is_loopback() {
+        true => "kube-apiserver",
+        false => agent.unwrap_or_default(),
+    };
+    apply::manager_of_agent(ctx.query.text("fieldManager"), agent)
+}
+
 /// Calls `then` with the field management settings of a request.
 pub(super) fn with<T>(
     ctx: &RequestContext,
@@ -50,13 +61,7 @@ pub(super) fn with<T>(
     then: impl FnOnce(&Request<'_>) -> T,
 ) -> Result<T> {
     let expected = decode::Expected::of(ctx)?;
-    let agent = ctx.headers.get(http::header::USER_AGENT);
-    let agent = agent.and_then(|agent| agent.to_str().ok());
-    let agent = match ctx.is_loopback() {
-        true => "kube-apiserver",
-        false => agent.unwrap_or_default(),
-    };
-    let manager = apply::manager_of_agent(ctx.query.text("fieldManager"), agent);
+    let manager = manager(ctx);
     let (schema, id) = expected.schema;
     let api_version = expected.kind.api_version();
     let Gvk { kind, .. } = expected.kind;

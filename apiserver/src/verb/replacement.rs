@@ -2,6 +2,7 @@
 
 use std::sync::OnceLock;
 
+use api::validate::tree::map;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -28,6 +29,14 @@ impl<'a> Replacement<'a> {
         })
     }
 
+    /// Whether the body repeats an object's metadata, apart from `managedFields`. Only before the first attempt.
+    pub(super) fn has_metadata_of(&self, object: &Value) -> bool {
+        let first = self.first.lock();
+        first.as_ref().is_some_and(|sent| {
+            is_same_except(&sent["metadata"], &object["metadata"], "managedFields")
+        })
+    }
+
     /// Returns the object for one attempt.
     pub(super) fn object(&self, ctx: &RequestContext) -> Result<Value> {
         let first = self.first.lock().take();
@@ -39,6 +48,12 @@ impl<'a> Replacement<'a> {
                 .clone(),
         }
     }
+}
+
+/// Whether two JSON objects differ in at most one member.
+pub(super) fn is_same_except(new: &Value, old: &Value, member: &str) -> bool {
+    let others = |object| map(object).filter(|(name, _)| *name != member);
+    others(new).eq(others(old))
 }
 
 fn decode_body(ctx: &RequestContext, body: &Bytes) -> Result<Value> {

@@ -5,6 +5,7 @@ mod deletion;
 mod generic;
 mod kinds;
 mod pods;
+mod replicas;
 mod scale;
 mod sections;
 mod services;
@@ -61,7 +62,22 @@ async fn by_section() {
     sections::a_pod_from_creation_to_deletion(client).await;
     sections::workload_status_keeps_the_spec_and_its_managers(client).await;
     sections::heartbeats_of_a_node(client).await;
+    sections::renewals_of_an_upstream_kubelet(client).await;
     sections::addresses_change_at_random(client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_of_a_pod() {
+    let server = ApiServer::start(&[
+        "--authorization-mode=AlwaysAllow",
+        "--enable-admission-plugins=NodeRestriction",
+    ])
+    .await;
+    let client = &server.client;
+    replicas::each_has_its_own_identity(client).await;
+    replicas::the_request_still_decides(client).await;
+    replicas::some_pods_have_none(client).await;
+    replicas::new_rules_apply(client).await;
 }
 
 fn deployment(name: &str) -> Value {

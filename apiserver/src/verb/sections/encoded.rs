@@ -32,7 +32,7 @@ pub(in crate::verb) struct Version {
 
 impl Encoded {
     /// Returns `None` if the omitted parts do not fit. `former` is the message that has them.
-    pub(super) fn new(
+    pub(in crate::verb) fn new(
         ctx: &RequestContext,
         mut shown: Value,
         omitted: &Omitted<'_>,
@@ -55,8 +55,12 @@ impl Encoded {
         Some(Self { shown, json, value })
     }
 
+    pub(in crate::verb) fn excerpt(&self) -> &Value {
+        &self.shown
+    }
+
     /// Panics unless the whole object has the same bytes, and looks the same to selectors and in a `Table`.
-    pub(super) fn assert_same(&self, ctx: &RequestContext, whole: Value) {
+    pub(in crate::verb) fn assert_same(&self, ctx: &RequestContext, whole: Value) {
         let whole = Self::new(ctx, whole, &Omitted::Nothing, None).expect("it can be encoded");
         assert_eq!(self.json, whole.json, "a write by section has other JSON");
         assert_eq!(
@@ -77,7 +81,7 @@ impl Encoded {
     }
 
     /// Writes the object in place of a version, or as a new one. `None` if that conflicts or is too large.
-    pub(super) async fn write(
+    pub(in crate::verb) async fn write(
         &self,
         cache: &Cache,
         ctx: &RequestContext,
@@ -133,7 +137,7 @@ impl Version {
         Ok(response)
     }
 
-    pub(super) fn message(&self) -> Option<Bytes> {
+    pub(in crate::verb) fn message(&self) -> Option<Bytes> {
         Some(self.value.slice_ref(envelope::split(&self.value).ok()?.raw))
     }
 }

@@ -1,6 +1,7 @@
 //! The omitted parts of `managedFields`. The fields of a spec take as many bytes as the spec, and more time.
 
 use api::validate::tree::items;
+use http::{Response, StatusCode};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
@@ -9,6 +10,8 @@ use crate::cache::Cache;
 use crate::excerpt::{Item, Omitted};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
+use crate::response;
+use crate::serve::Body;
 use crate::verb::{managed_fields, store};
 
 const ENTRIES: &str = "/metadata/managedFields";
@@ -64,6 +67,19 @@ pub(in crate::verb) struct SpecFields(Box<RawValue>);
 pub(in crate::verb) enum Created {
     Whole(Value),
     Encoded(Version),
+}
+
+impl Created {
+    pub(in crate::verb) fn respond(
+        &self,
+        cache: &Cache,
+        ctx: &RequestContext,
+    ) -> Result<Response<Body>> {
+        match self {
+            Self::Whole(object) => response::written(cache, ctx, 201, object),
+            Self::Encoded(version) => version.respond(ctx, StatusCode::CREATED),
+        }
+    }
 }
 
 impl SpecFields {

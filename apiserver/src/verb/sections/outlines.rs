@@ -14,6 +14,10 @@ pub(in crate::verb) const POD: Outline = Except(&[
 pub(in crate::verb) const POD_STATUS: Outline =
     Except(&[("metadata", STATUS_METADATA), ("spec", POD_SPEC)]);
 
+/// A copy of a new pod, on which no rule runs.
+pub(in crate::verb) const REPLICA: Outline =
+    Except(&[("metadata", REPLICA_METADATA), ("spec", POD_SPEC)]);
+
 /// The status of a ReplicaSet or a Deployment.
 pub(in crate::verb) const WORKLOAD_STATUS: Outline =
     Except(&[("metadata", STATUS_METADATA), ("spec", Emptied)]);
@@ -31,11 +35,20 @@ pub(in crate::verb) const ENDPOINT_SLICE: Outline = Except(&[("endpoints", Each(
 pub(in crate::verb) const ENDPOINTS: Outline =
     Except(&[("subsets", Each(&Except(&[("addresses", Each(&Hidden))])))]);
 
-/// A write of the status changes no ownership of the spec. A manager of only the spec must still own something.
+/// These writes of the status change neither spec nor metadata, and so no ownership of them. A manager of nothing else
+/// must still own something.
 const STATUS_METADATA: Outline = Except(&[(
     "managedFields",
-    Each(&Except(&[("fieldsV1", Except(&[("f:spec", Emptied)]))])),
+    Each(&Except(&[(
+        "fieldsV1",
+        Except(&[("f:metadata", Emptied), ("f:spec", Emptied)]),
+    )])),
 )]);
+
+const REPLICA_METADATA: Outline = Except(&[
+    ("annotations", Hidden),
+    ("managedFields", Each(&Except(&[("fieldsV1", Hidden)]))),
+]);
 
 const POD_SPEC: Outline = Only(&[
     ("containers", Each(&CONTAINER)),

@@ -45,7 +45,9 @@ pub(super) async fn replace(
         ("leases", "") => Section::RenewTime,
         _ => return Ok(None),
     };
-    if body.len() > MAX_BODY_BYTES || decode::encoding(ctx) != Ok(Encoding::Json) {
+    let is_readable =
+        matches!(section, Section::RenewTime) || decode::encoding(ctx) == Ok(Encoding::Json);
+    if body.len() > MAX_BODY_BYTES || !is_readable {
         return Ok(None);
     }
     let Some(attempt) = Attempt::begin(cache, ctx, admission) else {
@@ -138,7 +140,12 @@ async fn replace_status(attempt: &Attempt<'_>, body: &[u8]) -> Option<Encoded> {
         return None;
     }
     let body = [&body[..spec.start], b"{}", &body[spec.end..]].concat();
-    let new = decide_replacement(attempt, &excerpt.found, &body.into()).await?;
+    let body = Bytes::from(body);
+    let replacement = Replacement::decode(attempt.ctx, &body).ok()?;
+    if !replacement.has_metadata_of(&excerpt.found.object) {
+        return None;
+    }
+    let new = decide(attempt, &excerpt.found, &Edit::Replace(replacement)).await?;
     attempt.encode(excerpt, new)
 }
 

@@ -19,7 +19,8 @@ pub(super) async fn a_pod_from_creation_to_deletion(client: &Client) {
             "env": [{"name": "B", "value": "\"}"}, {"name": "A<"}], "restartPolicy": "Never",
         });
         let spec = json!({"containers": [container], "volumes": [{"name": "v"}], "readinessGates": [{"conditionType": "g"}]});
-        let pod = Subject::create(client, &format!("{CORE}/pods"), json!({"spec": spec})).await;
+        let pod = json!({"metadata": {"labels": {"app": "a"}}, "spec": spec});
+        let pod = Subject::create(client, &format!("{CORE}/pods"), pod).await;
         let binding = json!({"metadata": {"name": pod.name, "labels": {"a": "b"}}, "target": {"name": "n"}});
         pod.send("", Method::POST, "/binding", &binding).await.ok();
 
@@ -83,6 +84,11 @@ pub(super) async fn workload_status_keeps_the_spec_and_its_managers(client: &Cli
                 it["status"]["replicas"] = 3.into();
             });
             assert_eq!(undecodable.await.code, 400);
+            // A change of the metadata takes the whole object.
+            let annotated = workload.update("/status", |it| {
+                it["metadata"]["annotations"]["a"] = "b".into()
+            });
+            assert_eq!(annotated.await.ok()["metadata"]["annotations"]["a"], "b");
         })
         .await;
     }
@@ -141,6 +147,41 @@ pub(super) async fn heartbeats_of_a_node(client: &Client) {
             it["spec"]["leaseTransitions"] = (-1).into();
         });
         assert_eq!(invalid.await.code, 422);
+    })
+    .await;
+}
+
+pub(super) async fn renewals_of_an_upstream_kubelet(client: &Client) {
+    expect_writes(client, "leases", 1, async || {
+        let time = |second: u8| format!("2020-01-01T00:00:0{second}.000000Z");
+        let lease = json!({"spec": {"holderIdentity": "h", "renewTime": time(0)}});
+        let lease = Subject::create(client, LEASES, lease).await;
+        let long_ago = "2020-01-01T00:00:00Z";
+        let backdate = |it: &mut Value| {
+            it["metadata"]["managedFields"][0]["manager"] = "kubelet".into();
+            it["metadata"]["managedFields"][0]["time"] = long_ago.into();
+        };
+        lease.update("", backdate).await.ok();
+        let renew = async |manager: &str, second| {
+            let mut body = lease.cached().await;
+            body["spec"]["renewTime"] = time(second).into();
+            let request = client
+                .request(
+                    Method::PUT,
+                    &format!("{}?fieldManager={manager}", lease.path),
+                )
+                .header("content-type", "application/vnd.kubernetes.protobuf")
+                .body(apiserver::storage::encoding::seal(&body).unwrap());
+            let written = Response::of(request).await.ok();
+            assert_eq!(written["spec"], body["spec"]);
+            written["metadata"]["managedFields"]
+                .as_array()
+                .unwrap()
+                .clone()
+        };
+        assert_ne!(renew("kubelet", 1).await[0]["time"], long_ago);
+        assert_eq!(renew("other", 2).await.len(), 2);
+        assert_eq!(renew("kubelet", 3).await.len(), 1);
     })
     .await;
 }
@@ -273,7 +314,12 @@ async fn expect_writes(client: &Client, resource: &str, expected: u32, case: imp
 
 async fn count(client: &Client, resource: &str) -> u32 {
     let series = format!("pintle_apiserver_writes_by_section_total{{resource=\"{resource}\"}} ");
+    counter(client, &series).await
+}
+
+/// The value of a counter, given the start of its line.
+pub(super) async fn counter(client: &Client, series: &str) -> u32 {
     let metrics = client.get("/metrics").await.text;
-    let value = metrics.lines().find_map(|line| line.strip_prefix(&series));
+    let value = metrics.lines().find_map(|line| line.strip_prefix(series));
     value.map_or(0, |it| it.parse().unwrap())
 }

@@ -1,21 +1,28 @@
-//! The renewal of a Lease without field managers: an update that changes only `spec.renewTime`.
+//! The renewal of a Lease: an update that changes only `spec.renewTime`, and no ownership of fields.
 //!
 //! No rule restricts that field, and an update is not rejected for what it leaves unchanged. Only admission remains.
 
 use api::validate::tree::{items, map};
 use api::wire::json;
+use bytes::Bytes;
 use serde_json::{Map, Value};
 
+use crate::chain::media::Encoding;
 use crate::excerpt::Outline;
 use crate::object;
+use crate::request_context::RequestContext;
+use crate::verb::decode::{self, Expected};
+use crate::verb::managed_fields;
+use crate::verb::replacement::is_same_except;
 use crate::verb::sections::{Attempt, Encoded};
 
 /// Other metadata, such as a `deletionTimestamp`, can make an update do more.
-const PLAIN_METADATA: [&str; 9] = [
+const PLAIN_METADATA: [&str; 10] = [
     "annotations",
     "creationTimestamp",
     "generateName",
     "labels",
+    "managedFields",
     "name",
     "namespace",
     "ownerReferences",
@@ -24,26 +31,47 @@ const PLAIN_METADATA: [&str; 9] = [
 ];
 
 /// Returns `None` unless the body is a renewal that admission accepts.
-pub(super) fn renew(attempt: &Attempt<'_>, body: &[u8]) -> Option<Encoded> {
-    if attempt.mentions("managedFields") {
-        return None;
-    }
+pub(super) fn renew(attempt: &Attempt<'_>, body: &Bytes) -> Option<Encoded> {
     let excerpt = attempt.excerpt(Outline::Shown)?;
     let old = &excerpt.found.object;
-    let (schema, id) = attempt.ctx.endpoint.schema()?;
-    let read = json::read(schema, id, body).ok()?;
-    let mut new = read.value;
+    let mut new = read(attempt.ctx, body)?;
     // A client may ask each time for the field managers to be cleared.
     if items(&new["metadata"]["managedFields"]) == [Value::Object(Map::new())] {
         object::set(&mut new, "managedFields", None);
     }
-    if !read.problems.is_empty() || !is_plain(&old["metadata"]) || !is_renewal(&new, old) {
+    if !is_plain(&old["metadata"]) || !is_renewal(&new, old) {
         return None;
     }
-    crate::audit::request_object(&new);
+    if let Some(entries) = object::metadata(&mut new).get_mut("managedFields") {
+        update_manager(attempt.ctx, entries)?;
+    }
     attempt.admission.admit(&mut new, Some(old)).ok()?;
     attempt.admission.validate(Some(&new), Some(old)).ok()?;
     attempt.encode(excerpt, new)
+}
+
+fn read(ctx: &RequestContext, body: &Bytes) -> Option<Value> {
+    if decode::encoding(ctx) != Ok(Encoding::Json) {
+        return decode::object(ctx, body, &Expected::of(ctx).ok()?).ok();
+    }
+    // A renewal repeats the stored kind and defaults.
+    let (schema, id) = ctx.endpoint.schema()?;
+    let read = json::read(schema, id, body).ok()?;
+    crate::audit::request_object(&read.value);
+    read.problems.is_empty().then_some(read.value)
+}
+
+/// Sets the time of the only field manager. `None` unless that makes this request, and already owns `renewTime`.
+fn update_manager(ctx: &RequestContext, entries: &mut Value) -> Option<()> {
+    let [entry] = entries.as_array_mut()?.as_mut_slice() else {
+        return None;
+    };
+    let is_owner = entry["manager"] == managed_fields::manager(ctx)
+        && entry["operation"] == "Update"
+        && entry["apiVersion"] == ctx.endpoint.api_version()
+        && entry["subresource"].is_null()
+        && entry["fieldsV1"]["f:spec"]["f:renewTime"] == Value::Object(Map::new());
+    is_owner.then(|| entry["time"] = object::time(ctx.now).into())
 }
 
 fn is_plain(metadata: &Value) -> bool {
@@ -53,11 +81,8 @@ fn is_plain(metadata: &Value) -> bool {
 }
 
 fn is_renewal(new: &Value, old: &Value) -> bool {
-    let is_same_except = |new, old, changed: &str| {
-        let others = |object| map(object).filter(|(name, _)| *name != changed);
-        others(new).eq(others(old))
-    };
     is_same_except(new, old, "spec")
         && is_same_except(&new["spec"], &old["spec"], "renewTime")
+        && new["spec"]["renewTime"].is_string()
         && new["spec"]["renewTime"] != old["spec"]["renewTime"]
 }
