@@ -160,13 +160,18 @@ impl Reader<'_> {
         Ok(Content::Map(entries))
     }
 
-    /// The parser refuses control characters too, but without their line.
+    /// The parser refuses a control character without naming its line, and takes a no-break space for a letter.
     fn check_characters(&self) -> Result<()> {
-        let is_control = |it: char| it.is_control() && it != '\t';
-        match self.lines.iter().position(|it| it.contains(is_control)) {
-            Some(index) => Err(self.mistake(index, "this line has a control character")),
-            None => Ok(()),
+        for (index, line) in self.lines.iter().enumerate().skip(self.start) {
+            if line.contains(|it: char| it.is_control() && it != '\t') {
+                return Err(self.mistake(index, "this line has a control character"));
+            }
+            let mut before_comment = line.chars().take_while(|it| *it != '#');
+            if before_comment.any(|it| it == '\u{a0}') {
+                return Err(self.mistake(index, "this line has a no-break space: use a plain one"));
+            }
         }
+        Ok(())
     }
 
     /// Refuses a line that is indented less than the first. The parser takes it for the end of the document.
