@@ -27,6 +27,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::batch;
 use crate::pod_summary::PodSummary;
 use crate::shared_informer::{Change, Grace, SharedInformer};
 use crate::shared_informers::SharedInformers;
@@ -36,7 +37,7 @@ use plan::{Action, Cluster, NodeState, Notice};
 pub(crate) const NAME: &str = "persistentvolume-attach-detach-controller";
 /// How long an unhealthy node has to unmount a volume before it is detached anyway, as in Kubernetes.
 const MAX_WAIT_FOR_UNMOUNT: Duration = Duration::from_secs(6 * 60);
-/// Changes within this time cause one reconciliation.
+/// Changes within this time cause one reconciliation. A large cluster waits longer.
 const DEBOUNCE: Duration = Duration::from_millis(100);
 /// The interval between reconciliations while a detach waits.
 const RESYNC: Duration = Duration::from_secs(15);
@@ -90,7 +91,7 @@ impl AttachDetach {
     fn decide(&self, events: &Recorder, tracked: &mut Tracked) -> (Vec<Action>, Next) {
         let now = Instant::now();
         let cluster = Cluster {
-            pods: self.informers.pod_summaries().values(),
+            pods: self.informers.pod_summaries().with_claims(),
             claims: self.informers.claims.values(),
             volumes: self.informers.volumes.values(),
             nodes: self.informers.nodes.values(),
@@ -175,17 +176,22 @@ impl Controller for AttachDetach {
             return Ok(());
         }
         let queue = Arc::new(Queue::default().named("attach_detach"));
+        let trigger = Trigger {
+            queue: queue.clone(),
+            nodes: nodes.clone(),
+            volumes: volumes.clone(),
+        };
         let has_claims = |pod: &PodSummary| plan::claims(pod).next().map(drop);
         let _subscriptions = [
-            pods.listen(&client, on_change(&queue, has_claims)),
+            pods.listen(&client, trigger.on_change(has_claims)),
             nodes.listen(
                 &client,
-                on_change(&queue, |node: &Node| Some(NodeState::of(node))),
+                trigger.on_change(|node: &Node| Some(NodeState::of(node))),
             ),
-            claims.listen(&client, on_any_change(&queue)),
-            volumes.listen(&client, on_any_change(&queue)),
-            self.attachments.listen(&client, on_any_change(&queue)),
-            self.drivers.listen(&client, on_any_change(&queue)),
+            claims.listen(&client, trigger.on_any_change()),
+            volumes.listen(&client, trigger.on_any_change()),
+            self.attachments.listen(&client, trigger.on_any_change()),
+            self.drivers.listen(&client, trigger.on_any_change()),
         ];
         drop(triggers);
         tokio::join!(
@@ -215,20 +221,36 @@ fn notify_if<K>(notify: &Arc<Notify>, wanted: fn(&K) -> bool) -> impl Fn(&Change
     }
 }
 
-/// A listener that queues a reconciliation when the `relevant` part of an object changes.
-fn on_change<K, T: PartialEq>(
-    queue: &Arc<Queue<()>>,
-    relevant: fn(&K) -> Option<T>,
-) -> impl Fn(&Change<K>) + use<K, T> {
-    let queue = queue.clone();
-    move |change| {
-        if change.old.as_deref().and_then(relevant) != change.new.as_deref().and_then(relevant) {
-            queue.add_after((), DEBOUNCE);
-        }
-    }
+/// Makes listeners that queue a reconciliation.
+#[derive(Clone)]
+struct Trigger {
+    queue: Arc<Queue<()>>,
+    nodes: SharedInformer<Node>,
+    volumes: SharedInformer<PersistentVolume>,
 }
 
-fn on_any_change<K>(queue: &Arc<Queue<()>>) -> impl Fn(&Change<K>) + use<K> {
-    let queue = queue.clone();
-    move |_| queue.add_after((), DEBOUNCE)
+impl Trigger {
+    /// For changes of the `relevant` part of an object.
+    fn on_change<K, T: PartialEq>(
+        &self,
+        relevant: fn(&K) -> Option<T>,
+    ) -> impl Fn(&Change<K>) + use<K, T> {
+        let trigger = self.clone();
+        move |change| {
+            if change.old.as_deref().and_then(relevant) != change.new.as_deref().and_then(relevant)
+            {
+                trigger.enqueue();
+            }
+        }
+    }
+
+    fn on_any_change<K>(&self) -> impl Fn(&Change<K>) + use<K> {
+        let trigger = self.clone();
+        move |_| trigger.enqueue()
+    }
+
+    fn enqueue(&self) {
+        let delay = batch::delay_for_visits(self.nodes.count() + self.volumes.count());
+        self.queue.add_after((), delay.max(DEBOUNCE));
+    }
 }

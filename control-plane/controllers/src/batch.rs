@@ -16,6 +16,18 @@ const BURST: u32 = 100;
 /// Each further one adds this to the delay, up to a window.
 const STEP: Duration = Duration::from_millis(5);
 
+/// A reconcile that visits up to this many objects follows each change.
+const CHEAP_VISITS: usize = 100;
+/// Far more than the visit of one object takes.
+const DELAY_PER_VISIT: Duration = Duration::from_micros(100);
+
+/// How long changes are collected for a reconcile that visits this many objects. Its share of the CPU then grows neither
+/// with their number nor with the rate of changes.
+pub(crate) fn delay_for_visits(objects: usize) -> Duration {
+    let excess = u32::try_from(objects.saturating_sub(CHEAP_VISITS)).unwrap_or(u32::MAX);
+    WINDOW.min(DELAY_PER_VISIT * excess)
+}
+
 /// Measures the rate of pod changes.
 #[derive(Default)]
 pub(crate) struct Batcher(Mutex<Counts>);
@@ -77,6 +89,12 @@ mod tests {
             old: was_ready.map(pod),
             new: is_ready.map(pod),
         }
+    }
+
+    #[test]
+    fn only_a_large_reconcile_waits_and_for_at_most_a_second() {
+        let delays = [100, 2100, usize::MAX].map(|it| delay_for_visits(it).as_millis());
+        assert_eq!(delays, [0, 200, 1000]);
     }
 
     #[test]

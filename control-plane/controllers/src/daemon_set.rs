@@ -37,7 +37,7 @@ use crate::selector::Selector;
 use crate::shared_informer::{self, Change};
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
-use crate::{adoption, owner, pods};
+use crate::{adoption, batch, owner, pods};
 use plan::{DaemonSetView, PodActions};
 
 const NAME: &str = "daemonset-controller";
@@ -78,15 +78,21 @@ impl Controller for DaemonSets {
         } = &self.informers;
         let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("daemonset"));
-        let add = queue.clone();
-        let _sets = daemon_sets.listen(&client, move |change| add.add(change.key.clone()));
-        let (add, all) = (queue.clone(), daemon_sets.clone());
+        let enqueue_batched = {
+            let queue = queue.clone();
+            let nodes = nodes.clone();
+            move |key| queue.add_after(key, batch::delay_for_visits(nodes.count()))
+        };
+        let enqueue = enqueue_batched.clone();
+        let _sets = daemon_sets.listen(&client, move |change| enqueue(change.key.clone()));
+        let enqueue = enqueue_batched.clone();
+        let all = daemon_sets.clone();
         let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
             for pod in change.states() {
                 if let Some(key) = owner::controller_key::<DaemonSet>(pod.metadata())
                     && is_relevant(change)
                 {
-                    add.add(key);
+                    enqueue(key);
                 }
             }
             let Some(pod) = adoption::new_orphan(change) else {
@@ -94,7 +100,7 @@ impl Controller for DaemonSets {
             };
             for set in all.within(&change.key.namespace, |_| true) {
                 if Selector::new(Some(&set.spec.selector)).matches(pod) {
-                    add.add(shared_informer::key(&*set));
+                    enqueue(shared_informer::key(&*set));
                 }
             }
         });
@@ -106,12 +112,10 @@ impl Controller for DaemonSets {
                 }
             }
         });
-        let (add, all) = (queue.clone(), daemon_sets.clone());
-        let _nodes = nodes.listen(&client, move |change: &Change<Node>| {
-            let relevant =
-                |node: &Arc<Node>| (node.labels().clone(), crate::nodes::taints(node).to_vec());
-            if change.old.as_ref().map(relevant) != change.new.as_ref().map(relevant) {
-                all.all().into_iter().for_each(|(key, _)| add.add(key));
+        let all = daemon_sets.clone();
+        let _nodes = nodes.listen(&client, move |change| {
+            for key in all.keys_where(|set| changes_fit(set, change)) {
+                enqueue_batched(key);
             }
         });
         tokio::join!(
@@ -139,6 +143,15 @@ impl Controller for DaemonSets {
 fn is_relevant(change: &Change<PodSummary>) -> bool {
     let old_node = change.old.as_deref().map(plan::target_node);
     pods::affects_owner(change) || old_node != change.new.as_deref().map(plan::target_node)
+}
+
+/// Whether a node has come or gone, or its eligibility for a DaemonSet has changed.
+fn changes_fit(set: &DaemonSet, change: &Change<Node>) -> bool {
+    let (Some(old), Some(new), Some(pod)) = (&change.old, &change.new, &set.spec.template.spec)
+    else {
+        return true;
+    };
+    fit::fit(pod, old) != fit::fit(pod, new)
 }
 
 struct Sync<'a> {
@@ -244,7 +257,7 @@ impl Sync<'_> {
     ) -> Result<History, Error> {
         let informer = &self.informers.revisions;
         let namespace = set.namespace().unwrap_or_default();
-        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref());
+        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref(), selector);
         let matches = |revision: &ControllerRevision| selector.matches(revision);
         let all = adoption::claim_all(&self.client, set, informer, all, matches).await?;
         let collisions = set
@@ -283,7 +296,7 @@ impl Sync<'_> {
     ) -> Result<Vec<Arc<PodSummary>>, Error> {
         let informer = &self.informers.pod_summaries();
         let namespace = set.namespace().unwrap_or_default();
-        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref());
+        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref(), selector);
         let matches = |pod: &PodSummary| selector.matches(pod);
         adoption::claim_all(&self.client, set, informer, all, matches).await
     }

@@ -83,12 +83,11 @@ impl Controller for Disruption {
         });
         let (add, all) = (queue.clone(), budgets.clone());
         let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
-            let is_candidate =
-                |it: &PodDisruptionBudget| change.states().any(|pod| has_match_labels(it, pod));
-            for budget in all.within(&change.key.namespace, is_candidate) {
-                let selector = selector(&budget);
-                if change.states().any(|pod| selector.matches(&**pod)) {
-                    add.add(Work::Budget(shared_informer::key(&*budget)));
+            for pod in change.states() {
+                for budget in all.selecting(pod) {
+                    if selector(&budget).matches(&**pod) {
+                        add.add(Work::Budget(shared_informer::key(&*budget)));
+                    }
                 }
             }
             if change
@@ -134,13 +133,6 @@ impl Controller for Disruption {
 fn selector(budget: &PodDisruptionBudget) -> Selector {
     let spec = budget.spec.as_ref();
     Selector::new(spec.and_then(|spec| spec.selector.as_ref()))
-}
-
-/// Rules out most PDBs without parsing their selectors, which every pod event would otherwise do.
-fn has_match_labels(budget: &PodDisruptionBudget, pod: &PodSummary) -> bool {
-    let selector = budget.spec.as_ref().and_then(|it| it.selector.as_ref());
-    let mut required = selector.iter().flat_map(|it| &it.match_labels).flatten();
-    required.all(|(key, value)| pod.labels.get(key) == Some(value))
 }
 
 /// The time until the `DisruptionTarget` condition of a pod that is not being deleted is stale.

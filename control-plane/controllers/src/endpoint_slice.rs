@@ -58,6 +58,7 @@ struct Sync<'a> {
     informers: &'a SharedInformers,
     queue: &'a Queue<Key>,
     updates: &'a OwnUpdates,
+    zones: &'a Mutex<topology::Zones>,
 }
 
 impl Sync<'_> {
@@ -82,7 +83,7 @@ impl Sync<'_> {
         for kind in &types {
             let mut wanted = endpoint::wanted(&service, &pods, node, kind);
             if topology::is_enabled(&service) {
-                topology::add_hints(&mut wanted, nodes.values().iter().map(|it| &**it));
+                topology::add_hints(&mut wanted, &self.zones.lock());
             }
             let packing = Packing {
                 kind,
@@ -157,9 +158,13 @@ impl Controller for EndpointSlices {
         let on_slice = pack::enqueue_services(queue.clone(), updates.clone(), MANAGER);
         let _slices = slices.listen(&client, on_slice);
         let (add, all, placed) = (queue.clone(), services.clone(), pods.clone());
+        let zones = Arc::new(Mutex::new(topology::Zones::default()));
+        let sums = zones.clone();
         let _nodes = nodes.listen(&client, move |change: &Change<Node>| {
             let weight = |node: &Option<Arc<Node>>| topology::Weight::of(node.as_ref()?);
             if weight(&change.old) != weight(&change.new) {
+                sums.lock()
+                    .replace(weight(&change.old), weight(&change.new));
                 for key in &*topology_aware.lock() {
                     add.add(key.clone());
                 }
@@ -189,6 +194,7 @@ impl Controller for EndpointSlices {
             informers: &self.informers,
             queue: &queue,
             updates: &updates,
+            zones: &zones,
         };
         let keys = || services.keys();
         work(&stop, &queue, WORKERS, NAME, keys, |key| sync.sync(key)).await

@@ -59,7 +59,8 @@ impl Interner {
         shared
     }
 
-    fn get_or_insert<T: Send + Sync + 'static, E>(
+    /// The shared value for a text that identifies it. `value` must not use the interner.
+    pub(crate) fn get_or_insert<T: Send + Sync + 'static, E>(
         &self,
         json: &str,
         value: impl FnOnce() -> Result<T, E>,

@@ -217,7 +217,7 @@ impl Sync<'_> {
         let selector = Selector::new(job.spec.as_ref().and_then(|spec| spec.selector.as_ref()));
         let informer = &self.informers.pod_summaries();
         let namespace = job.namespace().unwrap_or_default();
-        let all = informer.claimable_by(&namespace, job.metadata.uid.as_deref());
+        let all = informer.claimable_by(&namespace, job.metadata.uid.as_deref(), &selector);
         let matches = |pod: &PodSummary| selector.matches(pod);
         let finalizer = Some(pod::FINALIZER);
         adoption::claim_with_finalizer(&self.client, job, informer, all, finalizer, matches).await

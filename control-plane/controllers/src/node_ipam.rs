@@ -20,10 +20,11 @@ use reconcile::{Controller, Error};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::resync;
+use crate::pod_summary::PodSummary;
 use crate::shared_informer::Change;
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
+use crate::{pods, resync};
 use range::LeftBehind;
 pub use range::Range;
 
@@ -41,6 +42,41 @@ pub struct NodeIpam {
 /// The pod CIDRs of all nodes, by node name.
 type Allocated = Mutex<HashMap<String, Vec<IpNet>>>;
 
+/// The number of pods by the name of their node, which may be gone.
+#[derive(Default)]
+struct PodCounts(Mutex<HashMap<String, usize>>);
+
+impl PodCounts {
+    fn update(&self, change: &Change<PodSummary>) {
+        let old = change.old.as_deref().map(pods::node).unwrap_or_default();
+        let new = change.new.as_deref().map(pods::node).unwrap_or_default();
+        if old == new {
+            return;
+        }
+        let mut counts = self.0.lock();
+        if let Some(count) = counts.get_mut(old) {
+            *count -= 1;
+            if *count == 0 {
+                counts.remove(old);
+            }
+        }
+        if !new.is_empty() {
+            *counts.entry(new.to_owned()).or_default() += 1;
+        }
+    }
+
+    /// The nodes that have pods, but no CIDR.
+    fn unallocated(&self, allocated: &Allocated) -> Vec<String> {
+        let counts = self.0.lock();
+        let allocated = allocated.lock();
+        counts
+            .keys()
+            .filter(|node| !allocated.contains_key(*node))
+            .cloned()
+            .collect()
+    }
+}
+
 impl NodeIpam {
     /// Allocates one pod CIDR from each of these cluster CIDRs to every node.
     #[must_use]
@@ -54,6 +90,7 @@ impl NodeIpam {
         client: &Client,
         events: &Recorder,
         allocated: &Allocated,
+        pod_counts: &PodCounts,
         name: String,
     ) -> Result<Next, Error> {
         let Some(node) = self.informers.nodes.find("", &name) else {
@@ -63,7 +100,7 @@ impl NodeIpam {
             return Ok(Next::Done);
         }
         let taken: Vec<IpNet> = allocated.lock().values().flatten().copied().collect();
-        let left = self.left_behind(&node, allocated);
+        let left = self.left_behind(&node, &pod_counts.unallocated(allocated));
         let free = |range: &Range| range.choose(&taken, &left);
         let free: Option<Vec<String>> = self.ranges.iter().map(free).collect();
         let Some(free) = free else {
@@ -78,22 +115,21 @@ impl NodeIpam {
         Ok(Next::Done)
     }
 
-    fn left_behind(&self, node: &Node, allocated: &Allocated) -> LeftBehind {
+    fn left_behind(&self, node: &Node, unallocated: &[String]) -> LeftBehind {
         let hosts = node
             .status
             .iter()
             .flat_map(|it| it.addresses.iter().flatten());
         let hosts: Vec<IpAddr> = hosts.filter_map(|it| it.address.parse().ok()).collect();
-        let pods = self.informers.pod_summaries().values();
-        let allocated = allocated.lock();
+        let pods = self.informers.pod_summaries();
         let mut left = LeftBehind::default();
-        for pod in pods {
+        for pod in unallocated.iter().flat_map(|name| pods.on_node(name)) {
             // Those of `hostNetwork` pods may lie in the cluster CIDR too.
             let addresses = pod.ips.iter().copied().filter(|ip| !hosts.contains(ip));
             let addresses = addresses.map(IpNet::from);
             if Some(pod.node.as_str()) == node.metadata.name.as_deref() {
                 left.own.extend(addresses);
-            } else if !allocated.contains_key(pod.node.as_str()) {
+            } else {
                 left.others.extend(addresses);
             }
         }
@@ -132,7 +168,12 @@ impl Controller for NodeIpam {
             }
         };
         let _nodes = self.informers.nodes.listen(&client, on_change);
-        let _pods = self.informers.pod_summaries().keep(&client);
+        let pod_counts = Arc::new(PodCounts::default());
+        let counts = pod_counts.clone();
+        let _pods = self
+            .informers
+            .pod_summaries()
+            .listen(&client, move |change| counts.update(change));
         self.informers.nodes.synced().await;
         self.informers.pod_summaries().synced().await;
         let events = Recorder::new(&client, "cidrAllocator");
@@ -144,7 +185,7 @@ impl Controller for NodeIpam {
             )
         };
         work(&stop, &queue, WORKERS, NAME, keys, |name| {
-            self.sync(&client, &events, &allocated, name)
+            self.sync(&client, &events, &allocated, &pod_counts, name)
         })
         .await
     }

@@ -1,7 +1,7 @@
 //! The summary of a pod that all controllers and the garbage collector share.
 //!
 //! It has only the fields that a controller reads, so its size does not depend on the pod's environment, mounts, probes or
-//! annotations. Replicas share their labels, owners, tolerations and ports. A summary cannot be written back: a
+//! annotations. Replicas share their labels, owners, tolerations, ports and conditions. A summary cannot be written back: a
 //! controller patches the pod, or reads it first.
 
 mod decode;
@@ -54,7 +54,7 @@ pub(crate) struct PodSummary {
     /// Whether `status.reason` is `Evicted`.
     pub(crate) is_evicted: bool,
     pub(crate) ips: Box<[IpAddr]>,
-    pub(crate) conditions: Box<[Condition]>,
+    pub(crate) conditions: Interned<Box<[Condition]>>,
     /// The `lastTransitionTime` of the condition `Ready`.
     pub(crate) readiness_changed: Option<Timestamp>,
     /// Set if the condition `DisruptionTarget` is true.
@@ -104,8 +104,8 @@ pub(crate) struct ClaimVolume {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Condition {
-    pub(crate) type_: Interned<String>,
-    pub(crate) status: Interned<String>,
+    pub(crate) type_: String,
+    pub(crate) status: String,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -44,7 +44,7 @@ pub(crate) fn is_terminating(pod: &PodSummary) -> bool {
 
 /// The status of the condition `Ready`.
 pub(crate) fn readiness(pod: &PodSummary) -> Option<&str> {
-    let ready = pod.conditions.iter().find(|it| *it.type_ == "Ready")?;
+    let ready = pod.conditions.iter().find(|it| it.type_ == "Ready")?;
     Some(&ready.status)
 }
 

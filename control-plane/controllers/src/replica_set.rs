@@ -167,7 +167,7 @@ impl<K: Replicated> Sync<'_, K> {
         let selector = Selector::new(Some(&set.spec.selector));
         let matches = |pod: &PodSummary| selector.matches(pod);
         let informer = self.informers.pod_summaries();
-        let mut claimable = informer.claimable_by(&key.namespace, uid);
+        let mut claimable = informer.claimable_by(&key.namespace, uid, &selector);
         claimable.retain(|pod| pods::is_active(pod));
         let claimed =
             adoption::claim_all(&self.client, owner, informer, claimable, matches).await?;

@@ -168,7 +168,8 @@ impl ResourceClaims {
         namespace: &str,
         wanted: impl Fn(&PodSummary) -> bool,
     ) {
-        for pod in self.pods.within(namespace, wanted) {
+        let pods = self.pods.with_device_claims(namespace);
+        for pod in pods.iter().filter(|pod| wanted(pod)) {
             queue.add(Item::Pod(pod.metadata().key()));
         }
     }

@@ -73,7 +73,7 @@ struct Inner<K> {
     /// Held while a change is applied and delivered, so that listeners see changes in order.
     listeners: Mutex<Listeners<K>>,
     synced: watch::Sender<bool>,
-    interner: Interner,
+    interner: Arc<Interner>,
     /// The informer of the kind's [compact] form. It is here because `SharedInformers` cannot get more fields.
     compact: OnceLock<Box<dyn Any + Send + Sync>>,
     /// In the informer of a compact form: subscribes to the whole objects, if another program may read them.
@@ -123,6 +123,12 @@ impl<K> Clone for SharedInformer<K> {
 
 impl<K> Default for SharedInformer<K> {
     fn default() -> Self {
+        Self::with_interner(Arc::default())
+    }
+}
+
+impl<K> SharedInformer<K> {
+    fn with_interner(interner: Arc<Interner>) -> Self {
         Self(Arc::new(Inner {
             objects: RwLock::default(),
             listeners: Mutex::new(Listeners {
@@ -131,7 +137,7 @@ impl<K> Default for SharedInformer<K> {
                 list_watch_task: None,
             }),
             synced: watch::Sender::new(false),
-            interner: Interner::default(),
+            interner,
             compact: OnceLock::new(),
             keep_whole: OnceLock::new(),
         }))
@@ -231,6 +237,10 @@ impl<K: Object> SharedInformer<K> {
         objects.cache.iter().map(|it| it.1.clone()).collect()
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.0.objects.read().cache.len()
+    }
+
     /// The keys of all objects.
     pub(crate) fn keys(&self) -> Vec<Key> {
         self.keys_where(|_| true)
@@ -291,6 +301,10 @@ impl<K: Object> list_watch::json::Handler for Inner<K> {
         let version = object.metadata().resource_version.to_owned();
         self.put(version_of(&object), Origin::Watch, || object.shrink());
         Ok(version)
+    }
+
+    fn managed_fields(&self) -> list_watch::ManagedFields {
+        list_watch::ManagedFields::Drop
     }
 
     fn notify(&self, event: Event<Infallible>) {

@@ -1,5 +1,7 @@
 //! The shared informers of a controller manager, one for each kind: what client-go calls the informer factory.
 
+use std::sync::Arc;
+
 use k8s_openapi::api::apps::v1::{
     ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet,
 };
@@ -49,13 +51,15 @@ pub struct SharedInformers {
 impl SharedInformers {
     /// Informers that only the built-in controllers read, so that no kind is cached both whole and in its compact form.
     pub(crate) fn compact_only() -> Self {
+        let interner = Arc::default();
         Self {
-            deployments: SharedInformer::compact_only::<Workload<Deployment>>(),
-            endpoints: SharedInformer::compact_only::<Packed<Endpoints>>(),
-            replica_sets: SharedInformer::compact_only::<Workload<ReplicaSet>>(),
+            deployments: SharedInformer::compact_only::<Workload<Deployment>>(&interner),
+            endpoints: SharedInformer::compact_only::<Packed<Endpoints>>(&interner),
+            replica_sets: SharedInformer::compact_only::<Workload<ReplicaSet>>(&interner),
             replication_controllers: SharedInformer::compact_only::<Workload<ReplicationController>>(
+                &interner,
             ),
-            slices: SharedInformer::compact_only::<Packed<EndpointSlice>>(),
+            slices: SharedInformer::compact_only::<Packed<EndpointSlice>>(&interner),
             ..Self::default()
         }
     }

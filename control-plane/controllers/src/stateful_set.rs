@@ -207,7 +207,11 @@ impl Sync<'_> {
 
     async fn history(&self, set: &StatefulSet, selector: &Selector) -> Result<History, Error> {
         let informer = &self.informers.revisions;
-        let all = informer.claimable_by(set.metadata().namespace, set.metadata.uid.as_deref());
+        let all = informer.claimable_by(
+            set.metadata().namespace,
+            set.metadata.uid.as_deref(),
+            selector,
+        );
         let matches = |revision: &ControllerRevision| selector.matches(revision);
         let all = adoption::claim_all(&self.client, set, informer, all, matches).await?;
         let collisions = set
@@ -239,7 +243,7 @@ impl Sync<'_> {
     ) -> Result<Vec<Arc<PodSummary>>, Error> {
         let informer = &self.informers.pod_summaries();
         let namespace = set.namespace().unwrap_or_default();
-        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref());
+        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref(), selector);
         let matches = |pod: &PodSummary| {
             selector.matches(pod) && pod::parse_ordinal(set, &pod.name).is_some()
         };

@@ -20,9 +20,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
-use kube::Client;
+use kube::{Client, ResourceExt as _};
 use reconcile::events::Recorder;
 use reconcile::informer::Key;
 use reconcile::queue::Queue;
@@ -30,7 +30,7 @@ use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::pods;
-use crate::shared_informer::Change;
+use crate::shared_informer::{self, Change, SharedInformer};
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
 
@@ -88,29 +88,18 @@ impl Controller for VolumeBinder {
         let (add, all) = (queue.clone(), claims.clone());
         let _volumes = volumes.listen(&client, move |change| {
             add.add(Work::Volume(change.key.name.clone()));
-            // A new one may be what a claim waits for, and a bound claim may have lost or regained its own.
-            for (key, claim) in all.all() {
-                if !claim::is_bound(&claim) || claim::volume_name(&claim) == change.key.name {
-                    add.add(Work::Claim(key));
-                }
+            for key in affected_claims(change, &all) {
+                add.add(Work::Claim(key));
             }
         });
         let (add, all) = (queue.clone(), volumes.clone());
         let _claims = claims.listen(&client, move |change: &Change<PersistentVolumeClaim>| {
             add.add(Work::Claim(change.key.clone()));
-            for (key, volume) in all.all() {
-                let claim = volume
-                    .spec
-                    .as_ref()
-                    .and_then(|spec| spec.claim_ref.as_ref());
-                let is_match = |claim: &k8s_openapi::api::core::v1::ObjectReference| {
-                    claim.name.as_deref() == Some(&change.key.name)
-                        && claim.namespace.as_deref() == Some(&change.key.namespace)
-                };
-                let is_named = change.states().any(|it| claim::volume_name(it) == key.name);
-                if is_named || claim.is_some_and(is_match) {
-                    add.add(Work::Volume(key.name));
-                }
+            let named = change
+                .states()
+                .filter_map(|it| all.find("", claim::volume_name(it)));
+            for volume in named.chain(all.of_claim(&change.key)) {
+                add.add(Work::Volume(volume.name_any()));
             }
         });
         let (add, all) = (queue.clone(), claims.clone());
@@ -155,4 +144,25 @@ impl Controller for VolumeBinder {
         })
         .await
     }
+}
+
+/// The claims that may have been waiting for a volume, or have lost or regained it.
+fn affected_claims(
+    change: &Change<PersistentVolume>,
+    claims: &SharedInformer<PersistentVolumeClaim>,
+) -> Vec<Key> {
+    let mut affected = claims.of_volume(&change.key.name);
+    for volume in change.states() {
+        match volume.spec.as_ref().and_then(|it| it.claim_ref.as_ref()) {
+            Some(claim) => affected.extend(claims.find(
+                claim.namespace.as_deref().unwrap_or_default(),
+                claim.name.as_deref().unwrap_or_default(),
+            )),
+            None => affected.extend(claims.of_volume("")),
+        }
+    }
+    affected
+        .iter()
+        .map(|claim| shared_informer::key(&**claim))
+        .collect()
 }

@@ -58,10 +58,7 @@ impl ClaimProtection {
         if is_protected && claim.metadata.deletion_timestamp.is_some() {
             let pods = &self.informers.pod_summaries();
             pods.check_decodable(|it| it.namespace == claim.metadata.namespace)?;
-            if !pods
-                .within(&key.namespace, |pod| uses(pod, &claim))
-                .is_empty()
-            {
+            if pods.of_claim(&key).iter().any(|pod| uses(pod, &claim)) {
                 return Ok(Next::Done);
             }
             // The cache may never see that pod, so no event can be relied on.

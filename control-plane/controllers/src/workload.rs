@@ -7,7 +7,6 @@
 mod tests;
 
 use std::any::TypeId;
-use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use api::wire::json::span;
@@ -25,10 +24,11 @@ use crate::object::{self, Kind, Metadata, Object};
 pub(crate) struct Workload<K> {
     /// The object without `spec.template.spec`; the whole object if its type is not [built in](is_built_in).
     pub(crate) outline: Arc<K>,
-    /// The text of `spec`, with the digest of its pod spec. Versions that differ in their status share both.
-    spec: Interned<OnceLock<[u8; 32]>>,
-    /// Where the pod spec is in that text.
-    pod_spec: Option<Range<usize>>,
+    /// The text of `spec`, with the pod spec cut out at `pod_spec_start`.
+    spec: Interned<()>,
+    pod_spec_start: usize,
+    /// The text of the pod spec, with its digest. A Deployment shares both with its ReplicaSet.
+    pod_spec: Interned<OnceLock<[u8; 32]>>,
     is_deletion_assumed: bool,
 }
 
@@ -50,18 +50,18 @@ impl<K: Kind> Workload<K> {
         if let Some(spec) = span::find(json.as_bytes(), &["spec"])
             && !self.spec.json().is_empty()
         {
-            json.replace_range(spec, self.spec.json());
+            let (before, after) = self.spec.json().split_at(self.pod_spec_start);
+            json.replace_range(spec, &[before, self.pod_spec.json(), after].concat());
         }
         Ok(json)
     }
 
     fn pod_spec_json(&self) -> Option<&str> {
-        let json = &self.spec.json()[self.pod_spec.clone()?];
-        (json != "null").then_some(json)
+        Some(self.pod_spec.json()).filter(|json| !matches!(*json, "" | "null"))
     }
 
     fn digest(&self) -> &[u8; 32] {
-        self.spec.get_or_init(|| {
+        self.pod_spec.get_or_init(|| {
             let decoded = self.pod_spec().ok();
             let canonical = decoded.and_then(|it| serde_json::to_string(&it).ok());
             let json = canonical.as_deref().or(self.pod_spec_json());
@@ -95,10 +95,13 @@ impl<K: Kind> Object for Workload<K> {
             }
             _ => decode::without_managed_fields(json)?,
         };
+        let pod_spec = pod_spec.unwrap_or_default();
+        let around = [&spec_json[..pod_spec.start], &spec_json[pod_spec.end..]];
         Ok(Self {
             outline: Arc::new(outline),
-            spec: interner.text(spec_json),
-            pod_spec,
+            spec: interner.text(&around.concat()),
+            pod_spec_start: pod_spec.start,
+            pod_spec: interner.text(&spec_json[pod_spec]),
             is_deletion_assumed: false,
         })
     }
@@ -117,6 +120,8 @@ impl<K: Kind> Object for Workload<K> {
     }
 
     fn is_same_version(&self, other: &Self) -> bool {
-        self.outline.meta() == other.outline.meta() && self.spec == other.spec
+        self.outline.meta() == other.outline.meta()
+            && self.spec == other.spec
+            && self.pod_spec == other.pod_spec
     }
 }

@@ -44,9 +44,11 @@ impl Sync<'_> {
             changed.status.get_or_insert_default().observed_generation = known.metadata.generation;
             return self.finish(&cached, &changed).await;
         }
-        let sets = self
-            .replica_sets
-            .claimable_by(&key.namespace, known.metadata.uid.as_deref());
+        let sets = self.replica_sets.claimable_by(
+            &key.namespace,
+            known.metadata.uid.as_deref(),
+            &selector,
+        );
         let informer = self.replica_sets;
         let matches = |set: &Workload<ReplicaSet>| selector.matches(set);
         let sets = adoption::claim_all(&self.client, known, informer, sets, matches).await?;

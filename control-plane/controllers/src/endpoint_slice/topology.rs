@@ -53,6 +53,31 @@ impl Weight {
     }
 }
 
+/// The sums of the nodes' weights.
+#[derive(Default)]
+pub(super) struct Zones {
+    millicores: BTreeMap<String, u128>,
+    /// The nodes without a zone or without CPU, each of which rules out all hints.
+    incomplete_nodes: usize,
+}
+
+impl Zones {
+    /// Records that a node has another weight. `None` stands for none.
+    pub(super) fn replace(&mut self, old: Option<Weight>, new: Option<Weight>) {
+        match new.map(|it| it.zone.zip(it.millicores)) {
+            Some(Some((zone, cpu))) => *self.millicores.entry(zone).or_default() += u128::from(cpu),
+            Some(None) => self.incomplete_nodes += 1,
+            None => {}
+        }
+        match old.map(|it| it.zone.zip(it.millicores)) {
+            Some(Some((zone, cpu))) => *self.millicores.entry(zone).or_default() -= u128::from(cpu),
+            Some(None) => self.incomplete_nodes -= 1,
+            None => {}
+        }
+        self.millicores.retain(|_, sum| *sum > 0);
+    }
+}
+
 pub(super) fn is_enabled(service: &Service) -> bool {
     let mode = ANNOTATIONS
         .iter()
@@ -61,7 +86,7 @@ pub(super) fn is_enabled(service: &Service) -> bool {
 }
 
 /// Replaces the hints of the ready endpoints.
-pub(super) fn add_hints<'a>(wanted: &mut [Wanted], nodes: impl Iterator<Item = &'a Node>) {
+pub(super) fn add_hints(wanted: &mut [Wanted], cluster: &Zones) {
     let is_ready = |endpoint: &&mut Endpoint| {
         endpoint
             .conditions
@@ -77,7 +102,7 @@ pub(super) fn add_hints<'a>(wanted: &mut [Wanted], nodes: impl Iterator<Item = &
     // The same endpoints are lent in every reconcile.
     ready.sort_by(|one, other| one.addresses.cmp(&other.addresses));
     let zones: Option<Vec<String>> = ready.iter().map(|it| it.zone.clone()).collect();
-    let assigned = zones.and_then(|zones| assign(zones, nodes.filter_map(Weight::of)));
+    let assigned = zones.and_then(|zones| assign(zones, cluster));
     let mut assigned = assigned.into_iter().flatten();
     for endpoint in ready {
         endpoint.hints = assigned.next().map(|name| EndpointHints {
@@ -88,12 +113,9 @@ pub(super) fn add_hints<'a>(wanted: &mut [Wanted], nodes: impl Iterator<Item = &
 }
 
 /// The zone that each endpoint serves, given the one that it is in.
-fn assign(mut endpoints: Vec<String>, nodes: impl Iterator<Item = Weight>) -> Option<Vec<String>> {
-    let mut cpu = BTreeMap::<String, u128>::new();
-    for node in nodes {
-        *cpu.entry(node.zone?).or_default() += u128::from(node.millicores?);
-    }
-    if cpu.len() < 2 {
+fn assign(mut endpoints: Vec<String>, cluster: &Zones) -> Option<Vec<String>> {
+    let cpu = &cluster.millicores;
+    if cluster.incomplete_nodes > 0 || cpu.len() < 2 {
         return None;
     }
     let (total, count) = (
@@ -101,8 +123,10 @@ fn assign(mut endpoints: Vec<String>, nodes: impl Iterator<Item = Weight>) -> Op
         u128::try_from(endpoints.len()).ok()?,
     );
     let minimum = |share: u128| (count * share * 100).div_ceil(total * MAX_LOAD_PERCENT);
-    let mut lacking =
-        BTreeMap::from_iter(cpu.into_iter().map(|(zone, share)| (zone, minimum(share))));
+    let mut lacking = BTreeMap::from_iter(
+        cpu.iter()
+            .map(|(zone, share)| (zone.clone(), minimum(*share))),
+    );
     let mut spare = Vec::new();
     for zone in &mut endpoints {
         match lacking.get_mut(zone).filter(|it| **it > 0) {
@@ -127,11 +151,17 @@ fn endpoints_are_lent_to_zones_that_would_be_overloaded() {
         ("ab", "aab", None),
         ("aa", "aa", None),
     ] {
-        let weights = nodes.chars().map(|it| Weight {
-            zone: Some(it.into()),
+        let weight = |zone: Option<char>| Weight {
+            zone: zone.map(String::from),
             millicores: Some(1000),
-        });
-        let assigned = assign(endpoints.chars().map(String::from).collect(), weights);
+        };
+        let mut zones = Zones::default();
+        for zone in nodes.chars() {
+            zones.replace(None, Some(weight(None)));
+            zones.replace(Some(weight(None)), Some(weight(Some('z'))));
+            zones.replace(Some(weight(Some('z'))), Some(weight(Some(zone))));
+        }
+        let assigned = assign(endpoints.chars().map(String::from).collect(), &zones);
         assert_eq!(
             assigned.map(|it| it.concat()).as_deref(),
             expected,

@@ -62,9 +62,9 @@ fn matched(rule: &PodFailurePolicyRule, pod: &PodSummary) -> Option<String> {
     let found = conditions.find(|condition| {
         let status = |it: &Option<String>| it.clone().unwrap_or_else(|| "True".to_owned());
         let mut wanted = wanted.iter();
-        wanted.any(|it| it.type_ == *condition.type_ && status(&it.status) == *condition.status)
+        wanted.any(|it| it.type_ == condition.type_ && status(&it.status) == condition.status)
     })?;
-    Some(format!("Pod {name} has condition {}", *found.type_))
+    Some(format!("Pod {name} has condition {}", found.type_))
 }
 
 /// Whether the non-zero exit code of a container meets a requirement.

@@ -14,7 +14,7 @@ use super::{
     Annotations, ClaimVolume, Condition, DeviceClaim, DeviceClaims, Disruption, PodSummary,
     Restarts,
 };
-use crate::intern::Interner;
+use crate::intern::{Interned, Interner};
 
 pub(super) fn summary(json: &str, interner: &Interner) -> Result<PodSummary> {
     let pod: Pod<'_> = serde_json::from_str(json)?;
@@ -64,10 +64,10 @@ pub(super) fn summary(json: &str, interner: &Interner) -> Result<PodSummary> {
             .conditions
             .iter()
             .zip(status.conditions.iter().flatten());
-        all.find(|it| *it.0.type_ == type_)
+        all.find(|it| it.0.type_ == type_)
     };
     summary.readiness_changed = time(find("Ready").and_then(|it| it.1.last_transition_time))?;
-    if let Some((_, target)) = find("DisruptionTarget").filter(|it| *it.0.status == "True") {
+    if let Some((_, target)) = find("DisruptionTarget").filter(|it| it.0.status == "True") {
         summary.disruption = Some(Box::new(Disruption {
             reason: interner.get(target.reason)?,
             since: time(target.last_transition_time)?,
@@ -243,14 +243,18 @@ impl<'a> PodSpec<'a> {
 }
 
 impl<'a> PodStatus<'a> {
-    fn conditions(&self, interner: &Interner) -> Result<Box<[Condition]>> {
-        let conditions = self.conditions.iter().flatten().map(|it| {
-            Ok(Condition {
-                type_: interner.get(it.r#type)?,
-                status: interner.get(it.status)?,
-            })
-        });
-        conditions.collect()
+    fn conditions(&self, interner: &Interner) -> Result<Interned<Box<[Condition]>>> {
+        let conditions = self.conditions.iter().flatten();
+        let pairs: Vec<_> = conditions.map(|it| [it.r#type, it.status]).collect();
+        let json = serde_json::to_string(&pairs)?;
+        interner.get_or_insert(&json, || {
+            let pairs: Vec<[Option<String>; 2]> = serde_json::from_str(&json)?;
+            let conditions = pairs.into_iter().map(|[type_, status]| Condition {
+                type_: type_.unwrap_or_default(),
+                status: status.unwrap_or_default(),
+            });
+            Ok(conditions.collect())
+        })
     }
 
     /// The statuses of the containers, and then of the init containers.

@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
 
 use super::{KeepWhole, SharedInformer};
+use crate::intern::Interner;
 use crate::object::{Kind, Object};
 use crate::packed::Packed;
 use crate::pod_summary::PodSummary;
@@ -32,10 +33,10 @@ impl<K: Kind> SharedInformer<K> {
         self.compact(|| self.linked())
     }
 
-    /// An informer that stays idle while only its compact form `C` has listeners.
-    pub(crate) fn compact_only<C: Object<Kind = K>>() -> Self {
+    /// An informer that stays idle while only its compact form `C` has listeners. That shares values through `interner`.
+    pub(crate) fn compact_only<C: Object<Kind = K>>(interner: &Arc<Interner>) -> Self {
         let whole = Self::default();
-        whole.compact(SharedInformer::<C>::default);
+        whole.compact(|| SharedInformer::<C>::with_interner(interner.clone()));
         whole
     }
 

@@ -3,6 +3,7 @@ use reconcile::list_watch::json::Handler as _;
 
 use super::*;
 use crate::pod_summary::PodSummary;
+use crate::selector::Selector;
 
 fn object(name: &str, uid: &str, version: u64) -> ConfigMap {
     ConfigMap {
@@ -223,8 +224,20 @@ async fn indexes_follow_changes_of_owner_labels_and_node() {
     pods.0.notify(Event::Deleted(deleted.unwrap()));
     assert_eq!(names(pods.controlled_by("x", Some("1"))), "ac");
     assert_eq!(names(pods.controlled_by("x", None)), "");
-    assert_eq!(names(pods.claimable_by("x", Some("1"))), "abc");
-    assert_eq!(names(pods.claimable_by("x", Some("2"))), "b");
+    for (uid, selector, expected) in [
+        ("1", "tier=web", "abc"),
+        ("1", "app=blog", "abc"),
+        ("1", "app=shop", "ac"),
+        ("2", "app!=shop", "b"),
+        ("2", "app=shop", ""),
+    ] {
+        let selector = Selector(api::selector::LabelSelector::parse(selector).unwrap());
+        assert_eq!(
+            names(pods.claimable_by("x", Some(uid), &selector)),
+            expected,
+            "{selector}"
+        );
+    }
     assert_eq!(names(pods.on_node("n1")), "acd");
     assert_eq!(names(pods.on_node("n2")), "b");
     assert_eq!(
@@ -296,4 +309,56 @@ async fn events_of_a_predecessor_do_not_affect_a_recreated_object() {
         .notify(Event::Deleted(object("a", "1", 12).metadata));
     informer.on_event(object("a", "2", 13));
     assert_eq!(*changes.lock(), ["+a 10", "-a", "+a 13"]);
+}
+
+#[tokio::test]
+async fn indexes_link_pods_claims_and_volumes() {
+    use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+    use serde_json::json;
+
+    let object = |namespace, name, spec| json!({"metadata": {"namespace": namespace, "name": name}, "spec": spec});
+    let claims: SharedInformer<PersistentVolumeClaim> = running([
+        object("x", "a-v", json!({})),
+        object("x", "a-b-0", json!({})),
+        object("x", "a-v", json!({"volumeName": "p"})),
+    ]);
+    assert_eq!(names(claims.of_volume("p")), "a-v");
+    assert_eq!(names(claims.of_volume("")), "a-b-0");
+    assert_eq!(
+        names(claims.with_stems("x", &["a-b".to_owned()].into())),
+        "a-b-0"
+    );
+
+    let claim = key(&*claims.find("x", "a-v").unwrap());
+    let volume = json!({"persistentVolumeClaim": {"claimName": "a-v"}});
+    let pods: SharedInformer<PodSummary> = running([
+        object(
+            "x",
+            "a",
+            json!({"volumes": [{"name": "v", "ephemeral": {}}]}),
+        ),
+        object("x", "b", json!({"volumes": [volume, volume]})),
+        object("x", "c", json!({"resourceClaims": [{"name": "gpu"}]})),
+        object("y", "d", json!({"volumes": [volume]})),
+    ]);
+    assert_eq!(names(pods.of_claim(&claim)), "ab");
+    assert_eq!(names(pods.with_claims()), "abd");
+    assert_eq!(names(pods.with_device_claims("x")), "c");
+
+    let volumes: SharedInformer<PersistentVolume> = running([
+        object(
+            "",
+            "p",
+            json!({"claimRef": {"namespace": "x", "name": "a-v"}}),
+        ),
+        object("", "q", json!({})),
+        object("", "r", json!({})),
+        object(
+            "",
+            "r",
+            json!({"claimRef": {"namespace": "y", "name": "a-v"}}),
+        ),
+    ]);
+    assert_eq!(names(volumes.of_claim(&claim)), "p");
+    assert_eq!(names(volumes.open_to(&claim)), "pq");
 }

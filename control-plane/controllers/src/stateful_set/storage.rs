@@ -3,6 +3,7 @@
 //! The garbage collector deletes a PVC with its owner. So an owner is removed based on the cache, but added only once
 //! the API server has confirmed the StatefulSet's spec.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -25,12 +26,17 @@ impl Sync<'_> {
         pods: &[Arc<PodSummary>],
     ) -> Result<(), Error> {
         let namespace = set.namespace().unwrap_or_default();
-        let pod_name = |claim: &PersistentVolumeClaim| claims::pod_name(set, &claim.name_any());
-        let informer = &self.informers.claims;
+        let templates = set.spec.volume_claim_templates.iter().flatten();
+        let stems = templates
+            .map(|it| format!("{}-{}", it.name_any(), set.name_any()))
+            .collect();
+        let pods: HashMap<_, _> = pods.iter().map(|pod| (&pod.name, pod)).collect();
         let mut result = Ok(());
-        for claim in informer.within(&namespace, |claim| pod_name(claim).is_some()) {
-            let name = pod_name(&claim);
-            let pod = pods.iter().find(|pod| Some(&pod.name) == name.as_ref());
+        for claim in self.informers.claims.with_stems(&namespace, &stems) {
+            let Some(name) = claims::pod_name(set, &claim.name_any()) else {
+                continue;
+            };
+            let pod = pods.get(&name);
             result = result.and(
                 self.set_owner(set, pod.map(|it| it.metadata()), &claim)
                     .await,

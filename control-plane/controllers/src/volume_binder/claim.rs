@@ -65,10 +65,12 @@ impl Sync<'_> {
         &self,
         volume: &PersistentVolume,
     ) -> Option<Arc<PersistentVolumeClaim>> {
-        let name = volume.name_any();
-        let claims = self.informers.claims.all().into_iter().map(|(_, it)| it);
-        let mut own = claims.filter(|it| is_bound(it) && volume_name(it) == name);
-        own.find(|claim| matching::is_open_to(volume, claim))
+        let mut claims = self
+            .informers
+            .claims
+            .of_volume(&volume.name_any())
+            .into_iter();
+        claims.find(|claim| is_bound(claim) && matching::is_open_to(volume, claim))
     }
 
     /// Handles a PVC that requests a specific PV.
@@ -99,13 +101,7 @@ impl Sync<'_> {
     }
 
     async fn search(&self, claim: &PersistentVolumeClaim) -> Result<Next, Error> {
-        let mut volumes: Vec<_> = self
-            .informers
-            .volumes
-            .all()
-            .into_iter()
-            .map(|(_, it)| it)
-            .collect();
+        let mut volumes = self.informers.volumes.open_to(&claim.metadata().key());
         let name = matching::class_of(claim);
         let class = name
             .as_ref()
@@ -147,16 +143,11 @@ impl Sync<'_> {
 
     /// Emits an Event that says whether a claim waits for a pod, or for the scheduler.
     fn report_delay(&self, claim: &PersistentVolumeClaim) {
-        let name = claim.name_any();
-        let consumer = self
+        let users = self
             .informers
             .pod_summaries()
-            .on_node("")
-            .into_iter()
-            .find(|pod| {
-                *pod.namespace == claim.metadata().namespace
-                    && pods::claim_names(pod).any(|it| it == name)
-            });
+            .of_claim(&claim.metadata().key());
+        let consumer = users.iter().find(|pod| pods::node(pod).is_empty());
         let (reason, message) = match consumer.map(|pod| pod.name.clone()) {
             Some(pod) => (
                 "WaitForPodScheduled",

@@ -55,3 +55,15 @@ fn a_status_is_sent_with_the_spec_as_it_was_received() {
     let sent: ReplicaSet = serde_json::from_str(&json).unwrap();
     assert_eq!(sent.status, changed.status);
 }
+
+#[test]
+fn a_deployment_shares_the_pod_spec_with_its_replica_set() {
+    let interner = Interner::default();
+    let json = format!(r#"{{"metadata":{{}},"spec":{}}}"#, spec(r#"{"name":"c"}"#));
+    let deployment = Workload::<Deployment>::decode(&json, &interner).unwrap();
+    let set = Workload::<ReplicaSet>::decode(&json.replace('2', "3"), &interner).unwrap();
+    assert!(std::ptr::eq(
+        deployment.pod_spec_json().unwrap(),
+        set.pod_spec_json().unwrap()
+    ));
+}

@@ -1,4 +1,5 @@
 use std::future::ready;
+use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Endpoints;
@@ -29,6 +30,6 @@ async fn a_controller_fills_the_informer_of_another_program() {
 
 #[tokio::test(start_paused = true)]
 async fn a_compact_only_informer_caches_no_whole_object() {
-    let informer = SharedInformer::<Endpoints>::compact_only::<Packed<Endpoints>>();
+    let informer = SharedInformer::<Endpoints>::compact_only::<Packed<Endpoints>>(&Arc::default());
     assert_eq!(whole_objects(informer).await, 0);
 }
