@@ -5,11 +5,12 @@
 use std::fs::{self, File};
 use std::io::{self, IsTerminal as _, Read};
 use std::os::unix::fs::MetadataExt as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use tempfile::NamedTempFile;
+
+use crate::host::caller::Caller;
 
 /// The programs whose `save` writes an archive, in the order in which they are tried.
 const ENGINES: [&str; 2] = ["docker", "podman"];
@@ -86,6 +87,32 @@ impl Archive {
     }
 }
 
+/// Docker or Podman, and the user who runs it unless that is this process's.
+struct Engine {
+    command: Command,
+    user: Option<&'static Caller>,
+}
+
+impl From<Command> for Engine {
+    fn from(command: Command) -> Self {
+        Self {
+            command,
+            user: None,
+        }
+    }
+}
+
+impl Engine {
+    fn save(mut self, name: &str, archive: File) -> io::Result<Output> {
+        self.command.args(["save", name]);
+        self.command.stdin(Stdio::null()).stdout(archive);
+        match self.user {
+            Some(user) => user.run(|| self.command.output())?,
+            None => self.command.output(),
+        }
+    }
+}
+
 /// The argument, if it can be meant as the name of an image.
 fn image_name(argument: &Path) -> Option<&str> {
     argument.to_str().filter(|text| {
@@ -118,31 +145,31 @@ fn copy(what: &str, stream: io::Result<impl Read>, dir: &Path) -> Result<Archive
     }
 }
 
-/// The commands to try. Under sudo, the invoking user's rootless Podman has images that root's does not.
-fn engines() -> Vec<Command> {
-    let mut all = Vec::from(ENGINES.map(Command::new));
-    let id = |name| std::env::var(name).ok()?.parse::<u32>().ok();
-    if let (Some(uid @ 1..), Some(gid)) = (id("SUDO_UID"), id("SUDO_GID"))
-        && rustix::process::geteuid().is_root()
-    {
-        let mut podman = Command::new("podman");
-        // Without HOME, Podman takes the home directory from the user database.
-        podman.uid(uid).gid(gid).current_dir("/").env_remove("HOME");
-        podman.env("XDG_RUNTIME_DIR", format!("/run/user/{uid}"));
-        all.insert(1, podman);
+/// The engines to try. The caller's Docker context and rootless Podman have images that root's do not.
+fn engines() -> Vec<Engine> {
+    let mut engines = Vec::new();
+    for program in ENGINES {
+        if let Some(caller) = Caller::get() {
+            let mut command = caller.command(program);
+            command.current_dir("/");
+            engines.push(Engine {
+                command,
+                user: Some(caller),
+            });
+        }
+        engines.push(Command::new(program).into());
     }
-    all
+    engines
 }
 
 /// Runs `save` of each engine until one has the image.
-fn save(name: &str, engines: Vec<Command>, dir: &Path) -> Result<Archive, Error> {
+fn save(name: &str, engines: Vec<Engine>, dir: &Path) -> Result<Archive, Error> {
     let mut causes = Vec::new();
-    for mut engine in engines {
+    for engine in engines {
         let file = temp_file(dir).map_err(copy_error(name, dir))?;
         let output = file.as_file().try_clone().map_err(copy_error(name, dir))?;
-        let program = engine.get_program().display().to_string();
-        engine.args(["save", name]).stdin(Stdio::null());
-        let cause = match engine.stdout(output).output() {
+        let program = engine.command.get_program().display().to_string();
+        let cause = match engine.save(name, output) {
             Ok(ended) if ended.status.success() => return Ok(Archive::Copied(file)),
             Ok(ended) => {
                 let stderr = String::from_utf8_lossy(&ended.stderr);

@@ -6,11 +6,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use futures::future::join_all;
+use runtime::image::local_host::is_bare;
 
 use super::mounts::IMAGES_DIR;
 use super::state::{Archive, Cluster, Name, Node, StateDir};
-use super::{copy, machine};
+use super::{copy, machine, note};
 use crate::clients::image_source;
+
+const LATEST_HINT: &str = "If its registry has this name too, pods use that image unless they set `imagePullPolicy: IfNotPresent`.";
 
 #[derive(clap::Args)]
 pub(crate) struct Load {
@@ -54,6 +57,9 @@ impl Load {
                 .flat_map(|it| &it.references)
             {
                 writeln!(out, "{reference}")?;
+                if reference.ends_with(":latest") && !is_bare(reference) {
+                    note(LATEST_HINT);
+                }
             }
         }
         Ok(())

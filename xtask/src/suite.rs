@@ -1,6 +1,6 @@
 //! `cargo xtask test <suite>`: the test suites that are too slow for the gate.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::ensure;
@@ -16,9 +16,11 @@ const NODE_PACKAGE: &str = "kubernetes-node=1.34.3";
 const SERVER_PACKAGE: &str = "kubernetes-server=1.34.3";
 const WIREGUARD_GO: (&str, &str) = ("/usr/bin/wireguard-go", "wireguard-go");
 /// Files that the drills need, and the Debian package each comes from.
-const DRILL_PACKAGES: [(&str, &str); 7] = [
+const DRILL_PACKAGES: [(&str, &str); 9] = [
     WIREGUARD_GO,
     ("/lib/systemd/systemd", "systemd"),
+    ("/usr/bin/docker-registry", "docker-registry"),
+    ("/usr/bin/skopeo", "skopeo"),
     ("/usr/bin/wg", "wireguard-tools"),
     ("/usr/bin/tcpdump", "tcpdump"),
     ("/usr/sbin/conntrack", "conntrack"),
@@ -199,15 +201,23 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
     }
     let postgres = crate::images::applications::write_postgres(workspace)?;
     let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
-    let with_s3 = conda::path_with(workspace, "seaweedfs=4.18", "weed")?;
-    let path = std::env::join_paths(
-        std::env::split_paths(&path).chain(std::env::split_paths(&with_s3).last()),
-    )?;
+    let mut directories: Vec<PathBuf> = std::env::split_paths(&path).collect();
+    for (package, program) in [
+        ("seaweedfs=4.18", "weed"),
+        ("kubernetes-helm=4.2.0", "helm"),
+    ] {
+        let path = conda::path_with(workspace, package, program)?;
+        directories.extend(std::env::split_paths(&path).last());
+    }
+    let path = std::env::join_paths(directories)?;
     let mut drills = cargo_test(workspace, "drills")?;
     drills.arg("--").args(filters);
     drills
         .env("PATH", path)
         .env("PINTLE_TEST_POSTGRES_IMAGE", postgres);
+    if may_select("local_clusters::") {
+        drills.env("PINTLE_TEST_TILT", install_tilt(workspace)?);
+    }
     if may_select("store_set::") {
         drills.env(
             "PINTLE_TEST_STORE_IMAGE",
@@ -215,6 +225,17 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
         );
     }
     run_visibly(&mut drills)
+}
+
+/// Installs Tilt and the Docker engine that it builds with, and returns Tilt's path.
+fn install_tilt(workspace: &Path) -> anyhow::Result<PathBuf> {
+    peers::install(&[("/usr/sbin/dockerd", "docker.io")])?;
+    let prefix = workspace.join("target/peers/tilt");
+    let program = prefix.join("bin/tilt");
+    if !program.is_file() {
+        conda::create(&prefix, &["tilt=0.36.3".into()])?;
+    }
+    Ok(program)
 }
 
 fn ha(workspace: &Path) -> anyhow::Result<()> {

@@ -4,10 +4,10 @@ use std::os::fd::AsRawFd as _;
 use super::*;
 
 /// An engine that runs `script` with the arguments `save NAME`.
-fn engine(script: &str) -> Command {
+fn engine(script: &str) -> Engine {
     let mut command = Command::new("sh");
     command.args(["-c", script, "engine"]);
-    command
+    command.into()
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_path_like_argument_is_not_an_image_name() {
 #[test]
 fn the_first_engine_that_has_the_image_saves_it() {
     let dir = tempfile::tempdir().unwrap();
-    let missing = || Command::new(dir.path().join("missing"));
+    let missing = || Engine::from(Command::new(dir.path().join("missing")));
     let without = || engine("echo partial output; echo no such image >&2; exit 1");
     let engines = vec![missing(), without(), engine("printf %s \"$*\"")];
     let archive = save("app:1", engines, dir.path()).unwrap();

@@ -1,0 +1,82 @@
+//! The user who has created a cluster. Its nodes pull with that user's logins, and its registry runs as that user.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use crate::host::caller::{self, Caller};
+
+/// The variables that name a file or a directory with logins.
+const LOCATIONS: [&str; 10] = [
+    "AWS_CONFIG_FILE",
+    "AWS_SHARED_CREDENTIALS_FILE",
+    "CLOUDSDK_CONFIG",
+    "DOCKER_CONFIG",
+    "GNUPGHOME",
+    "GOOGLE_APPLICATION_CREDENTIALS",
+    "PASSWORD_STORE_DIR",
+    "REGISTRY_AUTH_FILE",
+    "XDG_CONFIG_HOME",
+    "XDG_RUNTIME_DIR",
+];
+/// The other variables that credential helpers need. None holds a secret, since they are saved.
+const SETTINGS: [&str; 4] = [
+    "AWS_PROFILE",
+    "AWS_REGION",
+    "DBUS_SESSION_BUS_ADDRESS",
+    "PATH",
+];
+
+/// A user, with as much of the environment as finds programs and logins.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Owner {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+    groups: Vec<u32>,
+    pub(crate) variables: BTreeMap<String, String>,
+}
+
+impl Owner {
+    /// The user who runs this command.
+    pub(crate) fn current() -> Self {
+        let caller = Caller::get();
+        let mut owner = Self {
+            uid: caller.map_or(0, |it| it.uid),
+            gid: caller.map_or(0, |it| it.gid),
+            groups: caller.map(|it| it.groups.clone()).unwrap_or_default(),
+            variables: variables(),
+        };
+        if let Some(Caller { uid, .. }) = caller {
+            let runtime_dir = owner.variables.entry("XDG_RUNTIME_DIR".to_owned());
+            runtime_dir.or_insert_with(|| format!("/run/user/{uid}"));
+        }
+        owner
+    }
+
+    /// Takes the variables that are set, if this command is the owner's and sudo has not replaced them.
+    pub(crate) fn refresh(&mut self) {
+        let current = Self::current();
+        if current.uid == self.uid && Caller::get().is_none_or(Caller::has_environment) {
+            self.groups = current.groups;
+            self.variables.extend(current.variables);
+        }
+    }
+
+    /// Runs `work` on a thread that has only this user's rights.
+    pub(crate) fn run<T: Send>(&self, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+        Caller::with_ids(self.uid, self.gid, self.groups.clone()).run(work)
+    }
+}
+
+fn variables() -> BTreeMap<String, String> {
+    let locations = LOCATIONS.map(|name| {
+        let path = caller::variable(name).and_then(|it| std::path::absolute(it).ok());
+        (name, path.map(Into::into))
+    });
+    let settings = SETTINGS.map(|name| (name, caller::variable(name)));
+    let home = ("HOME", caller::home().map(Into::into));
+    let all = settings.into_iter().chain(locations).chain([home]);
+    all.filter_map(|(name, value)| Some((name.to_owned(), value?.into_string().ok()?)))
+        .collect()
+}
