@@ -12,7 +12,7 @@ const PAGE: &str = include_str!("../../../docs/start/own-images.md");
 const DOCKERFILE: &str = r#"FROM scratch
 ADD layer.tar /
 COPY site /srv
-ENV EDITION=first
+COPY edition /
 CMD ["httpd", "-f", "-h", "/srv"]
 "#;
 const ENVIRONMENT: &str =
@@ -59,11 +59,17 @@ fn tilt_builds_deploys_and_updates_an_application() {
     await_page("two");
     assert_eq!(laptop.kubectl(POD_NAMES), first_pod);
 
-    run("sed -i s/first/second/ Dockerfile");
-    laptop.await_kubectl("exec deployment/my-app -- env", "EDITION=second");
+    run("echo second >> edition");
+    let look = || {
+        run(
+            "kubectl exec deployment/my-app -- cat /edition || true; kubectl get all; cat ../tilt.log",
+        )
+    };
+    wait_for("the new image to run", look, |it| {
+        it.starts_with("first\nsecond")
+    });
     run("echo three > site/index.html");
     await_page("three");
-    println!("{}", user.run("cat tilt.log"));
 
     run("tilt down");
     wait_until(|| laptop.kubectl(POD_NAMES).is_empty());
@@ -93,6 +99,7 @@ fn write_project(home: &Path) {
         ),
         ("Dockerfile", DOCKERFILE.to_owned()),
         ("deployment.yaml", deployment.to_string()),
+        ("edition", "first\n".to_owned()),
         ("site/index.html", "one\n".to_owned()),
     ] {
         fs::write(project.join(name), text).unwrap();
