@@ -94,6 +94,7 @@ pub struct Cache {
     history: history::Limit,
     pub(crate) messages: messages::Messages,
     pub(crate) trees: trees::Trees,
+    holds_events: bool,
     /// The number of stored Events when they were last counted.
     stored_events: AtomicI64,
 }
@@ -123,6 +124,7 @@ impl Cache {
             history: history::Limit::default(),
             messages: messages::Messages::default(),
             trees: trees::Trees::default(),
+            holds_events: true,
             stored_events: AtomicI64::new(0),
         }
     }
@@ -146,7 +148,7 @@ impl Cache {
     }
 
     /// Returns the bucket of a resource prefix (see [`crate::storage::keys`]), creating it on first use. That of
-    /// Events is always empty.
+    /// Events is empty in a server that [`mod@crate::run`] starts.
     #[must_use]
     pub fn bucket(&self, resource_prefix: &str) -> Arc<Bucket> {
         if let Some(found) = self.buckets.read().get(resource_prefix) {

@@ -200,7 +200,8 @@ async fn serve_until_stopped(
         .with_encryption(production.encryption);
     let event_ttl = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
     let interval = go::duration(&flags.etcd_compaction_interval)?;
-    let cache = Arc::new(Cache::new(store.clone(), &flags.etcd_prefix, event_ttl));
+    let cache = Cache::new(store.clone(), &flags.etcd_prefix, event_ttl);
+    let cache = Arc::new(cache.without_events());
     let auth_chain = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
     let mut plugin_config =

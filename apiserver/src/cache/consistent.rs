@@ -82,7 +82,7 @@ impl Consistent<'_> {
         resource_prefix: &str,
         key: &str,
     ) -> Result<Option<Object>, StoreError> {
-        if self.uncached.is_none() && Cache::holds(resource_prefix) {
+        if self.uncached.is_none() && self.cache.holds(resource_prefix) {
             return Ok(self.cache.bucket(resource_prefix).object(key));
         }
         let (object, _) = Box::pin(self.read(resource_prefix, key)).await?;
@@ -92,7 +92,7 @@ impl Consistent<'_> {
     /// Makes [`Bucket::get`](super::Bucket::get) as recent as this view for one key of a cached resource.
     pub(crate) async fn load(&self, resource_prefix: &str, key: &str) -> Result<(), StoreError> {
         let has_name = !key.is_empty() && !key.ends_with('/');
-        if self.uncached.is_none() || !has_name || !Cache::holds(resource_prefix) {
+        if self.uncached.is_none() || !has_name || !self.cache.holds(resource_prefix) {
             return Ok(());
         }
         let bucket = self.cache.bucket(resource_prefix);

@@ -59,11 +59,12 @@ impl Listing {
             ..Self::default()
         };
         let prefix = cache.prefix.as_bytes();
-        let skipped = cache.uncached_keys();
-        listing.read(cache, prefix, &skipped.start).await?;
-        listing
-            .read(cache, &skipped.end, &after_prefix(prefix))
-            .await?;
+        let mut start = prefix.to_vec();
+        if let Some(skipped) = cache.uncached_keys() {
+            listing.read(cache, &start, &skipped.start).await?;
+            start = skipped.end;
+        }
+        listing.read(cache, &start, &after_prefix(prefix)).await?;
         Ok(listing)
     }
 

@@ -172,11 +172,7 @@ fn apply_batch(cache: &Cache, position: &mut Position, batch: WatchBatch) {
 fn apply(cache: &Cache, changes: Vec<Change>) {
     let shapes = cache.shapes.hold();
     let mut pack_queue = cache.pack_queue.lock();
-    let is_cached = |change: &Change| {
-        let key = cache.split_key(change.key());
-        key.is_some_and(|(resource_prefix, _)| Cache::holds(resource_prefix))
-    };
-    for change in changes.into_iter().filter(is_cached) {
+    for change in changes.into_iter().filter(|it| cache.holds_key(it.key())) {
         match change {
             Change::Put(stored) => {
                 if let Some((resource_prefix, object)) = written_object(cache, &shapes, &stored) {

@@ -1,4 +1,4 @@
-//! Events, which are not cached, as in Kubernetes. A cluster has several for each pod, and they are seldom read.
+//! Events, which the server does not cache, as in Kubernetes. A cluster has several for each pod, and they are seldom read.
 
 use std::ops::Range;
 use std::sync::atomic::Ordering;
@@ -13,21 +13,36 @@ use crate::storage::keys::after_prefix;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Cache {
+    /// Leaves Events to the store.
+    pub(crate) fn without_events(mut self) -> Self {
+        self.holds_events = false;
+        self
+    }
+
     /// Whether a resource is cached. If not, its bucket stays empty, and its readers go to the store.
-    pub(crate) fn holds(resource_prefix: &str) -> bool {
-        resource_prefix != EVENTS
+    pub(crate) fn holds(&self, resource_prefix: &str) -> bool {
+        self.holds_events || resource_prefix != EVENTS
+    }
+
+    /// Whether a key of the store belongs to a cached resource.
+    pub(super) fn holds_key(&self, key: &[u8]) -> bool {
+        let parts = self.split_key(key);
+        parts.is_some_and(|(resource_prefix, _)| self.holds(resource_prefix))
     }
 
     /// The keys that are not cached.
-    pub(super) fn uncached_keys(&self) -> Range<Vec<u8>> {
+    pub(super) fn uncached_keys(&self) -> Option<Range<Vec<u8>>> {
+        if self.holds_events {
+            return None;
+        }
         let start = format!("{}{EVENTS}/", self.prefix).into_bytes();
         let end = after_prefix(&start);
-        start..end
+        Some(start..end)
     }
 
     /// The number of a resource's objects. For Events, it is that of the last [`Cache::count_events`].
     pub(crate) fn object_count(&self, resource_prefix: &str) -> i64 {
-        if Self::holds(resource_prefix) {
+        if self.holds(resource_prefix) {
             i64::try_from(self.bucket(resource_prefix).len()).unwrap_or(i64::MAX)
         } else {
             self.stored_events.load(Ordering::Relaxed)
@@ -36,7 +51,9 @@ impl Cache {
 
     /// Asks the store for the number of Events. Without a timely response, the last number stays.
     pub(crate) async fn count_events(&self) {
-        let keys = self.uncached_keys();
+        let Some(keys) = self.uncached_keys() else {
+            return;
+        };
         let counting = self.store.list_keys(&keys.start, &keys.end, 1, 0);
         if let Ok(Ok(page)) = timeout(COUNT_TIMEOUT, counting).await {
             self.stored_events.store(page.total, Ordering::Relaxed);

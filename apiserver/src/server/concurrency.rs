@@ -11,7 +11,6 @@ use super::Server;
 use super::request::is_long;
 use crate::authn::User;
 use crate::authz::node::node_of;
-use crate::cache::Cache;
 use crate::chain::info::Info;
 use crate::chain::limit;
 use crate::chain::query::Query;
@@ -100,7 +99,7 @@ impl Server {
         let Some(resource) = served.find(&info.group, &info.version, &info.resource) else {
             return 1;
         };
-        if !Cache::holds(&resource.folder) {
+        if !self.cache.holds(&resource.folder) {
             // With a selector, even one page may scan the whole collection.
             return LIST_SEATS_MAX;
         }

@@ -16,7 +16,7 @@ use super::store::{Attempts, Change, Written};
 pub use super::write_options::read_delete as read_options;
 use super::{strategy, unsafe_delete, write_options};
 use crate::admission::Operation;
-use crate::cache::{Cache, Decompressor};
+use crate::cache::{Cache, Decompressor, Object};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::serve::Body;
@@ -83,15 +83,43 @@ pub async fn delete_collection(
     ctx: &RequestContext,
     body: &Bytes,
 ) -> Result<Response<Body>> {
-    let listing = ListOptions::read(&ctx.query, false)?;
+    /// How many objects of an uncached resource are read before they are deleted.
+    const UNCACHED_PAGE: usize = 10_000;
+    let mut listing = ListOptions::read(&ctx.query, false)?;
     let selector = Selector::of(ctx, &listing)?;
     let (options, _) = write_options::delete(ctx, body)?;
     warn_of_default_policy(ctx, &options);
-    let listed = list::read_page(cache, ctx, &listing, &selector).await?;
-    super::corrupt::check(cache, ctx, &listed.items)?;
+    // Reading all Events first could use up the request's time, and each retry would read them again.
+    let is_paged = !cache.holds(&ctx.endpoint.folder)
+        && listing.limit == 0
+        && ctx.query.text("resourceVersion").is_empty();
+    if is_paged {
+        listing.limit = UNCACHED_PAGE;
+    }
+    let mut deleted = Vec::new();
+    loop {
+        let mut page = list::read_page(cache, ctx, &listing, &selector).await?;
+        remove_each(cache, ctx, &page.items, &options).await?;
+        deleted.append(&mut page.items);
+        if !is_paged || page.next.is_empty() {
+            page.items = deleted;
+            return response::page(ctx, page);
+        }
+        listing.next = page.next;
+    }
+}
+
+/// Deletes the listed objects that still exist.
+async fn remove_each(
+    cache: &Cache,
+    ctx: &RequestContext,
+    objects: &[Object],
+    options: &Options,
+) -> Result<()> {
+    super::corrupt::check(cache, ctx, objects)?;
     let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
     let mut decompressor = Decompressor::default();
-    for object in &listed.items {
+    for object in objects {
         let entry = object.brief_entry(&mut decompressor);
         let metadata = entry
             .metadata_json()
@@ -101,12 +129,12 @@ pub async fn delete_collection(
             name: entry.name(),
             uid: metadata.as_ref().map(|it| &*it.uid),
         };
-        match remove_if(cache, ctx, target, &options, Some(&admission)).await {
+        match remove_if(cache, ctx, target, options, Some(&admission)).await {
             Err(status) if status.code != 404 => return Err(status),
             _ => {}
         }
     }
-    response::page(ctx, listed)
+    Ok(())
 }
 
 /// Deletes one object, or marks it for deletion.

@@ -37,7 +37,7 @@ async fn revision_in_store(
     ctx: &RequestContext,
     version: Version,
 ) -> Result<Option<i64>> {
-    if Cache::holds(&ctx.endpoint.folder) {
+    if cache.holds(&ctx.endpoint.folder) {
         return Ok(None);
     }
     let current = cache.store_revision().await?;

@@ -170,7 +170,7 @@ pub(crate) fn options(ctx: &RequestContext) -> Result<(ListOptions, Selector)> {
 
 /// Whether Kubernetes reads this resource from its watch cache, which behaves slightly differently from its storage.
 pub(super) fn is_cached_upstream(ctx: &RequestContext) -> bool {
-    Cache::holds(&ctx.endpoint.folder)
+    ctx.endpoint.folder != "events"
 }
 
 /// Checks that a custom resource's selectable fields are those of the requested version. The cache indexes all versions'.
@@ -382,7 +382,7 @@ async fn stored(
             // Also for a page from the cache, the store decides whether the revision has expired.
             let kept = cache.bucket(resource_prefix).kept_for_paging(token.rv);
             let same = kept.or_else(|| cache.snapshot(resource_prefix).as_of(token.rv));
-            if let Some(same) = same.filter(|_| Cache::holds(resource_prefix)) {
+            if let Some(same) = same.filter(|_| cache.holds(resource_prefix)) {
                 check_not_compacted(cache, token.rv).await.map_err(gone)?;
                 return Ok(page(same, &token.start));
             }

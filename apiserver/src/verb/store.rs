@@ -330,7 +330,7 @@ impl<'a> Attempts<'a> {
         // The cache's schema or the request's may be outdated, and only the stored form shows what that would erase.
         let may_be_pruned =
             matches!(cached, Some(Object::Shaped(_))) || outdated::is_redefined(ctx);
-        if cache.is_lagging() || may_be_pruned || !Cache::holds(&ctx.endpoint.folder) {
+        if cache.is_lagging() || may_be_pruned || !cache.holds(&ctx.endpoint.folder) {
             Box::pin(attempts.read()).await?;
         } else if let Some(cached) = cached {
             let entry = bucket.unpack(&cached);

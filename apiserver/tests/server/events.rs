@@ -79,8 +79,11 @@ async fn lists_select_and_paginate() {
 
     // Kubernetes counts once a minute.
     if !is_real() {
-        let metrics = client.get("/metrics").await.text;
-        assert!(metrics.contains("apiserver_storage_objects{resource=\"events\"} 514\n"));
+        until("the Events are counted", async || {
+            let metrics = client.get("/metrics").await.text;
+            metrics.contains("apiserver_storage_objects{resource=\"events\"} 514\n")
+        })
+        .await;
     }
 }
 

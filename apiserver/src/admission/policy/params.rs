@@ -86,7 +86,7 @@ impl ParamRef {
             (true, "", namespace) | (true, namespace, _) => namespace,
         };
         let mut entries = self.entries(request.cache, source, namespace)?;
-        if !Cache::holds(&source.folder) {
+        if !request.cache.holds(&source.folder) {
             let reading = Box::pin(self.stored_entries(request.cache, source, namespace));
             entries = reading.await.map_err(|it| it.to_string())?;
         } else if entries.is_empty() && !self.name.is_empty() {

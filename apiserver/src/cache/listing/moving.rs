@@ -67,11 +67,10 @@ async fn collect(
     changes: &mut Changes,
     reached: &watch::Sender<i64>,
 ) -> Result<Infallible, StoreError> {
-    let uncached_prefix = cache.uncached_keys().start;
     loop {
         let batch = watching.next_or_progress().await?;
         for change in batch.changes {
-            if change.key().starts_with(&uncached_prefix) {
+            if !cache.holds_key(change.key()) {
                 continue;
             }
             match change {

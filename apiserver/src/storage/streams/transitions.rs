@@ -51,7 +51,7 @@ impl Transitions {
                 Err(StoreError::Compacted) => return None,
                 // The watch cache warns of an unreachable store.
                 Err(error) => {
-                    tracing::debug!(prefix = ?self.prefix, %error, "failed to watch the store")
+                    tracing::debug!(prefix = ?self.prefix, %error, "failed to watch the store");
                 }
             }
             tokio::time::sleep(RETRY_INTERVAL).await;

@@ -49,6 +49,7 @@ pub(super) async fn past(
         packer: Packer::default(),
         held: ctx.shared.lists.held(),
         memory: 0,
+        is_cached: cache.holds(&ctx.endpoint.folder),
     };
     let mut page = Box::pin(reader.read_page(start, options.limit)).await?;
     page.held = Some(reader.held);
@@ -68,6 +69,8 @@ struct Reader<'a> {
     /// The share of the budget for `memory`, which is that of the selected objects that the cache does not have.
     held: Held,
     memory: usize,
+    /// Whether the cache holds the resource.
+    is_cached: bool,
 }
 
 impl Reader<'_> {
@@ -131,7 +134,10 @@ impl Reader<'_> {
             self.packer.pack_entry(entry)
         };
         self.memory += object.memory();
-        self.held.grow_required(self.memory)?;
+        // One list of all Events can take the whole budget, and an ordinary page of them has no other source.
+        if self.is_cached || self.memory >= PACKED_FROM {
+            self.held.grow_required(self.memory)?;
+        }
         Ok(Some(object))
     }
 

@@ -32,7 +32,7 @@ impl Direct {
         selector: &Selector,
         revision: i64,
     ) -> Option<Box<Self>> {
-        if Cache::holds(&ctx.endpoint.folder) {
+        if cache.holds(&ctx.endpoint.folder) {
             return None;
         }
         let decoder = Decoder::new(cache, ctx, selector);
