@@ -11,7 +11,7 @@ use crate::verb::admit::Reads;
 
 /// Enough for about 200 pod templates. The least recently used are dropped first.
 const MAX_BYTES: usize = 4 << 20;
-/// About what a prototype takes besides its three encodings.
+/// About what a prototype takes besides its three encodings and its user.
 const OVERHEAD_BYTES: usize = 2 << 10;
 
 /// The pods that replicas are copied from.
@@ -70,5 +70,20 @@ impl Prototypes {
 }
 
 fn memory(template: &Template, prototype: &Prototype) -> usize {
-    OVERHEAD_BYTES + template.body.len() + prototype.json.len() + prototype.message.len()
+    let encodings = template.body.len() + prototype.json.len() + prototype.message.len();
+    OVERHEAD_BYTES + encodings + user_memory(&prototype.user)
 }
+
+/// A user of an identity provider may be in thousands of groups.
+fn user_memory(user: &User) -> usize {
+    [&user.name, &user.uid]
+        .into_iter()
+        .chain(&user.groups)
+        .chain(user.extra.keys())
+        .chain(user.extra.values().flatten())
+        .map(|text| size_of::<String>() + text.len())
+        .sum()
+}
+
+#[cfg(test)]
+mod tests;

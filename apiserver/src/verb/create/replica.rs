@@ -63,6 +63,10 @@ impl<'a> Request<'a> {
         {
             return None;
         }
+        // Admission then reads the store, and would do so twice if the copy fails.
+        if cache.is_lagging() {
+            return None;
+        }
         let mut unnamed = body.to_vec();
         let mut name = None;
         if let Some(span) = span::find(body, &["metadata", "name"]) {
@@ -113,9 +117,10 @@ impl<'a> Request<'a> {
     }
 
     pub(super) fn can_have_replicas(&self) -> bool {
-        OBSTACLES
+        let has_obstacle = OBSTACLES
             .iter()
-            .all(|text| memmem::find(self.body, text.as_bytes()).is_none())
+            .any(|text| memmem::find(self.body, text.as_bytes()).is_some());
+        !has_obstacle && !Admission::new(self.cache, self.ctx, Operation::Create).has_quotas()
     }
 
     /// Keeps the pod that the ordinary path has created, unless that gave a warning.
@@ -163,13 +168,11 @@ impl<'a> Request<'a> {
     fn compare(&self, prototype: &Prototype, replica: &Replica) {
         let reads = Reads::default();
         let whole = self.decide(replica.encoded.excerpt(), &reads);
+        let warnings = std::mem::take(&mut *self.ctx.warnings.lock());
         if !prototype.reads.includes(&reads) {
             return;
         }
-        assert!(
-            self.ctx.warnings.lock().is_empty(),
-            "a replica lacks a warning"
-        );
+        assert!(warnings.is_empty(), "a replica lacks {warnings:?}");
         let whole = whole
             .expect("a replica is also accepted as a whole")
             .to_string()
