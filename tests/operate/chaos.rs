@@ -89,14 +89,14 @@ fn the_cluster_survives_the_failure_of_any_server() {
         );
         outages.extend((fault == Fault::Kill).then_some(outage));
         // The pods of a server whose process is down still have a network.
-        traffic.await_steady((fault == Fault::CutOff).then_some(target), Some(target));
+        traffic.await_steady((fault == Fault::CutOff).then_some(target));
         if duration.is_some() {
             std::thread::sleep(Duration::from_secs(seconds).saturating_sub(injected.elapsed()));
         }
 
         fault.heal(&mut cluster, target);
         writer.await_write(Instant::now(), Some(target));
-        traffic.await_steady(None, None);
+        traffic.await_steady(None);
         traffic.end_exemption(target);
         if duration.is_some() {
             workloads.await_rollout(&cluster.api);

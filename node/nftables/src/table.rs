@@ -17,7 +17,7 @@ pub enum Family {
 }
 
 /// Identifies a table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Table {
     /// Its address family.
     pub family: Family,
@@ -37,7 +37,7 @@ impl Table {
 }
 
 /// A netfilter hook.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Hook {
     /// All incoming packets, before routing.
     Prerouting = 0,
@@ -62,7 +62,7 @@ pub mod priority {
 }
 
 /// A chain of rules.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Chain {
     pub(crate) name: String,
     /// Type, hook and priority of a base chain.
@@ -108,7 +108,7 @@ impl Chain {
 }
 
 /// A set, or a map if its elements have data.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Set {
     pub(crate) name: String,
     pub(crate) key: Vec<Type>,
@@ -118,7 +118,7 @@ pub struct Set {
     pub(crate) timeout: Option<Duration>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum SetData {
     Verdict,
     Value(Vec<Type>),
@@ -192,7 +192,7 @@ impl Set {
 }
 
 /// An element of a set.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Element {
     pub(crate) key: Value,
     pub(crate) last: Option<Value>,

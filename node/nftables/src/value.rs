@@ -103,7 +103,7 @@ impl<A: Into<Value>, B: Into<Value>, C: Into<Value>> From<(A, B, C)> for Value {
 }
 
 /// A verdict on a packet.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Verdict {
     /// `accept`; chains of later priorities still see the packet.
     Accept,
@@ -118,7 +118,7 @@ pub enum Verdict {
 }
 
 /// The data of a map element.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Data {
     /// A value, such as the address and port for [`crate::Rule::dnat_by`].
     Value(Value),
@@ -139,7 +139,7 @@ impl<V: Into<Value>> From<V> for Data {
 }
 
 /// The data types of sets. The kernel needs their lengths, and `nft list` their numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Type {
     /// An IPv4 address.
     Ip4,

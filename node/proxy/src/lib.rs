@@ -12,7 +12,7 @@
 //! Two Services survive the failure of a server sooner than their EndpointSlices show it: see [`probe`] and [`local_dns`].
 //!
 //! The layers, from the top: `run`, `sync` and `firewall`; `guard`, `health`, `table`, `flows` and `uplink`; `wireguard`;
-//! `source`, `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `host`, `command`,
+//! `source`, `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `heartbeat`, `host`, `command`,
 //! `netlink`, `node_watch` and `metrics`.
 
 mod command;
@@ -21,6 +21,7 @@ pub mod firewall;
 mod flows;
 mod guard;
 mod health;
+mod heartbeat;
 mod host;
 mod layout;
 mod local_dns;
@@ -142,7 +143,8 @@ impl Proxy {
                 () = sync::keep(&source, &settings, &health, guard) => {}
                 () = health.serve() => {}
                 () = source.follow_local_dns(dns) => {}
-                () = local_dns::heartbeat(source.dns_heartbeat.subscribe()) => {}
+                () = heartbeat::send(source.dns_heartbeat.subscribe()) => {}
+                () = heartbeat::send(source.api_heartbeat.subscribe()) => {}
                 () = probe::run(source.api_servers.subscribe(), exclude) => {}
             }
             Ok(())

@@ -10,7 +10,7 @@
 //! chain, however many endpoints it has.
 
 mod affinity;
-mod local_dns;
+mod heartbeat;
 #[cfg(test)]
 mod tests;
 
@@ -67,7 +67,8 @@ pub(crate) fn service_rules<'a>(
     let mut service_rules = ServiceRules::default();
     for port in &service.ports {
         let mut choice = choose(slices.clone(), port, &settings.topology, ipv6);
-        let mut standby = Vec::new();
+        let mut standby = service.standby_api_servers.clone();
+        standby.retain(|other| other.is_ipv6() == ipv6);
         if let Some(own) = service.local_dns.and_then(|dns| dns.target(port, ipv6)) {
             standby = std::mem::replace(&mut choice.cluster, vec![own]);
             standby.retain(|other| other.ip() != own.ip());
@@ -105,7 +106,7 @@ struct OnePort<'a> {
     service: &'a Service,
     port: &'a Port,
     choice: Choice,
-    /// The endpoints that replace this node's DNS server while it is down.
+    /// The endpoints that replace this node's DNS or API server while it is down.
     standby: Vec<SocketAddr>,
     settings: &'a Settings,
     ipv6: bool,
@@ -243,13 +244,24 @@ impl OnePort<'_> {
             ),
             None => vec![spread(Rule::new(), protocol, targets, self.ipv6)],
         };
-        if let Some(dns) = self.service.local_dns.filter(|_| !self.standby.is_empty()) {
+        if !self.standby.is_empty()
+            && let Some((server, cluster_ip)) = self.local_server()
+        {
             let failover =
-                local_dns::failover(service_rules, dns.cluster_ip, protocol, &self.standby);
+                heartbeat::failover(service_rules, server, cluster_ip, protocol, &self.standby);
             rules.insert(0, failover);
         }
         service_rules.chains.insert(chain.clone(), rules);
         chain
+    }
+
+    /// The name of the server that the standby replaces, and the cluster IP of its heartbeat.
+    fn local_server(&self) -> Option<(&'static str, IpAddr)> {
+        if let Some(dns) = self.service.local_dns {
+            return Some(("dns", dns.cluster_ip));
+        }
+        let cluster_ip = *self.service.cluster_ips.first()?;
+        (cluster_ip.is_ipv6() == self.ipv6).then_some(("api", cluster_ip))
     }
 
     fn external(&self, service_rules: &mut ServiceRules) -> String {

@@ -41,6 +41,8 @@ pub(crate) struct Service {
     pub(crate) has_selector: bool,
     /// For `kube-dns`: the server that takes precedence over the endpoints.
     pub(crate) local_dns: Option<LocalDns>,
+    /// For `kubernetes`: the endpoints that replace the one on this machine while it is down.
+    pub(crate) standby_api_servers: Vec<SocketAddr>,
 }
 
 /// A cluster DNS server that runs in the proxy's process.

@@ -36,6 +36,8 @@ pub(crate) struct Source {
     pub(crate) api_servers: watch::Sender<BTreeSet<SocketAddr>>,
     /// The cluster IP of DNS, while other nodes can stand in for this node's server.
     pub(crate) dns_heartbeat: watch::Sender<Option<IpAddr>>,
+    /// The same for the `kubernetes` Service.
+    pub(crate) api_heartbeat: watch::Sender<Option<IpAddr>>,
 }
 
 /// The addresses of the cluster's machines, as the API has them.
@@ -68,7 +70,7 @@ struct SourceState {
     nodes: BTreeMap<String, Arc<NodeInfo>>,
     /// The result of [`Source::machines`], until a Node changes.
     machines: Option<Arc<Machines>>,
-    zone: String,
+    own_node: Option<Arc<NodeInfo>>,
     dirty: BTreeSet<Key>,
     /// The triggers of changed slices. `None` until the first sync, whose slices may have changed long ago.
     triggers: Option<Vec<(bool, Timestamp)>>,
@@ -179,7 +181,8 @@ impl Source {
 
     /// The zone of this node; empty if it has none.
     pub(crate) fn zone(&self) -> String {
-        self.state.lock().zone.clone()
+        let node = self.state.lock().own_node.clone();
+        node.map(|it| it.zone.clone()).unwrap_or_default()
     }
 
     /// Sets the endpoints of the `kubernetes` Service that get no new connections.
@@ -212,6 +215,10 @@ impl Source {
         if *self.api_servers.borrow() != servers {
             self.api_servers.send_replace(servers);
         }
+        let service = state.services.get(&key_of(probe::SERVICE));
+        let cluster_ip = service.and_then(|it| it.cluster_ips.first().copied());
+        let target = cluster_ip.filter(|_| !state.standby_api_servers().is_empty());
+        self.api_heartbeat.send_replace(target);
         let published = state.ready_endpoints(local_dns::SERVICE);
         let has_standby = |dns: &LocalDns| published.iter().any(|it| it.ip() != dns.udp.ip());
         let target = state.local_dns.filter(has_standby);
@@ -232,6 +239,7 @@ impl Source {
             }
             Change::Synced => {}
         }
+        self.update_checks(&state);
         self.changed.notify_one();
     }
 
@@ -277,7 +285,9 @@ impl Source {
         }
         state.machines = None;
         if key.name == own {
-            state.zone = node.as_ref().map(|it| it.zone.clone()).unwrap_or_default();
+            state.own_node.clone_from(&node);
+            state.dirty.insert(key_of(probe::SERVICE));
+            self.update_checks(&state);
         }
         match node {
             Some(node) => state.nodes.insert(key.name, node),
@@ -309,7 +319,12 @@ impl SourceState {
         let slices = self.slices.get(&key).into_iter();
         let mut slices: Vec<Arc<Slice>> = slices.flat_map(BTreeMap::values).cloned().collect();
         match (key.namespace.as_str(), key.name.as_str()) {
-            probe::SERVICE => self.drop_excluded(&mut slices),
+            probe::SERVICE => {
+                self.drop_excluded(&mut slices);
+                if let Some(service) = &mut service {
+                    Arc::make_mut(service).standby_api_servers = self.standby_api_servers();
+                }
+            }
             local_dns::SERVICE => {
                 let local = self.local_dns;
                 let local = local.and_then(|dns| dns.override_service(service.as_deref()));
@@ -318,6 +333,24 @@ impl SourceState {
             _ => {}
         }
         (key, (service, slices))
+    }
+
+    /// The other API servers, if this machine has one. Excluded ones count only if no other is left.
+    fn standby_api_servers(&self) -> Vec<SocketAddr> {
+        let Some(node) = &self.own_node else {
+            return Vec::new();
+        };
+        let is_own =
+            |it: &SocketAddr| node.internal.contains(&it.ip()) || node.external.contains(&it.ip());
+        let mut servers = self.ready_endpoints(probe::SERVICE);
+        if !servers.iter().any(is_own) {
+            return Vec::new();
+        }
+        servers.retain(|it| !is_own(it));
+        if !servers.is_subset(&self.excluded) {
+            servers.retain(|it| !self.excluded.contains(it));
+        }
+        servers.into_iter().collect()
     }
 
     /// Removes the excluded API servers, unless the endpoints have changed so that none would be left.

@@ -126,11 +126,13 @@ async fn write(
 ) -> Result<(), nftables::Error> {
     let ipv6 = state.is_ipv6();
     let rules_by_service = rules_by_service(inputs, settings, ipv6);
-    let datagrams = is_full_sync || state.changes_datagrams(&rules_by_service);
+    let mut datagrams = true;
     let batch = if is_full_sync {
         state.reset(settings.clone(), rules_by_service)
     } else {
-        state.change(rules_by_service)
+        let changed = rules_by_service.collect();
+        datagrams = state.changes_datagrams(&changed);
+        state.change(changed)
     };
     apply(batch).await?;
     if datagrams {
@@ -140,12 +142,13 @@ async fn write(
     Ok(())
 }
 
+/// It is lazy, so that a full sync holds the rules of one Service at a time.
 fn rules_by_service(
     inputs: &BTreeMap<Key, ServiceInputs>,
     settings: &Settings,
     ipv6: bool,
-) -> BTreeMap<String, ServiceRules> {
-    let one = |(key, (service, slices)): (&Key, &ServiceInputs)| {
+) -> impl Iterator<Item = (String, ServiceRules)> {
+    let one = move |(key, (service, slices)): (&Key, &ServiceInputs)| {
         let name = format!("{}/{}", key.namespace, key.name);
         let slices = slices.iter().map(std::convert::AsRef::as_ref);
         let service_rules = service
@@ -155,7 +158,7 @@ fn rules_by_service(
             });
         (name, service_rules)
     };
-    inputs.iter().map(one).collect()
+    inputs.iter().map(one)
 }
 
 /// Deletes empty chains, and returns whether the table still exists.

@@ -12,11 +12,13 @@
 
 #[cfg(test)]
 mod tests;
+mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use nftables::{Batch, Chain, Data, Element, Family, Field, Hook, Prefix, Rule, Table, priority};
 
+use self::written::Written;
 use crate::layout::{MASQUERADE, Map, REJECT};
 use crate::rules::{Datagrams, Entry, ServiceRules, Settings};
 
@@ -27,6 +29,8 @@ const SERVICES: &str = "services";
 
 /// Identifies a Service. Its order decides between two Services that claim the same address.
 pub(crate) type Owner = String;
+/// The data that each Service wants an element to have.
+type Claims = BTreeMap<(Entry, Owner), Option<Data>>;
 
 /// The Services' contents of the table, as last written.
 #[derive(Debug)]
@@ -34,8 +38,8 @@ pub(crate) struct State {
     table: Table,
     ipv6: bool,
     settings: Settings,
-    rules_by_service: BTreeMap<Owner, ServiceRules>,
-    claims: BTreeMap<Entry, BTreeMap<Owner, Option<Data>>>,
+    written: BTreeMap<Owner, Written>,
+    claims: Claims,
     /// Empty chains that are not deleted yet: before Linux 6.2 a chain counts as used for a while after the last
     /// element that referred to it.
     retired: BTreeSet<String>,
@@ -49,7 +53,7 @@ impl State {
             table: Table::new(family, NAME),
             ipv6,
             settings,
-            rules_by_service: BTreeMap::new(),
+            written: BTreeMap::new(),
             claims: BTreeMap::new(),
             retired: BTreeSet::new(),
         }
@@ -67,7 +71,7 @@ impl State {
     pub(crate) fn reset(
         &mut self,
         settings: Settings,
-        rules_by_service: BTreeMap<Owner, ServiceRules>,
+        rules_by_service: impl IntoIterator<Item = (Owner, ServiceRules)>,
     ) -> Batch {
         *self = Self::new(self.ipv6, settings);
         let mut batch = Batch::default();
@@ -99,10 +103,7 @@ impl State {
 
     /// The valid UDP endpoints of each Service address.
     pub(crate) fn datagrams(&self) -> Datagrams {
-        let all = self
-            .rules_by_service
-            .values()
-            .flat_map(|service_rules| &service_rules.datagrams);
+        let all = self.written.values().flat_map(|it| &it.datagrams);
         all.map(|(key, endpoints)| (*key, endpoints.clone()))
             .collect()
     }
@@ -112,11 +113,7 @@ impl State {
         &self,
         rules_by_service: &BTreeMap<Owner, ServiceRules>,
     ) -> bool {
-        let known = |owner| {
-            self.rules_by_service
-                .get(owner)
-                .map(|service_rules| &service_rules.datagrams)
-        };
+        let known = |owner| self.written.get(owner).map(|it| &it.datagrams);
         let none = Datagrams::new();
         rules_by_service
             .iter()
@@ -124,76 +121,76 @@ impl State {
     }
 
     /// An object is created before the references to it, and deleted after them.
-    fn write(&mut self, batch: &mut Batch, rules_by_service: BTreeMap<Owner, ServiceRules>) {
-        let table = self.table.clone();
+    fn write(
+        &mut self,
+        batch: &mut Batch,
+        rules_by_service: impl IntoIterator<Item = (Owner, ServiceRules)>,
+    ) {
         let mut before = BTreeMap::new();
-        let mut old = Vec::new();
-        for (owner, service_rules) in rules_by_service {
-            let known = self.rules_by_service.remove(&owner).unwrap_or_default();
-            for entry in known.entries.keys().chain(service_rules.entries.keys()) {
+        let mut unused_chains = Vec::new();
+        let mut unused_sets = Vec::new();
+        for (owner, rules) in rules_by_service {
+            let known = self.written.remove(&owner).unwrap_or_default();
+            for entry in known.entries.iter().chain(rules.entries.keys()) {
                 let holds = || holder(&self.claims, entry).cloned();
                 before.entry(entry.clone()).or_insert_with(holds);
             }
-            self.claim(&owner, &known, &service_rules);
-            for (name, set) in &service_rules.dynamic_sets {
-                if !known.dynamic_sets.contains_key(name) {
-                    batch.add_set(&table, set);
-                }
+            let written = self.write_chains(batch, &known, &rules);
+            for entry in known.entries {
+                self.claims.remove(&(entry, owner.clone()));
             }
-            for name in service_rules.chains.keys() {
-                if !known.chains.contains_key(name) && !self.retired.remove(name) {
-                    batch.add_chain(&table, &Chain::new(name));
-                }
+            for (entry, data) in rules.entries {
+                self.claims.insert((entry, owner.clone()), data);
             }
-            old.push((owner.clone(), known));
-            if service_rules != ServiceRules::default() {
-                self.rules_by_service.insert(owner, service_rules);
-            }
-        }
-        let nothing = ServiceRules::default();
-        for (owner, known) in &old {
-            let service_rules = self.rules_by_service.get(owner).unwrap_or(&nothing);
-            for (name, rules) in &service_rules.chains {
-                match known.chains.get(name) {
-                    Some(same) if same == rules => continue,
-                    Some(_) => batch.flush_chain(&table, name),
-                    None => {}
-                }
-                for rule in rules {
-                    batch.add_rule(&table, name, rule);
-                }
+            let chains = known.chains.into_iter().map(|chain| chain.name);
+            unused_chains.extend(chains.filter(|name| written.digest(name).is_none()));
+            let sets = known.dynamic_sets.into_iter();
+            unused_sets.extend(sets.filter(|name| !written.has_set(name)));
+            if written != Written::default() {
+                self.written.insert(owner, written);
             }
         }
         self.elements(batch, &before);
-        for (owner, known) in old {
-            let service_rules = self.rules_by_service.get(&owner).unwrap_or(&nothing);
-            for name in known.chains.into_keys() {
-                if !service_rules.chains.contains_key(&name) {
-                    batch.flush_chain(&table, &name);
-                    self.retired.insert(name);
-                }
-            }
-            for name in known.dynamic_sets.into_keys() {
-                if !service_rules.dynamic_sets.contains_key(&name) {
-                    batch.delete_set(&table, &name);
-                }
-            }
+        for name in unused_chains {
+            batch.flush_chain(&self.table, &name);
+            self.retired.insert(name);
+        }
+        for name in unused_sets {
+            batch.delete_set(&self.table, &name);
         }
     }
 
-    fn claim(&mut self, owner: &Owner, known: &ServiceRules, service_rules: &ServiceRules) {
-        for entry in known.entries.keys() {
-            if let Some(owners) = self.claims.get_mut(entry) {
-                owners.remove(owner);
-                if owners.is_empty() {
-                    self.claims.remove(entry);
-                }
+    /// Adds a Service's new sets and chains, and replaces the rules that have changed.
+    fn write_chains(
+        &mut self,
+        batch: &mut Batch,
+        known: &Written,
+        wanted: &ServiceRules,
+    ) -> Written {
+        for (name, set) in &wanted.dynamic_sets {
+            if !known.has_set(name) {
+                batch.add_set(&self.table, set);
             }
         }
-        for (entry, data) in &service_rules.entries {
-            let owners = self.claims.entry(entry.clone()).or_default();
-            owners.insert(owner.clone(), data.clone());
+        for name in wanted.chains.keys() {
+            if known.digest(name).is_none() && !self.retired.remove(name) {
+                batch.add_chain(&self.table, &Chain::new(name));
+            }
         }
+        let written = Written::of(wanted);
+        for (name, rules) in &wanted.chains {
+            let known_digest = known.digest(name);
+            if known_digest == written.digest(name) {
+                continue;
+            }
+            if known_digest.is_some() {
+                batch.flush_chain(&self.table, name);
+            }
+            for rule in rules {
+                batch.add_rule(&self.table, name, rule);
+            }
+        }
+        written
     }
 
     /// Updates the elements of maps and sets whose claims have changed.
@@ -334,9 +331,7 @@ impl State {
 }
 
 /// The data of an element: that of the first Service that claims it.
-fn holder<'a>(
-    claims: &'a BTreeMap<Entry, BTreeMap<Owner, Option<Data>>>,
-    entry: &Entry,
-) -> Option<&'a Option<Data>> {
-    claims.get(entry)?.values().next()
+fn holder<'a>(claims: &'a Claims, entry: &Entry) -> Option<&'a Option<Data>> {
+    let ((claimed, _), data) = claims.range((entry.clone(), Owner::new())..).next()?;
+    (claimed == entry).then_some(data)
 }

@@ -40,8 +40,6 @@ const LONG_FORM_TIMEOUT: Duration = Duration::from_secs(5);
 struct State {
     /// Whether its machine has the fault, or has not recovered from it.
     is_exempt: bool,
-    /// Whether its requests to the `kubernetes` Service count.
-    needs_api: bool,
     /// How many more flawless rounds the test waits for.
     missing: u32,
     last_error: String,
@@ -87,7 +85,7 @@ impl Traffic {
                 client.run(&stop);
             }));
         }
-        traffic.await_steady(None, None);
+        traffic.await_steady(None);
         (0..traffic.clients.len()).for_each(|index| traffic.end_exemption(index));
         traffic
     }
@@ -114,7 +112,7 @@ impl Traffic {
             machines.len() == self.clients.len()
         });
         assert!(is_known_to_all, "only {machines:?} have connected");
-        self.await_steady(None, None);
+        self.await_steady(None);
         let (path, options) = (
             format!("{SLICES}/silent"),
             call::delete_options(Propagation::Background, "", ""),
@@ -135,12 +133,10 @@ impl Traffic {
         self.clients[machine].lock().is_exempt = false;
     }
 
-    /// Waits until all clients but `offline` have had a streak of flawless rounds. The machine `without_proxy` cannot
-    /// update the `kubernetes` Service.
-    pub(super) fn await_steady(&self, offline: Option<usize>, without_proxy: Option<usize>) {
+    /// Waits until all clients but `offline` have had a streak of flawless rounds.
+    pub(super) fn await_steady(&self, offline: Option<usize>) {
         for (index, client) in self.clients.iter().enumerate() {
             let mut state = client.lock();
-            state.needs_api = Some(index) != without_proxy;
             state.missing = if Some(index) == offline { 0 } else { STREAK };
         }
         for client in &self.clients {
@@ -180,7 +176,7 @@ impl Client {
             }
             let (was_exempt, checks_api) = {
                 let state = self.state.lock();
-                (state.is_exempt, state.needs_api && state.missing > 0)
+                (state.is_exempt, state.missing > 0)
             };
             let mut flaw = None;
             let served = self.request(service, &mut flaw);

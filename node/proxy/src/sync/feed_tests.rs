@@ -16,7 +16,8 @@ fn the_rules_from_the_feed_equal_those_from_watches() {
             node.clone_into(&mut settings.topology.node);
             settings.topology.zone = source.zone();
             let inputs = source.all();
-            let rules = [false, true].map(|ipv6| rules_by_service(&inputs, &settings, ipv6));
+            let rules = [false, true]
+                .map(|ipv6| rules_by_service(&inputs, &settings, ipv6).collect::<Vec<_>>());
             // The guard of external addresses decides on the inputs and the machines.
             (rules, inputs, source.machines(node))
         }

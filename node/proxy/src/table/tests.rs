@@ -136,7 +136,7 @@ fn ipv6_has_the_same_rules() {
         let service = Service::of(serde_json::from_value(object).unwrap());
         (ip.to_owned(), crate::rules::service_rules(ip, &service, &slices, &settings, true))
     });
-    nftables::apply(&state.reset(settings, rules_by_service.into())).unwrap();
+    nftables::apply(&state.reset(settings, rules_by_service)).unwrap();
     let fetch = |target: &str| {
         let mut text = String::new();
         let stream = TcpStream::connect(target);
