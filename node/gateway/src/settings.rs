@@ -19,6 +19,8 @@ pub(crate) struct Settings {
     /// The default of the annotation `ssl-redirect`.
     pub(crate) ssl_redirect: bool,
     pub(crate) rejects_external_names: bool,
+    /// What ExternalNames and auth URLs may name besides the Services of their namespace; `None` allows any host.
+    backend_hosts: Option<Vec<String>>,
     pub(crate) reference: ObjectReference,
     /// The keys that are unknown or have an invalid value.
     pub(crate) invalid: Vec<String>,
@@ -48,6 +50,16 @@ impl Settings {
         settings
     }
 
+    pub(crate) fn allows_backend_host(&self, host: &str) -> bool {
+        let Some(allowed) = &self.backend_hosts else {
+            return true;
+        };
+        let host = host.trim_end_matches('.');
+        allowed
+            .iter()
+            .any(|it| it.trim_end_matches('.').eq_ignore_ascii_case(host))
+    }
+
     fn set(&mut self, key: &str, text: &str) -> Option<()> {
         // The valid items count even so: otherwise a typo would give all clients of a proxy its address.
         let networks = |list: &mut Vec<IpNet>| {
@@ -62,6 +74,9 @@ impl Settings {
             "externalNames" => {
                 self.rejects_external_names = value::boolean(text) != Some(true);
                 value::boolean(text)?;
+            }
+            "backendHosts" => {
+                self.backend_hosts = Some(value::items(text).map(str::to_owned).collect());
             }
             "defaultCertificate" => {
                 let (namespace, name) = text.split_once('/')?;

@@ -43,7 +43,7 @@ impl<'a> Builder<'a> {
             redirects_to_https: false,
             users: basic.map(|it| self.users(draft, it)).transpose()?,
             client_ca: None,
-            auth_backend: external.and_then(|it| draft.report(self.auth_backend(it)?)),
+            auth_backend: external.and_then(|it| draft.report(self.auth_backend(namespace, it)?)),
             auth_headers: auth_headers.transpose()?,
             response_headers: options
                 .response
@@ -120,8 +120,15 @@ impl<'a> Builder<'a> {
     }
 
     /// `None` if the auth service is a route of the request's own host.
-    fn auth_backend(&mut self, auth: &ExternalAuth) -> Option<Result<Arc<Backend>, Problem>> {
+    fn auth_backend(
+        &mut self,
+        namespace: &str,
+        auth: &ExternalAuth,
+    ) -> Option<Result<Arc<Backend>, Problem>> {
         let (host, port) = auth.address.as_ref()?;
+        if let Err(problem) = self.check_backend_host(namespace, host) {
+            return Some(Err(problem));
+        }
         let service = self.service_named(host);
         let tls = auth.is_https.then(|| BackendTls {
             sends_name: true,

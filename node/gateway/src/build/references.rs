@@ -230,6 +230,7 @@ impl Builder<'_> {
                 "The gateway's setting externalNames forbids ExternalName Services",
             ));
         }
+        self.check_backend_host(from.1, name)?;
         let Some(service) = self.service_named(name) else {
             return self.external_backend(
                 (name, port),
@@ -251,6 +252,18 @@ impl Builder<'_> {
             )));
         }
         self.service_backend(from, &service, &ServicePort::Number(port.into()), protocol)
+    }
+
+    /// The gateway connects as the node, so a host that a user names may be one that no pod of theirs can reach.
+    pub(super) fn check_backend_host(&self, namespace: &str, host: &str) -> Result<(), Problem> {
+        let is_own = self
+            .service_named(host)
+            .is_some_and(|it| it.namespace == namespace);
+        if is_own || self.snapshot.settings.allows_backend_host(host) {
+            return Ok(());
+        }
+        let message = format!("The gateway's setting backendHosts does not list {host}");
+        Err(Problem::new("RefNotPermitted", message))
     }
 
     fn check_grant(&self, from: From<'_>, kind: &str, target: &Key) -> Result<(), Problem> {
