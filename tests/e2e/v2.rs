@@ -157,3 +157,42 @@ fn a_running_members_data_can_be_backed_up() {
         assert_eq!(got, (true, v3_value.to_owned()));
     }
 }
+
+#[test]
+fn v3_authentication_guards_the_members_in_the_v2_api() {
+    let _serial = SERIAL.blocking_lock();
+    let etcd = harness::binary("etcd").unwrap();
+    let server = harness::Server::start(&etcd, &["--enable-v2", "--bcrypt-cost=4"]).unwrap();
+    let endpoints = [server.endpoint()];
+    for command in [
+        "user add root:secret",
+        "user add guest:secret",
+        "auth enable",
+    ] {
+        let mut arguments = vec!["--endpoints", &endpoints[0]];
+        arguments.extend(command.split(' '));
+        let (success, printed) = etcdctl(&arguments);
+        assert!(success, "{command}: {printed}");
+    }
+    let (_, members) = etcdctl_v2(&endpoints, &["member", "list"]);
+    let (id, _) = members.split_once(':').unwrap();
+    let update = |user| {
+        etcdctl_v2(
+            &endpoints,
+            &[
+                "--username",
+                user,
+                "member",
+                "update",
+                id,
+                "http://127.0.0.1:1",
+            ],
+        )
+    };
+    for user in ["", "guest:secret", "root:wrong"] {
+        let (success, printed) = update(user);
+        assert!(!success && printed.contains("401"), "{user}: {printed}");
+    }
+    let (success, printed) = update("root:secret");
+    assert!(success, "{printed}");
+}

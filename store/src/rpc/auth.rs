@@ -259,6 +259,19 @@ impl Member {
         }
     }
 
+    /// Returns whether this is the password of a user with the root role.
+    pub(crate) async fn is_administrator(&self, name: String, password: String) -> bool {
+        let request = pb::AuthenticateRequest { name, password };
+        let Ok(revision) = self.check_password(&request).await else {
+            return false;
+        };
+        let caller = crate::auth::Caller {
+            user: request.name,
+            revision,
+        };
+        self.state.read().auth.may_administer(&caller).is_ok()
+    }
+
     async fn assign(&self, user: &str) -> Result<(i64, String), Status> {
         let assign = AuthChange::Assign(Assign {
             user: user.to_owned(),

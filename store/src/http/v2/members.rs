@@ -8,7 +8,7 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use tonic::{Code, Status};
 
-use super::auth::{Access, may};
+use super::auth::may_access_members;
 use super::{ApiError, JSON, V2Api, allowed, body, content_type, object};
 use crate::cluster::Member;
 use crate::config::Url;
@@ -71,7 +71,7 @@ pub(super) async fn handle(api: &V2Api, rest: &str, request: Request) -> Respons
         return *response;
     }
     let (parts, content) = request.into_parts();
-    if !may(api, &parts, Access::RootToWrite).await {
+    if !may_access_members(api, &parts).await {
         return ApiError::no_access().into_response();
     }
     let handle = execute(api, rest, &parts, content).await;

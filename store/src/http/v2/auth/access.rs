@@ -56,6 +56,22 @@ pub(in crate::http::v2) async fn may(api: &V2Api, parts: &Parts, wanted: Access<
     }
 }
 
+/// Whether a request for the members is authorized. Both APIs share them, so v3's users guard them while v2 has no
+/// authentication, neither by its own users nor by client certificates.
+pub(in crate::http::v2) async fn may_access_members(api: &V2Api, parts: &Parts) -> bool {
+    let has_certificate = parts.extensions.get::<CommonName>().is_some();
+    if only_reads(&parts.method) || has_certificate || Store(api).is_enabled().await {
+        return may(api, parts, Access::RootToWrite).await;
+    }
+    if !api.member.state.read().auth.is_enabled() {
+        return true;
+    }
+    let Some((name, password)) = credentials(&parts.headers) else {
+        return false;
+    };
+    api.member.is_administrator(name, password).await
+}
+
 async fn is_permitted(
     store: &Store<'_>,
     user: &User,
