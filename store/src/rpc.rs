@@ -46,6 +46,7 @@ use proto::etcdserverpb as pb;
 use tokio::sync::Semaphore;
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
+use tonic::codegen::BoxFuture;
 use tonic::service::Routes;
 
 use crate::alarm::Space;
@@ -139,6 +140,14 @@ pub struct Member {
 pub struct LocalKv(pub(crate) Arc<Member>);
 
 impl LocalKv {
+    /// [`Self::txn`], compiled in this crate and so with its optimization level, rather than the caller's.
+    #[doc(hidden)]
+    #[inline(never)]
+    #[must_use]
+    pub fn into_txn(self, request: pb::TxnRequest) -> BoxFuture<pb::TxnResponse, Status> {
+        Box::pin(async move { self.txn(request).await })
+    }
+
     /// Runs a transaction, as a gRPC request without metadata does.
     ///
     /// # Errors

@@ -75,12 +75,7 @@ impl UpFlags {
             flags.revocations = Some(handles.revoked.clone());
             flags.node_feed = Some(Arc::new(node_feed::Served(handles.feed.clone())));
             handles.store.get_or_init(|| route.clone());
-            flags.local_txn = kv.map(|kv| {
-                LocalTxn::new(move |request| {
-                    let kv = kv.clone();
-                    Box::pin(async move { kv.txn(request).await })
-                })
-            });
+            flags.local_txn = kv.map(|kv| LocalTxn::new(move |it| kv.clone().into_txn(it)));
             let api = apiserver::run::serve_with_plugin(
                 flags,
                 Some(crate::running::shared_files::with_warning(plugin)),
