@@ -35,7 +35,7 @@ impl Repository {
             directory: tempfile::tempdir().unwrap(),
             table: json!({"timeout-seconds": 300, "product": ["product"], "suites": listed}),
         };
-        repository.shell("mkdir -p docs tests/qualify; touch product; git init -q");
+        repository.shell("mkdir -p docs/reference tests/qualify; touch product; git init -q");
         suites
             .iter()
             .for_each(|(name, _)| repository.write(name, ""));
