@@ -69,6 +69,12 @@ def requests(plane: Plane, count: int = 2000) -> Results:
             20, lambda _: plane.request("GET", PODS, None, PROTOBUF), 1
         )
         / count,
+        "create, each pod different: CPU, µs": cost(
+            count,
+            lambda i: plane.request(
+                "POST", PODS, charts[i % 100].pod(f"q{i}", schedulerName=f"none-{i}")
+            ),
+        ),
     }
 
 
