@@ -42,6 +42,10 @@ impl Cgroup {
         mounts.retain(|it| {
             it.fs_type.starts_with("cgroup") && it.point.starts_with("/sys/fs/cgroup")
         });
+        // A v2 host may have a v1 hierarchy inside, such as a VPN client's `net_cls`. Nodes do not use that.
+        if Path::new("/sys/fs/cgroup/cgroup.controllers").exists() {
+            mounts.retain(|it| it.fs_type == "cgroup2" && it.point == Path::new("/sys/fs/cgroup"));
+        }
         mounts.sort_by(|one, other| one.point.cmp(&other.point));
         mounts.dedup_by(|one, other| one.point == other.point);
         let hierarchies = mounts.into_iter().map(|it| Hierarchy {

@@ -105,7 +105,7 @@ impl Create {
             spec.has_private_files =
                 self.private_files || self.config.is_some() || !self.mount.is_empty();
             plan.describe(spec)?;
-            self.registry.reserve(all, spec)
+            plan.registry.reserve(all, spec)
         };
         let build = async |cluster: &mut Cluster| {
             for source in &plan.images {
@@ -115,7 +115,7 @@ impl Create {
             let (client, nodes) = (join::found(cluster).await?, cluster.spec.nodes.clone());
             join::begin(cluster, &nodes[0], &nodes[1..]).await?;
             join::finish(cluster, &client, &nodes).await?;
-            self.registry.announce(cluster, &client).await
+            plan.registry.announce(cluster, &client).await
         };
         let placement = Placement {
             publish: plan.published.clone(),
@@ -150,6 +150,9 @@ impl Create {
         plan.name = self.name.clone().or(plan.name);
         plan.api_port = self.placement.api_port.or(plan.api_port);
         plan.subnet = self.placement.subnet.or(plan.subnet);
+        if self.registry != RegistryFlags::default() {
+            plan.registry.clone_from(&self.registry);
+        }
         plan.size = self.size.or(plan.size);
         for node in &mut plan.nodes {
             node.size = self.size.or(node.size);

@@ -35,10 +35,11 @@ use self::problem::{Problem, Result};
 use self::warnings::Warnings;
 use super::note;
 use super::plan::{self, Plan};
+use super::registry::RegistryFlags;
 
 const FIELDS: &str = "kind apiVersion name nodes networking featureGates runtimeConfig kubeadmConfigPatches \
      kubeadmConfigPatchesJSON6902 containerdConfigPatches containerdConfigPatchesJSON6902 cpus memory extraMounts \
-     extraPortMappings images flags";
+     extraPortMappings images registry flags";
 const BYTES_MAX: u64 = 256 << 10;
 
 /// Reads a cluster file, or standard input for `-`, and prints its warnings.
@@ -82,6 +83,7 @@ fn parse(bytes: &[u8], warnings: &mut Warnings) -> Result<Plan> {
         size: resources::size(&root)?,
         mounts: resources::mounts(&root, &[], warnings)?,
         mirrors: containerd::read(&root, &mut flags, warnings)?,
+        registry: root.read("registry", registry)?.unwrap_or_default(),
         images: root
             .list_at("images")?
             .iter()
@@ -95,6 +97,13 @@ fn parse(bytes: &[u8], warnings: &mut Warnings) -> Result<Plan> {
     }
     nodes::read(&root, &flags, &mut plan, warnings)?;
     Ok(plan)
+}
+
+fn registry(field: &Item) -> Result<RegistryFlags> {
+    field.parse_with(|text| {
+        RegistryFlags::from_field(text)
+            .ok_or("expected true, a port, or an address such as localhost:5000")
+    })
 }
 
 /// The file's only document, without the fields that begin with `x-`, which are a place for anchors.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use super::addresses::{Published, Subnet};
 use super::network::IpFamily;
+use super::registry::RegistryFlags;
 use super::state::{Mount, Name, Size, Spec};
 
 /// With the servers, they fit into a /24.
@@ -41,6 +42,7 @@ pub(crate) struct Plan {
     pub(crate) published: Vec<Published>,
     pub(crate) mounts: Vec<Mount>,
     pub(crate) mirrors: BTreeMap<String, Vec<String>>,
+    pub(crate) registry: RegistryFlags,
     /// The sources of the images to load.
     pub(crate) images: Vec<PathBuf>,
     pub(crate) arguments: Vec<String>,

@@ -36,7 +36,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 const RESTART_DELAY: Duration = Duration::from_secs(2);
 
 /// The flags of `create` for a registry.
-#[derive(clap::Args)]
+#[derive(Clone, Debug, Default, PartialEq, clap::Args)]
 pub(crate) struct RegistryFlags {
     /// Run an image registry on localhost, and announce it to tools such as Tilt; needs docker-registry
     #[arg(long)]
@@ -69,6 +69,20 @@ enum Error {
 }
 
 impl RegistryFlags {
+    /// The flags that the field `registry` of a cluster file stands for, if its value is valid.
+    pub(crate) fn from_field(text: &str) -> Option<Self> {
+        let mut flags = Self::default();
+        if let Ok(is_on) = text.parse::<bool>() {
+            flags.registry = is_on;
+        } else if let Ok(port) = text.parse::<std::num::NonZeroU16>() {
+            flags.registry = true;
+            flags.registry_port = Some(port.get());
+        } else {
+            flags.use_registry = Some(parse_address(text).ok()?);
+        }
+        Some(flags)
+    }
+
     /// Gives a new cluster the port of its registry.
     pub(crate) fn reserve(&self, all: &StateDir, spec: &mut Spec) -> anyhow::Result<()> {
         if !self.registry {

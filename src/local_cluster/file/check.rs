@@ -7,6 +7,7 @@ use anyhow::{anyhow, ensure};
 use clap::{Args as _, FromArgMatches as _};
 
 use super::flags::{Flag, Flags, Role};
+use super::item::{Content, Item};
 use super::problem::{Problem, Result};
 use super::warnings::Warnings;
 use crate::host::ip_family::{Family, PerFamily};
@@ -43,7 +44,13 @@ impl Check<'_> {
                 continue;
             }
             if let Some(reason) = refusal(&flag) {
-                warnings.ignore(&flag.as_item(), reason)?;
+                if matches!(flag.role, Role::Controllers | Role::Scheduler) {
+                    // These roles have no port that a flag could protect.
+                    let message = format!("{} has no effect: {reason}", flag.name);
+                    warnings.remark(&flag.as_item(), message);
+                } else {
+                    warnings.ignore(&flag.as_item(), reason)?;
+                }
                 continue;
             }
             on_host.push(self.locate_file(&mut flag)?);
@@ -93,7 +100,9 @@ impl Check<'_> {
             Problem::new(subject(&message, given).line, message)
         })?;
         for message in messages {
-            warnings.add(&subject(&message, given).as_item(), reword(&message))?;
+            let flag = subject(&message, given);
+            let setting = config_field(&message, flag.line).unwrap_or_else(|| flag.as_item());
+            warnings.add(&setting, reword(&message))?;
         }
         Ok(())
     }
@@ -151,6 +160,13 @@ fn refusal(flag: &Flag) -> Option<&'static str> {
         return None;
     }
     role_args::refusal(flag.role.name(), &flag.name)
+}
+
+/// The field of a role's own configuration file that a warning is about. The warning does not tell its value.
+fn config_field(warning: &str, line: usize) -> Option<Item> {
+    let (_, rest) = warning.split_once("config field ")?;
+    let (name, _) = rest.split_once(' ')?;
+    Some(Item::new(name, line, Content::Text("unknown".to_owned())))
 }
 
 /// The flag that a message is about. `given` is not empty.

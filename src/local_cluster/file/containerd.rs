@@ -44,13 +44,7 @@ impl Reader<'_> {
     fn visit(&mut self, item: &Item, path: &[&str]) -> Result<()> {
         match path {
             ["plugins", _, "registry", "mirrors", registry, "endpoint"] => {
-                if *registry != "*" && registry.parse::<http::uri::Authority>().is_err() {
-                    return Err(item.mistake(format_args!(
-                        "{registry:?} is not a registry's HOST or HOST:PORT"
-                    )));
-                }
-                let urls = item.list()?.iter().map(endpoint).collect::<Result<_>>()?;
-                self.mirrors.insert((*registry).to_owned(), urls);
+                self.add_mirrors(registry, item)?;
             }
             ["plugins", _, "registry", "config_path"] => self.hosts_dir(item)?,
             ["plugins", _, "registry", "configs", _, "auth"] => {
@@ -71,6 +65,13 @@ impl Reader<'_> {
                 self.flags
                     .set(Role::Pintle, "default-runtime", item.text()?, item);
             }
+            [.., "runtimes", "runc", "runtime_type"] | [.., "default_runtime", "runtime_type"]
+                if !item.text()?.starts_with("io.containerd.runc.") =>
+            {
+                return Err(item.mistake(
+                    "pods would run without this sandbox: remove it, or set default_runtime_name to runsc",
+                ));
+            }
             ["plugins", _, "enable_cdi"] if item.boolean()? => {}
             ["plugins", plugin] if plugin.contains("image-verifier") => {
                 self.warnings.ignore(item, NO_CONTAINERD)?
@@ -83,6 +84,30 @@ impl Reader<'_> {
             }
             _ => self.warnings.ignore(item, NO_CONTAINERD)?,
         }
+        Ok(())
+    }
+
+    fn add_mirrors(&mut self, registry: &str, item: &Item) -> Result<()> {
+        if registry != "*" && registry.parse::<http::uri::Authority>().is_err() {
+            return Err(item.mistake(format_args!(
+                "{registry:?} is not a registry's HOST or HOST:PORT"
+            )));
+        }
+        let mut urls: Vec<String> = item.list()?.iter().map(endpoint).collect::<Result<_>>()?;
+        let container = urls.iter().map(String::as_str).find_map(docker_name);
+        if let Some(name) = container {
+            let is_on_host = matches!(registry.split(':').next(), Some("localhost" | "127.0.0.1"));
+            let advice = if is_on_host {
+                urls.insert(0, format!("http://{registry}"));
+                format!("they first try {registry} on this machine")
+            } else {
+                "publish its port, and write http://localhost:PORT".to_owned()
+            };
+            let message =
+                format!("the nodes cannot reach {name} if only Docker knows that name: {advice}");
+            self.warnings.remark(item, message);
+        }
+        self.mirrors.insert(registry.to_owned(), urls);
         Ok(())
     }
 
@@ -119,6 +144,14 @@ fn endpoint(item: &Item) -> Result<String> {
             .then_some(url)
             .ok_or("expected a URL such as https://mirror.example.com")
     })
+}
+
+/// The host of a URL, if it looks like a name on a Docker network. It may also be one on the local network.
+fn docker_name(endpoint: &str) -> Option<String> {
+    let url = url::Url::parse(endpoint).ok()?;
+    let name = url.domain().filter(|it| *it != "localhost")?;
+    let is_of_docker = !name.contains('.') || name.ends_with(".docker.internal");
+    is_of_docker.then(|| name.to_owned())
 }
 
 fn parse(source: &Item) -> Result<Item> {

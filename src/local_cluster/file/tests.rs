@@ -97,6 +97,57 @@ nodes:
 }
 
 #[test]
+fn the_registry_field_means_what_the_flags_do() {
+    use clap::{Args as _, FromArgMatches as _};
+
+    for (value, words) in [
+        ("false", "create"),
+        ("true", "create --registry"),
+        ("5005", "create --registry --registry-port=5005"),
+        ("localhost:5000", "create --use-registry=localhost:5000"),
+    ] {
+        let command = RegistryFlags::augment_args(clap::Command::new("create"));
+        let matches = command.try_get_matches_from(words.split(' ')).unwrap();
+        let expected = RegistryFlags::from_arg_matches(&matches).unwrap();
+        assert_eq!(plan_of(format!("registry: {value}")).registry, expected);
+    }
+}
+
+#[test]
+fn a_registry_on_the_host_is_tried_before_its_container() {
+    let text = r#"
+containerdConfigPatches:
+- |
+  [plugins.cri.registry.mirrors."localhost:5005"]
+  endpoint = ["http://images:5000"]
+"#;
+    let plan = parse(text.as_bytes(), &mut Warnings::default()).unwrap();
+    assert_eq!(
+        plan.mirrors["localhost:5005"],
+        ["http://localhost:5005", "http://images:5000"]
+    );
+}
+
+#[test]
+fn a_guard_in_the_kubelets_own_file_is_not_dropped() {
+    let config = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(
+        config.path(),
+        "kind: KubeletConfiguration\nenableServer: false\n",
+    )
+    .unwrap();
+    let text = format!(
+        "flags: ['--kubelet-arg=config={}']",
+        config.path().display()
+    );
+    let problem = parse(text.as_bytes(), &mut Warnings::default()).unwrap_err();
+    assert!(
+        problem.message.contains("protection of enableServer"),
+        "{problem}"
+    );
+}
+
+#[test]
 fn a_file_cannot_exhaust_the_memory_or_the_stack() {
     let doubling = format!("- &a [x]\n{}", "- &a [*a, *a]\n".repeat(60));
     for (text, expected) in [(doubling, "too much"), ("[".repeat(200), "too deeply")] {

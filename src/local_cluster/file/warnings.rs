@@ -16,7 +16,14 @@ const GUARDS: &[(&str, &str)] = &[
     ("anonymous-auth enableServer enableDebuggingHandlers enableSystemLogHandler", "true"),
     ("imagePullCredentialsVerificationPolicy", "NeverVerify NeverVerifyPreloadedImages"),
     ("default_runtime_name", "runc"),
-    ("base_runtime_spec unset_seccomp_profile io.containerd.image-verifier.v1.bindir", ""),
+    ("authorization-webhook-config-file kubelet-certificate-authority oidc-required-claim", ""),
+    ("allow-privileged", "true"),
+    ("seccomp-default protect-kernel-defaults disable_proc_mount", "false"),
+    ("pod-max-pids podPidsLimit", "-1"),
+    ("nodeport-addresses", ""),
+    ("tls-min-version", "VersionTLS10 VersionTLS11 VersionTLS12"),
+    ("base_runtime_spec", "/etc/containerd/cri-base.json"),
+    ("unset_seccomp_profile io.containerd.image-verifier.v1.bindir", ""),
     ("enable_selinux restrict_oom_score_adj privileged_without_host_devices", "false"),
     ("enable_unprivileged_ports enable_unprivileged_icmp enable_cdi", "true"),
 ];
@@ -49,6 +56,11 @@ impl Warnings {
     }
 }
 
+/// What a flag, its field and their misspellings have in common.
+fn letters(name: &str) -> String {
+    name.replace(['-', '_'], "").to_lowercase()
+}
+
 /// The name of the first guard in or below an item.
 fn guard_in(item: &Item) -> Option<&str> {
     let (name, value) = match item.get("name").zip(item.get("value")) {
@@ -56,7 +68,10 @@ fn guard_in(item: &Item) -> Option<&str> {
         None => (item.key.as_str(), item),
     };
     let is_guard = GUARDS.iter().any(|(names, harmless)| {
-        is_among(name, names) && !value.text().is_ok_and(|it| is_among(it, harmless))
+        let is_harmless = value
+            .text()
+            .is_ok_and(|it| it.is_empty() || is_among(it, harmless));
+        !is_harmless && names.split(' ').any(|it| letters(it) == letters(name))
     });
     if is_guard {
         return Some(name);
