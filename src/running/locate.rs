@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command};
 
+use crate::host::caller::Caller;
 use crate::host::{container, shell};
 use crate::running::local_node::claim;
 use crate::state::config;
@@ -128,6 +129,10 @@ pub(crate) fn cluster(invocation: &Invocation) -> Result<Location, Error> {
         || !config::files(leaf).is_empty();
     if is_named || access == Access::Creates || path.symlink_metadata().is_ok() {
         return Ok(Location::AsGiven);
+    }
+    // Pintle has asked for sudo to reach a local cluster, and not one of root's own servers.
+    if Caller::get().is_some_and(Caller::has_environment) {
+        return Ok(Location::Missing);
     }
     let mut found = match access {
         Access::Node => Vec::new(),

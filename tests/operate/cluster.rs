@@ -32,7 +32,7 @@ fn a_local_cluster_runs_pods_and_leaves_nothing_behind() {
         ("create dev --publish 8081:80", "another port to --publish"),
         ("create dev -- --data-dir=x", "--data-dir cannot be passed"),
         ("create dev -- --no-such-flag", "'--no-such-flag'"),
-        ("stop dev", "there is no cluster dev"),
+        ("delete dev", "there is no cluster dev"),
     ] {
         laptop.refused(arguments, expected);
     }

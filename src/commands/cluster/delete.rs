@@ -4,7 +4,6 @@ use std::io::Write;
 
 use anyhow::ensure;
 
-use crate::host::progress::warn;
 use crate::local_cluster::lifecycle;
 use crate::local_cluster::state::{Name, StateDir};
 
@@ -16,24 +15,29 @@ pub(super) struct Delete {
     /// Delete every cluster in the state directory
     #[arg(long, conflicts_with = "names")]
     all: bool,
+    /// Succeed even if a cluster does not exist
+    #[arg(long)]
+    ignore_not_found: bool,
 }
 
 impl Delete {
-    /// Deletes as many of the clusters as it can. One that does not exist is no failure.
+    /// Deletes as many of the clusters as it can.
     pub(super) async fn run(&self, state: &StateDir, out: &mut dyn Write) -> anyhow::Result<()> {
-        let existing = state.names()?;
-        let names = if self.all { &existing } else { &self.names };
+        let names = if self.all {
+            state.names()?
+        } else {
+            self.names.clone()
+        };
+        let may_be_missing = self.ignore_not_found || self.all;
         let mut failures = Vec::new();
-        for name in names {
-            if !existing.contains(name) {
-                warn(&format!("there is no cluster {name}"));
-                continue;
-            }
+        for name in &names {
             match lifecycle::delete(state, name).await {
                 Ok(()) => writeln!(out, "Deleted the cluster {name}.")?,
-                // Another command has deleted it meanwhile.
-                Err(error) if state.find(name).is_none() => warn(&format!("{error:#}")),
-                Err(error) => failures.push(format!("failed to delete {name}: {error:#}")),
+                Err(error) if state.names()?.contains(name) => {
+                    failures.push(format!("failed to delete {name}: {error:#}"));
+                }
+                Err(_) if may_be_missing => {}
+                Err(error) => failures.push(format!("{error:#}")),
             }
         }
         ensure!(failures.is_empty(), "{}", failures.join("; "));

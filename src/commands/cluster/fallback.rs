@@ -1,5 +1,7 @@
 //! Directs a command that has found no data directory to the local cluster of kubectl's current context.
 
+mod volumes;
+
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -7,6 +9,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail, ensure};
 use rustix::fs::Access;
+use rustix::process::{WaitOptions, waitpid};
 
 use crate::host::caller::Caller;
 use crate::host::container::init;
@@ -50,22 +53,32 @@ pub(crate) fn direct(invocation: &Invocation, arguments: &[OsString]) -> anyhow:
         });
     }
     cluster.check_running()?;
-    let mut nodes = vec![server];
-    if matches!(invocation.words[..], ["image", "pull" | "rm" | "self"]) {
-        let others = cluster.spec.nodes.iter().filter(ready);
-        nodes.extend(others.filter(|node| node.name != server.name));
-    }
     let files = prepare_files(invocation)?;
+    let mut arguments = arguments.to_vec();
+    let mut nodes = vec![server];
+    match invocation.words[..] {
+        ["image", "pull" | "rm" | "self"] => {
+            let others = cluster.spec.nodes.iter().filter(ready);
+            nodes.extend(others.filter(|node| node.name != server.name));
+        }
+        ["volume", "list"] => return on_each_in_turn(&cluster, arguments, &files),
+        ["volume", _] => {
+            let node = volumes::node_of(invocation, &cluster, server)?;
+            if !node.is_server && !invocation.has("kubeconfig") {
+                // It follows `pintle volume`, since the line may have a `--`.
+                arguments.insert(2, volumes::credentials_flag(&cluster)?);
+            }
+            nodes = vec![node];
+        }
+        _ => {}
+    }
     let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
     let names = names.join(", ");
     say(&format!("Using the local cluster {name}, on {names}."));
     let mut children = Vec::new();
     for node in nodes {
         let Some(child) = visit::fork_into(&cluster, node, &files)? else {
-            return Ok(Next::Run {
-                arguments: arguments.to_vec(),
-                data_dir: visit::DATA_DIR.into(),
-            });
+            return Ok(in_node(arguments));
         };
         children.push(child);
     }
@@ -74,6 +87,42 @@ pub(crate) fn direct(invocation: &Invocation, arguments: &[OsString]) -> anyhow:
         api::merge_kubeconfig(&cluster).context("failed to renew the kubectl context")?;
     }
     Ok(Next::Exit(code))
+}
+
+/// Runs the command on one node after another, so that their outputs do not mix.
+fn on_each_in_turn(
+    cluster: &Cluster,
+    arguments: Vec<OsString>,
+    files: &[PathBuf],
+) -> anyhow::Result<Next> {
+    let name = &cluster.home.name;
+    let mut code = ExitCode::SUCCESS;
+    for node in &cluster.spec.nodes {
+        if cluster.home.init(node).is_none() {
+            say(&format!("Skipping {}, which is stopped.", node.name));
+            continue;
+        }
+        say(&format!(
+            "Using the local cluster {name}, on {}.",
+            node.name
+        ));
+        let Some(child) = visit::fork_into(cluster, node, files)? else {
+            return Ok(in_node(arguments));
+        };
+        // Signal handlers would pass on to the next child, and make it ignore Ctrl-C.
+        let ended = waitpid(Some(child), WaitOptions::empty())?;
+        if ended.and_then(|(_, status)| status.exit_status()) != Some(0) {
+            code = ExitCode::FAILURE;
+        }
+    }
+    Ok(Next::Exit(code))
+}
+
+fn in_node(arguments: Vec<OsString>) -> Next {
+    Next::Run {
+        arguments,
+        data_dir: visit::DATA_DIR.into(),
+    }
 }
 
 /// Refuses what destroys data, and what a local cluster has another way for.
@@ -89,7 +138,7 @@ fn check_allowed(invocation: &Invocation, cluster: &Cluster) -> anyhow::Result<(
         ["down"] if invocation.has("purge") => format!("delete {name}"),
         ["server", "remove"] => format!("node remove {name} NODE"),
         ["server", "reset" | "recover"] | ["volume", "delete"] | ["upgrade"] => on_node,
-        _ if invocation.has("replace") => on_node,
+        _ if invocation.has("replace") || invocation.has("moves") => on_node,
         _ => return Ok(()),
     };
     bail!(

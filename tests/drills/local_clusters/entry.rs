@@ -132,12 +132,14 @@ fn commands_act_on_the_cluster_of_the_current_context() {
 
     snapshots_are_the_callers(&user);
     volume_archives_are_the_callers(&laptop, &user);
+    a_volume_is_found_on_its_node(&laptop, &user);
     for command in [
         "down --purge",
         "server reset",
         "server remove server-1",
         "volume delete x",
         "volume import default/rows x --replace",
+        "volume import default/rows x --move",
     ] {
         user.refused(
             &format!("pintle {command}"),
@@ -195,8 +197,30 @@ fn volume_archives_are_the_callers(laptop: &Laptop, user: &User) {
     assert_eq!(printed, "you\nfirst\n");
 }
 
+fn a_volume_is_found_on_its_node(laptop: &Laptop, user: &User) {
+    laptop.apply(&json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "far", "annotations": {"volume.kubernetes.io/selected-node": "node-1"}},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+    }));
+    let list = || user.run("pintle volume list");
+    wait_until(|| list().contains("Unused"));
+    assert!(list().contains("default/rows"));
+    user.run("pintle volume import default/far in.tar");
+    let export = "pintle volume export default/far - | tar -xzO";
+    assert_eq!(user.run(export), "first\n");
+
+    user.run(
+        "volume=$(kubectl get pv | grep default/far | cut -d' ' -f1)
+         kubectl delete pvc far
+         while kubectl get pv $volume; do sleep 0.2; done
+         pintle volume restore default/far",
+    );
+    assert_eq!(user.run(export), "first\n");
+}
+
 #[test]
-fn names_are_completed_logs_are_followed_and_deletion_is_idempotent() {
+fn names_are_completed_logs_are_followed_and_deletion_goes_on_after_a_missing_name() {
     let Some(laptop) = Laptop::isolated() else {
         return;
     };
@@ -225,9 +249,10 @@ fn names_are_completed_logs_are_followed_and_deletion_is_idempotent() {
     assert!(!followed().contains("KUBECONFIG="));
 
     assert_eq!(
-        user.run("pintle cluster delete nope two"),
-        "Deleted the cluster two.\n"
+        user.run("pintle cluster delete nope two || echo $?"),
+        "Deleted the cluster two.\n1\n"
     );
+    assert_eq!(user.run("pintle cluster delete two --ignore-not-found"), "");
     user.refused("pintle cluster delete", "required");
     assert_eq!(
         user.run("pintle cluster delete --all"),
