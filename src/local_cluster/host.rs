@@ -25,13 +25,12 @@ use super::{hosts_file, note, routing};
 use crate::host::ip_family::HasFamily as _;
 use crate::host::machine;
 use crate::running::local_node::claim;
+use crate::state::data_dir::LOCAL_CLUSTERS_RUN_DIR as RUN_DIR;
 
 /// The bridge in a cluster's own namespace.
 pub(crate) const SWITCH: &str = "switch";
 /// The bridge of a node on the host itself.
 const NODE_BRIDGE: &str = "pintle0";
-/// Records what was changed on the host; emptied at boot.
-const RUN_DIR: &str = "/run/pintle/clusters";
 /// Exists in [`RUN_DIR`] once a cluster with IPv6 has started.
 const IPV6_MARKER: &str = "has-ipv6";
 const IP_FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
@@ -55,6 +54,10 @@ pub(crate) async fn connect(home: &Home, spec: &Spec) -> anyhow::Result<File> {
     let (namespace, host) = (links::new_namespace()?, Links::of_host()?);
     osutil::fs::create_private_dir(Path::new(RUN_DIR))?;
     fs::write(claim_of(home), "")?;
+    for (node, _) in claim::holders() {
+        Uplink::share_records(&node.firewall_dir(), Path::new(RUN_DIR))
+            .context("failed to record the state of IP forwarding")?;
+    }
     for gateway in spec.gateways() {
         uplink(gateway).context("failed to record the state of IP forwarding")?;
     }
@@ -187,6 +190,10 @@ async fn clear_shared() -> anyhow::Result<()> {
     let run_dir = Path::new(RUN_DIR);
     if !run_dir.exists() {
         return Ok(());
+    }
+    for (node, _) in claim::holders() {
+        Uplink::share_records(run_dir, &node.firewall_dir())
+            .context("failed to leave IP forwarding to this machine's node")?;
     }
     let mut bridges = vec![BRIDGE];
     if !has_node() {

@@ -34,6 +34,8 @@ pub(crate) const RUNTIME_RECORD: &str = "pintle.runtime";
 pub(crate) const NODE_ID: &str = "pintle.id";
 /// Has a directory for each node ID. It is emptied at boot, and short, as the paths of sockets have to be.
 pub(crate) const NODE_STATE_ROOT: &str = "/run/pintle";
+/// Records what local clusters have changed on the host. It is emptied at boot.
+pub(crate) const LOCAL_CLUSTERS_RUN_DIR: &str = "/run/pintle/clusters";
 /// Records the name under which the node last ran.
 pub(crate) const NODE_NAME: &str = "pintle.node";
 /// Records where the server keeps its snapshots. A purge leaves the snapshots themselves.

@@ -82,6 +82,27 @@ impl Uplink {
         })
     }
 
+    /// Copies the records that the state directory `to` lacks. Of several users of forwarding, only the first has seen
+    /// it off, but each must limit it, and the last must restore it.
+    ///
+    /// # Errors
+    ///
+    /// If a record cannot be copied.
+    #[doc(hidden)]
+    pub fn share_records(from: &Path, to: &Path) -> io::Result<()> {
+        for name in RECORDS.into_iter().chain([ACCEPT_RA_RECORD]) {
+            let record = match fs::read(from.join(name)) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                read => read?,
+            };
+            if !to.join(name).exists() {
+                osutil::fs::create_private_dir(to)?;
+                fs::write(to.join(name), record)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Keeps the table and the route in place until `stop`. They stay afterwards, as the pods do.
     pub async fn run(self, stop: CancellationToken) {
         let failures = reconcile::FailureLog::default();

@@ -11,11 +11,14 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context, bail};
+use proxy::firewall::LOCAL_CLUSTERS_BRIDGE;
+use proxy::uplink::Uplink;
 use serde::{Deserialize, Serialize};
 
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::{daemons, node, standard_paths, teardown};
+use crate::state::data_dir::LOCAL_CLUSTERS_RUN_DIR;
 
 const RECORD: &str = "claim.json";
 /// Abstract sockets belong to the network namespace.
@@ -87,6 +90,7 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
         netns: Some(netns()?),
     };
     record.write(id)?;
+    inherit_forwarding(id).context("failed to record the state of IP forwarding")?;
     Ok(lock)
 }
 
@@ -182,6 +186,15 @@ fn inherit_firewall(from: NodeId, to: NodeId) -> io::Result<()> {
     }
     fs::create_dir_all(to.state_dir())?;
     fs::rename(from.firewall_dir(), to.firewall_dir())
+}
+
+/// Local clusters in this network namespace may have turned forwarding on. The node then limits and restores it too.
+fn inherit_forwarding(id: NodeId) -> io::Result<()> {
+    let bridge = Path::new("/proc/sys/net/ipv4/conf").join(LOCAL_CLUSTERS_BRIDGE);
+    if !bridge.exists() {
+        return Ok(());
+    }
+    Uplink::share_records(Path::new(LOCAL_CLUSTERS_RUN_DIR), &id.firewall_dir())
 }
 
 fn directory(path: &Path) -> io::Result<(u64, u64)> {

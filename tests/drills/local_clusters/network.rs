@@ -144,6 +144,31 @@ fn a_node_on_the_host_and_a_local_cluster_both_pass_the_firewall() {
 }
 
 #[test]
+fn forwarding_is_limited_until_the_last_of_a_node_and_a_local_cluster_has_gone() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    add_outside(&laptop);
+    let guard = || shell("nft list table ip pintle-forward 2>/dev/null || true");
+    let forwarding = || shell("cat /proc/sys/net/ipv4/ip_forward");
+
+    laptop.cluster("create dev");
+    let node = HostNode::start(&laptop);
+    wait_until(|| guard().contains("10.244.0.0/16"));
+    laptop.cluster("stop dev");
+    assert!(guard().contains("drop"));
+    drop(node);
+    assert_eq!(forwarding().trim(), "0");
+
+    let node = HostNode::start(&laptop);
+    laptop.cluster("start dev");
+    drop(node);
+    wait_until(|| guard().contains("10.213.1.1"));
+    laptop.cluster("delete dev");
+    assert_eq!(forwarding().trim(), "0");
+}
+
+#[test]
 fn pods_and_nodes_resolve_the_host_and_the_nodes_without_a_resolver() {
     let Some(laptop) = Laptop::isolated() else {
         return;
