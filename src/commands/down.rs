@@ -14,7 +14,6 @@ use crate::running::local_node::{claim, pods};
 use crate::state::admin_kubeconfig::Access;
 use crate::state::data_dir;
 use crate::state::data_dir::lock::Lock;
-use crate::state::data_dir::membership::Membership;
 use crate::state::data_dir::removal::{self, Deletion};
 use crate::state::user_kubeconfig::UserKubeconfig;
 
@@ -68,12 +67,10 @@ impl Down {
         }
         if self.purge {
             let access = Access::read(&path);
-            let peer = Membership::read(&path).ok().and_then(|it| it.peer);
             let kept = removal::purge(&path, deletion, out)?;
             self.report(&kept, out)?;
             if let Ok(access) = access {
-                let is_last_server = peer.is_none_or(|peer| peer.others.is_empty());
-                remove_contexts(&access, is_last_server, out)?;
+                remove_contexts(&access, out)?;
             }
         }
         if let Some(other) = other {
@@ -123,13 +120,13 @@ impl Down {
     }
 }
 
-/// Removes the contexts that `pintle kubeconfig --merge` has added, except those that may lead to another server.
-fn remove_contexts(access: &Access, is_last_server: bool, out: &mut dyn Write) -> io::Result<()> {
+/// Removes the contexts that `pintle kubeconfig --merge` has added with this server's URL. The CA alone proves nothing:
+/// other servers have it too, and so does the source of a restored snapshot.
+fn remove_contexts(access: &Access, out: &mut dyn Write) -> io::Result<()> {
     let Ok(kubeconfig) = UserKubeconfig::locate() else {
         return Ok(());
     };
-    let server = (!is_last_server).then_some(access.server.as_str());
-    for name in kubeconfig.merged_names_of(&access.ca, server) {
+    for name in kubeconfig.merged_names_of(&access.ca, &access.server) {
         match kubeconfig.remove(&name) {
             Ok(()) => writeln!(out, "removed the kubectl context {name}")?,
             Err(error) => warn(&format!(

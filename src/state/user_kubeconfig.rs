@@ -144,14 +144,14 @@ impl UserKubeconfig {
         })
     }
 
-    /// Removes the context that [`Self::merge`] added from each file that has it.
+    /// Removes the context that [`Self::merge`] added. One of that name in a later file may be another cluster's.
     pub(crate) fn remove(&self, name: &str) -> Result<(), Error> {
         for file in self.files() {
             if file.as_caller(|| file.read())?.has_own(name) {
-                file.update(|document| {
+                return file.update(|document| {
                     document.remove(name);
                     Ok(())
-                })?;
+                });
             }
         }
         Ok(())

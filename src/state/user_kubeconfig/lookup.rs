@@ -1,5 +1,7 @@
 //! What the user's kubeconfig says about Pintle's clusters. Files that cannot be read say nothing.
 
+use std::collections::BTreeSet;
+
 use super::UserKubeconfig;
 use super::document::{Document, PREFIX, entry_name};
 
@@ -36,18 +38,21 @@ impl UserKubeconfig {
         self.names_where(|_| true)
     }
 
-    /// Those of them whose cluster has this CA (in base64), and this URL if one is given.
-    pub(crate) fn merged_names_of(&self, ca: &str, server: Option<&str>) -> Vec<String> {
+    /// Those of them whose cluster has this CA (in base64) and this URL.
+    pub(crate) fn merged_names_of(&self, ca: &str, server: &str) -> Vec<String> {
         self.names_where(|cluster| {
-            cluster["certificate-authority-data"] == ca
-                && server.is_none_or(|url| cluster["server"] == url)
+            cluster["certificate-authority-data"] == ca && cluster["server"] == server
         })
     }
 
     fn names_where(&self, is_wanted: impl Fn(&serde_json::Value) -> bool) -> Vec<String> {
         let mut names = Vec::new();
+        let mut seen = BTreeSet::new();
         for document in self.documents().flatten() {
-            let wanted = document.own_names().filter(|name| {
+            let visible = document
+                .own_names()
+                .filter(|name| seen.insert((*name).to_owned()));
+            let wanted = visible.filter(|name| {
                 let entry = document.find("clusters", &entry_name(name));
                 entry.is_some_and(|entry| is_wanted(&entry["cluster"]))
             });

@@ -153,3 +153,16 @@ fn all_files_of_a_list_count() {
     list.remove("dev").unwrap();
     assert_eq!(list.merged_names(), ["lab"]);
 }
+
+#[test]
+fn a_namesake_in_a_later_file_is_not_removed() {
+    let (_directory, first) = file_with("");
+    let (_other, second) = file_with("");
+    let remote = "https://office.example";
+    second.merge("dev", &source("key"), Some(remote)).unwrap();
+    let list = UserKubeconfig::of_list([first.path, second.path]).unwrap();
+    list.merge("dev", &source("key"), None).unwrap();
+    assert!(list.merged_names_of("Y2E=", remote).is_empty());
+    list.remove("dev").unwrap();
+    assert_eq!(list.merged_names_of("Y2E=", remote), ["dev"]);
+}
