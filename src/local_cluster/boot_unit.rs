@@ -6,11 +6,15 @@ use std::{fs, io};
 
 use anyhow::{Context, ensure};
 
+use super::program::keep_spare;
 use super::state::{DEFAULT_DIR, Home};
 
 const UNIT_DIR: &str = "/etc/systemd/system";
 /// Exists if systemd is the init system.
 const RUNNING: &str = "/run/systemd/system";
+/// Runs its first or else its second argument with the remaining ones. systemd turns `$$` into `$`.
+const FIRST_THAT_EXISTS: &str =
+    r#"program=$$1; test -x "$$1" || program=$$2; shift 2; exec "$$program" "$$@""#;
 
 pub(crate) fn install(home: &Home) -> anyhow::Result<()> {
     let Some([unit, link]) = paths(home).filter(|_| Path::new(RUNNING).is_dir()) else {
@@ -24,6 +28,15 @@ pub(crate) fn install(home: &Home) -> anyhow::Result<()> {
         "systemd cannot run {program:?}, whose path has special characters: move it to /usr/local/bin"
     );
     let name = &home.name;
+    let command = match keep_spare(home) {
+        // The original comes first, so that an upgrade takes effect at boot.
+        Ok(spare) if !spare.to_string_lossy().contains(is_special) => format!(
+            "/bin/sh -c '{FIRST_THAT_EXISTS}' sh \"{program}\" \"{}\"",
+            spare.display()
+        ),
+        // The disk is short of space, or forbids execution.
+        _ => format!("\"{program}\""),
+    };
     let text = format!(
         "# Written by `pintle cluster`, and removed by `pintle cluster delete {name}`.
 [Unit]
@@ -34,7 +47,7 @@ RequiresMountsFor={DEFAULT_DIR} \"{program}\"
 [Service]
 Type=exec
 RemainAfterExit=yes
-ExecStart=\"{program}\" cluster start {name} --resume
+ExecStart={command} cluster start {name} --resume
 KillMode=process
 LimitNOFILE=1048576
 

@@ -77,7 +77,8 @@ impl CloneCluster {
             Ok(())
         };
         let build = async move |cluster: &mut Cluster| {
-            space::check(cluster)?;
+            // The copy does not have the nodes' config files yet.
+            space::check(&source)?;
             let written = copy_store(&source, cluster).await?;
             copy_nodes(&source, cluster, &self.sharing, &written).await?;
             drop(source);

@@ -16,7 +16,7 @@ use super::mounts::{self, BIN_DIR, CONFIG, DATA_DIR};
 use super::network::comma_separated;
 use super::state::{Cluster, MAX_SERVERS, Node, Spec};
 use super::supervisor::Supervisor;
-use super::{api, environment, node_files, note};
+use super::{api, environment, node_files, node_flags, note};
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
 use crate::state::data_dir::lock::Lock;
 use crate::state::data_dir::membership::Membership;
@@ -68,8 +68,9 @@ fn isolate(cluster: &Cluster, node: &Node) -> anyhow::Result<()> {
         .context("failed to create the node's namespaces")?;
     cgroup.vacate()?;
     rustix::system::sethostname(node.name.as_bytes()).context("failed to set the host name")?;
+    let has_own_manifests = !node_flags::sets_manifests(&cluster.spec, node);
     // A node of an earlier release starts without them, also on a full disk.
-    if let Err(error) = node_files::create(&cluster.home.node_dir(node)) {
+    if let Err(error) = node_files::create(&cluster.home.node_dir(node), has_own_manifests) {
         note(&format!("failed to create {}: {error}", node_files::CONFIG));
     }
     mounts::set_up(cluster, node, &cgroup)
@@ -81,8 +82,21 @@ fn prepare_start(cluster: &Cluster, node: &Node) -> Command {
     }
     let mut command = pintle(cluster);
     command.args(role(node));
-    command.args(arguments(&cluster.spec, node));
-    command.args(cluster.spec.arguments_of(node));
+    let spec = &cluster.spec;
+    let of_cluster = [arguments(spec, node), spec.arguments_of(node)].concat();
+    let own_file = Path::new(node_files::CONFIG);
+    if own_file.exists() {
+        let merged = node_flags::merge(own_file, &of_cluster, &spec.working_dir);
+        for name in merged.overridden {
+            note(&format!(
+                "Warning: the cluster's flags override {name} in {}.",
+                node_files::CONFIG
+            ));
+        }
+        command.arg(format!("--config={}", node_files::CONFIG));
+        command.args(merged.arguments);
+    }
+    command.args(of_cluster);
     command
 }
 
@@ -133,9 +147,6 @@ fn arguments(spec: &Spec, node: &Node) -> Vec<String> {
         format!("--node-name={}", node.name),
         format!("--node-ip={}", comma_separated(&spec.node_ips(node))),
     ];
-    if Path::new(node_files::CONFIG).exists() {
-        all.push(format!("--config={}", node_files::CONFIG));
-    }
     if node.is_server {
         // The further servers of a new cluster are added at once.
         all.push(format!("--etcd-arg=max-learners={}", MAX_SERVERS - 1));

@@ -6,10 +6,10 @@
 //! /var/lib/pintle                  ◀─ /etc/kubernetes/{admin.conf,pki/*}, on a server
 //! ```
 //!
-//! The links hide the host's files of those names, so a node never runs the host's static pods.
+//! The links hide the host's files of those names, such as its static pods, unless the cluster's flags name them.
 
 use std::os::unix::fs::symlink;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::state::Node;
@@ -18,6 +18,7 @@ use super::state::Node;
 pub(crate) const CONFIG: &str = "/var/lib/pintle-node/config.yaml";
 /// If this file exists, Pintle's next start joins the cluster with the token in it.
 pub(crate) const TOKEN: &str = "/run/node/token";
+const KUBERNETES: &str = "/etc/kubernetes";
 const MANIFESTS: &str = "/var/lib/pintle-node/manifests";
 const ADMIN_KUBECONFIG: &str = "/var/lib/pintle/admin.kubeconfig";
 const PKI: &str = "/var/lib/pintle/pki";
@@ -33,31 +34,49 @@ const PKI_ENTRIES: [&str; 7] = [
 ];
 /// The binary's other names. The host's `etcdutl` would write a directory that only etcd opens.
 const COMMANDS: [&str; 4] = ["etcdctl", "etcdutl", "journalctl", "systemctl"];
-const DEFAULT_CONFIG: &str = "\
+const CONFIG_HEADER: &str = "\
 # This node's flags of `pintle up` or `pintle join`. After a change, run `systemctl restart pintle`.
-pod-manifest-path: /etc/kubernetes/manifests
 ";
+const MANIFESTS_SETTING: &str = "pod-manifest-path: /etc/kubernetes/manifests\n";
 
 /// Creates the lasting files that are missing. `node_dir/lib` is the node's `/var/lib`.
-pub(crate) fn create(node_dir: &Path) -> io::Result<()> {
+pub(crate) fn create(node_dir: &Path, has_own_manifests: bool) -> io::Result<()> {
     let below = |path: &str| node_dir.join(path.trim_start_matches("/var/"));
-    fs::create_dir_all(below(MANIFESTS))?;
-    if below(CONFIG).exists() {
+    let config = below(CONFIG);
+    let manifests = below(MANIFESTS);
+    // A symlink that the node has made means something else on the host.
+    if osutil::fs::parent(&config).is_symlink() {
         return Ok(());
     }
-    osutil::fs::write_private(&below(CONFIG), DEFAULT_CONFIG.as_bytes())
+    if !manifests.is_symlink() {
+        fs::create_dir_all(manifests)?;
+    }
+    if config.symlink_metadata().is_ok() {
+        return Ok(());
+    }
+    let mut text = CONFIG_HEADER.to_owned();
+    if has_own_manifests {
+        text.push_str(MANIFESTS_SETTING);
+    }
+    osutil::fs::write_private(&config, text.as_bytes())
 }
 
-/// Adds kubeadm's paths to the node's own layer of `/etc`.
-pub(crate) fn link_etc(etc: &Path, node: &Node) -> io::Result<()> {
-    let directory = etc.join("kubernetes");
-    let pki = directory.join("pki");
-    fs::create_dir_all(&pki)?;
-    link(MANIFESTS, &directory.join("manifests"))?;
+/// Adds kubeadm's paths to the node's own layer of `/etc`, while the host's `/etc` is in view. It leaves out those that
+/// would hide a file of the host that the cluster's flags have `named`.
+pub(crate) fn link_etc(etc: &Path, node: &Node, named: &[PathBuf]) -> io::Result<()> {
+    let add = |target: &str, name: &str| -> io::Result<()> {
+        let of_host = Path::new(KUBERNETES).join(name);
+        if of_host.exists() && named.iter().any(|it| it.starts_with(&of_host)) {
+            return Ok(());
+        }
+        link(target, &etc.join("kubernetes").join(name))
+    };
+    fs::create_dir_all(etc.join("kubernetes/pki"))?;
+    add(MANIFESTS, "manifests")?;
     if node.is_server {
-        link(ADMIN_KUBECONFIG, &directory.join("admin.conf"))?;
+        add(ADMIN_KUBECONFIG, "admin.conf")?;
         for name in PKI_ENTRIES {
-            link(&format!("{PKI}/{name}"), &pki.join(name))?;
+            add(&format!("{PKI}/{name}"), &format!("pki/{name}"))?;
         }
     }
     Ok(())

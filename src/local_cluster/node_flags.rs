@@ -3,13 +3,26 @@
 #[cfg(test)]
 mod tests;
 
-use std::path::PathBuf;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use super::node_files;
 use super::state::{Cluster, Node, Spec};
 use crate::state::config;
 use crate::state::settings::addons::Addon;
 use crate::state::settings::addons::replaced::Replaced;
+
+/// What may surround a path in a YAML file.
+const SEPARATORS: &str = " \t=,\"'[]{}";
+
+/// What a node's own config file comes to beside the cluster's flags, which would replace each of its keys as a whole.
+#[derive(Default)]
+pub(crate) struct Merged {
+    /// The arguments that keep its lists of a role's flags, such as `etcd-arg`, in effect.
+    pub(crate) arguments: Vec<String>,
+    /// The names of its settings that the cluster has too.
+    pub(crate) overridden: Vec<String>,
+}
 
 /// Whether a server's flags turn the built-in pod network off, or did at its last start.
 pub(crate) fn disables_pod_network(cluster: &Cluster) -> bool {
@@ -33,15 +46,93 @@ pub(crate) fn values(cluster: &Cluster, node: &Node, flag: &str) -> Vec<String> 
 
 /// The files that `--config` names.
 pub(crate) fn config_files(spec: &Spec, node: &Node) -> Vec<PathBuf> {
-    let files = given(&spec.arguments_of(node), "config");
-    files.iter().map(|it| spec.working_dir.join(it)).collect()
+    files_of(&spec.arguments_of(node), &spec.working_dir)
 }
 
-/// The paths of the host that a node's command line may refer to.
+/// The paths of the host that a node's flags may refer to.
 pub(crate) fn paths(spec: &Spec, node: &Node) -> Vec<PathBuf> {
-    let arguments = spec.arguments_of(node);
+    paths_in(&spec.arguments_of(node), &spec.working_dir)
+}
+
+/// The paths that arguments may refer to, also through Pintle's and the kubelet's config files.
+pub(crate) fn paths_in(arguments: &[String], working_dir: &Path) -> Vec<PathBuf> {
     let words = arguments.iter().flat_map(|it| it.split(['=', ',']));
-    words.map(|it| spec.working_dir.join(it)).collect()
+    let mut paths: Vec<PathBuf> = words.map(|it| working_dir.join(it)).collect();
+    let mut files = files_of(arguments, working_dir);
+    files.extend(kubelet_file(arguments, working_dir));
+    for file in files {
+        let text = config::decode(&fs::read(&file).unwrap_or_default());
+        let uncommented = text.lines().filter_map(|line| line.split('#').next());
+        let words = uncommented.flat_map(|it| it.split(|letter: char| SEPARATORS.contains(letter)));
+        let words = words.filter(|it| !it.is_empty());
+        paths.extend(words.map(|it| osutil::fs::parent(&file).join(it)));
+    }
+    paths
+}
+
+/// Whether the cluster's flags choose the directory of a node's static pods.
+pub(crate) fn sets_manifests(spec: &Spec, node: &Node) -> bool {
+    let arguments = spec.arguments_of(node);
+    let file = kubelet_file(&arguments, &spec.working_dir);
+    file.is_some_and(|it| !config::peek(&it, "staticPodPath").is_empty())
+        || !effective(&arguments, &spec.working_dir, "pod-manifest-path").is_empty()
+}
+
+/// Combines a node's own config file with the rest of its `arguments`.
+pub(crate) fn merge(own_file: &Path, arguments: &[String], working_dir: &Path) -> Merged {
+    let mut merged = Merged::default();
+    for key in config::peek_keys(own_file) {
+        let of_cluster = effective(arguments, working_dir, &key);
+        if of_cluster.is_empty() {
+            continue;
+        }
+        if !key.ends_with("-arg") {
+            merged.overridden.push(key);
+            continue;
+        }
+        let argument = |value: &String| format!("--{key}={}", value.trim_end_matches('\n'));
+        for value in config::peek(own_file, &key) {
+            let name = name_of(&value);
+            if of_cluster.iter().any(|it| name_of(it) == name) {
+                merged.overridden.push(format!("{key} {name}"));
+            } else {
+                merged.arguments.push(argument(&value));
+            }
+        }
+        // The new arguments would replace a list in the cluster's config file.
+        if given(arguments, &key).is_empty() {
+            merged.arguments.extend(of_cluster.iter().map(argument));
+        }
+    }
+    merged
+}
+
+/// The name in a role's flag, such as `max-pods=50`.
+pub(crate) fn name_of(flag: &str) -> &str {
+    let flag = flag.trim_start_matches('-');
+    flag.split_once('=').map_or(flag, |(name, _)| name)
+}
+
+/// A flag's values on the command line, or else in the last config file that has it.
+fn effective(arguments: &[String], working_dir: &Path, flag: &str) -> Vec<String> {
+    let values = given(arguments, flag);
+    if !values.is_empty() {
+        return values;
+    }
+    let mut files = files_of(arguments, working_dir).into_iter();
+    let last = files.rfind(|file| config::peek_keys(file).iter().any(|key| key == flag));
+    last.map(|it| config::peek(&it, flag)).unwrap_or_default()
+}
+
+fn files_of(arguments: &[String], working_dir: &Path) -> Vec<PathBuf> {
+    let files = given(arguments, "config");
+    files.iter().map(|it| working_dir.join(it)).collect()
+}
+
+fn kubelet_file(arguments: &[String], working_dir: &Path) -> Option<PathBuf> {
+    let flags = effective(arguments, working_dir, "kubelet-arg");
+    let flag = flags.iter().find(|it| name_of(it) == "config")?;
+    Some(working_dir.join(flag.split_once('=')?.1))
 }
 
 fn given(arguments: &[String], flag: &str) -> Vec<String> {

@@ -4,6 +4,7 @@
 //! ```text
 //! <name>/programs/latest          the binary that last started a node
 //! <name>/programs/<node>/pintle   a hard link to that, as of the node's start
+//! <name>/pintle                   the spare binary of the boot unit
 //! ```
 
 use std::fs::{self, File};
@@ -31,6 +32,16 @@ pub(crate) fn keep(home: &Home, node: &Node) -> io::Result<()> {
         sys::fs::remove_tree(&latest)?;
     }
     Ok(())
+}
+
+/// Keeps this binary across reboots, at the returned path.
+pub(crate) fn keep_spare(home: &Home) -> io::Result<PathBuf> {
+    let spare = home.path.join("pintle");
+    if let Err(error) = refresh(&spare).and_then(|()| File::open(&spare)?.sync_all()) {
+        sys::fs::remove_tree(&spare)?;
+        return Err(error);
+    }
+    Ok(spare)
 }
 
 /// The binary that was kept for a node, or else this one.

@@ -11,7 +11,8 @@ const FREE_INODES_PERCENT_MIN: u64 = 1;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DiskFull {
     #[error(
-        "the disk of {} has {} MiB free, and nodes run no pods with less than 1 GiB: free some space",
+        "the disk of {} has {} MiB free, and nodes run no pods with less than 1 GiB: free some space, or create a \
+         cluster with `-- '--kubelet-arg=eviction-hard=nodefs.available<100Mi'`",
         directory.display(),
         free_bytes >> 20
     )]
@@ -59,9 +60,7 @@ fn check_disk(directory: &Path, more_bytes: u64) -> Result<(), DiskFull> {
 }
 
 fn has_own_thresholds(cluster: &Cluster) -> bool {
-    let flags = node_flags::values(cluster, cluster.first_server(), "kubelet-arg");
-    let mut names = flags
-        .iter()
-        .filter_map(|it| it.trim_start_matches('-').split('=').next());
-    names.any(|it| matches!(it, "eviction-hard" | "config"))
+    let nodes = cluster.spec.nodes.iter();
+    let mut flags = nodes.flat_map(|it| node_flags::values(cluster, it, "kubelet-arg"));
+    flags.any(|it| matches!(node_flags::name_of(&it), "eviction-hard" | "config"))
 }

@@ -105,6 +105,13 @@ pub(crate) fn peek(path: &Path, key: &str) -> Vec<String> {
     }
 }
 
+/// The keys of a file, unchecked as in [`peek`].
+pub(crate) fn peek_keys(path: &Path) -> Vec<String> {
+    let text = yaml::decode(&std::fs::read(path).unwrap_or_default());
+    let entries = yaml::parse(&text).unwrap_or_default();
+    entries.into_iter().map(|(key, _)| key).collect()
+}
+
 /// The text of a config file that stands for the flags in `matches`, with absolute paths.
 pub(crate) fn render(command: &Command, matches: &ArgMatches) -> anyhow::Result<String> {
     let mut document = serde_norway::Mapping::new();

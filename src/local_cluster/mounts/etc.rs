@@ -3,12 +3,12 @@
 
 use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::paths::ETC_LAYERS;
 use super::tree::mount_new;
 use crate::local_cluster::state::{Cluster, Node};
-use crate::local_cluster::{dns, node_files};
+use crate::local_cluster::{dns, node_files, node_flags};
 
 /// The node would adopt the host's CNI configuration, so it does not see this directory of the host.
 pub(super) const CNI: &str = "/etc/cni";
@@ -17,6 +17,8 @@ pub(super) const CNI: &str = "/etc/cni";
 pub(super) struct Files<'a> {
     node: &'a Node,
     texts: [(&'static str, String); 4],
+    /// The paths in the cluster's flags. A node's own flags are from a cluster file, and mean the node's files.
+    named: Vec<PathBuf>,
 }
 
 impl<'a> Files<'a> {
@@ -35,7 +37,8 @@ impl<'a> Files<'a> {
             ),
             ("machine-id", format!("{machine_id:032x}\n")),
         ];
-        Self { node, texts }
+        let named = node_flags::paths_in(&cluster.spec.arguments, &cluster.spec.working_dir);
+        Self { node, texts, named }
     }
 
     /// Whether the node does not see the host's file at this path.
@@ -54,7 +57,7 @@ impl<'a> Files<'a> {
             fs::write(upper.join(name), text)?;
         }
         if upper.join("kubernetes").symlink_metadata().is_err() {
-            node_files::link_etc(upper, self.node)?;
+            node_files::link_etc(upper, self.node, &self.named)?;
         }
         Ok(())
     }

@@ -51,9 +51,9 @@ pub(super) fn enter(cluster: &Cluster, node: &Node, etc: &etc::Files<'_>) -> any
     for path in ["/dev", "/sys", "/proc"] {
         trees.push(Tree::of(Path::new(path), path)?);
     }
-    let root = upper.overlay(Path::new("/")).context(
-        "failed to overlay /, which takes Linux 5.13, and a root that is not an overlay of an overlay",
-    )?;
+    let root = upper
+        .overlay(Path::new("/"))
+        .context("failed to overlay /, which must not be an overlay of an overlay")?;
     pivot(&Tree::new(
         root.context("the node has no root")?,
         node_dir.join("root"),

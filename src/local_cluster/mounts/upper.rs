@@ -44,7 +44,7 @@ impl Upper {
         if !image.exists() && !layer.exists() && !holds_overlays(&directory)? {
             storage::create(&image, &directory).context(
                 "the state directory cannot hold overlays, and an ext4 image in it failed: pass a --state-dir on \
-                 ext4, xfs or btrfs",
+                 ext4, xfs or btrfs, with Linux 5.13 or later",
             )?;
         }
         if image.exists() {
@@ -112,7 +112,7 @@ impl Upper {
 
 fn holds_overlays(directory: &Path) -> anyhow::Result<bool> {
     let Err(error) = storage::probe(directory) else {
-        return Ok(true);
+        return Ok(!refuses_nested_layers(directory)?);
     };
     match Errno::from_io_error(&error) {
         Some(Errno::INVAL) => Ok(false),
@@ -124,6 +124,25 @@ fn holds_overlays(directory: &Path) -> anyhow::Result<bool> {
             directory.display()
         )),
     }
+}
+
+/// Whether the kernel refuses an upper layer inside its lower one. Those before 5.13 do, unless they have the fix from
+/// a stable branch. Later ones are not probed, since the unmount syncs the whole disk.
+fn refuses_nested_layers(directory: &Path) -> io::Result<bool> {
+    let release = fs::read_to_string("/proc/sys/kernel/osrelease")?;
+    if !(0..13).any(|minor| release.starts_with(&format!("5.{minor}."))) {
+        return Ok(false);
+    }
+    let root = directory.join("nesting-probe");
+    let mut probe = Upper {
+        layer: root.join("upper"),
+        work: root.join("work"),
+        overlays: 0,
+    };
+    fs::create_dir_all(&probe.layer)?;
+    let mounted = probe.overlay(&root).map(drop);
+    sys::fs::remove_tree(&root)?;
+    Ok(mounted.is_err_and(|error| Errno::from_io_error(&error) == Some(Errno::LOOP)))
 }
 
 fn create_like(directory: &Path, model: &Path) -> io::Result<()> {

@@ -1,4 +1,4 @@
-use super::{Spec, disables_pod_network};
+use super::{Spec, disables_pod_network, merge, paths, sets_manifests};
 use crate::local_cluster::state::StateDir;
 
 fn is_disabled(arguments: &str, config: &str) -> bool {
@@ -29,4 +29,42 @@ fn a_disabled_pod_network_is_found_in_flags_and_files() {
         "disable: dns # not pod-network"
     ));
     assert!(!is_disabled("--enable pod-network", ""));
+}
+
+#[test]
+fn the_role_flags_of_a_node_add_to_those_of_the_cluster() {
+    let directory = tempfile::tempdir().unwrap();
+    let own = directory.path().join("own.yaml");
+    let text = "etcd-arg: [snapshot-count=5, max-learners=1]\nkubelet-arg: max-pods=50\ndisable: dns\nlog-level: info";
+    std::fs::write(&own, text).unwrap();
+    std::fs::write(directory.path().join("all.yaml"), "kubelet-arg: v=2").unwrap();
+    let arguments = [
+        "--etcd-arg=max-learners=8",
+        "--config=all.yaml",
+        "--disable=pod-network",
+    ];
+
+    let merged = merge(&own, &arguments.map(str::to_owned), directory.path());
+    assert_eq!(
+        merged.arguments.join(" "),
+        "--etcd-arg=snapshot-count=5 --kubelet-arg=max-pods=50 --kubelet-arg=v=2"
+    );
+    assert_eq!(merged.overridden, ["etcd-arg max-learners", "disable"]);
+}
+
+#[test]
+fn the_static_pods_of_a_kubelet_config_file_are_found() {
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();
+    write("all.yaml", "kubelet-arg: config=kubelet.yaml");
+    write("kubelet.yaml", "staticPodPath: '/srv/pods' # not /srv/old");
+    let mut spec = Spec::new("10.213.1.0/24".parse().unwrap(), 6451);
+    let node = spec.add_node(true).unwrap();
+    spec.working_dir = directory.path().to_owned();
+    assert!(!sets_manifests(&spec, &node));
+
+    spec.arguments.push("--config=all.yaml".to_owned());
+    assert!(sets_manifests(&spec, &node));
+    assert!(paths(&spec, &node).contains(&"/srv/pods".into()));
+    assert!(!paths(&spec, &node).contains(&"/srv/old".into()));
 }

@@ -43,6 +43,9 @@ fn a_node_runs_and_keeps_its_own_static_pods_and_not_the_hosts() {
         laptop.kubectl("wait --for=delete pod/web-server-1 --timeout=3m");
         laptop.cluster("delete dev");
     }
+
+    laptop.cluster("create dev --image image.tar -- --pod-manifest-path /etc/kubernetes/manifests");
+    laptop.await_kubectl("get pods -o name", "pod/foreign-server-1");
 }
 
 #[test]
