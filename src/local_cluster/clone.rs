@@ -72,6 +72,9 @@ impl CloneCluster {
             spec.node_arguments.clone_from(&original.node_arguments);
             spec.mounts.clone_from(&original.mounts);
             spec.mirrors.clone_from(&original.mirrors);
+            if let (Some(owner), Some(of_source)) = (&mut spec.owner, &original.owner) {
+                owner.inherit_logins(of_source);
+            }
             spec.images.clone_from(&original.images);
             spec.working_dir.clone_from(&original.working_dir);
             Ok(())

@@ -46,7 +46,7 @@ pub(crate) fn refresh(spec: &mut Spec) {
         }
     }
     merge(&mut spec.environment, current);
-    spec.owner.get_or_insert_with(Owner::current).refresh();
+    spec.owner = Owner::refreshed(spec.owner.take());
 }
 
 /// The variables of `pintle up` and `pintle join` on a node.

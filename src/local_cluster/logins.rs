@@ -81,17 +81,21 @@ fn find() -> anyhow::Result<Credentials> {
         // Whoever is not in the group `docker` runs `sudo docker login`.
         let mut root = Owner::current();
         root.variables.remove("DOCKER_CONFIG");
+        let mut proxy = owner.variables;
+        proxy.retain(|name, _| name.to_uppercase().ends_with("_PROXY"));
+        root.variables.extend(proxy);
         found.auths = search(&root, &image)?.auths;
     }
     Ok(found)
 }
 
 fn search(user: &Owner, image: &str) -> anyhow::Result<Credentials> {
-    let config = DockerConfig::of_other_user(files(&user.variables), user.variables.clone());
+    let paths = user.run(|| files(&user.variables))?;
+    let config = DockerConfig::of_other_user(paths, user.variables.clone());
     user.run(|| block_on(async { Ok(config.credentials(image).await) }))?
 }
 
-/// The files of Docker and of Podman. `DOCKER_CONFIG` replaces all default ones, so that it can withhold logins.
+/// The files of Docker and of Podman. `DOCKER_CONFIG` replaces the default ones, and withholds all if it is no directory.
 fn files(variables: &BTreeMap<String, String>) -> Vec<PathBuf> {
     let below = |name: &str, path: &str| Some(Path::new(variables.get(name)?).join(path));
     let mut files = vec![variables.get("REGISTRY_AUTH_FILE").map(PathBuf::from)];
@@ -102,6 +106,7 @@ fn files(variables: &BTreeMap<String, String>) -> Vec<PathBuf> {
             below("XDG_CONFIG_HOME", "containers/auth.json"),
             below("HOME", ".config/containers/auth.json"),
         ]),
+        Some(file) if !osutil::fs::parent(&file).is_dir() => files.clear(),
         chosen => files.push(chosen),
     }
     files.into_iter().flatten().collect()

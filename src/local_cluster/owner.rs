@@ -1,5 +1,8 @@
 //! The user who has created a cluster. Its nodes pull with that user's logins, and its registry runs as that user.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::io;
 
@@ -7,12 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::caller::{self, Caller};
 
+/// The variable that chooses a cluster's logins, or withholds them.
+const DOCKER_CONFIG: &str = "DOCKER_CONFIG";
 /// The variables that name a file or a directory with logins.
 const LOCATIONS: [&str; 10] = [
     "AWS_CONFIG_FILE",
     "AWS_SHARED_CREDENTIALS_FILE",
     "CLOUDSDK_CONFIG",
-    "DOCKER_CONFIG",
+    DOCKER_CONFIG,
     "GNUPGHOME",
     "GOOGLE_APPLICATION_CREDENTIALS",
     "PASSWORD_STORE_DIR",
@@ -54,12 +59,38 @@ impl Owner {
         owner
     }
 
-    /// Takes the variables that are set, if this command is the owner's and sudo has not replaced them.
-    pub(crate) fn refresh(&mut self) {
-        let current = Self::current();
-        if current.uid == self.uid && Caller::get().is_none_or(Caller::has_environment) {
-            self.groups = current.groups;
-            self.variables.extend(current.variables);
+    /// The owner of a cluster that this command starts.
+    pub(crate) fn refreshed(saved: Option<Self>) -> Option<Self> {
+        let has_environment = Caller::get().is_none_or(Caller::has_environment);
+        Self::merged(saved, Self::current(), has_environment)
+    }
+
+    /// Keeps the choice of logins of a clone's source, unless this user has made one.
+    pub(crate) fn inherit_logins(&mut self, source: &Self) {
+        if !self.variables.contains_key(DOCKER_CONFIG) {
+            self.copy_docker_config(source);
+        }
+    }
+
+    /// `DOCKER_CONFIG` always counts. Other variables do if they are the owner's and sudo has not replaced them.
+    fn merged(saved: Option<Self>, current: Self, has_environment: bool) -> Option<Self> {
+        let Some(mut owner) = saved else {
+            // A cluster of an earlier release gets logins only on request.
+            let is_requested = current.variables.contains_key(DOCKER_CONFIG);
+            return is_requested.then_some(current);
+        };
+        owner.copy_docker_config(&current);
+        if current.uid == owner.uid && has_environment {
+            owner.groups = current.groups;
+            owner.variables.extend(current.variables);
+        }
+        Some(owner)
+    }
+
+    fn copy_docker_config(&mut self, other: &Self) {
+        if let Some(path) = other.variables.get(DOCKER_CONFIG) {
+            self.variables
+                .insert(DOCKER_CONFIG.to_owned(), path.clone());
         }
     }
 
