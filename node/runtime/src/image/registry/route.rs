@@ -2,9 +2,11 @@
 //!
 //! The node's comes first, since a registry may run in the cluster, behind a Service or a port on the node's loopback.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use reqwest::{Client, Request, Response};
 
 use super::retry::{Failure, tls_error};
@@ -17,6 +19,8 @@ pub(super) struct Route {
     host: Option<Arc<HostThread>>,
     /// Set once the host has reached what the node could not, so that a pull waits for one timeout only.
     prefers_host: AtomicBool,
+    /// The origins that stay with the node even then. On the host, such an address is another server's, or nobody's.
+    reached_by_node: Mutex<HashSet<String>>,
 }
 
 impl Route {
@@ -25,6 +29,7 @@ impl Route {
             client,
             host: host.filter(|thread| !thread.host.disconnected_marker.exists()),
             prefers_host: AtomicBool::new(false),
+            reached_by_node: Mutex::default(),
         }
     }
 
@@ -33,10 +38,15 @@ impl Route {
         let Some(host) = &self.host else {
             return self.client.execute(copy()).await.map_err(Failure::network);
         };
-        if !self.prefers_host.load(Ordering::Relaxed) {
+        let origin = request.url().origin().ascii_serialization();
+        let is_of_node = self.reached_by_node.lock().contains(&origin);
+        if is_of_node || !self.prefers_host.load(Ordering::Relaxed) {
             match self.client.execute(copy()).await {
                 Err(error) if error.is_connect() && tls_error(&error).is_none() => {}
-                result => return result.map_err(Failure::network),
+                result => {
+                    self.reached_by_node.lock().insert(origin);
+                    return result.map_err(Failure::network);
+                }
             }
         }
         let client = self.client.clone();
