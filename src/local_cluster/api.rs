@@ -10,7 +10,7 @@ use kube::config::Kubeconfig;
 use reconcile::call::{self, array};
 use serde_json::Value;
 
-use super::state::{Cluster, Node};
+use super::state::{Cluster, Node, Spec};
 use super::wait::POLL_INTERVAL;
 use crate::running::local_node::readiness::State;
 use crate::state::data_dir::membership::Peer;
@@ -28,7 +28,12 @@ const TAINTS: [&str; 2] = [
 
 /// The API's URL on the host, which leads to any running server.
 pub(crate) fn url(cluster: &Cluster) -> String {
-    let mut address = cluster.spec.api_listen();
+    url_in(&cluster.spec)
+}
+
+/// The same from a cluster's record alone.
+pub(crate) fn url_in(spec: &Spec) -> String {
+    let mut address = spec.api_listen();
     match address.ip() {
         IpAddr::V4(Ipv4Addr::UNSPECIFIED) => address.set_ip(Ipv4Addr::LOCALHOST.into()),
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => address.set_ip(Ipv6Addr::LOCALHOST.into()),
@@ -68,6 +73,19 @@ pub(crate) fn merge_kubeconfig(cluster: &Cluster) -> anyhow::Result<PathBuf> {
     let file = UserKubeconfig::locate()?;
     file.merge(cluster.home.name.as_str(), &kubeconfig(cluster)?, None)?;
     Ok(file.path().to_owned())
+}
+
+/// Gives the user's current context, which leads to this cluster, the latest credentials.
+pub(crate) fn renew_kubeconfig(cluster: &Cluster) -> anyhow::Result<()> {
+    let file = UserKubeconfig::locate()?;
+    let name = cluster.home.name.as_str();
+    let merged_as = file.current_target().and_then(|it| it.merged_as);
+    let is_renewed =
+        merged_as.as_deref() == Some(name) && file.renew(name, &kubeconfig(cluster)?)?;
+    if !is_renewed && cluster.spec.has_context {
+        merge_kubeconfig(cluster)?;
+    }
+    Ok(())
 }
 
 pub(crate) async fn client(cluster: &Cluster, server: &Node) -> anyhow::Result<Client> {

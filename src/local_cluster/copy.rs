@@ -41,6 +41,20 @@ pub(crate) async fn links(from: &Path, to: &Path) -> anyhow::Result<()> {
     tree(from, to).await
 }
 
+/// The bytes that [`tree`] needs where it can share no blocks.
+pub(crate) async fn size(from: &Path) -> anyhow::Result<u64> {
+    let mut command = Command::new("du");
+    command.args(["-H", "--summarize", "--block-size=1"]);
+    let output = command.arg(from).kill_on_drop(true).output().await;
+    let output = output.context("failed to run du: install GNU coreutils")?;
+    // It prints the total even if it fails because a file has vanished.
+    let text = String::from_utf8_lossy(&output.stdout);
+    let total = text.split_whitespace().next().unwrap_or_default();
+    total
+        .parse::<u64>()
+        .with_context(|| format!("failed to measure {}", from.display()))
+}
+
 async fn cp(how: &[&str], from: &Path, to: &Path) -> anyhow::Result<()> {
     osutil::fs::create_private_dir(osutil::fs::parent(to))?;
     let mut command = Command::new("cp");

@@ -129,18 +129,29 @@ pub(crate) async fn stop_nodes(
 pub(crate) async fn delete(all: &StateDir, name: &Name) -> anyhow::Result<()> {
     let (home, _lock) = all.lock_home(name)?;
     let mut has_context = true;
+    let mut url = None;
     if let Ok(mut spec) = home.spec() {
+        url = Some(api::url_in(&spec));
         has_context = spec.has_context;
         // So that a half-deleted cluster never starts. If that fails, the deletion matters more.
         spec.is_complete = false;
         let _ = home.save_without_space(&spec);
     }
     destroy(&home).await?;
-    let removed = || UserKubeconfig::locate()?.remove(name.as_str());
-    if has_context && let Err(error) = removed() {
+    if has_context && let Err(error) = remove_context(name.as_str(), url.as_deref()) {
         note(&format!("The kubectl context was not removed: {error}"));
     }
     Ok(())
+}
+
+/// Another cluster may have been merged under the same name, so the URL must match if it is known.
+fn remove_context(name: &str, url: Option<&str>) -> anyhow::Result<()> {
+    let kubeconfig = UserKubeconfig::locate()?;
+    anyhow::ensure!(
+        !url.is_some_and(|url| kubeconfig.leads_elsewhere(name, url)),
+        "it leads to another address"
+    );
+    Ok(kubeconfig.remove(name)?)
 }
 
 /// Removes a locked cluster from the kernel and from the disk.

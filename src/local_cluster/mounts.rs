@@ -86,6 +86,27 @@ pub(crate) fn unshared_paths(cluster: &Cluster, node: &Node) -> Vec<PathBuf> {
     paths
 }
 
+/// A symlink on the way to a node's volumes that does not lead to the same files on the host.
+pub(crate) fn link_to_hidden_volumes(cluster: &Cluster, node: &Node) -> Option<PathBuf> {
+    let data_dir = cluster.home.data_dir(node);
+    let volumes = data_dir.join("volumes");
+    let entries = fs::read_dir(&volumes).into_iter().flatten().flatten();
+    let mut paths = vec![data_dir, volumes];
+    paths.extend(entries.map(|it| it.path()));
+    let differs = |target: &Path| {
+        let mounts = cluster.spec.mounts_of(node);
+        let around = mounts.filter(|it| target.starts_with(&it.node_path));
+        match around.max_by_key(|it| it.node_path.as_os_str().len()) {
+            Some(mount) => mount.host_path != mount.node_path,
+            None if cluster.spec.has_private_files => target.is_absolute(),
+            None => target.starts_with("/var/lib"),
+        }
+    };
+    paths
+        .into_iter()
+        .find(|path| fs::read_link(path).is_ok_and(|target| !path.exists() || differs(&target)))
+}
+
 /// CNI plugins install their programs in `/opt/cni/bin`. Private files include that anyway.
 fn has_own_opt(cluster: &Cluster) -> bool {
     !cluster.spec.has_private_files && node_flags::disables_pod_network(cluster)

@@ -197,8 +197,10 @@ fn check_removal(cluster: &Cluster, node: &Node, delete_volumes: bool) -> anyhow
     );
     let volumes = std::fs::read_dir(cluster.home.data_dir(node).join("volumes"));
     let mut volumes = volumes.into_iter().flatten().flatten();
+    let has_volumes = volumes.any(|it| it.path().join("volume.json").exists())
+        || super::mounts::link_to_hidden_volumes(cluster, node).is_some();
     ensure!(
-        delete_volumes || !volumes.any(|it| it.path().join("volume.json").exists()),
+        delete_volumes || !has_volumes,
         "{name} has local volumes: see `pintle cluster shell {of} {name} -- pintle volume list`, and pass \
          --delete-volumes to lose them"
     );

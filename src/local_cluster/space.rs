@@ -40,6 +40,15 @@ pub(crate) fn has_room_for(directory: &Path, bytes: u64) -> bool {
     check_disk(directory, bytes).is_ok()
 }
 
+/// Whether a cluster's directory can take `bytes` more. With the user's own thresholds, they only have to fit.
+pub(crate) fn can_grow(cluster: &Cluster, bytes: u64) -> bool {
+    match check_disk(&cluster.home.path, bytes) {
+        Ok(()) => true,
+        Err(DiskFull::Bytes { free_bytes, .. }) if free_bytes < bytes => false,
+        Err(_) => has_own_thresholds(cluster),
+    }
+}
+
 fn check_disk(directory: &Path, more_bytes: u64) -> Result<(), DiskFull> {
     // A kubelet that cannot measure its disk reports no pressure either.
     let Ok(disk) = rustix::fs::statvfs(directory) else {

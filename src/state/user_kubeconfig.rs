@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use document::Document;
+use document::{Document, entry_name};
 
 use crate::host::caller::{self, Caller};
 use crate::host::shell;
@@ -142,6 +142,24 @@ impl UserKubeconfig {
             document.insert(name, access);
             Ok(())
         })
+    }
+
+    /// Replaces the credentials that were merged as `name`, and returns whether there are any. It changes no context,
+    /// since the user may have renamed it.
+    pub(crate) fn renew(&self, name: &str, source: &str) -> Result<bool, Error> {
+        let access = Document::parse(source.as_bytes()).and_then(|it| it.current(None));
+        let access = access.map_err(Error::Source)?;
+        for file in self.files() {
+            let before = file.as_caller(|| file.read())?;
+            if before.find("clusters", &entry_name(name)).is_some() {
+                file.update(|document| {
+                    document.set_access(name, access);
+                    Ok(())
+                })?;
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Removes the context that [`Self::merge`] added. One of that name in a later file may be another cluster's.

@@ -83,8 +83,8 @@ pub(crate) fn direct(invocation: &Invocation, arguments: &[OsString]) -> anyhow:
         children.push(child);
     }
     let code = init::stand_in_for(|| Ok(children))?;
-    if invocation.words == ["keys", "rotate"] && cluster.spec.has_context {
-        api::merge_kubeconfig(&cluster).context("failed to renew the kubectl context")?;
+    if invocation.words == ["keys", "rotate"] {
+        api::renew_kubeconfig(&cluster).context("failed to renew the kubectl context")?;
     }
     Ok(Next::Exit(code))
 }

@@ -14,7 +14,7 @@ use store::snapshot::Import;
 
 use crate::local_cluster::mounts::{self, inherited};
 use crate::local_cluster::state::{Cluster, Mount, Spec};
-use crate::local_cluster::{copy, note};
+use crate::local_cluster::{copy, note, space};
 use crate::running::shared_files;
 
 /// The resources whose objects name paths of nodes, as the store's keys have them.
@@ -105,6 +105,7 @@ impl Sharing {
             }
         }
         for (number, original) in outermost(&originals).enumerate() {
+            check_room(cluster, original).await?;
             let copy = cluster.home.path.join(format!("mounts/{number}"));
             note(&format!(
                 "Copying {} to {}.",
@@ -165,11 +166,26 @@ pub(super) async fn copy_shared(
             .filter(|it| is_shared(it) && is_data(it, &state_dir))
             .collect();
         for original in outermost(&originals) {
+            check_room(cluster, original).await?;
             note(&format!("Copying {} to {}.", original.display(), node.name));
             let copy = inherited::add(&cluster.home.node_dir(node), original)?;
             copy::tree(original, &copy).await?;
         }
     }
+    Ok(())
+}
+
+/// A full disk would also evict the source's pods.
+async fn check_room(cluster: &Cluster, original: &Path) -> anyhow::Result<()> {
+    let bytes = copy::size(original).await?;
+    anyhow::ensure!(
+        space::can_grow(cluster, bytes),
+        "a copy of {path} ({} MiB) would leave too little room in {}: free some space, or share it with \
+         `--mount {path}:NODE_PATH[:ro]`",
+        bytes >> 20,
+        cluster.home.state_dir().display(),
+        path = original.display()
+    );
     Ok(())
 }
 

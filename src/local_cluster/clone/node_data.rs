@@ -16,6 +16,13 @@ pub(super) async fn copy(
     cluster: &mut Cluster,
     node: &Node,
 ) -> anyhow::Result<()> {
+    if let Some(link) = mounts::link_to_hidden_volumes(source, node) {
+        anyhow::bail!(
+            "failed to copy the volumes of {}: only that node can follow the symlink {}; move the files to its place",
+            node.name,
+            link.display()
+        );
+    }
     let from = source.home.data_dir(node);
     let to = cluster.home.data_dir(node);
     data_dir::create(&to)?;

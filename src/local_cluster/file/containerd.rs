@@ -11,6 +11,8 @@ use super::problem::{Problem, Result};
 use super::warnings::Warnings;
 
 const HOSTS_DIR: &str = "/etc/containerd/certs.d";
+const NO_SANDBOX: &str =
+    "pods would run without this sandbox: remove it, or set default_runtime_name to runsc";
 const NO_CONTAINERD: &str = "the nodes run Pintle's own runtime, not containerd";
 
 /// The URLs of the mirrors, by registry.
@@ -68,8 +70,14 @@ impl Reader<'_> {
             [.., "runtimes", "runc", "runtime_type"] | [.., "default_runtime", "runtime_type"]
                 if !item.text()?.starts_with("io.containerd.runc.") =>
             {
+                return Err(item.mistake(NO_SANDBOX));
+            }
+            [.., "runtimes", "runc", "options", "BinaryName"] if is_sandbox(item.text()?) => {
+                return Err(item.mistake(NO_SANDBOX));
+            }
+            ["imports"] if !item.children().is_empty() => {
                 return Err(item.mistake(
-                    "pods would run without this sandbox: remove it, or set default_runtime_name to runsc",
+                    "these files are not read, and may hold protections: put their settings into this patch",
                 ));
             }
             ["plugins", _, "enable_cdi"] if item.boolean()? => {}
@@ -128,6 +136,12 @@ impl Reader<'_> {
         }
         Ok(())
     }
+}
+
+fn is_sandbox(program: &str) -> bool {
+    ["kata", "krun", "runsc", "sysbox"]
+        .iter()
+        .any(|name| program.contains(name))
 }
 
 /// Without a scheme, a mirror on this machine is reached by HTTP, and any other by HTTPS.

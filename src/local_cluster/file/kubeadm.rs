@@ -34,6 +34,12 @@ impl Translator<'_> {
                 }
                 ("ClusterConfiguration", _) => self.cluster(field)?,
                 ("InitConfiguration", "skipPhases") => self.skip_phases(field)?,
+                (_, "patches") if field.get("directory").is_some() => {
+                    return Err(field.mistake(
+                        "these files are not read, and may hold protections: put their settings into \
+                         kubeadmConfigPatches",
+                    ));
+                }
                 (_, "nodeRegistration") => self.registration(field, patch.appends)?,
                 _ => self.warnings.ignore(field, NO_KUBEADM)?,
             }

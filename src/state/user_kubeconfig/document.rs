@@ -82,11 +82,17 @@ impl Document {
         self.find("contexts", name).is_some() && !self.has_own(name)
     }
 
-    pub(super) fn insert(&mut self, name: &str, access: Access) {
+    /// Sets the cluster and the user that belong to the context `name`.
+    pub(super) fn set_access(&mut self, name: &str, access: Access) {
         let entry = entry_name(name);
         self.set("clusters", &entry, "cluster", access.cluster);
         self.set("users", &entry, "user", access.user);
+    }
+
+    pub(super) fn insert(&mut self, name: &str, access: Access) {
+        self.set_access(name, access);
         if !self.has_own(name) {
+            let entry = entry_name(name);
             let context = json!({"cluster": entry, "user": entry});
             self.set("contexts", name, "context", context);
         }

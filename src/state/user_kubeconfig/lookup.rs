@@ -45,6 +45,12 @@ impl UserKubeconfig {
         })
     }
 
+    /// Whether the merged context `name` has another URL than `server`.
+    pub(crate) fn leads_elsewhere(&self, name: &str, server: &str) -> bool {
+        let others = self.names_where(|cluster| cluster["server"] != server);
+        others.iter().any(|other| other == name)
+    }
+
     fn names_where(&self, is_wanted: impl Fn(&serde_json::Value) -> bool) -> Vec<String> {
         let mut names = Vec::new();
         let mut seen = BTreeSet::new();

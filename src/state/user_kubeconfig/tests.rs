@@ -165,4 +165,20 @@ fn a_namesake_in_a_later_file_is_not_removed() {
     assert!(list.merged_names_of("Y2E=", remote).is_empty());
     list.remove("dev").unwrap();
     assert_eq!(list.merged_names_of("Y2E=", remote), ["dev"]);
+    assert!(list.leads_elsewhere("dev", "https://127.0.0.1:6443"));
+    assert!(!list.leads_elsewhere("dev", remote));
+}
+
+#[test]
+fn renewing_keeps_a_renamed_context() {
+    let (_directory, file) = file_with("");
+    file.merge("dev", &source("old"), None).unwrap();
+    let mut expected = content(&file);
+    expected["contexts"][0]["name"] = "mine".into();
+    expected["current-context"] = "mine".into();
+    fs::write(file.path(), goyaml::write(&expected)).unwrap();
+    assert!(file.renew("dev", &source("new")).unwrap());
+    assert!(!file.renew("lab", &source("other")).unwrap());
+    expected["users"][0]["user"]["client-key-data"] = "bmV3".into();
+    assert_eq!(content(&file), expected);
 }
