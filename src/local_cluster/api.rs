@@ -71,6 +71,7 @@ pub(crate) fn kubeconfig_of(cluster: &Cluster, server: &Node) -> anyhow::Result<
 /// Makes the cluster the current context of the invoking user, and returns the file.
 pub(crate) fn merge_kubeconfig(cluster: &Cluster) -> anyhow::Result<PathBuf> {
     let file = UserKubeconfig::locate()?;
+    file.check_not_remote(cluster.home.name.as_str())?;
     file.merge(cluster.home.name.as_str(), &kubeconfig(cluster)?, None)?;
     Ok(file.path().to_owned())
 }

@@ -181,7 +181,9 @@ impl Placement {
             lifecycle::delete(all, name).await?;
         }
         if !self.no_kubeconfig {
-            UserKubeconfig::locate()?.check(name.as_str())?;
+            let kubeconfig = UserKubeconfig::locate()?;
+            kubeconfig.check(name.as_str())?;
+            kubeconfig.check_not_remote(name.as_str())?;
         }
         let mut guard = self.timeout.guard()?;
         let mut cluster = self.reserve(all, name, arguments, describe).await?;

@@ -8,6 +8,7 @@ mod lookup;
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
+use std::net::{SocketAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -37,6 +38,16 @@ pub(crate) enum Error {
         path.display()
     )]
     Taken { path: PathBuf, name: String },
+    #[error(
+        "{} has the credentials for {server} as {entry}; choose another name, or run \
+         `kubectl config delete-cluster {entry}` if you do not need them",
+        path.display()
+    )]
+    Remote {
+        path: PathBuf,
+        entry: String,
+        server: String,
+    },
     #[error("{} exists; remove it if no kubectl or pintle command is running", .0.display())]
     Locked(PathBuf),
     #[error("failed to update {}: {cause}; check its owner and mode, or set KUBECONFIG to another file", path.display())]
@@ -124,6 +135,21 @@ impl UserKubeconfig {
             );
             access.map_err(|errno| self.failed(errno.into()))
         })
+    }
+
+    /// Checks that a merge as `name` would not replace the credentials for a cluster on another machine.
+    pub(crate) fn check_not_remote(&self, name: &str) -> Result<(), Error> {
+        let document = self.as_caller(|| self.read())?;
+        let entry = entry_name(name);
+        let cluster = document.find("clusters", &entry);
+        match cluster.and_then(|it| it["cluster"]["server"].as_str()) {
+            Some(server) if !is_on_this_machine(server) => Err(Error::Remote {
+                path: self.path.clone(),
+                entry,
+                server: server.to_owned(),
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// Adds the current context of the kubeconfig text `source` as `name`, and makes it the current one. `server`
@@ -292,6 +318,11 @@ impl UserKubeconfig {
         let path = self.path.clone();
         Error::Damaged { path, cause }
     }
+}
+
+fn is_on_this_machine(server: &str) -> bool {
+    let address = server.trim_start_matches("https://").parse::<SocketAddr>();
+    address.is_ok_and(|it| UdpSocket::bind((it.ip(), 0)).is_ok())
 }
 
 struct Lock(PathBuf);

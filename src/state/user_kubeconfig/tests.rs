@@ -182,3 +182,15 @@ fn renewing_keeps_a_renamed_context() {
     expected["users"][0]["user"]["client-key-data"] = "bmV3".into();
     assert_eq!(content(&file), expected);
 }
+
+#[test]
+fn a_local_cluster_does_not_take_the_name_of_a_remote_one() {
+    let (_directory, file) = file_with(OTHERS);
+    file.merge("dev", &source("key"), None).unwrap();
+    file.check_not_remote("dev").unwrap();
+    for server in ["https://prod.example:6443", "https://203.0.113.7:6443"] {
+        file.merge("dev", &source("key"), Some(server)).unwrap();
+        let error = file.check_not_remote("dev").unwrap_err().to_string();
+        assert!(error.contains(server), "{error}");
+    }
+}
