@@ -1,4 +1,4 @@
-//! The benchmark of docs/operate/backup.md: what the backup of a large volume with few changes stores, and for how long
+//! The benchmark of benches/results/volume-backups.md: what the backup of a large volume with few changes stores, and for how long
 //! it pauses the pod. It prints the pause, and asserts only the bytes.
 
 use std::fs;

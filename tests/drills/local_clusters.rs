@@ -1,12 +1,12 @@
 //! The procedures of docs/start/local-clusters.md.
 
-mod network;
 mod cluster_files;
 mod entry;
 mod files;
 mod images;
 mod inside;
 mod mishaps;
+mod network;
 mod tilt;
 
 use std::fs;

@@ -3,17 +3,17 @@
 timeout-seconds: 1800
 inherited: [PINTLE_ADVISORY_DB, PINTLE_CEL_SPEC, PINTLE_PEERS_DIR]
 
-product: [., ':!*.md', ':!docs', ':!tests', ':!*/tests/*', ':!*/tests.rs', ':!benches', ':!xtask', ':!.github', ':!.config']
+product: [., ':!*.md', ':!docs', ':!exercises', ':!tests', ':!*/tests/*', ':!*/tests.rs', ':!benches', ':!xtask', ':!.github', ':!.config']
 
 groups:
   code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
-  pages: [README.md, docs/start/cka.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/containerd/*.conflist, docs/examples]
+  pages: [README.md, docs/start, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/containerd/*.conflist, docs/examples]
   tasks: [xtask/src/command.rs, xtask/src/conda.rs, xtask/src/partition.rs, xtask/src/peers*, xtask/src/process.rs, xtask/src/suite.rs, xtask/src/test_target.rs]
   harness: [tests/harness, tests/fixtures, tests/peers/go.*, tests/peers/kube, docs/containerd/*.conflist, ':!*.md']
   cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/peers/kube]
   conformance: [xtask/src/conformance*, tests/peers/e2e]
   clusterdiff: [tests/clusterdiff, ':!tests/clusterdiff/*.md']
-  drills: [tests/drills, tests/operate/cluster/laptop.rs, tests/operate/problems/reported.rs, docs/start/cka.md, docs/examples]
+  drills: [tests/drills, tests/operate/cluster/laptop*, tests/operate/problems/reported.rs, README.md, docs/start, exercises, docs/examples]
   kube: [tests/kube, docs/applications/extending.md, docs/reference/unenforced.md]
   node: [tests/node, README.md]
   operate: [tests/operate, docs/operate/security.md]
@@ -206,7 +206,8 @@ suites:
       - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: keys:: problems:: servers:: systemd:: upgrade::'}
       - {name: networks, minutes: 13, run: 'cargo xtask test drills doctor:: network:: networks::'}
       - {name: floating, minutes: 8, run: 'cargo xtask test drills floating::'}
-      - {name: nodes, minutes: 8, run: 'cargo xtask test drills kubelet_settings:: local_clusters:: pressure::'}
+      - {name: nodes, minutes: 4, run: 'cargo xtask test drills kubelet_settings:: pressure::'}
+      - {name: local-clusters, minutes: 10, run: 'cargo xtask test drills local_clusters:: pages::'}
       - {name: applications, minutes: 8, run: 'cargo xtask test drills alerts:: cka:: postgres::'}
       - {name: store, minutes: 3, run: 'cargo xtask test drills store_set::'}
       - {name: backup-cost, minutes: 3, run: 'cargo xtask test drills backup_cost::'}

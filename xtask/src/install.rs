@@ -11,7 +11,10 @@ use crate::{cargo, package, run_visibly, test_target};
 
 /// Installs from the repository's git URL, packages that binary or `PINTLE_TEST_PINTLE`, and tests both.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
-    let results = [":!tests/qualify/record.yaml", ":!docs/reference/qualification.md"];
+    let results = [
+        ":!tests/qualify/record.yaml",
+        ":!docs/reference/qualification.md",
+    ];
     let changes = git(
         workspace,
         &[&["status", "--porcelain", "--", "."][..], &results].concat(),

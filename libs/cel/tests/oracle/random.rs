@@ -195,7 +195,7 @@ fn compare(faults: Faults, wanted: u64) {
     assert!(differences.is_empty());
 }
 
-/// An outcome without the details of error messages that docs/applications/extending.md lists as different.
+/// An outcome without the details of error messages that docs/reference/differences.md lists as different.
 fn comparable(outcome: &str) -> String {
     static DETAILS: LazyLock<Regex> = LazyLock::new(|| {
         let details = [

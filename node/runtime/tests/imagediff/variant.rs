@@ -113,7 +113,7 @@ const BROKEN: &[(&str, &str)] = &[
     ("tls misnamed", "not valid for name"),
     ("tls without client", "failed to do request"),
 ];
-/// Deliberate differences, as in `docs/applications/images.md`.
+/// Deliberate differences, as in `node/runtime/tests/README.md`.
 const ONLY_PINTLE: &[&str] = &[
     "implied below file",
     "mirror corrupt",

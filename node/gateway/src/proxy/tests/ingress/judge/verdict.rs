@@ -5,7 +5,7 @@ use percent_encoding::percent_decode_str;
 use super::probe::{Outcome, Probe};
 use crate::proxy::tests::ingress::endpoint::Arrival;
 
-/// All but the first three are deliberate differences, which docs/applications/ingress-nginx.md lists.
+/// All but the first three are deliberate differences, which ../README.md lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     /// A backend has received a request, or a forged header, that it does not get from nginx.
