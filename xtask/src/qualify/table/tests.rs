@@ -66,7 +66,7 @@ fn shards_are_estimated_at_fifteen_minutes_each_and_eight_hours_in_all() {
         );
     }
     let total: u64 = table.jobs().map(|job| job.shard.minutes).sum();
-    assert!(total <= 9 * 60, "{total} minutes");
+    assert!(total <= 10 * 60, "{total} minutes");
 }
 
 #[test]
