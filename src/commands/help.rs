@@ -48,11 +48,11 @@ const COMMON_FLAGS: &str = "api-port node-name node-ip tls-san disable";
 const EXAMPLES: [(&str, &str); 13] = [
     (
         "pintle",
-        "pintle cluster create dev --private-files   # a cluster, as kubectl's current context
-pintle image import app:1                   # load an image from Docker or Podman
+        "pintle cluster create dev --private-files   # kubectl's current context
+pintle image import app:1                   # from Docker or Podman
 pintle status
 pintle cluster delete dev
-sudo pintle up                              # or make this machine itself a node",
+sudo pintle up                              # or make this machine a node",
     ),
     (
         "up",
