@@ -71,18 +71,20 @@ pub(crate) fn kubeconfig_of(cluster: &Cluster, server: &Node) -> anyhow::Result<
 /// Makes the cluster the current context of the invoking user, and returns the file.
 pub(crate) fn merge_kubeconfig(cluster: &Cluster) -> anyhow::Result<PathBuf> {
     let file = UserKubeconfig::locate()?;
-    file.check_not_remote(cluster.home.name.as_str())?;
     file.merge(cluster.home.name.as_str(), &kubeconfig(cluster)?, None)?;
     Ok(file.path().to_owned())
 }
 
-/// Gives the user's current context, which leads to this cluster, the latest credentials.
+/// As [`merge_kubeconfig`], for a context that the user may have renamed.
+pub(crate) fn select_context(cluster: &Cluster) -> anyhow::Result<()> {
+    let file = UserKubeconfig::locate()?;
+    Ok(file.select(cluster.home.name.as_str(), &kubeconfig(cluster)?)?)
+}
+
+/// Gives the user's contexts for this cluster the latest URL and credentials.
 pub(crate) fn renew_kubeconfig(cluster: &Cluster) -> anyhow::Result<()> {
     let file = UserKubeconfig::locate()?;
-    let name = cluster.home.name.as_str();
-    let merged_as = file.current_target().and_then(|it| it.merged_as);
-    let is_renewed =
-        merged_as.as_deref() == Some(name) && file.renew(name, &kubeconfig(cluster)?)?;
+    let is_renewed = file.renew(cluster.home.name.as_str(), &kubeconfig(cluster)?)?;
     if !is_renewed && cluster.spec.has_context {
         merge_kubeconfig(cluster)?;
     }

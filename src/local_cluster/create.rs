@@ -17,7 +17,7 @@ use super::state::{Cluster, MAX_SERVERS, Mount, Name, Size, Spec, StateDir};
 use super::wait::{TimedOut, Timeout};
 use super::{
     api, boot_unit, environment, file, host, images, join, lifecycle, machine, note, relay,
-    routing, summary,
+    routing, space, summary,
 };
 use crate::state::user_kubeconfig::{UserKubeconfig, next_step};
 
@@ -181,12 +181,11 @@ impl Placement {
             lifecycle::delete(all, name).await?;
         }
         if !self.no_kubeconfig {
-            let kubeconfig = UserKubeconfig::locate()?;
-            kubeconfig.check(name.as_str())?;
-            kubeconfig.check_not_remote(name.as_str())?;
+            UserKubeconfig::locate()?.check(name.as_str())?;
         }
         let mut guard = self.timeout.guard()?;
         let mut cluster = self.reserve(all, name, arguments, describe).await?;
+        space::reclaim(&cluster);
         let built = guard.run(build(&mut cluster)).await;
         let merged = match built.and_then(|()| commit(&mut cluster)) {
             Ok(merged) => merged,

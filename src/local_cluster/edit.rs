@@ -89,8 +89,8 @@ impl Edit {
         for node in &outdated {
             writeln!(out, "Restarted {}.", node.name)?;
         }
-        if self.changes.api_port.is_some() && cluster.spec.has_context {
-            api::merge_kubeconfig(&cluster).context("failed to update the kubectl context")?;
+        if self.changes.api_port.is_some() {
+            api::renew_kubeconfig(&cluster).context("failed to update the kubectl context")?;
         }
         writeln!(
             out,

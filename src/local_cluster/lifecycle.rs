@@ -59,7 +59,7 @@ impl Start {
             }
             // The certificate may have been renewed.
             if cluster.spec.has_context
-                && let Err(error) = api::merge_kubeconfig(&cluster)
+                && let Err(error) = api::select_context(&cluster)
             {
                 note(&format!("The kubectl context was not updated: {error:#}"));
             }
@@ -144,11 +144,11 @@ pub(crate) async fn delete(all: &StateDir, name: &Name) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Another cluster may have been merged under the same name, so the URL must match if it is known.
+/// Another cluster may have been merged under the same name, so the URL must match. A damaged record has none.
 fn remove_context(name: &str, url: Option<&str>) -> anyhow::Result<()> {
     let kubeconfig = UserKubeconfig::locate()?;
     anyhow::ensure!(
-        !url.is_some_and(|url| kubeconfig.leads_elsewhere(name, url)),
+        !kubeconfig.leads_elsewhere(name, url),
         "it leads to another address"
     );
     Ok(kubeconfig.remove(name)?)

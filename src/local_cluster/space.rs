@@ -25,14 +25,24 @@ pub(crate) enum DiskFull {
     Inodes(PathBuf),
 }
 
-/// Fails if the disk keeps pods from running, unless the user has chosen the thresholds.
+/// Fails if the disk keeps pods from running, unless the user has chosen the thresholds. The API works regardless.
 pub(crate) fn check(cluster: &Cluster) -> Result<(), DiskFull> {
-    let state_dir = cluster.home.state_dir();
-    if check_disk(state_dir, 0).is_ok() || has_own_thresholds(cluster) {
-        return Ok(());
+    reclaim(cluster);
+    check_thresholds(cluster)
+}
+
+/// Trims the layer cache if the disk would keep pods from running.
+pub(crate) fn reclaim(cluster: &Cluster) {
+    if check_thresholds(cluster).is_err() {
+        layer_cache::trim(cluster.home.state_dir());
     }
-    layer_cache::trim(state_dir);
-    check_disk(state_dir, 0)
+}
+
+fn check_thresholds(cluster: &Cluster) -> Result<(), DiskFull> {
+    match check_disk(cluster.home.state_dir(), 0) {
+        Err(_) if has_own_thresholds(cluster) => Ok(()),
+        checked => checked,
+    }
 }
 
 /// Whether pods can still run after `bytes` more are written.

@@ -1,21 +1,22 @@
 //! The invoking user's kubeconfig, into which commands merge a cluster's context.
 //!
 //! A context `NAME` of Pintle's refers to a cluster and a user that are both called `pintle-NAME`. Nothing else in the
-//! file is changed, apart from the current context. As with kubectl, comments are not kept, but a backup has them.
+//! file is changed, apart from references to them and the current context. As with kubectl, comments are not kept, but
+//! a backup has them.
 
 mod document;
 mod lookup;
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
-use std::net::{SocketAddr, UdpSocket};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use document::{Document, entry_name};
+use document::{Access, Document, entry_name};
 
 use crate::host::caller::{self, Caller};
+use crate::host::progress::warn;
 use crate::host::shell;
 
 /// How long another program may hold the file's lock.
@@ -38,16 +39,6 @@ pub(crate) enum Error {
         path.display()
     )]
     Taken { path: PathBuf, name: String },
-    #[error(
-        "{} has the credentials for {server} as {entry}; choose another name, or run \
-         `kubectl config delete-cluster {entry}` if you do not need them",
-        path.display()
-    )]
-    Remote {
-        path: PathBuf,
-        entry: String,
-        server: String,
-    },
     #[error("{} exists; remove it if no kubectl or pintle command is running", .0.display())]
     Locked(PathBuf),
     #[error("failed to update {}: {cause}; check its owner and mode, or set KUBECONFIG to another file", path.display())]
@@ -137,53 +128,66 @@ impl UserKubeconfig {
         })
     }
 
-    /// Checks that a merge as `name` would not replace the credentials for a cluster on another machine.
-    pub(crate) fn check_not_remote(&self, name: &str) -> Result<(), Error> {
-        let document = self.as_caller(|| self.read())?;
-        let entry = entry_name(name);
-        let cluster = document.find("clusters", &entry);
-        match cluster.and_then(|it| it["cluster"]["server"].as_str()) {
-            Some(server) if !is_on_this_machine(server) => Err(Error::Remote {
-                path: self.path.clone(),
-                entry,
-                server: server.to_owned(),
-            }),
-            _ => Ok(()),
-        }
-    }
-
     /// Adds the current context of the kubeconfig text `source` as `name`, and makes it the current one. `server`
-    /// replaces the URL in `source`. An earlier context of Pintle's with this name keeps its namespace.
+    /// replaces the URL in `source`. An earlier context of Pintle's with this name keeps its namespace, or gets another
+    /// name if it is another cluster's.
     pub(crate) fn merge(
         &self,
         name: &str,
         source: &str,
         server: Option<&str>,
     ) -> Result<(), Error> {
-        let access = Document::parse(source.as_bytes()).and_then(|it| it.current(server));
-        let access = access.map_err(Error::Source)?;
+        let access = access_in(source, server)?;
         self.check_later(name)?;
+        let listed: Vec<Document> = self.documents().flatten().collect();
+        let mut kept_as = None;
         self.update(|document| {
             self.check_name(document, name)?;
+            if document.has_namesake(name, &access) {
+                kept_as = Some(document.set_aside(name, &listed));
+            }
             document.insert(name, access);
             Ok(())
-        })
+        })?;
+        if let Some(kept_as) = kept_as {
+            let path = self.path.display();
+            warn(&format!(
+                "{path} had another cluster as {name}, and keeps it as {kept_as}"
+            ));
+        }
+        Ok(())
     }
 
-    /// Replaces the credentials that were merged as `name`, and returns whether there are any. It changes no context,
-    /// since the user may have renamed it.
+    /// As [`Self::merge`], but a context that the user has renamed keeps its name.
+    pub(crate) fn select(&self, name: &str, source: &str) -> Result<(), Error> {
+        if let Some(context) = self.renamed_context(name)
+            && self.renew(name, source)?
+        {
+            return self.update(|document| {
+                document.set_current(&context);
+                Ok(())
+            });
+        }
+        self.merge(name, source, None)
+    }
+
+    /// Replaces this cluster's credentials that were merged as `name`, and returns whether there are any. It changes no
+    /// context, since the user may have renamed it.
     pub(crate) fn renew(&self, name: &str, source: &str) -> Result<bool, Error> {
-        let access = Document::parse(source.as_bytes()).and_then(|it| it.current(None));
-        let access = access.map_err(Error::Source)?;
-        for file in self.files() {
-            let before = file.as_caller(|| file.read())?;
-            if before.find("clusters", &entry_name(name)).is_some() {
-                file.update(|document| {
-                    document.set_access(name, access);
-                    Ok(())
-                })?;
-                return Ok(true);
+        let access = access_in(source, None)?;
+        let entry = entry_name(name);
+        for (file, before) in self.files().zip(self.documents()) {
+            let Some(before) = before.filter(|it| it.find("clusters", &entry).is_some()) else {
+                continue;
+            };
+            if before.has_namesake(name, &access) {
+                return Ok(false);
             }
+            file.update(|document| {
+                document.set_access(name, access);
+                Ok(())
+            })?;
+            return Ok(true);
         }
         Ok(false)
     }
@@ -320,9 +324,9 @@ impl UserKubeconfig {
     }
 }
 
-fn is_on_this_machine(server: &str) -> bool {
-    let address = server.trim_start_matches("https://").parse::<SocketAddr>();
-    address.is_ok_and(|it| UdpSocket::bind((it.ip(), 0)).is_ok())
+fn access_in(source: &str, server: Option<&str>) -> Result<Access, Error> {
+    let document = Document::parse(source.as_bytes()).map_err(Error::Source)?;
+    document.current(server).map_err(Error::Source)
 }
 
 struct Lock(PathBuf);

@@ -82,6 +82,55 @@ impl Document {
         self.find("contexts", name).is_some() && !self.has_own(name)
     }
 
+    /// Whether another cluster was merged as `name`. A key rotation changes only the CA, and a move only the URL.
+    pub(super) fn has_namesake(&self, name: &str, access: &Access) -> bool {
+        let Some(entry) = self.find("clusters", &entry_name(name)) else {
+            return false;
+        };
+        let differs = |key: &str| entry["cluster"][key] != access.cluster[key];
+        differs("certificate-authority-data") && differs("server")
+    }
+
+    /// Gives all that was merged as `name` a name that is free in the `listed` files too, and returns it.
+    pub(super) fn set_aside(&mut self, name: &str, listed: &[Self]) -> String {
+        let mut number = 1;
+        loop {
+            // No local cluster has a dot in its name.
+            let candidate = format!("{name}.old-{number}");
+            if self.is_free(&candidate) && listed.iter().all(|it| it.is_free(&candidate)) {
+                self.rename(name, &candidate);
+                return candidate;
+            }
+            number += 1;
+        }
+    }
+
+    fn is_free(&self, name: &str) -> bool {
+        let entry = entry_name(name);
+        self.find("contexts", name).is_none()
+            && self.find("clusters", &entry).is_none()
+            && self.find("users", &entry).is_none()
+    }
+
+    fn rename(&mut self, old: &str, new: &str) {
+        self.replace("contexts", "/name", old, new);
+        let old_entry = entry_name(old);
+        let new_entry = entry_name(new);
+        self.replace("clusters", "/name", &old_entry, &new_entry);
+        self.replace("users", "/name", &old_entry, &new_entry);
+        self.replace("contexts", "/context/cluster", &old_entry, &new_entry);
+        self.replace("contexts", "/context/user", &old_entry, &new_entry);
+    }
+
+    fn replace(&mut self, list: &str, pointer: &str, old: &str, new: &str) {
+        let entries = self.0[list].as_array_mut().into_iter().flatten();
+        for value in entries.filter_map(|it| it.pointer_mut(pointer)) {
+            if value.as_str() == Some(old) {
+                *value = new.into();
+            }
+        }
+    }
+
     /// Sets the cluster and the user that belong to the context `name`.
     pub(super) fn set_access(&mut self, name: &str, access: Access) {
         let entry = entry_name(name);
@@ -96,6 +145,10 @@ impl Document {
             let context = json!({"cluster": entry, "user": entry});
             self.set("contexts", name, "context", context);
         }
+        self.set_current(name);
+    }
+
+    pub(super) fn set_current(&mut self, name: &str) {
         self.0["current-context"] = name.into();
     }
 
@@ -128,8 +181,11 @@ impl Document {
 
     /// The names of the contexts that [`Self::insert`] wrote.
     pub(super) fn own_names(&self) -> impl Iterator<Item = &str> {
-        let names = self.list("contexts").filter_map(|it| it["name"].as_str());
-        names.filter(|name| self.has_own(name))
+        self.context_names().filter(|name| self.has_own(name))
+    }
+
+    pub(super) fn context_names(&self) -> impl Iterator<Item = &str> {
+        self.list("contexts").filter_map(|it| it["name"].as_str())
     }
 
     /// All that Pintle never changes.

@@ -163,10 +163,12 @@ fn a_namesake_in_a_later_file_is_not_removed() {
     let list = UserKubeconfig::of_list([first.path, second.path]).unwrap();
     list.merge("dev", &source("key"), None).unwrap();
     assert!(list.merged_names_of("Y2E=", remote).is_empty());
+    assert!(!list.leads_elsewhere("dev", None));
     list.remove("dev").unwrap();
     assert_eq!(list.merged_names_of("Y2E=", remote), ["dev"]);
-    assert!(list.leads_elsewhere("dev", "https://127.0.0.1:6443"));
-    assert!(!list.leads_elsewhere("dev", remote));
+    assert!(list.leads_elsewhere("dev", Some("https://127.0.0.1:6443")));
+    assert!(!list.leads_elsewhere("dev", Some(remote)));
+    assert!(list.leads_elsewhere("dev", None));
 }
 
 #[test]
@@ -184,13 +186,54 @@ fn renewing_keeps_a_renamed_context() {
 }
 
 #[test]
-fn a_local_cluster_does_not_take_the_name_of_a_remote_one() {
-    let (_directory, file) = file_with(OTHERS);
-    file.merge("dev", &source("key"), None).unwrap();
-    file.check_not_remote("dev").unwrap();
-    for server in ["https://prod.example:6443", "https://203.0.113.7:6443"] {
-        file.merge("dev", &source("key"), Some(server)).unwrap();
-        let error = file.check_not_remote("dev").unwrap_err().to_string();
-        assert!(error.contains(server), "{error}");
+fn selecting_keeps_a_renamed_context_unless_an_earlier_file_hides_it() {
+    for (renamed, expected) in [("mine", "mine"), ("work", "dev")] {
+        let (_directory, first) = file_with(OTHERS);
+        let (_other, second) = file_with("");
+        second.merge("dev", &source("old"), None).unwrap();
+        let mut edited = content(&second);
+        edited["contexts"][0]["name"] = renamed.into();
+        fs::write(second.path(), goyaml::write(&edited)).unwrap();
+
+        let list = UserKubeconfig::of_list([first.path, second.path]).unwrap();
+        let moved = "https://127.0.0.1:7001";
+        let latest = pki::kubeconfig(moved, "ca", "cert", "new", "admin");
+        list.select("dev", &latest).unwrap();
+        assert_eq!(content(&list)["current-context"], expected);
+        assert_eq!(list.current_target().unwrap().server, moved);
+        assert_eq!(list.merged_names().is_empty(), renamed == expected);
     }
+}
+
+#[test]
+fn another_cluster_of_the_same_name_keeps_its_credentials_and_contexts() {
+    let (_directory, file) = file_with(
+        "clusters: [{name: pintle-dev, cluster: {server: 'https://127.0.0.1:16443'}}]
+users: [{name: pintle-dev, user: {token: tunnel}}]
+contexts:
+- {name: dev, context: {cluster: pintle-dev, user: pintle-dev}}
+- {name: dev.old-1, context: {cluster: pintle-dev, user: me}}",
+    );
+    assert!(!file.renew("dev", &source("key")).unwrap());
+    file.merge("dev", &source("key"), None).unwrap();
+    assert_eq!(file.merged_names(), ["dev.old-2", "dev"]);
+    file.remove("dev").unwrap();
+    let kept = content(&file);
+    let entry = "pintle-dev.old-2";
+    assert_eq!(kept["clusters"][0]["name"], entry);
+    assert_eq!(kept["users"][0]["name"], entry);
+    assert_eq!(kept["users"][0]["user"]["token"], "tunnel");
+    assert_eq!(kept["contexts"][0]["context"]["user"], entry);
+    assert_eq!(kept["contexts"][1]["context"]["cluster"], entry);
+}
+
+#[test]
+fn a_cluster_with_a_new_url_or_a_new_ca_is_the_same() {
+    let (_directory, file) = file_with("");
+    let edited = Some("https://localhost:6443");
+    file.merge("dev", &source("key"), edited).unwrap();
+    file.merge("dev", &source("key"), None).unwrap();
+    let rotated = pki::kubeconfig("https://127.0.0.1:6443", "next", "cert", "key", "admin");
+    file.merge("dev", &rotated, None).unwrap();
+    assert_eq!(file.merged_names(), ["dev"]);
 }
