@@ -1,6 +1,7 @@
 //! `pintle cluster node`.
 
-use std::io::Write;
+use std::io::{self, Write};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -195,9 +196,8 @@ fn check_removal(cluster: &Cluster, node: &Node, delete_volumes: bool) -> anyhow
         "a majority of the servers must be running and connected, with and without {name}: run \
          `pintle cluster start {of}`"
     );
-    let volumes = std::fs::read_dir(cluster.home.data_dir(node).join("volumes"));
-    let mut volumes = volumes.into_iter().flatten().flatten();
-    let has_volumes = volumes.any(|it| it.path().join("volume.json").exists())
+    // What cannot be read may be a volume.
+    let has_volumes = holds_volumes(&cluster.home.data_dir(node).join("volumes")).unwrap_or(true)
         || super::mounts::link_to_hidden_volumes(cluster, node).is_some();
     ensure!(
         delete_volumes || !has_volumes,
@@ -205,6 +205,19 @@ fn check_removal(cluster: &Cluster, node: &Node, delete_volumes: bool) -> anyhow
          --delete-volumes to lose them"
     );
     Ok(())
+}
+
+fn holds_volumes(directory: &Path) -> io::Result<bool> {
+    if !directory.try_exists()? {
+        return Ok(false);
+    }
+    for entry in std::fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.metadata()?.is_dir() && path.join("volume.json").try_exists()? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 async fn remove(cluster: &mut Cluster, node: &Node) -> anyhow::Result<()> {

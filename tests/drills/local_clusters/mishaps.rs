@@ -45,8 +45,12 @@ fn create_names_a_full_disk_and_stop_and_delete_need_no_space() {
         "mkdir clusters; mount -t tmpfs -o size=600m none clusters",
     );
     let before = laptop.traces();
-    laptop.refused("create dev", "MiB free");
-    assert!(laptop.list().is_empty());
+    let created = output(&mut laptop.cluster_command("create dev"), DEADLINE * 2).unwrap();
+    let remarks = String::from_utf8_lossy(&created.stderr);
+    assert!(created.status.success(), "{remarks}");
+    assert!(remarks.contains("MiB free"), "{remarks}");
+    laptop.kubectl("create configmap needs-no-pod");
+    laptop.cluster("delete dev");
 
     laptop.cluster("create dev --nodes 1 -- --kubelet-arg=eviction-hard=nodefs.available<1Mi");
     let fill = || on_host(&laptop, "cat /dev/zero >> clusters/.filler || true");
@@ -68,6 +72,43 @@ fn create_names_a_full_disk_and_stop_and_delete_need_no_space() {
     laptop.cluster("delete dev");
     assert_eq!(laptop.traces(), before);
     on_host(&laptop, "test ! -e clusters/dev; umount clusters");
+}
+
+#[test]
+fn a_node_with_volumes_behind_a_symlink_is_removed_only_on_request() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    laptop.cluster("create dev --nodes 1 --image image.tar");
+    run_database(&laptop, "db");
+    laptop.await_kubectl("exec db -- mkdir -v /data/row", "row");
+    laptop.cluster("node stop dev node-1");
+    on_host(
+        &laptop,
+        "cd clusters/dev/nodes/node-1/lib; mv pintle/volumes moved; ln -s /var/lib/moved pintle/volumes",
+    );
+    laptop.refused("node remove dev node-1", "--delete-volumes");
+    on_host(
+        &laptop,
+        "test -f clusters/dev/nodes/node-1/lib/moved/*/volume.json",
+    );
+    laptop.cluster("node remove dev node-1 --delete-volumes");
+    assert_eq!(laptop.kubectl(NODE_NAMES), "server-1");
+}
+
+#[test]
+fn a_renamed_context_follows_its_cluster() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    laptop.cluster("create dev");
+    laptop.kubectl("config rename-context dev mine");
+    laptop.kubectl("config unset current-context");
+    for command in ["start dev", "edit dev --api-port 7001"] {
+        laptop.cluster(command);
+        assert_eq!(laptop.kubectl("config get-contexts -o name"), "mine\n");
+        assert_eq!(laptop.kubectl(NODE_NAMES), "server-1");
+    }
 }
 
 #[test]
