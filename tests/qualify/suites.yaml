@@ -409,6 +409,13 @@ suites:
       - {name: 3, minutes: 10, run: cargo xtask guest --partition 3/4}
       - {name: 4, minutes: 10, run: cargo xtask guest --partition 4/4}
 
+  - name: guest-sizes
+    needs: [root, x86-64, apt-get, go]
+    setup: package
+    sources: [tasks, harness, drills, xtask/src/guest*]
+    shards:
+      - {minutes: 6, run: 'cargo xtask guest --test drills cluster_files::sizes'}
+
   - name: hosts
     needs: [root, x86-64, apt-get, go]
     setup: package

@@ -71,6 +71,9 @@ impl Job {
             let directory = quote(&directory.to_string_lossy());
             job.script += &format!("export PINTLE_PEERS_DIR={directory}\n");
         }
+        if targets.contains(&Target::Drills) {
+            job.copy(&workspace.join("docs/examples"))?;
+        }
         for variable in ["PINTLE_TEST_PINTLE", "PINTLE_TEST_PINTLE_RUNTIME"] {
             if let Some(program) = std::env::var_os(variable) {
                 let program = fs::canonicalize(program)
