@@ -147,8 +147,7 @@ impl Cache {
         &self.store
     }
 
-    /// Returns the bucket of a resource prefix (see [`crate::storage::keys`]), creating it on first use. That of
-    /// Events is empty in a server that [`mod@crate::run`] starts.
+    /// Returns the bucket of a resource prefix (see [`crate::storage::keys`]), creating it on first use.
     #[must_use]
     pub fn bucket(&self, resource_prefix: &str) -> Arc<Bucket> {
         if let Some(found) = self.buckets.read().get(resource_prefix) {

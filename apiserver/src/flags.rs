@@ -49,6 +49,10 @@ pub struct Options {
     #[doc(hidden)]
     #[arg(skip)]
     pub node_feed: Option<std::sync::Arc<dyn crate::node_feed::NodeFeed>>,
+    /// Leaves Events out of the watch cache, so that their bucket stays empty.
+    #[doc(hidden)]
+    #[arg(skip)]
+    pub reads_events_from_store: bool,
     /// Whether nodes may open tunnels to their kubelets.
     #[arg(skip)]
     pub accepts_tunnels: bool,
@@ -74,6 +78,7 @@ impl From<Flags> for Options {
             accepts_tunnels: false,
             revocations: None,
             node_feed: None,
+            reads_events_from_store: false,
             auth: auth::AuthFlags::default(),
             admission_control_config_file: None,
         }

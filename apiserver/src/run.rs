@@ -50,7 +50,7 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// Runs the command; the first argument is the name of the program.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (options, warnings) = match parse(arguments) {
+    let (mut options, warnings) = match parse(arguments) {
         Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
@@ -65,6 +65,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         let _ = writeln!(std::io::stdout(), "Kubernetes {VERSION}");
         return ExitCode::SUCCESS;
     }
+    // The caller has no access to this server's cache.
+    options.reads_events_from_store = true;
     options.logging.apply();
     log(options.flags.v.max(1));
     warnings.log();
@@ -200,8 +202,11 @@ async fn serve_until_stopped(
         .with_encryption(production.encryption);
     let event_ttl = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
     let interval = go::duration(&flags.etcd_compaction_interval)?;
-    let cache = Cache::new(store.clone(), &flags.etcd_prefix, event_ttl);
-    let cache = Arc::new(cache.without_events());
+    let mut cache = Cache::new(store.clone(), &flags.etcd_prefix, event_ttl);
+    if options.reads_events_from_store {
+        cache = cache.without_events();
+    }
+    let cache = Arc::new(cache);
     let auth_chain = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
     let mut plugin_config =

@@ -184,3 +184,18 @@ async fn a_policy_sees_events_as_objects_and_as_parameters() {
     .await;
     assert_eq!(set("Good").await.ok()["reason"], "Good");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_embedded_server_caches_events() {
+    let environment = Environment::new();
+    let store = environment.store();
+    let key = b"/registry/events/kube-public/a";
+    let value = encoding::seal(&event("a", "Usual")).unwrap();
+    store.create(key, value.into(), 0).await.unwrap().unwrap();
+    environment
+        .with_embedded(|ready| {
+            let bucket = ready.server.cache.bucket("events");
+            assert!(bucket.get("kube-public/a").is_some());
+        })
+        .await;
+}

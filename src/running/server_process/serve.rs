@@ -72,6 +72,7 @@ impl UpFlags {
             let mut flags = self.api_flags(pki, node_config, peer)?;
             let plugin = NodeAddresses::new(&self.data_dir, node_config, handles.revoked.clone())?;
             flags.accepts_tunnels = true;
+            flags.reads_events_from_store = true;
             flags.revocations = Some(handles.revoked.clone());
             flags.node_feed = Some(Arc::new(node_feed::Served(handles.feed.clone())));
             handles.store.get_or_init(|| route.clone());

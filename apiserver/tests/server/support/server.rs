@@ -103,6 +103,13 @@ impl Environment {
         self.start_program(None, flags).await
     }
 
+    /// Calls `inspect` with a server that has the library's default options.
+    pub(crate) async fn with_embedded(&self, inspect: impl FnOnce(run::Ready)) {
+        let options = parse(self.arguments(&[])).unwrap();
+        let (_process, ready) = start_thread(options).await.unwrap();
+        inspect(ready);
+    }
+
     async fn start_program(
         self: &Arc<Self>,
         program: Option<std::ffi::OsString>,
@@ -117,7 +124,12 @@ impl Environment {
                 let child = harness::Process::start(command.args(arguments), self.path("log"));
                 (Process::Child(child), port)
             }
-            None => start_thread(arguments).await?,
+            None => {
+                let mut options = parse(arguments).map_err(|error| error.to_string())?;
+                options.reads_events_from_store = true;
+                let (process, ready) = start_thread(options).await?;
+                (process, ready.address.port())
+            }
         };
         let mut process = process;
         let url = format!("https://127.0.0.1:{port}");
@@ -183,17 +195,19 @@ impl Environment {
     }
 }
 
-/// Runs Pintle's server on a runtime of its own, and returns its port. `PINTLE_TEST_LOG` sets a log verbosity.
-async fn start_thread(mut arguments: Vec<String>) -> Result<(Process, u16), String> {
-    if let Ok(verbosity) = std::env::var("PINTLE_TEST_LOG") {
-        run::log(verbosity.parse().unwrap());
-    }
+fn parse(mut arguments: Vec<String>) -> Result<Options, clap::Error> {
     if !arguments.iter().any(|it| it.starts_with("--secure-port=")) {
         arguments.push("--secure-port=0".to_owned());
     }
     arguments.insert(0, "kube-apiserver".to_owned());
-    let options = Options::try_parse_from(arguments);
-    let options = options.map_err(|error| error.to_string())?;
+    Options::try_parse_from(arguments)
+}
+
+/// Runs Pintle's server on a runtime of its own. `PINTLE_TEST_LOG` sets a log verbosity.
+async fn start_thread(options: Options) -> Result<(Process, run::Ready), String> {
+    if let Ok(verbosity) = std::env::var("PINTLE_TEST_LOG") {
+        run::log(verbosity.parse().unwrap());
+    }
     let (stop, stopped) = watch::channel(false);
     let (ready, is_ready) = oneshot::channel();
     let thread = std::thread::Builder::new().stack_size(run::THREAD_STACK);
@@ -208,7 +222,7 @@ async fn start_thread(mut arguments: Vec<String>) -> Result<(Process, u16), Stri
     });
     let thread = thread.unwrap();
     match is_ready.await {
-        Ok(ready) => Ok((Process::Thread(stop, Some(thread)), ready.address.port())),
+        Ok(ready) => Ok((Process::Thread(stop, Some(thread)), ready)),
         Err(_) => Err(thread.join().unwrap().unwrap_err()),
     }
 }
