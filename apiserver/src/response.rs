@@ -181,7 +181,12 @@ pub(crate) fn cached_protobuf(
     }
     let encode = || seal(&tree(endpoint, entry).map_err(drop)?).map_err(drop);
     encodings
-        .get_or_encode(entry.bare.as_ref().ok(), Framing::Envelope, encode)
+        .get_or_encode(
+            &endpoint.folder,
+            entry.bare.as_ref().ok(),
+            Framing::Envelope,
+            encode,
+        )
         .ok()
 }
 

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::EVENTS;
+
 /// There are two generations. The older one is dropped when the newer one reaches this size or age.
 const GENERATION_BYTES: usize = 32 << 20;
 const GENERATION_AGE: Duration = Duration::from_secs(30);
@@ -37,11 +39,13 @@ impl Encodings {
     /// Returns the encoding of the object with this cached JSON. It must be served in the version that it is cached in.
     pub(crate) fn get_or_encode<E>(
         &self,
+        resource_prefix: &str,
         json: Option<&Bytes>,
         framing: Framing,
         encode: impl FnOnce() -> Result<Vec<u8>, E>,
     ) -> Result<Bytes, E> {
-        let Some(json) = json else {
+        // An Event from the store has its own address in each request, so no other would find it.
+        let Some(json) = json.filter(|_| resource_prefix != EVENTS) else {
             return encode().map(Bytes::from);
         };
         let key = (json.as_ptr().addr(), framing);
@@ -77,14 +81,25 @@ mod tests {
     use crate::cache::{Entry, ObjectShape};
 
     #[test]
+    fn events_are_not_kept() {
+        let encodings = Encodings::default();
+        let json = Bytes::from_static(b"{}");
+        let encode = || Ok::<_, ()>(b"a".to_vec());
+        let encoded = encodings.get_or_encode(EVENTS, Some(&json), Framing::Item, encode);
+        assert_eq!(encoded.unwrap(), "a");
+        assert!(encodings.0.lock().new.is_empty());
+    }
+
+    #[test]
     fn a_version_is_encoded_once_until_two_generations_have_filled() {
         let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
         let entry = |revision| Entry::new("a/b", revision, 0, Ok(json!({"metadata": {}})), &shape);
         let encodings = Encodings::default();
         let get = |entry: &Entry, framing, fresh: &[u8]| {
-            let encoded = encodings.get_or_encode(entry.bare.as_ref().ok(), framing, || {
-                Ok::<_, ()>(fresh.to_vec())
-            });
+            let encoded =
+                encodings.get_or_encode("configmaps", entry.bare.as_ref().ok(), framing, || {
+                    Ok::<_, ()>(fresh.to_vec())
+                });
             encoded.unwrap()
         };
         let first = entry(1);

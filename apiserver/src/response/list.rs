@@ -263,7 +263,12 @@ impl Chunks {
             written.map(|()| encoded).map_err(Status::internal)
         };
         match &self.encodings {
-            Some(cached) => cached.get_or_encode(object.identity(), Framing::Item, encode),
+            Some(cached) => cached.get_or_encode(
+                &self.items.endpoint.folder,
+                object.identity(),
+                Framing::Item,
+                encode,
+            ),
             None => encode().map(Bytes::from),
         }
     }
