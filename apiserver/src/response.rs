@@ -11,9 +11,11 @@ use api::columns::{self, Include};
 use api::status::Reason;
 use api::wire::envelope;
 use bytes::Bytes;
+use futures::stream::BoxStream;
 use http::Response;
 use serde_json::Value;
 
+pub(crate) use self::list::Remainder;
 use crate::blocking;
 use crate::cache::encodings::{Encodings, Framing};
 use crate::cache::{Cache, Decompressor, Entry, Object};
@@ -51,6 +53,9 @@ pub(crate) struct Page {
     /// The share of the list memory budget for the items that were read from the store. It is kept as long as they are.
     pub(crate) held: Option<Held>,
 }
+
+/// Pages that are read on demand.
+pub(crate) type Pages = BoxStream<'static, Result<Page>>;
 
 impl Page {
     pub(crate) fn unpack(self) -> Listed {
@@ -259,10 +264,19 @@ pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
 
 /// As [`list()`], for objects that may be packed.
 pub(crate) fn page(ctx: &RequestContext, page: Page) -> Result<Response<Body>> {
+    pages(ctx, page, None)
+}
+
+/// As [`page`], for a list that may go on with further pages. If it does, `first` must have items.
+pub(crate) fn pages(
+    ctx: &RequestContext,
+    first: Page,
+    remainder: Option<Remainder>,
+) -> Result<Response<Body>> {
     if matches!(ctx.accepted.form, Form::Metadata(_)) {
         check_metadata_kind(ctx, true)?;
     }
-    list::respond(ctx, page)
+    list::respond(ctx, first, remainder)
 }
 
 /// Checks that a watch can be sent in the negotiated encoding and form.

@@ -515,7 +515,7 @@ impl Server {
                 component_status::read(cache, ctx).await
             }
             "get" if has(Verb::Get) => get::get(cache, ctx).await,
-            "list" if has(Verb::List) => list::respond(cache, ctx).await,
+            "list" if has(Verb::List) => list::respond(&self.cache, ctx).await,
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
             "create" if has(Verb::Create) => {
                 create::create_or_copy(cache, ctx, &read.await?, &self.prototypes).await

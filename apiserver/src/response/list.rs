@@ -10,13 +10,13 @@ use std::sync::Arc;
 use api::schema::{Gvk, TypeId, builtin};
 use api::wire::envelope;
 use bytes::Bytes;
+use futures::stream::{self, StreamExt as _};
 use http::Response;
 use serde_json::{Map, Value};
 
-use super::Page;
 use super::items::Items;
 use super::layout::{self, Around};
-use super::{bytes, check, is_cached_protobuf, with};
+use super::{Page, Pages, bytes, check, is_cached_protobuf, with};
 use crate::blocking;
 use crate::cache::encodings::{Encodings, Framing};
 use crate::cache::{Decompressor, Object, protobuf};
@@ -42,17 +42,47 @@ enum Format {
     Protobuf(TypeId),
 }
 
-pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<Body>> {
-    // Once the response has begun, its status cannot change.
-    for entry in page.items.iter().filter_map(Object::as_plain) {
-        check(&ctx.endpoint, ctx.accepted.form, entry)?;
+/// The pages of a list after the first.
+pub(crate) struct Remainder {
+    pages: Pages,
+    /// The length of their items, if the list is in protobuf.
+    length: usize,
+}
+
+impl Remainder {
+    /// A copy of each page must be [inspected](Self::inspect) before the response begins.
+    pub(crate) fn new(pages: Pages) -> Self {
+        Self { pages, length: 0 }
     }
-    let items = Items::new(ctx, &page)?;
+
+    /// Checks that a page can be sent, and measures it.
+    pub(crate) fn inspect(&mut self, ctx: &RequestContext, page: Page) -> Result<()> {
+        let count = page.items.len();
+        let mut chunks = Chunks::new(ctx, page)?;
+        let (empty, _) = chunks.items.empty_list(Map::new());
+        if ctx.accepted.encoding == Encoding::Protobuf
+            && let Ok(id) = protobuf_type(&empty)
+        {
+            self.length += blocking::for_objects(count, || chunks.measure(id))?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn respond(
+    ctx: &RequestContext,
+    page: Page,
+    remainder: Option<Remainder>,
+) -> Result<Response<Body>> {
     let mut metadata = metadata(&page);
+    let count = page.items.len();
+    let mut chunks = Chunks::new(ctx, page)?;
+    let later_length = remainder.as_ref().map_or(0, |it| it.length);
+    chunks.later = remainder.map(|it| it.pages);
     if ctx.endpoint.custom.is_some() && ctx.accepted.form == Form::Plain {
         metadata.entry("continue").or_insert("".into());
     }
-    let (mut empty, key) = items.empty_list(metadata);
+    let (mut empty, key) = chunks.items.empty_list(metadata);
     let is_null_if_empty = match ctx.accepted.form {
         Form::Plain => false,
         Form::Metadata(_) => true,
@@ -61,24 +91,11 @@ pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<B
                 || &*ctx.endpoint.plural == "customresourcedefinitions"
         }
     };
-    if page.items.is_empty() && is_null_if_empty {
+    if count == 0 && is_null_if_empty {
         empty[key] = Value::Null;
         return Ok(super::encoded(200, ctx.accepted.encoding, &empty));
     }
-    sort(ctx, &mut page.items);
-    let count = page.items.len();
-    let mut chunks = Chunks {
-        items,
-        encodings: is_cached_protobuf(&ctx.endpoint, ctx.accepted)
-            .then(|| ctx.shared.encodings.clone()),
-        format: Format::Json,
-        objects: page.items,
-        _objects_held: page.held,
-        next: 0,
-        ready: VecDeque::new(),
-        held: ctx.shared.lists.held(),
-        after: Vec::new(),
-    };
+    sort(ctx, &mut chunks.objects);
     let list_type = protobuf_type(&empty).ok();
     let (encoding, format, around) = match (ctx.accepted.encoding, ctx.accepted.form, list_type) {
         (Encoding::Json, Form::Plain, _) if ctx.endpoint.shows_bytes() => {
@@ -90,7 +107,7 @@ pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<B
         }
         (Encoding::Protobuf, _, Some(id)) => {
             let length = blocking::for_objects(count, || chunks.measure(id))?;
-            let around = envelope::around_items(builtin(), id, &empty, length);
+            let around = envelope::around_items(builtin(), id, &empty, length + later_length);
             let (before, after) = around.map_err(Status::internal)?;
             (
                 Encoding::Protobuf,
@@ -110,7 +127,11 @@ pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<B
     if chunks.is_done() {
         return Ok(bytes(200, encoding.media_type(), first));
     }
-    let stream = futures::stream::iter(std::iter::once(first.into()).chain(chunks));
+    let rest = stream::unfold(chunks, |mut chunks| async move {
+        let chunk = chunks.next_chunk().await?;
+        Some((chunk, chunks))
+    });
+    let stream = stream::iter([Bytes::from(first)]).chain(rest);
     Ok(with(200, encoding.media_type(), body::stream(stream)))
 }
 
@@ -158,7 +179,10 @@ struct Chunks {
     encodings: Option<Arc<Encodings>>,
     format: Format,
     objects: Vec<Object>,
-    _objects_held: Option<Held>,
+    objects_held: Option<Held>,
+    /// The pages that follow `objects`.
+    later: Option<Pages>,
+    is_first_page: bool,
     /// The first entry that is neither sent nor in `ready`.
     next: usize,
     /// Chunks that were kept when the list was measured, and their share of the budget.
@@ -169,6 +193,67 @@ struct Chunks {
 }
 
 impl Chunks {
+    fn new(ctx: &RequestContext, page: Page) -> Result<Self> {
+        // Once the response has begun, its status cannot change.
+        for entry in page.items.iter().filter_map(Object::as_plain) {
+            check(&ctx.endpoint, ctx.accepted.form, entry)?;
+        }
+        Ok(Self {
+            items: Items::new(ctx, &page)?,
+            encodings: is_cached_protobuf(&ctx.endpoint, ctx.accepted)
+                .then(|| ctx.shared.encodings.clone()),
+            format: Format::Json,
+            objects: page.items,
+            objects_held: page.held,
+            later: None,
+            is_first_page: true,
+            next: 0,
+            ready: VecDeque::new(),
+            held: ctx.shared.lists.held(),
+            after: Vec::new(),
+        })
+    }
+
+    /// After a failure, the response ends in a way that no client takes for a shorter list.
+    async fn next_chunk(&mut self) -> Option<Bytes> {
+        if self.is_done() {
+            return None;
+        }
+        let turned = self.turn_page().await;
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4);
+        if let Err(error) = turned.and_then(|()| self.append(&mut chunk)) {
+            tracing::error!(resource = %self.items.endpoint.plural, %error, "failed to send a list, ending the response early");
+            self.next = self.objects.len();
+            self.later = None;
+            // Only YAML is well-formed without its end.
+            return matches!(self.format, Format::Yaml).then(|| Bytes::from_static(b"- ["));
+        }
+        Some(chunk.into())
+    }
+
+    /// Replaces a page that has been sent with the next one that has items.
+    async fn turn_page(&mut self) -> Result<()> {
+        while self.is_page_sent() {
+            let Some(mut later) = self.later.take() else {
+                break;
+            };
+            self.objects.clear();
+            drop(self.objects_held.take());
+            self.next = 0;
+            self.is_first_page = false;
+            if let Some(page) = later.next().await.transpose()? {
+                // An encryption key may have been removed since the page was inspected.
+                for entry in page.items.iter().filter_map(Object::as_plain) {
+                    entry.bare.as_ref().map_err(Status::internal)?;
+                }
+                self.objects = page.items;
+                self.objects_held = page.held;
+                self.later = Some(later);
+            }
+        }
+        Ok(())
+    }
+
     /// The length of all items in protobuf.
     fn measure(&mut self, list: TypeId) -> Result<usize> {
         self.format = Format::Protobuf(list);
@@ -201,13 +286,17 @@ impl Chunks {
             Some(chunk) => out.extend_from_slice(&chunk),
             None => self.next = self.encode(self.next, out)?,
         }
-        if self.ready.is_empty() && self.next == self.objects.len() {
+        if self.is_done() {
             out.append(&mut self.after);
         }
         Ok(())
     }
 
     fn is_done(&self) -> bool {
+        self.is_page_sent() && self.later.is_none()
+    }
+
+    fn is_page_sent(&self) -> bool {
         self.ready.is_empty() && self.next == self.objects.len()
     }
 
@@ -217,7 +306,7 @@ impl Chunks {
         for (at, object) in self.objects.iter().enumerate().skip(from) {
             match self.format {
                 Format::Json => {
-                    if at > 0 {
+                    if at > 0 || !self.is_first_page {
                         out.push(b',');
                     }
                     if self.items.copy_json(object, decompressor, out).is_none() {
@@ -271,22 +360,5 @@ impl Chunks {
             ),
             None => encode().map(Bytes::from),
         }
-    }
-}
-
-impl Iterator for Chunks {
-    type Item = Bytes;
-
-    fn next(&mut self) -> Option<Bytes> {
-        if self.is_done() {
-            return None;
-        }
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4);
-        if let Err(error) = self.append(&mut chunk) {
-            tracing::error!(resource = %self.items.endpoint.plural, %error, "failed to encode a list, ending the response early");
-            self.next = self.objects.len();
-            return None;
-        }
-        Some(chunk.into())
     }
 }

@@ -5,11 +5,15 @@ mod decoder;
 mod past;
 mod token;
 
+use std::sync::Arc;
+
 use api::selector::{FieldSelector, LabelSelector};
+use futures::TryStreamExt as _;
 use http::Response;
 
 pub(super) use self::decoder::Decoder;
 use self::past::past;
+pub(super) use self::past::{first_limit, later_pages};
 use self::token::Token;
 use super::options::{ListOptions, Version};
 use super::{convert, freshness};
@@ -18,11 +22,11 @@ use crate::custom::Converter;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 pub use crate::response::Listed;
-use crate::response::{self, Page};
+use crate::response::{self, Page, Remainder};
 use crate::serve::Body;
 
 /// The namespace, label selector and field selector of a list or watch.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Selector {
     labels: LabelSelector,
     fields: FieldSelector,
@@ -244,11 +248,37 @@ pub async fn list(
 }
 
 /// Serves a LIST request.
-pub(crate) async fn respond(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
-    let (options, selector) = options(ctx)?;
+pub(crate) async fn respond(cache: &Arc<Cache>, ctx: &RequestContext) -> Result<Response<Body>> {
+    let (mut options, selector) = options(ctx)?;
+    let is_unpaged = options.limit == 0;
+    if is_unpaged {
+        options.limit = first_limit(cache, ctx);
+    }
     let page = read_page(cache, ctx, &options, &selector).await?;
     super::corrupt::check(cache, ctx, &page.items)?;
+    if is_unpaged && !page.next.is_empty() {
+        return Box::pin(respond_with_all(cache, ctx, &selector, page)).await;
+    }
     response::page(ctx, page)
+}
+
+/// Sends `first` and all later pages as one list. Those are read twice, so that only one is in memory at a time: the
+/// status and the length of the protobuf must be known before the response begins.
+async fn respond_with_all(
+    cache: &Arc<Cache>,
+    ctx: &RequestContext,
+    selector: &Selector,
+    mut first: Page,
+) -> Result<Response<Body>> {
+    let mut remainder = Remainder::new(later_pages(cache, ctx, selector, &first));
+    let mut pages = later_pages(cache, ctx, selector, &first);
+    while let Some(page) = pages.try_next().await? {
+        super::corrupt::check(cache, ctx, &page.items)?;
+        remainder.inspect(ctx, page)?;
+    }
+    first.next.clear();
+    first.remaining = None;
+    response::pages(ctx, first, Some(remainder))
 }
 
 pub(super) async fn read_page(

@@ -25,13 +25,13 @@ use self::pacing::{Pace, Pacer};
 use self::resume::Resumable;
 use super::convert::{self, EventConverter};
 use super::freshness;
-use super::list::{Selector, read_page};
+use super::list::{Selector, first_limit, later_pages, read_page};
 use super::options::{ListOptions, Version};
 use crate::cache::{Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-use crate::response;
+use crate::response::{self, Pages};
 
 /// The interval between bookmarks for an idle watcher.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
@@ -134,6 +134,8 @@ struct Watch<F> {
     initial: VecDeque<Object>,
     /// Their share of the list memory budget.
     held: Option<Held>,
+    /// The initial objects that are still in the store.
+    unread: Option<Pages>,
     is_protobuf: bool,
     /// The revision of the bookmark that ends them, until it is sent.
     initial_end: Option<i64>,
@@ -170,6 +172,7 @@ pub async fn watch<F: Framer>(
     let mut initial = VecDeque::new();
     let mut initial_end = None;
     let mut held = None;
+    let mut unread = None;
     let mut direct = None;
     let mut too_old = None;
     let mut resumable = None;
@@ -182,13 +185,16 @@ pub async fn watch<F: Framer>(
         let revision = revision.max(cache.revision());
         let cursor = bucket.follow(revision);
         let cursor = cursor.map_err(|expired| Status::expired(expired.to_string()))?;
-        let whole = ListOptions {
+        let listing = ListOptions {
             version: Version::Exact(revision),
-            limit: 0,
+            limit: first_limit(cache, ctx),
             next: String::new(),
             ..options.clone()
         };
-        let page = Box::pin(read_page(cache, ctx, &whole, &selector)).await?;
+        let page = Box::pin(read_page(cache, ctx, &listing, &selector)).await?;
+        if !page.next.is_empty() {
+            unread = Some(later_pages(cache, ctx, &selector, &page));
+        }
         initial.extend(page.items);
         held = page.held;
         direct = Direct::after(cache, ctx, &selector, revision);
@@ -267,6 +273,7 @@ pub async fn watch<F: Framer>(
         outbox: Outbox::default(),
         initial,
         held,
+        unread,
         is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
         initial_end,
         bookmarks: options.bookmarks,
@@ -294,6 +301,12 @@ impl<F: Framer> Watch<F> {
             if self.is_over {
                 return None;
             }
+            if self.initial.is_empty() && self.unread.is_some() {
+                if let Err(fault) = self.read_initial().await {
+                    return Some(self.fail(&fault));
+                }
+                continue;
+            }
             if !self.initial.is_empty() || self.initial_end.is_some() {
                 self.queue_initial();
                 continue;
@@ -310,10 +323,7 @@ impl<F: Framer> Watch<F> {
             match self.queue_events().await {
                 Ok(true) => continue,
                 Ok(false) => {}
-                Err(fault) => {
-                    self.is_over = true;
-                    return Some(self.framer.frame(Kind::Error, &Content::Fault(&fault)));
-                }
+                Err(fault) => return Some(self.fail(&fault)),
             }
             let now = Instant::now();
             if now >= self.end {
@@ -341,6 +351,25 @@ impl<F: Framer> Watch<F> {
                 _ = self.stop.wait_for(|stopped| *stopped) => self.is_over = true,
             }
         }
+    }
+
+    /// Reads the next page of initial objects from the store.
+    async fn read_initial(&mut self) -> Result<()> {
+        let Some(mut unread) = self.unread.take() else {
+            return Ok(());
+        };
+        if let Some(page) = unread.next().await.transpose()? {
+            self.initial.extend(page.items);
+            self.held = page.held;
+            self.unread = Some(unread);
+        }
+        Ok(())
+    }
+
+    /// Ends a watch, and returns its last frame.
+    fn fail(&mut self, fault: &Status) -> Bytes {
+        self.is_over = true;
+        self.framer.frame(Kind::Error, &Content::Fault(fault))
     }
 
     /// Ends a watch at its timeout, with the frames that the client's next watch starts from.

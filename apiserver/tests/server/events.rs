@@ -1,6 +1,9 @@
 //! Events are read from the store, and behave like the objects of the watch cache.
 
+use api::schema::builtin;
+use api::wire::envelope;
 use apiserver::storage::encoding;
+use http::Method;
 use serde_json::{Value, json};
 
 use crate::support::{ApiServer, Client, Environment, Watch, is_real, until};
@@ -198,4 +201,55 @@ async fn an_embedded_server_caches_events() {
             assert!(bucket.get("kube-public/a").is_some());
         })
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unpaged_list_joins_its_pages() {
+    let environment = Environment::new();
+    let store = environment.store();
+    let put = async |name: &str, value: Vec<u8>| {
+        let key = format!("/registry/events/kube-public/{name}");
+        store
+            .create(key.as_bytes(), value.into(), 0)
+            .await
+            .unwrap()
+            .unwrap();
+    };
+    // The last one is alone on the third page.
+    let all: Vec<String> = (0..=750).map(|it| format!("e{it:03}")).collect();
+    let puts = all
+        .iter()
+        .map(|name| put(name, encoding::seal(&event(name, "Usual")).unwrap()));
+    futures::future::join_all(puts).await;
+    let server = environment.start_pintle(&FLAGS).await.unwrap();
+    let client = &server.client;
+
+    let path = format!("{EVENTS}?fieldSelector=metadata.name!=e750");
+    let selected = client.get(&path).await.ok();
+    assert_eq!(names(&selected), all[..750]);
+    assert!(selected["metadata"]["continue"].is_null());
+
+    let request = client
+        .request(Method::GET, EVENTS)
+        .header("accept", "application/vnd.kubernetes.protobuf");
+    let body = request.send().await.unwrap().bytes().await.unwrap();
+    let list = envelope::read(builtin(), &body).unwrap();
+    assert_eq!(names(&list), all);
+    assert!(list["metadata"]["remainingItemCount"].is_null());
+
+    let query = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
+    let mut watch = Watch::open(client, &format!("{EVENTS}?watch=true&{query}")).await;
+    for name in &all {
+        assert_eq!(watch.next().await.unwrap(), format!("ADDED Event {name}"));
+    }
+    assert!(
+        watch
+            .next_line()
+            .await
+            .unwrap()
+            .contains("initial-events-end")
+    );
+
+    put("e300-damaged", b"damaged".to_vec()).await;
+    assert_eq!(client.get(EVENTS).await.code, 500);
 }

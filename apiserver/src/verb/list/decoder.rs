@@ -13,7 +13,7 @@ use crate::request_context::RequestContext;
 use crate::storage::{Stored, encoding};
 
 pub(in crate::verb) struct Decoder {
-    resource: Arc<ServedResource>,
+    pub(super) resource: Arc<ServedResource>,
     /// What the keys of the resource begin with.
     pub(super) resource_prefix: String,
     /// What the keys of the selected objects begin with.

@@ -5,12 +5,17 @@
 //! The store counts all keys of a range, whatever the limit. So keys are read in growing batches, and each batch of
 //! values has its own end.
 
+use std::sync::Arc;
+
+use futures::stream::{self, StreamExt as _};
+
 use super::token::Token;
 use super::{Decoder, Page, Selector};
 use crate::cache::{Cache, Object, Packer, Snapshot};
-use crate::chain::budget::Held;
+use crate::chain::budget::{Budget, Held};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
+use crate::response::Pages;
 use crate::storage::Stored;
 use crate::storage::keys::after_prefix;
 use crate::verb::freshness::check_rules;
@@ -25,6 +30,9 @@ const MAX_VALUES: usize = 256;
 const SMALL_BATCH_BYTES: usize = 256 << 10;
 /// Once a list's own objects hold this much memory, the further ones are packed.
 const PACKED_FROM: usize = 1 << 20;
+/// An unpaged list of an uncached resource is read in pages, which double from this many objects to the maximum.
+const FIRST_PAGE: usize = 250;
+const MAX_PAGE: usize = 4000;
 
 /// Reads a page at a revision, starting at the key `start` within the resource prefix.
 pub(super) async fn past(
@@ -38,28 +46,100 @@ pub(super) async fn past(
     if revision > cache.revision() {
         Box::pin(check_rules(cache, ctx)).await?;
     }
-    let mut reader = Reader {
-        cache,
-        selector,
-        decoder: Decoder::new(cache, ctx, selector),
-        cached: cache.snapshot(&ctx.endpoint.folder),
-        revision,
-        read_ahead: Vec::new().into_iter(),
-        batch_size: MIN_VALUES,
-        packer: Packer::default(),
-        held: ctx.shared.lists.held(),
-        memory: 0,
-        is_cached: cache.holds(&ctx.endpoint.folder),
+    let source = Source::new(cache, ctx, selector, revision);
+    source.read(cache, start, options.limit).await
+}
+
+/// The limit with which an unpaged list begins. [`later_pages`] reads the rest.
+pub(in crate::verb) fn first_limit(cache: &Cache, ctx: &RequestContext) -> usize {
+    if cache.holds(&ctx.endpoint.folder) {
+        0
+    } else {
+        FIRST_PAGE
+    }
+}
+
+/// Returns the pages that follow `first`, at its revision. Each is read only when it is asked for.
+pub(in crate::verb) fn later_pages(
+    cache: &Arc<Cache>,
+    ctx: &RequestContext,
+    selector: &Selector,
+    first: &Page,
+) -> Pages {
+    let pager = Pager {
+        cache: cache.clone(),
+        source: Source::new(cache, ctx, selector, first.revision),
+        token: first.next.clone(),
+        limit: FIRST_PAGE,
     };
-    let mut page = Box::pin(reader.read_page(start, options.limit)).await?;
-    page.held = Some(reader.held);
-    Ok(page)
+    stream::try_unfold(pager, Pager::advance).boxed()
+}
+
+struct Pager {
+    cache: Arc<Cache>,
+    source: Source,
+    /// Empty after the last page.
+    token: String,
+    limit: usize,
+}
+
+impl Pager {
+    async fn advance(mut self) -> Result<Option<(Page, Self)>> {
+        if self.token.is_empty() {
+            return Ok(None);
+        }
+        let token = Token::read(&self.token)?;
+        let start = format!("{}{}", self.source.selector.prefix, token.start);
+        self.limit = MAX_PAGE.min(2 * self.limit);
+        let page = self.source.read(&self.cache, &start, self.limit).await?;
+        self.token.clone_from(&page.next);
+        Ok(Some((page, self)))
+    }
+}
+
+/// The selected objects at one revision. It can outlive its request's handler.
+struct Source {
+    selector: Selector,
+    decoder: Decoder,
+    revision: i64,
+    budget: Budget,
+}
+
+impl Source {
+    fn new(cache: &Cache, ctx: &RequestContext, selector: &Selector, revision: i64) -> Self {
+        Self {
+            selector: selector.clone(),
+            decoder: Decoder::new(cache, ctx, selector),
+            revision,
+            budget: ctx.shared.lists.clone(),
+        }
+    }
+
+    async fn read(&self, cache: &Cache, start: &str, limit: usize) -> Result<Page> {
+        let folder = &self.decoder.resource.folder;
+        let mut reader = Reader {
+            cache,
+            selector: &self.selector,
+            decoder: &self.decoder,
+            cached: cache.snapshot(folder),
+            revision: self.revision,
+            read_ahead: Vec::new().into_iter(),
+            batch_size: MIN_VALUES,
+            packer: Packer::default(),
+            held: self.budget.held(),
+            memory: 0,
+            is_cached: cache.holds(folder),
+        };
+        let mut page = Box::pin(reader.read_page(start, limit)).await?;
+        page.held = Some(reader.held);
+        Ok(page)
+    }
 }
 
 struct Reader<'a> {
     cache: &'a Cache,
     selector: &'a Selector,
-    decoder: Decoder,
+    decoder: &'a Decoder,
     cached: Snapshot,
     revision: i64,
     read_ahead: std::vec::IntoIter<Stored>,
@@ -87,7 +167,9 @@ impl Reader<'_> {
             ..Page::default()
         };
         let store = self.cache.store();
-        let mut key_limit = MIN_KEYS;
+        let mut key_limit = i64::try_from(limit)
+            .unwrap_or(MAX_KEYS)
+            .clamp(MIN_KEYS, MAX_KEYS);
         loop {
             let keys = store
                 .list_keys(&from, &end, key_limit, self.revision)
@@ -134,7 +216,7 @@ impl Reader<'_> {
             self.packer.pack_entry(entry)
         };
         self.memory += object.memory();
-        // One list of all Events can take the whole budget, and an ordinary page of them has no other source.
+        // One large list can take the whole budget, and an ordinary page of Events has no other source.
         if self.is_cached || self.memory >= PACKED_FROM {
             self.held.grow_required(self.memory)?;
         }

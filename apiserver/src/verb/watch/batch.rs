@@ -34,7 +34,9 @@ impl<F: Framer> Watch<F> {
         }
         self.initial.shrink_to_fit();
         drop(self.held.take());
-        if let Some(revision) = self.initial_end.take() {
+        if self.unread.is_none()
+            && let Some(revision) = self.initial_end.take()
+        {
             let content = Content::Bookmark {
                 revision,
                 is_initial_end: true,
