@@ -97,6 +97,7 @@ pub struct Cache {
     holds_events: bool,
     /// The number of stored Events when they were last counted.
     stored_events: AtomicI64,
+    pub(crate) event_counts: uncached::EventCounts,
 }
 
 impl Cache {
@@ -126,6 +127,7 @@ impl Cache {
             trees: trees::Trees::default(),
             holds_events: true,
             stored_events: AtomicI64::new(0),
+            event_counts: uncached::EventCounts::default(),
         }
     }
 

@@ -1,9 +1,12 @@
 //! Events, which the server does not cache, as in Kubernetes. A cluster has several for each pod, and they are seldom read.
 
+use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use lru::LruCache;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use super::{Cache, EVENTS};
@@ -11,6 +14,31 @@ use crate::storage::keys::after_prefix;
 
 /// Metrics are also scraped while the store is down.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
+const COUNTED_NAMESPACES: NonZeroUsize = NonZeroUsize::new(256).expect("it is not zero");
+/// A request may name a longer namespace, but none exists.
+const MAX_NAMESPACE_BYTES: usize = 63;
+
+/// How many Events recent lists have found, by namespace. The empty name stands for all namespaces.
+#[derive(Debug)]
+pub(crate) struct EventCounts(Mutex<LruCache<String, usize>>);
+
+impl Default for EventCounts {
+    fn default() -> Self {
+        Self(Mutex::new(LruCache::new(COUNTED_NAMESPACES)))
+    }
+}
+
+impl EventCounts {
+    pub(crate) fn record(&self, namespace: &str, count: usize) {
+        if namespace.len() <= MAX_NAMESPACE_BYTES {
+            self.0.lock().put(namespace.to_owned(), count);
+        }
+    }
+
+    pub(crate) fn get(&self, namespace: &str) -> Option<usize> {
+        self.0.lock().get(namespace).copied()
+    }
+}
 
 impl Cache {
     /// Leaves Events to the store.

@@ -1,5 +1,8 @@
 //! The concurrency filter: API Priority and Fairness, or without it the two max-in-flight limits.
 
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +25,8 @@ use crate::serve::Body;
 const BYTES_PER_SEAT: usize = 100_000;
 /// Lists are streamed, so beyond this their size does not add to their memory.
 const LIST_SEATS_MAX: usize = 10;
+/// The assumed size of an Event.
+const EVENT_BYTES: usize = 1000;
 /// A request waits for a quarter of its timeout, and no longer than this.
 const MAX_QUEUE_WAIT: Duration = Duration::from_secs(60);
 
@@ -100,17 +105,38 @@ impl Server {
             return 1;
         };
         if !self.cache.holds(&resource.folder) {
-            // With a selector, even one page may scan the whole collection.
-            return LIST_SEATS_MAX;
+            let stored = self.cache.event_counts.get(&info.namespace);
+            return event_seats(info.verb, query, stored);
         }
         let snapshot = self.cache.snapshot(&resource.folder);
-        let limit = query.text("limit").parse().ok().filter(|limit| *limit > 0);
-        let count = snapshot.len().min(limit.unwrap_or(usize::MAX));
+        let count = snapshot.len().min(page_size(query));
         // One object stands for all, so that the estimate does not itself walk the collection.
         let size = snapshot.from("", "").next().map_or(0, |entry| entry.size());
-        let seats = count.saturating_mul(size).div_ceil(BYTES_PER_SEAT);
-        seats.clamp(1, LIST_SEATS_MAX)
+        list_seats(count, size)
     }
+}
+
+/// The seats for reading Events from the store, which had `stored` of them at the last list, if there was one.
+fn event_seats(verb: &str, query: &Query, stored: Option<usize>) -> usize {
+    let mut count = stored.unwrap_or(usize::MAX);
+    // With a selector, even one page may scan the whole collection.
+    if verb == "list"
+        && query.text("labelSelector").is_empty()
+        && query.text("fieldSelector").is_empty()
+    {
+        count = count.min(page_size(query));
+    }
+    list_seats(count, EVENT_BYTES)
+}
+
+fn page_size(query: &Query) -> usize {
+    let limit: Option<usize> = query.text("limit").parse().ok();
+    limit.filter(|limit| *limit > 0).unwrap_or(usize::MAX)
+}
+
+fn list_seats(count: usize, object_bytes: usize) -> usize {
+    let seats = count.saturating_mul(object_bytes).div_ceil(BYTES_PER_SEAT);
+    seats.clamp(1, LIST_SEATS_MAX)
 }
 
 /// Returns the authenticated user if it is a node that impersonates another.

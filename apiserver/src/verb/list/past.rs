@@ -175,6 +175,10 @@ impl Reader<'_> {
                 .list_keys(&from, &end, key_limit, self.revision)
                 .await?;
             let mut remaining = usize::try_from(keys.total).unwrap_or(0);
+            if !self.is_cached && from == selected && selected.ends_with(b"/") {
+                let namespace = self.selector.prefix.trim_end_matches('/');
+                self.cache.event_counts.record(namespace, remaining);
+            }
             for position in 0..keys.items.len() {
                 remaining = remaining.saturating_sub(1);
                 let Some(object) = self.select_first(&keys.items[position..]).await? else {
