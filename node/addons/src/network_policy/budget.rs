@@ -1,4 +1,16 @@
 //! The limits on what the policies of one namespace may cost a node, and its server for that node.
+//!
+//! What grows with the cluster is charged only up to a cap. Policies that fit at the caps thus fit in every cluster, and
+//! their real cost is at most a fixed multiple of its size.
+
+/// The most label sets, namespaces or group members that a selector is charged comparisons for.
+pub(super) const CHARGED_CANDIDATES: usize = 20_000;
+/// The most pod addresses that a peer selector is charged for.
+pub(super) const CHARGED_MEMBERS: usize = Limit::Members.max() / BROAD_PEERS;
+/// The most ranges of pod addresses that a rule is charged for.
+pub(super) const CHARGED_RANGES: usize = Limit::Addresses.max() / BROAD_PEERS;
+/// This many peers fit, however many pods they select.
+const BROAD_PEERS: usize = 32;
 
 /// What a policy uses up.
 #[derive(

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use nftables::{Prefix, TCP, UDP};
 use reconcile::informer::Key;
 
-use super::budget::{Budget, Limit};
+use super::budget::{Budget, CHARGED_CANDIDATES, CHARGED_RANGES, Limit};
 use super::group::{GroupSpec, Groups, Member};
 use super::model::{Labels, Peer, PodInfo, Policy, PolicyRule, Port, selects};
 
@@ -142,12 +142,13 @@ impl Allowed {
     }
 
     /// Pays for what [`super::table`] makes of it.
-    fn charge(&self, budget: &mut Budget) -> Result<(), Limit> {
+    fn charge(&self, group: &RuleGroup<'_>, budget: &mut Budget) -> Result<(), Limit> {
         let ranges = self.peers.as_ref().map_or(1, Vec::len);
         let named = usize::from(!self.named.is_empty());
         let copies = if self.has_peer_set() { 1 } else { ranges };
         let rules = copies * (self.ports.as_ref().map_or(1, Vec::len) + named);
-        budget.spend(Limit::Addresses, ranges + self.named.len())?;
+        let charged_ranges = ranges.min(group.block_ranges() + CHARGED_RANGES);
+        budget.spend(Limit::Addresses, charged_ranges + self.named.len())?;
         budget.spend(Limit::Rules, rules + self.dns.len())?;
         budget.spend(Limit::Sets, usize::from(self.has_peer_set()) + named)
     }
@@ -174,6 +175,16 @@ impl<'a> RuleGroup<'a> {
         groups
             .into_iter()
             .map(|(ports, peers)| Self { peers, ports })
+    }
+
+    /// The most ranges that its address blocks make.
+    fn block_ranges(&self) -> usize {
+        let peers = self.peers.iter().flatten();
+        let ranges = peers.map(|peer| match peer {
+            Peer::Block { except, .. } => 1 + except.len(),
+            Peer::Pods(_) => 0,
+        });
+        ranges.sum()
     }
 }
 
@@ -306,7 +317,11 @@ impl Cluster {
         let Some(Ok(members)) = self.groups.0.get(&spec.id(namespace)) else {
             return Ok(Vec::new());
         };
-        budget.spend(Limit::Comparisons, members.len())?;
+        let mut charged = members.len();
+        if spec.port.is_none() {
+            charged = charged.min(CHARGED_CANDIDATES);
+        }
+        budget.spend(Limit::Comparisons, charged)?;
         Ok(members
             .iter()
             .filter(|it| !self.local_ips.contains(&it.0))
@@ -357,7 +372,7 @@ impl Cluster {
             if !is_ingress {
                 allowed.dns = self.dns_protocols(&key.namespace, &group);
             }
-            allowed.charge(budget)?;
+            allowed.charge(&group, budget)?;
             resolved.allowed.push(allowed);
         }
         Ok(resolved)

@@ -315,3 +315,23 @@ async fn missing_groups_delay_the_rules_only_once() {
     assert_eq!(grace.remaining(&missing("b"), true), None);
     assert!(grace.remaining(&missing("c"), true).is_some());
 }
+
+#[test]
+fn scattered_peers_are_charged_up_to_a_cap() {
+    let rules = (1..=32)
+        .map(|port| json!({"from": [{"namespaceSelector": {}}], "ports": [{"port": port}]}));
+    let policy = serde_json::from_value(json!({"spec": ingress(rules)}));
+    let db = pod("shop", "db", "here", "10.0.0.2", 5432);
+    let policies = [(db.key(), Arc::new(Policy::of(policy.unwrap())))];
+    let resolve =
+        |groups| Cluster::new(vec![db.clone()], BTreeMap::new(), groups, DNS).ruleset(&policies);
+    let mut groups = Groups::default();
+    let id = resolve(groups.clone()).missing.pop_first().unwrap();
+    // These times the rules are more than the limit of address ranges.
+    let members = (0..8000).map(|it| (IpAddr::V4(Ipv4Addr::from_bits(2 * it)), 0));
+    groups.apply(Message::Set(id, members.collect()));
+    let ruleset = resolve(groups);
+    assert_eq!(ruleset.refused, []);
+    let last = &ruleset.ingress[0].allowed[31];
+    assert_eq!(last.peers.as_ref().map(Vec::len), Some(8000));
+}

@@ -11,7 +11,7 @@ use super::anchors::Anchored;
 use super::namespace::Namespace;
 use super::pending::{Node, Pending};
 use super::pods::Pod;
-use crate::network_policy::budget::{Budget, Limit};
+use crate::network_policy::budget::{Budget, CHARGED_CANDIDATES, CHARGED_MEMBERS, Limit};
 use crate::network_policy::group::{Counted, GroupSpec, Member, Message};
 use crate::network_policy::model::{Labels, Selector, selects};
 
@@ -154,7 +154,12 @@ impl Group {
         budget: &mut Budget,
         pending: &mut Pending,
     ) -> Result<(), Limit> {
-        budget.spend(Limit::Members, self.members.0.len())?;
+        let mut charged = self.members.0.len();
+        // One pod can have any number of ports of a name, so the cluster's size does not bound those.
+        if self.spec.port.is_none() {
+            charged = charged.min(CHARGED_MEMBERS);
+        }
+        budget.spend(Limit::Members, charged)?;
         if self.nodes.insert(node.clone()) {
             let encode = || {
                 Message::Set(
@@ -183,7 +188,7 @@ impl Group {
         let covered: Vec<&Namespace> = match &spec.selection.namespaces {
             None => namespaces.get(owner).into_iter().collect(),
             Some(selector) => {
-                pay(selector.terms * namespaces.len())?;
+                pay(selector.terms * namespaces.len().min(CHARGED_CANDIDATES))?;
                 namespaces
                     .values()
                     .filter(|it| covers(&spec, it.labels.as_deref()))
@@ -192,8 +197,13 @@ impl Group {
         };
         let selector = &spec.selection.pods;
         // Finding the candidates takes a lookup for each term and namespace.
-        pay(selector.terms * covered.len())?;
-        pay(covered.iter().map(|it| it.pods.cost(selector)).sum())?;
+        let lookups = covered.len().min(CHARGED_CANDIDATES);
+        pay(selector.terms * lookups)?;
+        let candidates: usize = covered
+            .iter()
+            .map(|it| it.pods.candidate_count(selector))
+            .sum();
+        pay(selector.terms * candidates.min(CHARGED_CANDIDATES - lookups))?;
         let mut counted = Counted::default();
         for member in members(
             &spec,

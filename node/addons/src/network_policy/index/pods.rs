@@ -96,10 +96,9 @@ impl Pods {
             .map(|name| &self.by_name[name])
     }
 
-    /// The label comparisons that [`Self::selected`] takes.
-    pub(super) fn cost(&self, selector: &Selector) -> usize {
-        let templates: usize = self.candidates(selector).map(HashSet::len).sum();
-        selector.terms * templates
+    /// The number of label sets that [`Self::selected`] tries.
+    pub(super) fn candidate_count(&self, selector: &Selector) -> usize {
+        self.candidates(selector).map(HashSet::len).sum()
     }
 
     /// The sets are disjoint, since their anchors are values of one label.

@@ -1,5 +1,5 @@
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -213,4 +213,41 @@ fn replicas_and_unrelated_pods_do_not_count_against_a_selector() {
             "{first:?}"
         );
     }
+}
+
+#[test]
+fn a_broad_selector_is_charged_up_to_a_cap() {
+    let mut index = Index::default();
+    for number in 0..20_100_u32 {
+        let name = number.to_string();
+        let mut peer = pod(&name, "two", 0);
+        peer.ips = vec![
+            Ipv4Addr::from_bits(number).into(),
+            Ipv6Addr::from_bits(number.into()).into(),
+        ];
+        index.set_pod(&key("shop", &name), Some(peer));
+    }
+    let pods = json!({"matchExpressions": [{"key": "app", "operator": "Exists"}]});
+    let spec = json!({"policyTypes": ["Ingress"], "ingress": [{"from": [{"podSelector": pods}]}]});
+    let broad = policy("p", &spec);
+    let peers = GroupSpec::of_policy(&broad).next().unwrap();
+    let mut budget = Budget::default();
+    for _ in 0..500 {
+        let outcome = index
+            .groups
+            .obtain("shop", peers.clone(), &index.namespaces, &mut budget);
+        assert_eq!(outcome.err(), None);
+    }
+    assert!(budget.spend(Limit::Comparisons, 1).is_err());
+
+    let mut budget = Budget::default();
+    let group = index
+        .groups
+        .obtain("shop", peers, &index.namespaces, &mut budget)
+        .unwrap();
+    let mut join = || group.join(&"one".into(), &mut budget, &mut index.pending);
+    for _ in 0..32 {
+        assert_eq!(join(), Ok(()));
+    }
+    assert_eq!(join(), Err(Limit::Members));
 }
