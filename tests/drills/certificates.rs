@@ -1,7 +1,7 @@
 //! The drill of docs/operate/certificates.md: certificates expire under a running cluster.
 
 use std::fs;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use harness::machines::{IMAGE, Machine, Network};
 use harness::wait_until;
@@ -93,4 +93,44 @@ fn certificates_expire_under_a_running_cluster() {
     node.start(&["join", "--token", &server.pintle(&["token", "create"])]);
     reach(&server, "old-node");
     assert_eq!(server.kubectl(PODS), containers);
+}
+
+#[test]
+fn a_node_outlives_the_ca_certificate_that_it_started_with() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut server = network.machine("server", 0);
+    let mut node = network.machine("node", 0);
+    server.start(&["up"]);
+    node.start(&["join", "--token", &server.pintle(&["token", "create"])]);
+    node.import_image();
+    run_pod(&server, "old", "node");
+    node.stop();
+
+    // The node gets a certificate of the same CA that is about to expire. Its own certificates are new.
+    let path = node.data_dir().join("pki/ca.crt");
+    let read = || pki::CertificateInfo::of(&fs::read_to_string(&path).unwrap()).unwrap();
+    let renewed = read();
+    let lifetime = renewed
+        .not_after()
+        .duration_since(renewed.issued())
+        .unwrap();
+    let issued = SystemTime::now() + Duration::from_secs(30) - lifetime;
+    server.shell("cp -a pintle-data/pki earlier");
+    let earlier = pki::ensure(
+        &server.directory().join("earlier"),
+        &pki::Names::default(),
+        issued,
+    );
+    fs::write(&path, &earlier.unwrap().ca.cert_pem).unwrap();
+    let expired = read().not_after() + Duration::from_secs(2);
+    node.start(&["join"]);
+
+    wait_until(|| read().not_after() == renewed.not_after());
+    wait_until(|| SystemTime::now() > expired);
+    // All connections are made again.
+    server.stop();
+    server.start(&["up"]);
+    run_pod(&server, "new", "node");
 }

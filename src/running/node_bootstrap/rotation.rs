@@ -1,5 +1,5 @@
 //! Renews a running node's certificates after two thirds of their lifetime, and its serving certificate also when the
-//! node's address has changed.
+//! node's address has changed. Once its copy of the CA certificate is as old, it fetches the renewed one.
 //!
 //! Timers stand still while a machine is suspended, so the wall clock is read again at least once a minute.
 
@@ -18,6 +18,7 @@ use super::failover::{Connector, Failover, Open};
 use super::{credentials, discovery, wrong_clock};
 use crate::operations::join_token::format::Pin;
 use crate::operations::join_token::objects::CA_PATH;
+use crate::state::certificates;
 
 const MIN_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(60);
@@ -51,6 +52,11 @@ impl Rotation {
         let client_errors = certificate_metrics::client(self.expiry(Kind::Kubelet));
         let server_errors = certificate_metrics::server(self.expiry(Kind::Serving));
         loop {
+            if self.is_ca_due()
+                && let Err(error) = self.refresh_ca(&client).await
+            {
+                tracing::warn!("failed to take the renewed CA certificate: {error:#}");
+            }
             let mut has_failed = false;
             for kind in Kind::ALL {
                 if self.time_to_renewal(kind).is_zero()
@@ -108,6 +114,12 @@ impl Rotation {
         left.unwrap_or_default()
     }
 
+    /// The node's own certificates may last so long that their renewal comes after the CA's expiry.
+    fn is_ca_due(&self) -> bool {
+        certificates::read(&credentials::ca_path(&self.data_dir))
+            .is_ok_and(|ca| ca.renewal_time() <= SystemTime::now())
+    }
+
     /// `None` if the kubelet's certificate has expired.
     fn time_to_expiry(&self) -> Option<Duration> {
         let pair = credentials::load(&self.data_dir, Kind::Kubelet).ok()?;
@@ -133,20 +145,26 @@ impl Rotation {
         let (ca, (url, _)) = (self.refresh_ca(client).await?, self.failover.current());
         wrong_clock::keep_previous(&self.data_dir, kind)?;
         credentials::save(&self.data_dir, kind, &pair, &url, &ca)?;
-        match kind {
-            Kind::Kubelet => self.kubelet.replace(opener(&ca, kind, pair)),
-            Kind::Proxy => self.proxy.replace(opener(&ca, kind, pair)),
-            Kind::Serving => {}
-        }
+        self.reopen(&ca, kind, pair);
         tracing::info!(certificate = kind.stem(), "renewed certificate");
         Ok(())
     }
 
+    fn reopen(&self, ca: &str, kind: Kind, pair: KeyPair) {
+        match kind {
+            Kind::Kubelet => self.kubelet.replace(opener(ca, kind, pair)),
+            Kind::Proxy => self.proxy.replace(opener(ca, kind, pair)),
+            Kind::Serving => {}
+        }
+    }
+
     /// Takes over the cluster's CA certificate if that has been renewed with the same key, and returns the one to use.
+    /// The kubelet's server needs no update: it trusts the CA's name and key, whatever the dates.
     async fn refresh_ca(&self, client: &Client) -> anyhow::Result<String> {
         let path = credentials::ca_path(&self.data_dir);
-        let own = credentials::read(&path)?;
         let config_map = call::get(client, CA_PATH).await.unwrap_or_default();
+        // A key rotation may replace the file during the request.
+        let own = credentials::read(&path)?;
         let published = discovery::bundle(&config_map);
         let end = |pem| Some(pki::CertificateInfo::of(pem).ok()?.not_after());
         if end(published) <= end(&own)
@@ -156,6 +174,13 @@ impl Rotation {
             return Ok(own);
         }
         credentials::write(&path, published).context("failed to update the CA")?;
+        for kind in [Kind::Kubelet, Kind::Proxy] {
+            // The client of a damaged pair is reopened by its renewal.
+            if let Ok(pair) = credentials::load(&self.data_dir, kind) {
+                self.reopen(published, kind, pair);
+            }
+        }
+        tracing::info!("took the renewed CA certificate");
         Ok(published.to_owned())
     }
 }
