@@ -23,7 +23,7 @@ use anyhow::{Context, bail, ensure};
 use crate::host::machine;
 use crate::operations::admin::block_on;
 use crate::operations::join_token::format::{Pin, Role, Token, server_url};
-use crate::running::node_bootstrap::{servers, trust};
+use crate::running::node_bootstrap::{servers, trust, wrong_clock};
 use crate::running::up_flags::UpFlags;
 use crate::state::data_dir;
 use crate::state::data_dir::lifecycle::{self, Lifecycle, State};
@@ -123,24 +123,16 @@ impl Join {
         let lock = lock.transpose()?;
         let server = self.server.as_deref();
         // The kubeconfig of the first join is outdated after a rotation.
-        let is_current = |_: &_| {
+        let is_current = || {
             !trust::has_rotated(data_dir)
                 || block_on(async { Ok(enroll::is_rejected(data_dir).await) }).unwrap_or_default()
         };
-        let enrollment = match kubeconfig.filter(is_current) {
-            Some(path) => block_on(enroll::with_kubeconfig(
-                data_dir,
-                path,
-                server,
-                &self.up.node,
-            ))?,
-            None => block_on(enroll::if_needed(
-                data_dir,
-                token,
-                has_new_ca,
-                &self.up.node,
-            ))?,
+        let flags = &self.up.node;
+        let attempt = || match kubeconfig.filter(|_| is_current()) {
+            Some(path) => block_on(enroll::with_kubeconfig(data_dir, path, server, flags)),
+            None => block_on(enroll::if_needed(data_dir, token, has_new_ca, flags)),
         };
+        let enrollment = wrong_clock::retry_while_in_doubt(data_dir, attempt)?;
         data_dir::create(data_dir)?;
         let _lock = lock.map_or_else(|| Lock::take(data_dir), Ok)?;
         if let Some(enrollment) = enrollment {

@@ -169,15 +169,15 @@ fn wrong_clocks_harm_nothing_once_they_are_corrected() {
     assert_eq!(issued(&server, "ca"), ca);
     set_clock(&mut node, 2000 * DAY);
     wait_until(|| node.log().contains("either machine is corrected"));
+    server.stop();
+    wait_until(|| node.log().contains("no server confirms an expiry"));
 
     // Both are so far ahead that the node renews its certificates.
-    server.stop();
-    node.kill();
-    for machine in [&mut server, &mut node] {
-        set_clock(machine, 300 * DAY);
-        machine.respawn();
-        machine.wait_until_ready();
-    }
+    set_clock(&mut server, 300 * DAY);
+    server.respawn();
+    server.wait_until_ready();
+    set_clock(&mut node, 300 * DAY);
+    node.wait_until_ready();
     let names = ["kubelet", "kube-proxy", "kubelet-server"];
     wait_until(|| names.iter().all(|name| is_from_the_future(&node, name)));
     set_clock(&mut server, 0);

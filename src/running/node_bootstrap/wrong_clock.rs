@@ -1,11 +1,12 @@
 //! A worker's certificates under a clock that is ahead.
 //!
 //! - If only the worker's clock is ahead, its certificates seem to have expired, and so does the server's. It waits.
+//!   It also waits while no server responds, or while one still accepts the certificates.
 //! - If the server's is ahead too, the worker renews early, and gets certificates that are not valid yet once the
 //!   clocks are corrected. It cannot authenticate to get others, so each renewal keeps the pair that it replaces.
 
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use futures::future::join_all;
 use jiff::Timestamp;
@@ -16,11 +17,15 @@ use super::credentials;
 use super::csr::Kind;
 use super::own_node::{self, OwnNode};
 use super::servers::Known;
+use crate::operations::admin::block_on;
 
 /// The extension of the file with a replaced key and, after it, its certificate.
 const PREVIOUS: &str = "previous";
 const CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----";
 const TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A token may lead to other servers than the known ones. Each failed attempt may leave a CSR behind.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// By this machine's clock, even the certificate of a running server has expired.
 #[derive(Debug, thiserror::Error)]
@@ -33,21 +38,71 @@ pub(crate) struct Ahead(Timestamp);
 
 /// Whether the node's certificate has only expired because the clock is ahead of its servers'.
 pub(crate) async fn ahead(data_dir: &Path) -> Option<Ahead> {
-    let has_expired = |pem: &str| {
-        CertificateInfo::of(pem).is_ok_and(|info| info.not_after() <= SystemTime::now())
-    };
-    if !has_expired(&credentials::load(data_dir, Kind::Kubelet).ok()?.cert) {
+    if !seems_expired(data_dir) {
         return None;
     }
+    let found = server_certificates(data_dir).await;
+    let is_ahead = !found.is_empty() && found.iter().all(|pem| has_expired(pem));
+    is_ahead.then(|| Ahead(Timestamp::now()))
+}
+
+/// Runs `enroll`, and repeats it for as long as it fails and the expiry of the node's certificate is in doubt.
+pub(crate) fn retry_while_in_doubt<T>(
+    data_dir: &Path,
+    enroll: impl Fn() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let is_in_doubt = || block_on(async { Ok(is_expiry_in_doubt(data_dir).await) });
+    loop {
+        // This comes first, because the clock may be corrected during the attempt.
+        if !is_in_doubt()? {
+            return enroll();
+        }
+        let error = match enroll() {
+            Ok(enrolled) => return Ok(enrolled),
+            Err(error) => error,
+        };
+        tracing::warn!(
+            "the clock reads {}, and no server confirms an expiry, so the node waits: {error:#}",
+            Timestamp::now().strftime("%F %T UTC")
+        );
+        let failed = Instant::now();
+        while failed.elapsed() < RETRY_INTERVAL && is_in_doubt()? {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+}
+
+/// Whether the node's certificate has expired by this clock, while its servers are silent or disagree.
+async fn is_expiry_in_doubt(data_dir: &Path) -> bool {
+    if !seems_expired(data_dir) {
+        return false;
+    }
+    let found = server_certificates(data_dir).await;
+    let has_witness = found.iter().any(|pem| !has_expired(pem));
+    if !has_witness {
+        return true;
+    }
+    let response = own_node::read(data_dir, TIMEOUT).await;
+    matches!(response, Ok((_, OwnNode::Registered(_) | OwnNode::Missing)))
+}
+
+fn seems_expired(data_dir: &Path) -> bool {
+    credentials::load(data_dir, Kind::Kubelet).is_ok_and(|pair| has_expired(&pair.cert))
+}
+
+fn has_expired(pem: &str) -> bool {
+    CertificateInfo::of(pem).is_ok_and(|info| info.not_after() <= SystemTime::now())
+}
+
+/// The unverified certificates of the known servers that respond.
+async fn server_certificates(data_dir: &Path) -> Vec<String> {
     let presented = async |url: &String| {
         let chain = tokio::time::timeout(TIMEOUT, unverified_chain(url)).await;
         chain.ok()??.into_iter().next()
     };
-    let urls = Known::read(data_dir).ok()?.urls;
+    let urls = Known::read(data_dir).unwrap_or_default().urls;
     let found = join_all(urls.iter().map(presented)).await;
-    let found: Vec<String> = found.into_iter().flatten().collect();
-    let is_ahead = !found.is_empty() && found.iter().all(|pem| has_expired(pem));
-    is_ahead.then(|| Ahead(Timestamp::now()))
+    found.into_iter().flatten().collect()
 }
 
 /// Returns to the previous certificates, if the present ones are not valid yet, and a server agrees by rejecting them.
