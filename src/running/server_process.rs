@@ -59,6 +59,7 @@ impl UpFlags {
         let warnings = self.check_flags()?;
         data_dir::replacement::recover(&self.data_dir)?;
         Lifecycle::read(&self.data_dir)?.check_up()?;
+        self.server.network.warn_if_stale(&self.data_dir);
         match claim::running_node().filter(|_| !self.server.no_node) {
             None => crate::running::preflight::run(self, true)?,
             // The lock or the claim reports it, and its ports would only be further symptoms.
@@ -89,6 +90,9 @@ impl UpFlags {
         lifecycle.begin_cluster()?;
         data_dir::rotation::apply(&self.data_dir)?;
         self.server.network.settle(&self.data_dir, network)?;
+        if !address::is_restart() {
+            self.server.network.remember(&self.data_dir);
+        }
         self.server.addons.replaced().record(&self.data_dir)?;
         let node_config = match self.server.no_node {
             true => None,

@@ -188,10 +188,7 @@ pub(crate) fn present_files(
     let [new, old] = [&present, earlier].map(|files| files.get(ENCRYPTION).unwrap_or_default());
     let merged = key_digests::with_earlier_keys(new, old)
         .context("failed to add the snapshot's encryption keys")?;
-    let files = present
-        .iter()
-        .map(|(name, text)| (name.to_owned(), text.to_owned()));
-    Ok(files.chain([(ENCRYPTION.to_owned(), merged)]).collect())
+    Ok(present.with(ENCRYPTION, merged))
 }
 
 /// One sentence for each change of keys that installing `files` over `present` undoes.

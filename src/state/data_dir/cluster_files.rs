@@ -64,6 +64,12 @@ impl ClusterFiles {
         self.0.get(name).map(String::as_str)
     }
 
+    /// These files with one added or replaced.
+    pub(crate) fn with(mut self, name: &str, text: String) -> Self {
+        self.0.insert(name.to_owned(), text);
+        self
+    }
+
     /// The names and contents of all files.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, text)| (&**name, &**text))

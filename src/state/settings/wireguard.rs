@@ -1,7 +1,8 @@
 //! Whether a cluster's pod network is encrypted with WireGuard.
 //!
 //! The setting carries the time of the start that gave the flag, and the later of two settings applies. So one that is
-//! missing or outdated never turns encryption off.
+//! missing or outdated never turns encryption off. Neither does a flag that was left in a server's configuration:
+//! `--wireguard=false` acts only if the server's previous start did not have it.
 //!
 //! A node whose disk is full keeps the setting in its directory in `/run` until there is space.
 
@@ -12,9 +13,12 @@ use std::{fmt, fs};
 use anyhow::{Context as _, bail};
 
 use super::record;
+use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::{NODE_ID, NODE_STATE_ROOT};
 
 const RECORD: &str = "pki/wireguard";
+/// Marks a server whose last start had `--wireguard=false`.
+pub(super) const OFF_FLAG_USED: &str = "pki/wireguard-off-flag";
 
 /// Ordered by precedence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,6 +43,30 @@ pub(crate) fn persist(data_dir: &Path) -> anyhow::Result<()> {
         &Setting::read(data_dir)?.to_string(),
     )?;
     fs::remove_file(&path).with_context(|| format!("failed to remove {}", path.display()))
+}
+
+/// Records whether this start has `--wireguard=false`.
+pub(super) fn note_off_flag(data_dir: &Path, is_given: bool) -> anyhow::Result<()> {
+    let path = data_dir.join(OFF_FLAG_USED);
+    if path.exists() == is_given {
+        Ok(())
+    } else if is_given {
+        record::write(&path, "")
+    } else {
+        fs::remove_file(&path).with_context(|| format!("failed to remove {}", path.display()))
+    }
+}
+
+/// A snapshot's files with the data directory's setting, if that is the later one. The nodes keep that one too.
+pub(crate) fn keep_later(files: ClusterFiles, data_dir: &Path) -> ClusterFiles {
+    const NAME: &str = "wireguard";
+    // A restore is the remedy for a damaged record.
+    let present = Setting::read(data_dir).unwrap_or_default();
+    let restored = files.get(NAME).and_then(|it| Setting::from_str(it).ok());
+    if present <= restored.unwrap_or_default() {
+        return files;
+    }
+    files.with(NAME, format!("{present}\n"))
 }
 
 impl Setting {

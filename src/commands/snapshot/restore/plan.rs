@@ -21,6 +21,7 @@ use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::{self, Rotation};
 use crate::state::key_digests::KeyDigests;
 use crate::state::release::Release;
+use crate::state::settings::wireguard;
 
 pub(super) struct Plan {
     /// The cluster's files to install.
@@ -73,6 +74,7 @@ impl Plan {
             .filter(|_| is_same_cluster)
         {
             warnings = succession::undone_keys(&present, &files);
+            files = wireguard::keep_later(files, data_dir);
         }
         let has_later_keys = !KeyDigests::of(&files)
             .other_signing_keys(&KeyDigests::of(&source.files))

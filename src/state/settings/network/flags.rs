@@ -10,6 +10,7 @@ use crate::host::ip_family::{Family, PerFamily};
 use crate::host::machine::Route;
 use crate::state::settings::cluster_cidr::{self, ClusterCidr, MAX_MASK_SIZE, MAX_MASK_SIZE_IPV6};
 use crate::state::settings::service_cidr::{self, ServiceCidr};
+use crate::state::settings::wireguard::{self, OFF_FLAG_USED};
 
 /// The flags that choose a cluster's addresses and encryption.
 #[derive(clap::Args)]
@@ -127,7 +128,10 @@ impl NetworkFlags {
         );
         pods.check_mask_sizes()?;
         let wireguard = match self.wireguard.filter(|_| !host.is_restart) {
-            Some(false) if is_new && !old.wireguard.is_enabled => old.wireguard,
+            // Another server may have turned it on while this one was down, and a new time would override that.
+            Some(false) if !old.wireguard.is_enabled || data_dir.join(OFF_FLAG_USED).exists() => {
+                old.wireguard
+            }
             Some(is_enabled) => old.wireguard.changed_to(is_enabled),
             None => old.wireguard,
         };
@@ -166,6 +170,28 @@ impl NetworkFlags {
             tracing::warn!("ignoring a flag that another server has overridden: {error}");
         }
         chosen.record(data_dir)
+    }
+
+    /// Remembers `--wireguard=false` for the next start. A full disk does not stop this one.
+    pub(crate) fn remember(&self, data_dir: &Path) {
+        if let Err(error) = wireguard::note_off_flag(data_dir, self.wireguard == Some(false)) {
+            tracing::warn!("{error:#}");
+        }
+    }
+
+    /// Says how to make an ignored `--wireguard=false` act, also on a server that cannot start with WireGuard.
+    pub(crate) fn warn_if_stale(&self, data_dir: &Path) {
+        let mark = data_dir.join(OFF_FLAG_USED);
+        if self.wireguard == Some(false)
+            && mark.exists()
+            && wireguard::is_enabled(data_dir).unwrap_or_default()
+        {
+            tracing::warn!(
+                "ignoring --wireguard=false, which is from before WireGuard was turned on: remove the flag, or, to \
+                 turn WireGuard off, delete {} and restart",
+                mark.display()
+            );
+        }
     }
 
     /// Checks that the flags change nothing, as those of a server that joins must.

@@ -7,6 +7,7 @@ use super::NetworkSettings;
 use super::flags::{Host, NetworkFlags};
 use crate::host::ip_family::{Family, PerFamily};
 use crate::host::machine::Route;
+use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::lifecycle::{self, State};
 use crate::state::settings::cluster_cidr::parse_ranges;
 use crate::state::settings::wireguard;
@@ -43,6 +44,7 @@ fn settle(data_dir: &Path, flags: &str, host: &[&str]) -> String {
         Ok(chosen) => flags.settle(data_dir, chosen).unwrap(),
         Err(error) => return error.to_string(),
     }
+    flags.remember(data_dir);
     let pods = read(data_dir).pods;
     format!("{pods} for {}", pods.max_nodes())
 }
@@ -132,6 +134,7 @@ fn only_a_later_flag_turns_wireguard_off() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path();
     make_cluster(path);
+    settle(path, "--wireguard", &[]);
     settle(path, "--wireguard=false", &[]);
     let outdated = read(path);
     settle(path, "--wireguard", &[]);
@@ -141,6 +144,48 @@ fn only_a_later_flag_turns_wireguard_off() {
     assert!(wireguard::is_enabled(path).unwrap());
     settle(path, "--wireguard=false", &[]);
     assert!(!wireguard::is_enabled(path).unwrap());
+}
+
+#[test]
+fn a_stale_flag_leaves_wireguard_on() {
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let stale = directories[0].path();
+    let other = directories[1].path();
+    make_cluster(stale);
+    make_cluster(other);
+    settle(other, "--wireguard", &[]);
+    // The first two starts have not learned of that yet.
+    settle(stale, "--wireguard=false", &[]);
+    settle(stale, "--wireguard=false", &[]);
+    assert!(!read(stale).adopt(other).unwrap());
+    assert!(read(other).adopt(stale).unwrap());
+    settle(stale, "--wireguard=false", &[]);
+    assert!(wireguard::is_enabled(stale).unwrap());
+
+    settle(stale, "", &[]);
+    settle(stale, "--wireguard=false", &[]);
+    assert!(read(stale).adopt(other).unwrap());
+    assert!(!wireguard::is_enabled(other).unwrap());
+}
+
+#[test]
+fn a_restore_keeps_the_later_wireguard_setting() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    make_cluster(path);
+    let without: ClusterFiles = std::iter::empty().collect();
+    assert_eq!(
+        wireguard::keep_later(without.clone(), path).get("wireguard"),
+        None
+    );
+    fs::write(path.join("pki/wireguard"), "enabled 5\n").unwrap();
+    let kept = wireguard::keep_later(without, path);
+    assert_eq!(kept.get("wireguard"), Some("enabled 5\n"));
+    fs::write(path.join("pki/wireguard"), "disabled 4\n").unwrap();
+    assert_eq!(
+        wireguard::keep_later(kept, path).get("wireguard"),
+        Some("enabled 5\n")
+    );
 }
 
 #[test]
