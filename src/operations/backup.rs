@@ -13,6 +13,7 @@ pub(crate) mod history;
 pub(crate) mod install;
 pub(crate) mod name;
 mod policy;
+pub(crate) mod revocations;
 pub(crate) mod s3;
 pub(crate) mod save;
 mod schedule;

@@ -5,6 +5,7 @@
 //!                                                                       admin.kubeconfig, this machine as a node
 //! ```
 
+mod access_watch;
 mod address_settings;
 mod api_flags;
 mod certificates;

@@ -80,6 +80,19 @@ pub(crate) struct LocalCopy {
     /// This server's key among the record's servers.
     pub(crate) member: String,
     pub(crate) record: ClusterRecord,
+    /// `None` until the server has seen it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) access: Option<Access>,
+}
+
+/// Who may join the cluster and who was shut out, as a server last saw it. It holds no secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Access {
+    /// The IDs of the tokens that exist and have not had their one use.
+    pub(crate) tokens: BTreeSet<String>,
+    /// The ConfigMaps that record the removal of a node, by their names.
+    pub(crate) removals: BTreeMap<String, Value>,
 }
 
 /// A server must not start, because a later release may have written formats that this one does not know.

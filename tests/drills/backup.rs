@@ -1,5 +1,7 @@
 //! The drills of docs/operate/backup.md.
 
+use std::fs;
+
 use harness::machines::{IMAGE, Machine, Network};
 use harness::wait_until;
 
@@ -89,4 +91,51 @@ fn a_new_cluster_takes_its_first_snapshot_long_before_the_interval_ends() {
     let mut server = network.machine("server", 0);
     server.start(&["up", "--no-node"]);
     harness::wait_until(|| server.pintle(&["snapshot", "list"]).contains("-scheduled-"));
+}
+
+#[test]
+fn a_restore_revives_no_revoked_token_and_a_deleted_node_only_if_wanted() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut server = network.machine("server", 0);
+    let mut node = network.machine("node", 0);
+    let up = ["up", "--no-node", "--bind-address=0.0.0.0"];
+    server.start(&up);
+    let revoked = token(&server, "node");
+    let valid = token(&server, "node");
+    let [revoked_id, valid_id] = [&revoked, &valid].map(|it| it.split('-').nth(1).unwrap());
+    node.start(&["join", "--token", &revoked]);
+    let record = "configmap/pintle-node-node";
+    server.await_kubectl("get nodes -o name", "node/node");
+    let uid = server.kubectl("get node node -o jsonpath={.metadata.uid}");
+    server.await_kubectl(
+        &format!("-n kube-system get {record} -o jsonpath={{.data.uid}}"),
+        &uid,
+    );
+    node.stop();
+    server.pintle(&["snapshot", "save", "before"]);
+    server.pintle(&["token", "revoke", revoked_id]);
+    server.kubectl("delete node node");
+    wait_until(|| {
+        let copy = fs::read_to_string(server.data_dir().join("pintle.cluster")).unwrap_or_default();
+        copy.contains("pintle-node-node") && !copy.contains(revoked_id)
+    });
+    server.stop();
+
+    let as_node = "--kubeconfig=pintle-data/pki/kubelet.kubeconfig get services";
+    server.pintle(&["snapshot", "restore", "before", "--keep-removals"]);
+    server.start(&up);
+    let error = node.try_kubectl(as_node).unwrap_err();
+    assert!(error.contains("logged in"), "{error}");
+    server.stop();
+
+    server.pintle(&["snapshot", "restore", "before"]);
+    server.start(&up);
+    node.kubectl(as_node);
+    let tokens = server.pintle(&["token", "list"]);
+    assert!(
+        tokens.contains(valid_id) && !tokens.contains(revoked_id),
+        "{tokens}"
+    );
 }

@@ -34,7 +34,7 @@ pub(super) struct Restore {
     #[arg(long, value_name = "TIME", conflicts_with = "snapshot", value_parser = parse_time)]
     to: Option<Time>,
     /// Bring back the cluster that the last restore has replaced
-    #[arg(long, conflicts_with_all = ["snapshot", "to", "keep_keys", "volumes", "replace_node"])]
+    #[arg(long, conflicts_with_all = ["snapshot", "to", "keep_keys", "keep_removals", "volumes", "replace_node"])]
     undo: bool,
     /// Restore even if the data directory holds another cluster than the snapshot's, its other servers are running, or some
     /// backups of volumes cannot be read
@@ -46,6 +46,9 @@ pub(super) struct Restore {
     /// Keep the cluster's present CAs and keys instead of the snapshot's, as --to does
     #[arg(long)]
     keep_keys: bool,
+    /// Leave out the Nodes that were deleted after the snapshot, and keep their certificates revoked
+    #[arg(long)]
+    keep_removals: bool,
     /// Restore the volumes and images that nodes lack from their backups; implied by --volume-backup-password-file
     #[arg(long)]
     volumes: bool,
@@ -143,6 +146,9 @@ impl Restore {
     fn go_back(&self, installer: Installer, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let name = replacement::predecessor(data_dir)?;
+        warn(
+            "tokens that were revoked and nodes that were removed since the restore become valid again",
+        );
         if self.dry_run {
             return Ok(writeln!(
                 out,

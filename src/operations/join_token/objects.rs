@@ -32,6 +32,10 @@ pub(crate) const FILES: &str = "files";
 pub(crate) const ONE_TIME: &str = "pintle.io/one-time";
 /// The annotation that names the machine that used a one-time token.
 pub(crate) const USED_BY: &str = "pintle.io/used-by";
+/// The name of a token's Secret is this and the ID.
+pub(crate) const TOKEN_PREFIX: &str = "bootstrap-token-";
+/// The name of a server token's other objects is this and the ID.
+pub(crate) const FILES_PREFIX: &str = "pintle-join-";
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 const REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
@@ -45,7 +49,7 @@ pub(crate) fn group(role: Role) -> String {
 
 /// The path of a token's Secret.
 pub(crate) fn token_path(id: &str) -> String {
-    format!("{SECRETS}/bootstrap-token-{id}")
+    format!("{SECRETS}/{TOKEN_PREFIX}{id}")
 }
 
 /// The path of the Secret with a server token's files.
@@ -78,7 +82,7 @@ pub(crate) async fn create(
     publish_ca(client).await?;
     let annotations = is_one_time.then(|| json!({ONE_TIME: "true"}));
     let mut secret = json!({
-        "metadata": {"name": format!("bootstrap-token-{}", token.id), "annotations": annotations},
+        "metadata": {"name": format!("{TOKEN_PREFIX}{}", token.id), "annotations": annotations},
         "type": SECRET_TYPE,
         "stringData": {
             "token-id": token.id, "token-secret": token.secret, "description": description,
@@ -227,5 +231,5 @@ fn subject(kind: &str, name: &str) -> Value {
 }
 
 fn files_name(id: &str) -> String {
-    format!("pintle-join-{id}")
+    format!("{FILES_PREFIX}{id}")
 }

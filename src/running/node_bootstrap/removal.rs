@@ -26,7 +26,8 @@ pub(crate) use tracker::start as track;
 const NAMESPACE: &str = "kube-system";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-system/configmaps";
 const NODES: &str = "/api/v1/nodes";
-const LABEL: &str = "pintle.io/node-record";
+/// The label of the records.
+pub(crate) const LABEL: &str = "pintle.io/node-record";
 /// Longer node names are hashed, to fit into the name of the record.
 const MAX_PLAIN_NAME: usize = 200;
 /// A node needs one key for each renewal.

@@ -13,6 +13,7 @@ use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::{Api, Client, ResourceExt as _};
 use reconcile::FailureLog;
 
+use super::access_watch::AccessWatch;
 use crate::operations::backup::name::cluster_of;
 use crate::operations::backup::target::Target;
 use crate::operations::cluster_record::{self, member_key};
@@ -36,6 +37,7 @@ struct Keeper<'a> {
     store: Route,
     admin: Client,
     volumes: Informer<Option<VolumeRecord>>,
+    access: AccessWatch,
     /// This server's entry, as of its start.
     own: Option<ServerRecord>,
     /// The epoch that the nodes have been told.
@@ -48,11 +50,13 @@ impl UpFlags {
         let changes = Changes::default();
         let local = in_process().labels("pintle.io/local-volume");
         let volumes = changes.watch(Api::all(admin.clone()), local, newest_copy);
+        let access = AccessWatch::start(&changes, &admin);
         let mut keeper = Keeper {
             up: self,
             store,
             admin,
             volumes,
+            access,
             own: None,
             published: None,
         };
@@ -100,10 +104,13 @@ impl Keeper<'_> {
         let list = members::read(self.store.clone()).await?;
         let member = member_key(members::register::responder(&list)?);
         let volumes = self.volumes.all();
+        let previous = LocalCopy::of_present_cluster(data_dir);
+        let access = self
+            .access
+            .current()
+            .or_else(|| previous.as_ref()?.access.clone());
         // The store may have come back from before a move, with `snapshot restore --undo`.
-        let remembered = LocalCopy::of_present_cluster(data_dir)
-            .map(|it| it.record.volumes)
-            .unwrap_or_default();
+        let remembered = previous.map(|it| it.record.volumes).unwrap_or_default();
         let edit = |record: &mut ClusterRecord| {
             // A server that this list lacks by mistake enters itself again.
             record
@@ -125,6 +132,7 @@ impl Keeper<'_> {
             cluster,
             member,
             record,
+            access,
         };
         let copied = copy
             .write(data_dir)

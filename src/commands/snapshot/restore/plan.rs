@@ -10,6 +10,7 @@ use store::snapshot::Import;
 
 use super::{Restore, Source};
 use crate::operations::backup::install::Edit;
+use crate::operations::backup::revocations::{Granted, Revocations};
 use crate::operations::backup::succession::{self, Contents, NODES, Succession};
 use crate::operations::backup::target::Target;
 use crate::operations::backup::{name, save};
@@ -29,6 +30,7 @@ pub(super) struct Plan {
     /// What the restore undoes, or leaves out.
     pub(super) warnings: Vec<String>,
     succession: Succession,
+    revocations: Revocations,
     /// The server that took the snapshot.
     origin: Option<ServerRecord>,
     /// This server's flags at its last start.
@@ -87,6 +89,9 @@ impl Plan {
             has_later_keys && !Rotation::is_unfinished(data_dir)?,
         );
         warnings.extend(succession.moved_volumes(&contents));
+        let access = present.as_ref().and_then(|it| it.access.as_ref());
+        let revocations = Revocations::new(&Granted::read(database)?, access, flags.keep_removals)?;
+        warnings.extend_from_slice(&revocations.warnings);
         if source.manifest.standing.confirmed == Some(false) {
             let revision = save::revision(database)?;
             warnings.push(format!("no majority confirmed the snapshot, so it may lack earlier writes; it ends at revision {revision}"));
@@ -102,6 +107,7 @@ impl Plan {
             files,
             warnings,
             succession,
+            revocations,
             origin: servers.get(&source.manifest.store.member_id).cloned(),
             arguments: present
                 .as_ref()
@@ -230,14 +236,16 @@ impl Edit for Plan {
         let node = str::from_utf8(key)
             .ok()
             .and_then(|it| it.strip_prefix(NODES));
-        if node.is_some_and(|it| self.renamed.contains_key(it)) {
+        if node.is_some_and(|it| self.renamed.contains_key(it)) || self.revocations.omits(key) {
             return None;
         }
         self.succession.value(key, value)
     }
 
     fn additions(&self) -> Vec<(Bytes, Bytes)> {
-        vec![self.succession.addition()]
+        let mut additions = self.revocations.additions.clone();
+        additions.push(self.succession.addition());
+        additions
     }
 
     fn complete(&self, member: &Path) -> anyhow::Result<()> {

@@ -1,0 +1,192 @@
+//! Keeps a restore from giving back the access that was withdrawn after its snapshot.
+//!
+//! A token is easily replaced, so it returns only if it was still valid. A deleted Node may be the reason for the
+//! restore, so it returns with its certificates, unless the operator objects or the node has joined again.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use apiserver::storage::encoding;
+use bytes::Bytes;
+use reconcile::call::text;
+use serde_json::Value;
+use store::snapshot::Import;
+
+use super::succession::NODES;
+use crate::operations::join_token::objects::{FILES_PREFIX, TOKEN_PREFIX};
+use crate::state::cluster_record::Access;
+use crate::state::settings::encryption;
+
+const SECRETS: &str = "/registry/secrets/kube-system/";
+const CONFIG_MAPS: &str = "/registry/configmaps/kube-system/";
+
+/// The objects of a snapshot that decide on access, by their keys. Only ConfigMaps have their values.
+pub(crate) struct Granted(BTreeMap<String, Bytes>);
+
+/// The changes to a snapshot that keep revocations in force.
+#[derive(Default)]
+pub(crate) struct Revocations {
+    omitted: BTreeSet<String>,
+    /// Records of removals, with their keys.
+    pub(crate) additions: Vec<(Bytes, Bytes)>,
+    /// What stays revoked, and what is valid again.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Granted {
+    pub(crate) fn read(database: &Import) -> anyhow::Result<Self> {
+        let mut values = BTreeMap::new();
+        for record in database.records() {
+            let record = record?;
+            let pair = record.decode()?;
+            let key = String::from_utf8_lossy(&pair.key).into_owned();
+            if record.tombstone {
+                values.remove(&key);
+            } else if key.starts_with(CONFIG_MAPS) {
+                values.insert(key, Bytes::copy_from_slice(&pair.value));
+            } else if key.starts_with(SECRETS) || key.starts_with(NODES) {
+                values.insert(key, Bytes::new());
+            }
+        }
+        Ok(Self(values))
+    }
+
+    fn tokens(&self) -> Vec<&str> {
+        self.names(&format!("{SECRETS}{TOKEN_PREFIX}"))
+    }
+
+    fn names(&self, prefix: &str) -> Vec<&str> {
+        self.0
+            .keys()
+            .filter_map(|key| key.strip_prefix(prefix))
+            .collect()
+    }
+
+    /// Null for one that is missing or encrypted.
+    fn config_map(&self, key: &str) -> Value {
+        self.0
+            .get(key)
+            .and_then(|it| encoding::decode(it).ok())
+            .unwrap_or_default()
+    }
+
+    fn has_encrypted_config_maps(&self) -> bool {
+        self.0.values().any(|it| it.starts_with(encryption::PREFIX))
+    }
+}
+
+impl Revocations {
+    /// With `keeps_removals`, the snapshot's Nodes that have been deleted stay deleted.
+    pub(crate) fn new(
+        granted: &Granted,
+        present: Option<&Access>,
+        keeps_removals: bool,
+    ) -> anyhow::Result<Self> {
+        let mut revocations = Self::default();
+        if let Some(present) = present {
+            revocations.omit_tokens(granted, present);
+            revocations.carry_removals(granted, present, keeps_removals)?;
+        } else {
+            anyhow::ensure!(
+                !keeps_removals,
+                "--keep-removals needs the data directory of a server that has seen the removals"
+            );
+            revocations.warn(
+                "this machine does not know which tokens were revoked after the snapshot, so these are valid until \
+                 they expire or you run `pintle token revoke`",
+                &granted.tokens(),
+            );
+            revocations.warn(
+                "this machine does not know which nodes were removed after the snapshot, so any that joined later \
+                 and these have access until you run `kubectl delete node`",
+                &granted.names(NODES),
+            );
+        }
+        Ok(revocations)
+    }
+
+    /// Whether a key of the snapshot is left out.
+    pub(crate) fn omits(&self, key: &[u8]) -> bool {
+        str::from_utf8(key).is_ok_and(|key| self.omitted.contains(key))
+    }
+
+    /// The garbage collector deletes their Roles and RoleBindings.
+    fn omit_tokens(&mut self, granted: &Granted, present: &Access) {
+        let mut ended = granted.tokens();
+        ended.retain(|id| !present.tokens.contains(*id));
+        for id in &ended {
+            self.omitted.insert(format!("{SECRETS}{TOKEN_PREFIX}{id}"));
+            self.omitted.insert(format!("{SECRETS}{FILES_PREFIX}{id}"));
+        }
+        self.warn(
+            "these tokens are revoked, used or expired, and do not return",
+            &ended,
+        );
+    }
+
+    fn carry_removals(
+        &mut self,
+        granted: &Granted,
+        present: &Access,
+        keeps_removals: bool,
+    ) -> anyhow::Result<()> {
+        let mut returning = Vec::new();
+        let mut shut_out = Vec::new();
+        if granted.has_encrypted_config_maps() {
+            anyhow::ensure!(
+                !keeps_removals,
+                "--keep-removals cannot change encrypted ConfigMaps"
+            );
+            returning.extend(present.removals.values().map(|it| text(it, "/data/node")));
+            self.warn(
+                "the ConfigMaps are encrypted, so those of these nodes that were removed after the snapshot have \
+                 access again until you run `kubectl delete node`",
+                &returning,
+            );
+            return Ok(());
+        }
+        for (name, record) in &present.removals {
+            let key = format!("{CONFIG_MAPS}{name}");
+            let earlier = granted.config_map(&key);
+            // Both are whole seconds in UTC, and so sort as text.
+            if text(record, "/data/removed") <= text(&earlier, "/data/removed") {
+                continue;
+            }
+            let node = text(record, "/data/node");
+            let node_key = format!("{NODES}{node}");
+            let has_joined_again = !text(record, "/data/uid").is_empty();
+            let mut kept = record.clone();
+            if has_joined_again {
+                // Another UID than that of the restored Node would count as a further removal.
+                kept["data"]["uid"] = text(&earlier, "/data/uid").into();
+            } else if granted.0.contains_key(&node_key) && !keeps_removals {
+                returning.push(node);
+                continue;
+            } else {
+                shut_out.push(node);
+                self.omitted.insert(node_key);
+            }
+            self.omitted.insert(key.clone());
+            self.additions
+                .push((key.into(), encoding::encode(&mut kept, true)?));
+        }
+        self.warn(
+            "these nodes stay removed, and need a new token to join",
+            &shut_out,
+        );
+        self.warn(
+            "these removed nodes return with valid certificates, unless you restore with --keep-removals",
+            &returning,
+        );
+        Ok(())
+    }
+
+    fn warn(&mut self, sentence: &str, names: &[&str]) {
+        if !names.is_empty() {
+            self.warnings
+                .push(format!("{sentence}: {}", names.join(", ")));
+        }
+    }
+}
