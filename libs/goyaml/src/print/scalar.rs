@@ -1,211 +1,133 @@
-//! YAML scalar styles: which of them can represent a string, and its text in each.
+//! Strings in YAML output. A string becomes a `|` block, or is spelled on one line and then wrapped between its words.
 
-use super::Printer;
+use super::push_indented;
+use crate::lookalike;
 
-/// Lines are broken at the first space beyond this column.
+/// A line that is longer than this takes no further word.
 const WIDTH: usize = 80;
+/// An unquoted string cannot begin with one of these.
+const RESERVED_FIRST: &str = " !\"#%&'*,>@[]`{|}";
+/// The characters that have a named escape, and in the same order their names.
+const NAMED: &str = "\0\x07\x08\t\n\x0b\x0c\r\x1b\"\\\u{85}\u{2028}\u{2029}";
+const NAMES: &str = "0abtnvfre\"\\NLP";
 
-/// How a text is written.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Style {
-    /// Unquoted.
-    Plain,
-    /// Single-quoted.
-    Single,
-    /// `"…"`, with escapes.
-    Double,
-    /// `|`, and its lines.
-    Literal,
+/// A string as it is spelled on one line.
+struct Spelling {
+    /// What stands on both sides of the body, if anything.
+    quote: &'static str,
+    body: String,
 }
 
-/// The styles that cannot represent a string.
-#[derive(Default)]
-pub(super) struct Analysis {
-    not_plain: bool,
-    not_single: bool,
-    not_literal: bool,
-}
-
-impl Analysis {
-    pub(super) fn of(text: &str) -> Self {
-        let mut found = Self::default();
-        let chars: Vec<char> = text.chars().collect();
-        found.not_plain = text.starts_with("---") || text.starts_with("...");
-        let blank_or_end = |at: Option<&char>| at.is_none_or(|char| is_blank(*char));
-        for (at, char) in chars.iter().enumerate() {
-            let before = at.checked_sub(1).map(|before| chars[before]);
-            let after_blank = before.is_none_or(is_blank);
-            let before_blank = blank_or_end(chars.get(at + 1));
-            let (first, last) = (at == 0, at + 1 == chars.len());
-            let indicator = match char {
-                '#' => after_blank,
-                ':' => before_blank,
-                ',' | '[' | ']' | '{' | '}' | '&' | '*' | '!' | '|' | '>' | '\'' | '"' | '%'
-                | '@' | '`' => first,
-                '-' | '?' => first && before_blank,
-                _ => false,
-            };
-            found.not_plain |= indicator;
-            if !is_printable(*char) {
-                found.not_plain = true;
-                found.not_single = true;
-                found.not_literal = true;
-            }
-            if *char == ' ' {
-                found.not_plain |= first || last;
-                found.not_literal |= last;
-                // A space at the beginning of a line.
-                found.not_single |= before == Some('\n');
-            } else if *char == '\n' {
-                found.not_plain = true;
-                // A space at the end of a line.
-                if before == Some(' ') {
-                    found.not_single = true;
-                    found.not_literal = true;
-                }
-            }
-        }
-        found
+/// Spells a key that shares its line with the colon.
+pub(super) fn key(text: &str) -> String {
+    if text == "<<" {
+        // Unquoted, it would be a merge key.
+        return "\"<<\"".to_owned();
     }
+    let Spelling { quote, body } = spell(text);
+    format!("{quote}{body}{quote}")
+}
 
-    /// The closest usable style to the preferred one. Keys must fit on one line.
-    pub(super) fn style(&self, preferred: Style, key: bool) -> Style {
-        let style = match preferred {
-            Style::Plain if self.not_plain => Style::Single,
-            preferred => preferred,
-        };
-        match style {
-            Style::Single if self.not_single => Style::Double,
-            Style::Literal if self.not_literal || key => Style::Double,
-            style => style,
+/// Continues the current line with a string, and ends the string's last line.
+pub(super) fn push_lines(out: &mut String, text: &str, indent: usize) {
+    let shows_verbatim = |line: &str| !line.ends_with(' ') && !line.contains(needs_escape);
+    if text.contains('\n') && text.split('\n').all(shows_verbatim) {
+        push_block(out, text, indent);
+    } else {
+        push_wrapped(out, &spell(text), indent);
+    }
+    out.push('\n');
+}
+
+fn push_block(out: &mut String, text: &str, indent: usize) {
+    // A reader takes the indentation from the first line, unless the header states it.
+    let begins_blank = text.starts_with([' ', '\n']);
+    out.push_str(if begins_blank { "|2" } else { "|" });
+    let lines: Vec<&str> = text.split_terminator('\n').collect();
+    if lines.last() == Some(&"") {
+        out.push('+');
+    } else if !text.ends_with('\n') {
+        out.push('-');
+    }
+    for line in lines {
+        out.push('\n');
+        if !line.is_empty() {
+            push_indented(out, line, indent);
         }
     }
 }
 
-impl Printer {
-    /// Lines are broken to this indent, if any.
-    pub(super) fn plain(&mut self, text: &str, breaks: Option<usize>) {
-        let mut chars = text.chars().peekable();
-        let mut spaces = false;
-        while let Some(char) = chars.next() {
-            let single = char == ' ' && !spaces && chars.peek() != Some(&' ');
-            match breaks {
-                Some(indent) if single && self.column > WIDTH => self.fold(indent),
-                _ => self.put_char(char),
-            }
-            spaces = char == ' ';
+/// A reader turns a line break into one space, and drops the spaces around it unless a backslash protects them.
+fn push_wrapped(out: &mut String, spelling: &Spelling, indent: usize) {
+    let mut words = spelling.body.split(' ').peekable();
+    let mut previous = words.next().unwrap_or_default();
+    out.push_str(spelling.quote);
+    out.push_str(previous);
+    let mut column = out.chars().rev().take_while(|it| *it != '\n').count();
+    while let Some(word) = words.next() {
+        let protects_space = word.is_empty() && words.peek().is_some() && spelling.quote == "\"";
+        let line_start = if protects_space { "\\" } else { word };
+        if column > WIDTH && !previous.is_empty() && !line_start.is_empty() {
+            out.push('\n');
+            push_indented(out, line_start, indent);
+            column = indent + line_start.chars().count();
+        } else {
+            out.push(' ');
+            out.push_str(word);
+            column += 1 + word.chars().count();
+        }
+        previous = word;
+    }
+    out.push_str(spelling.quote);
+}
+
+fn spell(text: &str) -> Spelling {
+    let (quote, body) = if text.contains(needs_escape) || !lookalike::is_plainly_text(text) {
+        ("\"", escape(text))
+    } else if resembles_syntax(text) {
+        ("'", text.replace('\'', "''"))
+    } else {
+        ("", text.to_owned())
+    };
+    Spelling { quote, body }
+}
+
+/// Whether a reader would take a part of the unquoted text for structure, a comment or padding.
+fn resembles_syntax(text: &str) -> bool {
+    text.starts_with(|first: char| RESERVED_FIRST.contains(first))
+        || matches!(text.split(' ').next(), Some("-" | "?"))
+        || matches!(text.get(..3), Some("---" | "..."))
+        || text.contains(": ")
+        || text.contains(" #")
+        || text.ends_with([':', ' '])
+}
+
+fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if needs_escape(character) || matches!(character, '"' | '\\') {
+            escaped.push_str(&escape_sequence(character));
+        } else {
+            escaped.push(character);
         }
     }
+    escaped
+}
 
-    pub(super) fn single(&mut self, text: &str, breaks: Option<usize>) {
-        self.put_char('\'');
-        let mut chars = text.chars().peekable();
-        let (mut spaces, mut first) = (false, true);
-        while let Some(char) = chars.next() {
-            let within = !first && chars.peek().is_some_and(|next| *next != ' ');
-            match breaks {
-                Some(indent) if char == ' ' && !spaces && within && self.column > WIDTH => {
-                    self.fold(indent);
-                }
-                _ => {
-                    self.put_char(char);
-                    if char == '\'' {
-                        self.put_char(char);
-                    }
-                }
-            }
-            spaces = char == ' ';
-            first = false;
-        }
-        self.put_char('\'');
-    }
-
-    pub(super) fn double(&mut self, text: &str, breaks: Option<usize>) {
-        self.put_char('"');
-        let mut chars = text.chars().peekable();
-        let (mut spaces, mut first) = (false, true);
-        while let Some(char) = chars.next() {
-            let within = !first && chars.peek().is_some();
-            match breaks {
-                Some(indent) if char == ' ' && !spaces && within && self.column > WIDTH => {
-                    self.fold(indent);
-                    if chars.peek() == Some(&' ') {
-                        self.put_char('\\');
-                    }
-                }
-                _ if is_printable(char) && !matches!(char, '"' | '\\' | '\n') => {
-                    self.put_char(char);
-                }
-                _ => self.escape(char),
-            }
-            spaces = char == ' ';
-            first = false;
-        }
-        self.put_char('"');
-    }
-
-    fn escape(&mut self, char: char) {
-        let short = match char {
-            '\0' => "0",
-            '\u{7}' => "a",
-            '\u{8}' => "b",
-            '\t' => "t",
-            '\n' => "n",
-            '\u{b}' => "v",
-            '\u{c}' => "f",
-            '\r' => "r",
-            '\u{1b}' => "e",
-            '"' => "\"",
-            '\\' => "\\",
-            '\u{85}' => "N",
-            '\u{2028}' => "L",
-            '\u{2029}' => "P",
-            _ => {
-                let code = u32::from(char);
-                return match code {
-                    ..0x100 => self.put(&format!("\\x{code:02X}")),
-                    0x100..0x10000 => self.put(&format!("\\u{code:04X}")),
-                    _ => self.put(&format!("\\U{code:08X}")),
-                };
-            }
-        };
-        self.put("\\");
-        self.put(short);
-    }
-
-    pub(super) fn literal(&mut self, text: &str, indent: usize) {
-        self.put_char('|');
-        if text.starts_with([' ', '\n']) {
-            self.put_char('2');
-        }
-        match text.strip_suffix('\n') {
-            None => self.put_char('-'),
-            Some(rest) if rest.is_empty() || rest.ends_with('\n') => self.put_char('+'),
-            Some(_) => {}
-        }
-        let lines = text.strip_suffix('\n').unwrap_or(text).split('\n');
-        for line in lines {
-            self.line();
-            if !line.is_empty() {
-                self.indent(indent);
-                self.put(line);
-            }
-        }
-        if text.ends_with('\n') {
-            self.line();
-        }
+fn escape_sequence(character: char) -> String {
+    let mut pairs = NAMED.chars().zip(NAMES.chars());
+    let code = u32::from(character);
+    match pairs.find(|(named, _)| *named == character) {
+        Some((_, name)) => format!("\\{name}"),
+        None if code <= 0xff => format!("\\x{code:02X}"),
+        None if code <= 0xffff => format!("\\u{code:04X}"),
+        None => format!("\\U{code:08X}"),
     }
 }
 
-/// Whether a character needs no escape. Of YAML's line breaks, only `\n` does not.
-fn is_printable(char: char) -> bool {
-    matches!(char, '\n' | ' '..='~' | '\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}'
-        | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}')
-}
-
-fn is_blank(char: char) -> bool {
-    matches!(
-        char,
-        ' ' | '\t' | '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}'
-    )
+/// Whether a character cannot appear as it is within a line.
+fn needs_escape(character: char) -> bool {
+    character.is_control()
+        || character > '\u{fffd}'
+        || matches!(character, '\u{2028}' | '\u{2029}' | '\u{feff}')
 }

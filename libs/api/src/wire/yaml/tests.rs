@@ -181,6 +181,28 @@ fn text_is_printed_as_go_yaml_does() {
     assert_eq!(read_any(expected.as_bytes()).unwrap().value, value);
 }
 
+#[test]
+fn strings_are_quoted_and_wrapped_as_kubectl_does() {
+    // Each `W` stands for a word that fills a line.
+    let widen = |text: &str| text.replace('W', &"w".repeat(80));
+    for (text, expected) in [
+        ("W a b", "W\n  a b"),
+        ("W  a b", "W  a\n  b"),
+        ("@'W a", "'@''W\n  a'"),
+        ("W ", "'W '"),
+        ("\tW  a", "\"\\tW\n  \\ a\""),
+        ("- a", "'- a'"),
+        ("-a#b:c", "-a#b:c"),
+        ("\u{1}\u{1f980}", r#""\x01\U0001F980""#),
+        ("a \nb", r#""a \nb""#),
+        (" a\n\nb", "|2-\n   a\n\n  b"),
+        ("a\n\n", "|+\n  a\n"),
+    ] {
+        let printed = write(&json!({"k": widen(text)}));
+        assert_eq!(printed, format!("k: {}\n", widen(expected)));
+    }
+}
+
 proptest! {
     #[test]
     fn arbitrary_text_never_panics(text in "[ab10&*!|>'\"%@`{}\\[\\]:,?#. \\n\\t\\r\\\\é\u{feff}<~-]{0,60}") {
