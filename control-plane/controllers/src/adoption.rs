@@ -14,6 +14,7 @@ use serde_json::json;
 
 use crate::object::{Metadata, Object};
 use crate::owner::{controller, reference};
+use crate::selector::Selector;
 use crate::shared_informer::{Change, Kind, SharedInformer};
 
 /// What an owner does with an object.
@@ -59,6 +60,19 @@ pub(crate) async fn claim_all<O: Kind, K: Object>(
     matches: impl Fn(&K) -> bool,
 ) -> Result<Vec<Arc<K>>, Error> {
     claim_with_finalizer(client, owner, informer, objects, None, matches).await
+}
+
+/// As [`claim_all`], for all cached objects that `owner` controls or `selector` matches.
+pub(crate) async fn claim_selected<O: Kind, K: Object>(
+    client: &Client,
+    owner: &O,
+    informer: &SharedInformer<K>,
+    selector: &Selector,
+) -> Result<Vec<Arc<K>>, Error> {
+    let uid = owner.meta().uid.as_deref();
+    let objects = informer.claimable_by(owner.metadata().namespace, uid, selector);
+    let matches = |object: &K| selector.matches(object);
+    claim_all(client, owner, informer, objects, matches).await
 }
 
 /// As [`claim_all`]; an adopted object gets `finalizer` in the same write.

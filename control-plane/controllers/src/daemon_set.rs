@@ -182,7 +182,8 @@ impl Sync<'_> {
         }
         let history = self.history(&set, spec, &selector).await?;
         let hash = history::hash(&history.current).to_owned();
-        let pods = self.claim(&set, &selector).await?;
+        let informer = self.informers.pod_summaries();
+        let pods = adoption::claim_selected(&self.client, &*set, informer, &selector).await?;
         let nodes = self.informers.nodes.values();
         let now = Timestamp::now();
         let state = DaemonSetView::new(spec, &nodes, &pods, &hash, now);
@@ -192,10 +193,7 @@ impl Sync<'_> {
             plan = state.rolling();
         }
         let done = self.apply(&set, spec, &hash, plan).await;
-        let pods = self
-            .informers
-            .pod_summaries()
-            .controlled_by(&key.namespace, set.metadata.uid.as_deref());
+        let pods = informer.controlled_by(&key.namespace, set.metadata.uid.as_deref());
         let state = DaemonSetView::new(spec, &nodes, &pods, &hash, now);
         let status = state.status(set.status.as_ref(), set.metadata.generation);
         let delay = self.report(&set, status).await?;
@@ -214,15 +212,8 @@ impl Sync<'_> {
             is_used,
         )
         .await?;
-        let seconds = spec.min_ready_seconds.unwrap_or_default();
-        let next = pods
-            .iter()
-            .filter_map(|pod| pods::available_in(pod, seconds, now));
-        let next = next
-            .filter(|left| !left.is_zero())
-            .chain(delay)
-            .chain(waits)
-            .min();
+        let available = pods::next_available_in(&pods, spec.min_ready_seconds, now);
+        let next = available.into_iter().chain(delay).chain(waits).min();
         Ok(next.map_or(Next::Done, Next::After))
     }
 
@@ -256,10 +247,7 @@ impl Sync<'_> {
         selector: &Selector,
     ) -> Result<History, Error> {
         let informer = &self.informers.revisions;
-        let namespace = set.namespace().unwrap_or_default();
-        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref(), selector);
-        let matches = |revision: &ControllerRevision| selector.matches(revision);
-        let all = adoption::claim_all(&self.client, set, informer, all, matches).await?;
+        let all = adoption::claim_selected(&self.client, set, informer, selector).await?;
         let collisions = set
             .status
             .as_ref()
@@ -287,18 +275,6 @@ impl Sync<'_> {
             }
             found => found,
         }
-    }
-
-    async fn claim(
-        &self,
-        set: &DaemonSet,
-        selector: &Selector,
-    ) -> Result<Vec<Arc<PodSummary>>, Error> {
-        let informer = &self.informers.pod_summaries();
-        let namespace = set.namespace().unwrap_or_default();
-        let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref(), selector);
-        let matches = |pod: &PodSummary| selector.matches(pod);
-        adoption::claim_all(&self.client, set, informer, all, matches).await
     }
 
     /// Delays replacing failed pods with exponential backoff, so that a pod that always fails causes no hot loop.

@@ -5,6 +5,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
@@ -77,6 +78,17 @@ pub(crate) fn available_in(
         SignedDuration::from_secs(min_ready_seconds.into()),
     );
     Some(Duration::try_from(now.duration_until(at)).unwrap_or_default())
+}
+
+/// How long it takes until the next of these pods becomes available.
+pub(crate) fn next_available_in(
+    pods: &[Arc<PodSummary>],
+    min_ready_seconds: Option<i32>,
+    now: Timestamp,
+) -> Option<Duration> {
+    let seconds = min_ready_seconds?;
+    let waits = pods.iter().filter_map(|it| available_in(it, seconds, now));
+    waits.filter(|left| !left.is_zero()).min()
 }
 
 /// Whether a change can affect the number of its owner's pods, or how many of them are ready or available.

@@ -188,11 +188,8 @@ impl<K: Replicated> Sync<'_, K> {
         let status = status::compute(&set, &active, terminating, failure.as_deref(), now);
         let delay = self.report(&workload, set.status.as_ref(), status).await?;
         managed?;
-        let seconds = set.spec.min_ready_seconds.unwrap_or_default();
-        let next = active
-            .iter()
-            .filter_map(|pod| pods::available_in(pod, seconds, now));
-        let next = next.filter(|left| !left.is_zero()).chain(delay).min();
+        let available = pods::next_available_in(&active, set.spec.min_ready_seconds, now);
+        let next = available.into_iter().chain(delay).min();
         Ok(next.map_or(Next::Done, Next::After))
     }
 

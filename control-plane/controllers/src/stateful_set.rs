@@ -175,11 +175,8 @@ impl Sync<'_> {
             is_used,
         )
         .await?;
-        let seconds = spec.min_ready_seconds.unwrap_or_default();
-        let next = pods
-            .iter()
-            .filter_map(|pod| pods::available_in(pod, seconds, now));
-        let next = next.filter(|left| !left.is_zero()).chain(delay).min();
+        let available = pods::next_available_in(&pods, spec.min_ready_seconds, now);
+        let next = available.into_iter().chain(delay).min();
         Ok(next.map_or(Next::Done, Next::After))
     }
 
@@ -207,13 +204,7 @@ impl Sync<'_> {
 
     async fn history(&self, set: &StatefulSet, selector: &Selector) -> Result<History, Error> {
         let informer = &self.informers.revisions;
-        let all = informer.claimable_by(
-            set.metadata().namespace,
-            set.metadata.uid.as_deref(),
-            selector,
-        );
-        let matches = |revision: &ControllerRevision| selector.matches(revision);
-        let all = adoption::claim_all(&self.client, set, informer, all, matches).await?;
+        let all = adoption::claim_selected(&self.client, set, informer, selector).await?;
         let collisions = set
             .status
             .as_ref()

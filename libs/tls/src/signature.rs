@@ -11,6 +11,31 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use crate::curves::ALGORITHMS;
 
+/// Implements the signature checks that rustls requires of both client and server verifiers.
+macro_rules! verifier_methods {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            cert: &rustls::pki_types::CertificateDer<'_>,
+            dss: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+            $crate::signature::verify_tls12(message, cert, dss)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            cert: &rustls::pki_types::CertificateDer<'_>,
+            dss: &rustls::DigitallySignedStruct,
+        ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
+            $crate::signature::verify_tls13(message, cert, dss)
+        }
+    };
+}
+
+pub(crate) use verifier_methods;
+
 /// The `SubjectPublicKeyInfo` of a certificate.
 pub(crate) fn public_key<'a>(
     certificate: &'a CertificateDer<'_>,

@@ -110,20 +110,26 @@ impl Parser<'_> {
     /// A `rewrite` that redirects, or a `return` that does not use the groups of the condition.
     fn conditional_step(&mut self, statement: &Statement) -> Option<Step> {
         let arguments: Vec<&str> = statement.arguments.iter().map(String::as_str).collect();
-        let step = match (statement.name.as_str(), &arguments[..]) {
-            _ if statement.opens_block => return None,
-            ("return", _) => return_step(&arguments)?,
-            ("rewrite", [expression, target, flags @ ..]) => {
-                rewrite_step(self.expression(expression)?, target, flags)?
-            }
-            _ => return None,
-        };
+        if statement.opens_block {
+            return None;
+        }
+        let step = self.step(&statement.name, &arguments)?;
         let is_supported = match &step {
             Step::Redirect(_, text) | Step::Respond(_, text) => !text.has_captures(),
             Step::Rewrite(_, _, flag) => matches!(flag, Flag::Redirect(_)),
             Step::If(..) => false,
         };
         is_supported.then_some(step)
+    }
+
+    fn step(&mut self, name: &str, arguments: &[&str]) -> Option<Step> {
+        match (name, arguments) {
+            ("return", _) => return_step(arguments),
+            ("rewrite", [expression, target, flags @ ..]) => {
+                rewrite_step(self.expression(expression)?, target, flags)
+            }
+            _ => None,
+        }
     }
 
     fn directive(
@@ -138,10 +144,8 @@ impl Parser<'_> {
         }
         match (name, arguments) {
             _ if context == Context::Auth => self.leave_out(name, arguments)?,
-            ("return", _) => block.steps.push(return_step(arguments)?),
-            ("rewrite", [expression, target, flags @ ..]) => {
-                let expression = self.expression(expression)?;
-                block.steps.push(rewrite_step(expression, target, flags)?);
+            ("return", _) | ("rewrite", [_, _, ..]) => {
+                block.steps.push(self.step(name, arguments)?);
             }
             ("allow" | "deny", [clients]) => block.addresses.push(AddressRule {
                 allows: name == "allow",
