@@ -41,6 +41,8 @@ pub mod quantity;
 pub mod regexp;
 pub mod schema;
 pub mod status;
+#[doc(hidden)]
+pub mod sysctls;
 mod unstructured;
 
 // Aliases of released names, outside the layers.

@@ -1,26 +1,12 @@
 //! The sysctls that pods may set: the safe ones, and those of `allowedUnsafeSysctls`.
 
+use api::sysctls::SAFE;
 use k8s_openapi::api::core::v1::Pod;
 
 use crate::pod::PodExt;
 use crate::sandbox::dotted;
 use crate::worker_state::Failure;
 
-/// The safe sysctls, which cannot affect other pods.
-const SAFE: [&str; 12] = [
-    "kernel.shm_rmid_forced",
-    "net.ipv4.ip_local_port_range",
-    "net.ipv4.tcp_syncookies",
-    "net.ipv4.ping_group_range",
-    "net.ipv4.ip_unprivileged_port_start",
-    "net.ipv4.ip_local_reserved_ports",
-    "net.ipv4.tcp_keepalive_time",
-    "net.ipv4.tcp_fin_timeout",
-    "net.ipv4.tcp_keepalive_intvl",
-    "net.ipv4.tcp_keepalive_probes",
-    "net.ipv4.tcp_rmem",
-    "net.ipv4.tcp_wmem",
-];
 /// The sysctls of an IPC namespace begin with one of these.
 const IPC: [&str; 4] = ["kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."];
 
@@ -112,6 +98,7 @@ fn only_listed_sysctls_of_the_pods_own_namespaces_pass() {
         ("net.core.somaxconn", "hostIPC", true),
         ("net.core.somaxconn", "hostNetwork", false),
         ("net.ipv4.ip_forward", "hostPID", false),
+        ("net.ipv4.tcp_notsent_lowat", "hostPID", true),
         ("kernel/sem", "hostNetwork", true),
         ("kernel.sem", "hostIPC", false),
         ("kernel.sem_next_id", "hostPID", false),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use api::sysctls::SAFE;
 use serde_json::Value;
 
 use super::checks::{Found, Pod, describe_containers, found, join, join_set, plural, setters};
@@ -21,24 +22,6 @@ const CAPABILITIES: [&str; 13] = [
     "SETPCAP",
     "SETUID",
     "SYS_CHROOT",
-];
-
-/// The safe sysctls, in the order in which Kubernetes versions added them.
-const SYSCTLS: [&str; 14] = [
-    "kernel.shm_rmid_forced",
-    "net.ipv4.ip_local_port_range",
-    "net.ipv4.tcp_syncookies",
-    "net.ipv4.ping_group_range",
-    "net.ipv4.ip_unprivileged_port_start",
-    "net.ipv4.ip_local_reserved_ports",
-    "net.ipv4.tcp_keepalive_time",
-    "net.ipv4.tcp_fin_timeout",
-    "net.ipv4.tcp_keepalive_intvl",
-    "net.ipv4.tcp_keepalive_probes",
-    "net.ipv4.tcp_rmem",
-    "net.ipv4.tcp_wmem",
-    "net.ipv4.tcp_slow_start_after_idle",
-    "net.ipv4.tcp_notsent_lowat",
 ];
 
 fn context<'a>(of: &'a Value, field: &str) -> &'a Value {
@@ -348,7 +331,7 @@ pub(super) fn seccomp(pod: Pod<'_>) -> Found {
 }
 
 pub(super) fn sysctls(pod: Pod<'_>, allowed: usize) -> Found {
-    let allowed = SYSCTLS.get(..allowed).unwrap_or(&SYSCTLS);
+    let allowed = SAFE.get(..allowed).unwrap_or(&SAFE);
     let set = unstructured::items(context(pod.spec, "sysctls"))
         .map(|sysctl| unstructured::text(&sysctl["name"]));
     let set: Vec<&str> = set.filter(|name| !allowed.contains(name)).collect();
