@@ -98,6 +98,14 @@ impl CertificateInfo {
     }
 }
 
+/// Encodes a DER certificate as PEM.
+#[doc(hidden)]
+#[must_use]
+pub fn certificate_pem(der: &[u8]) -> String {
+    let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    pem::encode_config(&pem::Pem::new("CERTIFICATE", der), config)
+}
+
 /// Splits a PEM bundle into its certificates.
 pub fn certificates(bundle: &str) -> impl Iterator<Item = &str> {
     let blocks = bundle.split_inclusive(END);

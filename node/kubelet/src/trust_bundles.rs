@@ -7,15 +7,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::selector::LabelSelector;
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::ClusterTrustBundleProjection;
 use kube::ResourceExt as _;
 use x509_parser::pem::Pem;
-
-/// The bytes that one line of PEM encodes.
-const LINE_BYTES: usize = 48;
 
 /// The content of a projection's file: each selected certificate once, in a stable order.
 pub(crate) fn project(
@@ -45,16 +40,8 @@ pub(crate) fn project(
         })
         .map(|block| block.contents)
         .collect();
-    Ok(certificates.iter().map(|der| encode(der)).collect())
-}
-
-fn encode(der: &[u8]) -> String {
-    let lines: Vec<String> = der
-        .chunks(LINE_BYTES)
-        .map(|line| BASE64_STANDARD.encode(line))
-        .collect();
-    format!(
-        "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
-        lines.join("\n")
-    )
+    Ok(certificates
+        .iter()
+        .map(|der| pki::certificate_pem(der))
+        .collect())
 }

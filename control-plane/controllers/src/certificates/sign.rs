@@ -110,7 +110,7 @@ impl Signer {
                     .write_bitvec_bytes(&signature, signature.len() * 8);
             });
         });
-        Ok(pem(&der))
+        Ok(pki::certificate_pem(&der))
     }
 
     fn validity(
@@ -304,15 +304,4 @@ fn names<'a>(request: &'a X509CertificationRequest<'_>) -> Option<&'a [u8]> {
     let mut all = extensions.next()?.iter();
     let names = all.find(|extension| extension.oid == OID_X509_EXT_SUBJECT_ALT_NAME)?;
     Some(names.value)
-}
-
-fn pem(der: &[u8]) -> String {
-    use base64::Engine as _;
-    let text = base64::engine::general_purpose::STANDARD.encode(der);
-    let mut out = String::from("-----BEGIN CERTIFICATE-----\n");
-    for line in text.as_bytes().chunks(64) {
-        out.extend(line.iter().map(|byte| char::from(*byte)));
-        out.push('\n');
-    }
-    out + "-----END CERTIFICATE-----\n"
 }

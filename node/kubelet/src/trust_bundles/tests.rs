@@ -5,7 +5,10 @@ use super::*;
 /// Projects from three bundles, whose certificates are single bytes.
 fn projected(mut source: Value) -> Result<String, String> {
     let bundle = |name: &str, signer: Option<&str>, live: &str, certificates: &[u8]| {
-        let blocks: Vec<String> = certificates.iter().map(|it| encode(&[*it])).collect();
+        let blocks: Vec<String> = certificates
+            .iter()
+            .map(|it| pki::certificate_pem(&[*it]))
+            .collect();
         let spec = json!({"signerName": signer, "trustBundle": blocks.join("a comment\n")});
         let bundle = json!({"metadata": {"name": name, "labels": {"live": live}}, "spec": spec});
         Arc::new(serde_json::from_value(bundle).unwrap())
@@ -35,7 +38,10 @@ fn selected_certificates_appear_once() {
         (json!({"signerName": "a.test/a", "optional": true}), &[]),
         (json!({"name": "none", "optional": true}), &[]),
     ] {
-        let expected: String = certificates.iter().map(|it| encode(&[*it])).collect();
+        let expected: String = certificates
+            .iter()
+            .map(|it| pki::certificate_pem(&[*it]))
+            .collect();
         assert_eq!(projected(source), Ok(expected));
     }
 }

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use nginxcompat::{ClientCertificate, Verification};
@@ -19,8 +17,6 @@ use crate::trust::{self, CaBundle};
 
 const SUCCESS: &str = "SUCCESS";
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
-/// The bytes in one line of PEM.
-const PEM_LINE: usize = 48;
 
 /// The result for a connection's certificate. It holds for further requests with the same CAs and depth.
 pub(in crate::proxy) struct Verified {
@@ -153,13 +149,5 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
 }
 
 fn escaped_pem(der: &[u8]) -> String {
-    let lines: String = der
-        .chunks(PEM_LINE)
-        .map(|it| BASE64_STANDARD.encode(it) + "\n")
-        .collect();
-    utf8_percent_encode(
-        &format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n"),
-        ESCAPED,
-    )
-    .to_string()
+    utf8_percent_encode(&pki::certificate_pem(der), ESCAPED).to_string()
 }
