@@ -1,5 +1,6 @@
 //! The two types of mutation of a MutatingAdmissionPolicy: `ApplyConfiguration` and `JSONPatch`.
 
+use api::patch::json::Outcome;
 use api::schema::{Schema, TypeId, builtin};
 use api::validate::admission::Role;
 use api::validate::tree::text;
@@ -92,10 +93,11 @@ fn json_patch(
             operation.entry(field).or_insert_with(|| "".into());
         }
     }
-    let patched = match patch::json::apply(object, operations.to_string().as_bytes()) {
-        Ok(patched) => patched,
+    let patched = match patch::json::apply_conditionally(object, operations.to_string().as_bytes())
+    {
+        Ok(Outcome::Patched(patched)) => patched,
         // A `test` that does not hold makes the patch conditional.
-        Err(error) if error.to_string().ends_with(": test failed") => return Ok(object.clone()),
+        Ok(Outcome::TestFailed { .. }) => return Ok(object.clone()),
         Err(error) => return Err(format!("JSON Patch: {error}").into()),
     };
     let Some((schema, id)) = of else {

@@ -31,6 +31,25 @@ pub const MAX_COPIED: usize = 3 * 1024 * 1024;
 /// [`MAX_OPERATIONS`]. [`PatchError::Unfit`] for a missing path, a failed `test`, an unknown operation, or copies
 /// beyond [`MAX_COPIED`].
 pub fn apply(doc: &Value, patch: &[u8]) -> Result<Value, PatchError> {
+    match apply_conditionally(doc, patch)? {
+        Outcome::Patched(patched) => Ok(patched),
+        Outcome::TestFailed { path } => Err(PatchError::Unfit(format!(
+            "testing value {path} failed: test failed"
+        ))),
+    }
+}
+
+/// How a valid patch has ended.
+#[doc(hidden)]
+#[derive(Debug)]
+pub enum Outcome {
+    Patched(Value),
+    TestFailed { path: String },
+}
+
+/// As [`apply`], but a `test` that does not hold is no error.
+#[doc(hidden)]
+pub fn apply_conditionally(doc: &Value, patch: &[u8]) -> Result<Outcome, PatchError> {
     let operations = operation::parse(patch)?;
     if operations.len() > MAX_OPERATIONS {
         return Err(PatchError::TooLarge(format!(
@@ -46,13 +65,17 @@ pub fn apply(doc: &Value, patch: &[u8]) -> Result<Value, PatchError> {
         copied: 0,
     };
     for operation in &operations {
-        state.run(operation).map_err(PatchError::Unfit)?;
+        if operation.kind() != "test" {
+            state.run(operation).map_err(PatchError::Unfit)?;
+        } else if !state.test(operation).map_err(PatchError::Unfit)? {
+            let path = operation.path().unwrap_or_default().to_owned();
+            return Ok(Outcome::TestFailed { path });
+        }
     }
-    Ok(state.doc)
+    Ok(Outcome::Patched(state.doc))
 }
 
 const MISSING: &str = "missing value";
-const FAILED: &str = "test failed";
 
 struct State {
     doc: Value,
@@ -67,7 +90,6 @@ impl State {
             "remove" => self.remove(operation),
             "replace" => self.replace(operation),
             "move" => self.move_value(operation),
-            "test" => self.test(operation),
             "copy" => self.copy(operation),
             other => Err(format!("Unexpected kind: {other}")),
         }
@@ -151,14 +173,13 @@ impl State {
             .map_err(|error| format!("error in move for path: '{path}': {error}"))
     }
 
-    fn test(&mut self, operation: &Operation) -> Result<(), String> {
+    fn test(&mut self, operation: &Operation) -> Result<bool, String> {
         let path = operation
             .path()
             .map_err(|error| format!("test operation failed to decode path: {error}"))?;
         let value = operation.value();
-        let failed = || Err(format!("testing value {path} failed: {FAILED}"));
         if path.is_empty() {
-            return if self.doc == value { Ok(()) } else { failed() };
+            return Ok(self.doc == value);
         }
         let Some((parent, key)) = Path(path).find(&mut self.doc) else {
             return Err(format!(
@@ -167,11 +188,7 @@ impl State {
         };
         let found = get(parent, &key)
             .map_err(|error| format!("error in test for path: '{path}': {error}"))?;
-        if *found.unwrap_or(&Value::Null) == value {
-            Ok(())
-        } else {
-            failed()
-        }
+        Ok(*found.unwrap_or(&Value::Null) == value)
     }
 
     fn copy(&mut self, operation: &Operation) -> Result<(), String> {
