@@ -107,7 +107,7 @@ pub(super) fn add_settings(
     };
     let config = read(path).context("pass the cluster's --encryption-provider-config")?;
     // A parser's error may quote a key.
-    let parsed: Value = serde_norway::from_str(&config).unwrap_or_default();
+    let parsed = goyaml::read(config.as_bytes()).map_or(Value::Null, |it| it.value);
     let shown = path.display();
     ensure!(
         text(&parsed, "/kind").starts_with("EncryptionConfig"),

@@ -75,9 +75,9 @@ pub(crate) fn refusal(role: &str, name: &str) -> Option<&'static str> {
 }
 
 /// Fails on the first field of the kubelet's `--config` file that cannot be honored here.
-pub(super) fn check_kubelet_file(file: &serde_norway::Value) -> anyhow::Result<()> {
+pub(super) fn check_kubelet_file(file: &serde_json::Value) -> anyhow::Result<()> {
     // Generated files spell out the defaults.
-    let is_set = |value: &serde_norway::Value| {
+    let is_set = |value: &serde_json::Value| {
         !value.is_null() && value.as_str() != Some("") && value.as_bool() != Some(true)
     };
     let mut fields = KUBELET_FIELDS.iter();
