@@ -8,6 +8,8 @@
 //! ```
 //!
 //! Requests follow those routes in `extension_api`. `autoregister` and `trust::combined` are pure.
+//!
+//! Source of the rules: Kubernetes, `k8s.io/kube-aggregator`.
 
 mod autoregister;
 mod controller;

@@ -7,6 +7,8 @@
 //! ```
 //!
 //! The [`Record`] of a request is task-local, so the functions here need no handle, and do nothing if it has none.
+//!
+//! Source of the rules: Kubernetes, `k8s.io/apiserver/pkg/audit`.
 
 mod backend;
 mod event;

@@ -10,6 +10,8 @@
 //! - [`Authenticators`] has the methods that need no I/O. Legacy and bootstrap tokens, [`oidc`] and [`webhook`] follow
 //!   in `auth_chain`.
 //! - [`impersonate`] returns the authorization checks that an impersonated request must pass.
+//!
+//! Source of the rules: Kubernetes, `k8s.io/apiserver/pkg/authentication`.
 
 mod anonymous;
 mod chain;

@@ -8,6 +8,8 @@
 //! ```
 //!
 //! The controller is `controllers::crd`. The logic that needs no I/O is in `api::crd`.
+//!
+//! Source of the rules: Kubernetes, `k8s.io/apiextensions-apiserver`.
 
 mod checks;
 mod conversion;

@@ -6,6 +6,8 @@
 //! ```
 //!
 //! A request that finds free seats takes one lock on the way in and one on the way out, and allocates nothing.
+//!
+//! Source of the rules: Kubernetes, `k8s.io/apiserver/pkg/util/flowcontrol`.
 
 pub(crate) mod bootstrap;
 mod borrowing;

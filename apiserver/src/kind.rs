@@ -1,4 +1,6 @@
 //! The behaviour of each kind: one `Strategy` per kind, and the table that finds it. The verbs know no kind.
+//!
+//! Source of the rules: Kubernetes, `pkg/registry`.
 
 mod admission_registration;
 mod api_service;

@@ -9,6 +9,8 @@
 //!   UID.
 //! - A key's ID is the hash of its public key, so verifiers can select the right one.
 //! - [`legacy`] tokens are stored in Secrets, and have no audience or expiry.
+//!
+//! Source of the rules: Kubernetes, `pkg/serviceaccount`.
 
 mod claims;
 pub mod discovery;

@@ -1,4 +1,6 @@
 //! The ABAC authorizer (`--authorization-policy-file`).
+//!
+//! Source of the rules: Kubernetes, `pkg/auth/authorizer/abac`.
 
 #[cfg(test)]
 mod tests;

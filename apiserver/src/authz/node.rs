@@ -3,6 +3,8 @@
 //! ```text
 //! pods, volumes, attachments ─▶ Graph ─▶ NodeAuthorizer   may a node read this object?
 //! ```
+//!
+//! Source of the rules: Kubernetes, `plugin/pkg/auth/authorizer/node`.
 
 mod authorizer;
 mod graph;

@@ -9,6 +9,8 @@
 //! - [`covers`] compares rule sets; [`escalation`] keeps users from granting permissions they do not hold.
 //! - [`bootstrap`] holds the default policy; [`reconcile()`] applies it to a cluster.
 //! - [`aggregate()`] computes the rules of aggregated ClusterRoles.
+//!
+//! Source of the rules: Kubernetes, `plugin/pkg/auth/authorizer/rbac`.
 
 mod aggregate;
 pub mod bootstrap;

@@ -1,6 +1,8 @@
 //! HorizontalPodAutoscaler (HPA) controller: scales a workload by resource, custom and external metrics.
 //!
 //! Each HPA is reconciled every 15 s. A workload at zero replicas stays there, unless the HPA itself scaled it to zero.
+//!
+//! Source of the rules: Kubernetes, `pkg/controller/podautoscaler`.
 
 pub mod behavior;
 mod metrics;

@@ -1,5 +1,7 @@
 //! Bootstrap signer: keeps a signature by each bootstrap token in the ConfigMap `kube-public/cluster-info`, with which
 //! `kubeadm join` verifies the cluster's CA.
+//!
+//! Source of the rules: Kubernetes, `pkg/controller/bootstrap`.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,6 @@
 //! PodCertificateRequest cleaner: deletes old requests, of which a pod makes one for each refresh.
+//!
+//! Source of the rules: Kubernetes, `pkg/controller/certificates/cleaner`.
 
 use std::time::Duration;
 

@@ -2,6 +2,8 @@
 //! when their ServiceAccount is gone.
 //!
 //! It runs as the controller manager itself, because no ServiceAccount's role allows what it does.
+//!
+//! Source of the rules: Kubernetes, `pkg/controller/serviceaccount`.
 
 #[cfg(test)]
 mod tests;

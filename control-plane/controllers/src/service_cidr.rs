@@ -1,6 +1,8 @@
 //! ServiceCIDR controller: reports additional ranges as ready, and keeps a deleted one while Services depend on it.
 //!
 //! The ServiceCIDR `kubernetes` is the API server's, which always allocates from it.
+//!
+//! Source of the rules: Kubernetes, `pkg/controller/servicecidrs`.
 
 use std::net::IpAddr;
 use std::time::Duration;

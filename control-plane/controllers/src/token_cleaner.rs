@@ -1,4 +1,6 @@
 //! Token cleaner: deletes the Secrets of expired bootstrap tokens.
+//!
+//! Source of the rules: Kubernetes, `pkg/controller/bootstrap`.
 
 use std::time::Duration;
 

@@ -3,6 +3,8 @@
 //! ```text
 //! prepare (PreFilter) ─▶ filter, until enough nodes are feasible ─▶ score ─▶ the best, at random among ties
 //! ```
+//!
+//! Source of the rules: Kubernetes, `pkg/scheduler`.
 
 mod checks;
 mod fit_error;

@@ -6,6 +6,8 @@
 //!
 //! Invariant: a device counts as in use from the cycle that chooses it. Its [`Reservation`] is released only once the
 //! cache shows what the binding cycle has written.
+//!
+//! Source of the rules: Kubernetes, `pkg/scheduler/framework/plugins/dynamicresources`.
 
 mod allocator;
 mod attempt;

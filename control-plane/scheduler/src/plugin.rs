@@ -3,6 +3,8 @@
 //! A plugin is called in this order: PreFilter ([`Plugin::prepare`]), Filter ([`Check::fits`]) for each node, and Score
 //! ([`Plugin::score`]) for the feasible nodes. For a pod that it has rejected, its queueing hint ([`Plugin::helps`])
 //! says whether a cluster event may make the pod schedulable.
+//!
+//! Source of the rules: Kubernetes, `pkg/scheduler/framework/plugins`.
 
 mod arguments;
 mod dynamic_resources;

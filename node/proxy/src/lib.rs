@@ -13,7 +13,9 @@
 //!
 //! The layers, from the top: `run`, `sync` and `firewall`; `guard`, `health`, `table`, `flows` and `uplink`; `wireguard`;
 //! `source`, `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `heartbeat`, `host`, `command`,
-//! `netlink`, `node_watch` and `metrics`.
+//! `netlink`, `node_ports`, `node_watch` and `metrics`.
+//!
+//! Source of the rules: Kubernetes, `pkg/proxy`.
 
 mod command;
 mod endpoint;
@@ -27,6 +29,7 @@ mod layout;
 mod local_dns;
 mod metrics;
 mod netlink;
+mod node_ports;
 mod node_watch;
 mod probe;
 pub mod routes;
@@ -65,7 +68,8 @@ pub struct Proxy {
     pub pods: Vec<Prefix>,
     /// Masquerade (SNAT) all traffic to cluster IPs, including traffic from pods.
     pub masquerade_all: bool,
-    /// The addresses of this node that have node ports: all but the loopback if empty.
+    /// The addresses of this node that have node ports: all but the loopback if empty. `0.0.0.0/32` stands for the Node's
+    /// primary IPs.
     pub node_ports_at: Vec<Prefix>,
 }
 

@@ -3,6 +3,8 @@
 //! It is a depth-first search over a flat list of requests and a flat list of candidates. Its only state is the stack of
 //! picks, from which every rule in [`rules`] is derived, so backtracking is a `pop`. The first solution in the order of
 //! requests, alternatives and candidates wins, as in Kubernetes. Every step is charged to the cycle's budget.
+//!
+//! Source of the rules: Kubernetes, `k8s.io/dynamic-resource-allocation/structured`.
 
 mod result;
 mod rules;
