@@ -131,7 +131,7 @@ pub(super) fn respond(
         let chunk = chunks.next_chunk().await?;
         Some((chunk, chunks))
     });
-    let stream = stream::iter([Bytes::from(first)]).chain(rest);
+    let stream = stream::iter([Bytes::from(first)]).chain(rest.fuse());
     Ok(with(200, encoding.media_type(), body::stream(stream)))
 }
 

@@ -26,7 +26,7 @@ use crate::response::{self, Page, Remainder};
 use crate::serve::Body;
 
 /// The namespace, label selector and field selector of a list or watch.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Selector {
     labels: LabelSelector,
     fields: FieldSelector,

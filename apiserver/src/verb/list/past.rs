@@ -108,7 +108,11 @@ struct Source {
 impl Source {
     fn new(cache: &Cache, ctx: &RequestContext, selector: &Selector, revision: i64) -> Self {
         Self {
-            selector: selector.clone(),
+            selector: Selector {
+                labels: selector.labels.clone(),
+                fields: selector.fields.clone(),
+                prefix: selector.prefix.clone(),
+            },
             decoder: Decoder::new(cache, ctx, selector),
             revision,
             budget: ctx.shared.lists.clone(),
