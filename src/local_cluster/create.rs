@@ -174,12 +174,7 @@ impl Placement {
     ) -> anyhow::Result<()> {
         let began = Instant::now();
         crate::host::machine::check_cgroups()?;
-        let is_abandoned = |home: super::state::Home| {
-            !home.is_locked() && home.spec().is_ok_and(|it| !it.is_complete)
-        };
-        if all.find(name).is_some_and(is_abandoned) {
-            lifecycle::delete(all, name).await?;
-        }
+        lifecycle::delete_abandoned(all, name).await?;
         if !self.no_kubeconfig {
             UserKubeconfig::locate()?.check(name.as_str())?;
         }

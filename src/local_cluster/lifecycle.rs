@@ -51,6 +51,8 @@ impl Start {
                 let _ = power_off(&cluster.home).await;
                 return Err(error);
             }
+        } else if !self.resume {
+            environment::refresh_running(&mut cluster)?;
         }
         guard.run(start_nodes(&mut cluster, &wanted)).await?;
         if !self.resume {
@@ -128,6 +130,24 @@ pub(crate) async fn stop_nodes(
 /// Deletes a cluster in any state, and its context.
 pub(crate) async fn delete(all: &StateDir, name: &Name) -> anyhow::Result<()> {
     let (home, _lock) = all.lock_home(name)?;
+    delete_locked(&home).await
+}
+
+/// Deletes what an interrupted command has left under this name.
+pub(crate) async fn delete_abandoned(all: &StateDir, name: &Name) -> anyhow::Result<()> {
+    let is_incomplete = |home: &Home| home.spec().is_ok_and(|it| !it.is_complete);
+    let found = all.find(name);
+    if found.is_some_and(|home| !home.is_locked() && is_incomplete(&home)) {
+        let (home, _lock) = all.lock_home(name)?;
+        // Another command may have created the cluster meanwhile.
+        if is_incomplete(&home) {
+            delete_locked(&home).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn delete_locked(home: &Home) -> anyhow::Result<()> {
     let mut has_context = true;
     let mut url = None;
     if let Ok(mut spec) = home.spec() {
@@ -137,8 +157,8 @@ pub(crate) async fn delete(all: &StateDir, name: &Name) -> anyhow::Result<()> {
         spec.is_complete = false;
         let _ = home.save_without_space(&spec);
     }
-    destroy(&home).await?;
-    if has_context && let Err(error) = remove_context(name.as_str(), url.as_deref()) {
+    destroy(home).await?;
+    if has_context && let Err(error) = remove_context(home.name.as_str(), url.as_deref()) {
         note(&format!("The kubectl context was not removed: {error}"));
     }
     Ok(())
