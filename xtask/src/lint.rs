@@ -1,5 +1,5 @@
-//! `cargo xtask lint`: clippy, rustdoc, and the linters for Go, Python and shell. `cargo xtask fix` applies what
-//! clippy and rustfmt can fix.
+//! `cargo xtask lint`: clippy, rustdoc, actionlint, cargo-deny, and the linters for Go, Python and shell.
+//! `cargo xtask fix` applies what clippy and rustfmt can fix.
 
 mod scripts;
 
@@ -9,7 +9,7 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 
 use crate::releases::RELEASES;
-use crate::{cargo, run_quietly, run_visibly};
+use crate::{cargo, conda, run_quietly, run_visibly};
 
 /// `--all-targets` leaves out the test targets that are not part of the gate; `--test *` adds them.
 const CLIPPY: [&str; 5] = ["clippy", "--workspace", "--all-targets", "--test", "*"];
@@ -22,6 +22,8 @@ pub(crate) fn format(workspace: &Path) -> anyhow::Result<()> {
 
 /// Runs all linters and the doctests. Their output is shown only if they fail.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
+    workflows(workspace)?;
+    dependencies(workspace)?;
     clippy(workspace)?;
     let mut doc = cargo();
     doc.args(["doc", "--workspace", "--no-deps"]);
@@ -57,6 +59,22 @@ pub(crate) fn fix(workspace: &Path) -> anyhow::Result<()> {
     let fix = ["--fix", "--allow-dirty", "--allow-staged"];
     run_visibly(cargo().args(CLIPPY).args(fix).current_dir(workspace))?;
     run_visibly(cargo().args(["fmt", "--all"]).current_dir(workspace))
+}
+
+/// Checks `.github/workflows`, and the scripts in them.
+fn workflows(workspace: &Path) -> anyhow::Result<()> {
+    let path = conda::path_with(workspace, "actionlint=1.7.12", "actionlint")?;
+    let mut actionlint = Command::new("actionlint");
+    run_quietly(actionlint.env("PATH", path).current_dir(workspace)).map(drop)
+}
+
+/// Checks the dependencies against `deny.toml`.
+fn dependencies(workspace: &Path) -> anyhow::Result<()> {
+    let path = conda::path_with(workspace, "cargo-deny=0.19.0", "cargo-deny")?;
+    let mut deny = Command::new("cargo-deny");
+    deny.args(["--workspace", "--locked"]);
+    deny.args(["check", "bans", "licenses", "sources"]);
+    run_quietly(deny.env("PATH", path).current_dir(workspace)).map(drop)
 }
 
 /// Gives a cargo command the settings of `cargo clippy`. Without them it would check every crate of the workspace again.
