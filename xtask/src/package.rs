@@ -3,9 +3,11 @@
 
 mod archives;
 mod binary;
+mod crates;
 mod debian;
 mod licenses;
 mod node_image;
+mod sbom;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -23,6 +25,7 @@ use binary::Binary;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const LICENSES: &str = "THIRD-PARTY-LICENSES";
+const SBOM: &str = "sbom.cdx.json";
 
 /// What to package.
 #[derive(clap::Args)]
@@ -152,15 +155,7 @@ fn build(
 
 /// Packages `PINTLE_TEST_PINTLE_ETCD` or a debug build as the store, and returns the path of the image.
 pub(crate) fn store_image(workspace: &Path) -> anyhow::Result<PathBuf> {
-    let binary = match std::env::var_os("PINTLE_TEST_PINTLE_ETCD") {
-        Some(path) => path.into(),
-        None => {
-            let build = ["build", "--workspace", "--bin", store::NAME];
-            run_visibly(cargo().args(build).current_dir(workspace))?;
-            let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-            workspace.join(target).join("debug").join(store::NAME)
-        }
-    };
+    let binary = store_binary(workspace)?;
     let options = Options {
         is_portable: false,
         has_image: true,
@@ -168,6 +163,33 @@ pub(crate) fn store_image(workspace: &Path) -> anyhow::Result<PathBuf> {
     let out = workspace.join("target/store-packages");
     let mut packages = write_products(workspace, &[(Product::Store, binary)], &out, options)?;
     packages.pop().context("there is no image")
+}
+
+/// Writes the tarballs and the .debs of `pintle`, and of `PINTLE_TEST_PINTLE_ETCD` or a debug build as the store.
+pub(crate) fn write_with_store(
+    workspace: &Path,
+    pintle: PathBuf,
+    out: &Path,
+) -> anyhow::Result<Vec<PathBuf>> {
+    let binaries = [
+        (Product::Pintle, pintle),
+        (Product::Store, store_binary(workspace)?),
+    ];
+    let options = Options {
+        is_portable: false,
+        has_image: false,
+    };
+    write_products(workspace, &binaries, out, options)
+}
+
+fn store_binary(workspace: &Path) -> anyhow::Result<PathBuf> {
+    if let Some(path) = std::env::var_os("PINTLE_TEST_PINTLE_ETCD") {
+        return Ok(path.into());
+    }
+    let build = ["build", "--workspace", "--bin", store::NAME];
+    run_visibly(cargo().args(build).current_dir(workspace))?;
+    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    Ok(workspace.join(target).join("debug").join(store::NAME))
 }
 
 fn is_installed(program: &str) -> bool {
@@ -233,15 +255,18 @@ fn stage(
             architecture.name()
         );
         fs::create_dir(&directory)?;
+        let linked = crates::linked(workspace, *product, architecture)?;
         let licenses = directory.join(LICENSES);
-        fs::write(&licenses, licenses::collect(workspace, architecture)?)?;
+        fs::write(&licenses, licenses::collect(workspace, &linked)?)?;
+        let sbom = directory.join(SBOM);
+        fs::write(&sbom, sbom::document(product.name(), &linked)?)?;
         let documents = product
             .documents()
             .into_iter()
             .map(|name| workspace.join(name));
         let contents = Contents {
             binary: binary.strip(&directory.join(product.name()))?,
-            documents: documents.chain([licenses]).collect(),
+            documents: documents.chain([licenses, sbom]).collect(),
         };
         let downloads = workspace.join("target/node-image");
         if *product == Product::Store {

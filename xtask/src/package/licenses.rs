@@ -1,16 +1,13 @@
-//! The licences of the crates that are linked into `pintle`, with the texts that those crates ship.
+//! The licences of the crates that are linked into a product, with the texts that those crates ship.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context as _, ensure};
-use serde::Deserialize;
 
-use super::binary::Architecture;
-use crate::{cargo, run_quietly};
+use super::crates::Crate;
 
 const HEADER: &str = "Pintle is linked with Rust's standard library (MIT OR Apache-2.0; Copyright The Rust Project \
 Contributors) and with the crates below. The source of each is at https://crates.io/crates/NAME/VERSION.\n\n";
@@ -24,27 +21,11 @@ const NAMES: [&str; 6] = [
     "UNLICENSE",
 ];
 
-#[derive(Deserialize)]
-struct Metadata {
-    packages: Vec<Crate>,
-}
-
-#[derive(Deserialize)]
-struct Crate {
-    name: String,
-    version: String,
-    /// None for a crate of the workspace.
-    source: Option<String>,
-    license: Option<String>,
-    authors: Vec<String>,
-    manifest_path: PathBuf,
-}
-
-/// A list of the crates, followed by each distinct text with the crates that have it.
-pub(super) fn collect(workspace: &Path, architecture: Architecture) -> anyhow::Result<String> {
+/// A list of the crates from registries, followed by each distinct text with the crates that have it.
+pub(super) fn collect(workspace: &Path, crates: &[Crate]) -> anyhow::Result<String> {
     let mut document = HEADER.to_owned();
     let mut texts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for linked in linked_crates(workspace, architecture)? {
+    for linked in crates.iter().filter(|it| it.source.is_some()) {
         let title = format!("{} {}", linked.name, linked.version);
         let directory = linked.manifest_path.parent().unwrap_or(workspace);
         let files = files(directory, true)
@@ -72,33 +53,6 @@ pub(super) fn collect(workspace: &Path, architecture: Architecture) -> anyhow::R
         write!(document, "\n{rule}\n{crates}\n{rule}\n\n{text}\n")?;
     }
     Ok(document)
-}
-
-/// The crates from registries, in the order of their names, without those that only run during the build.
-fn linked_crates(workspace: &Path, architecture: Architecture) -> anyhow::Result<Vec<Crate>> {
-    let target = architecture.rust_target();
-    let run = |command: &mut Command| run_quietly(command.arg("--locked").current_dir(workspace));
-    let tree = run(cargo()
-        .args(["tree", "--package=pintle", "--edges=normal,no-proc-macro"])
-        .args(["--prefix=none", "--target", &target]))?;
-    let linked: BTreeSet<_> = tree
-        .lines()
-        .filter_map(|line| {
-            let mut words = line.split(' ');
-            Some((words.next()?, words.next()?.strip_prefix('v')?))
-        })
-        .collect();
-    let metadata = run(cargo().args([
-        "metadata",
-        "--format-version=1",
-        "--filter-platform",
-        &target,
-    ]))?;
-    let Metadata { mut packages } =
-        serde_json::from_str(&metadata).context("failed to parse cargo's metadata")?;
-    packages.retain(|it| it.source.is_some() && linked.contains(&(&*it.name, &*it.version)));
-    packages.sort_by(|one, other| (&one.name, &one.version).cmp(&(&other.name, &other.version)));
-    Ok(packages)
 }
 
 /// The licence files in a directory. A crate keeps bundled C code, such as jemalloc, with its licence one level down.

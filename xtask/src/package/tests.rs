@@ -26,6 +26,25 @@ fn both_packages_hold_the_binary_and_licences_and_match_their_checksums() {
     // A linked crate, the author of the C code in another, and a crate that only runs during the build.
     let found = ["\ntokio 1.", "Jason Evans", "\nserde_derive "].map(|it| licenses.contains(it));
     assert_eq!(found, [true, true, false]);
+    check_sbom(&out.join("root/usr/share/doc/pintle").join(SBOM));
+}
+
+fn check_sbom(file: &Path) {
+    let sbom: serde_json::Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
+    assert_eq!(sbom["metadata"]["component"]["name"], "pintle");
+    let components = sbom["components"].as_array().unwrap();
+    let named = |name: &str| components.iter().find(|it| it["name"] == name);
+    let sled = named("sled").unwrap();
+    assert_eq!(sled["purl"], "pkg:cargo/sled@0.34.7");
+    assert_eq!(sled["licenses"][0]["expression"], "MIT OR Apache-2.0");
+    assert!(named("serde_derive").is_none());
+
+    let store = named("store").unwrap();
+    assert!(store["purl"].is_null());
+    let dependencies = sbom["dependencies"].as_array().unwrap();
+    let entry = dependencies.iter().find(|it| it["ref"] == store["bom-ref"]);
+    let used = entry.unwrap()["dependsOn"].as_array().unwrap();
+    assert!(used.contains(&sled["bom-ref"]));
 }
 
 #[test]

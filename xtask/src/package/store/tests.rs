@@ -11,6 +11,11 @@ fn with_packages(script: &str) -> String {
         has_image: false,
     };
     write_products(&crate::workspace(), &binaries, &out, options).unwrap();
+    fs::copy(
+        crate::workspace().join("install.sh"),
+        out.join("install.sh"),
+    )
+    .unwrap();
     run_quietly(Command::new("sh").args(["-exc", script]).current_dir(out)).unwrap()
 }
 
@@ -21,6 +26,20 @@ fn each_program_of_the_tarball_works_without_the_others() {
         stat -c %h pintle-etcd-*/etcd
         for name in etcd etcdctl etcdutl; do mv pintle-etcd-*/$name .; ./$name $name; rm $name; done";
     assert_eq!(with_packages(script), "4\n3\netcd\netcdctl\netcdutl\n");
+}
+
+#[test]
+fn each_tarball_has_its_own_sbom_and_is_found_by_the_install_script() {
+    let script = r#"sh install.sh --store --dir bin file:///proc/self/cwd >&2
+        sh install.sh --dir bin file:///proc/self/cwd >&2
+        ls -A bin | xargs
+        for tarball in pintle-etcd-*.tar.gz pintle-[0-9]*.tar.gz; do
+          tar -xzOf $tarball --wildcards '*/sbom.cdx.json' | grep -oE '"(kubelet|raft)"' | xargs
+        done"#;
+    assert_eq!(
+        with_packages(script),
+        "etcd etcdctl etcdutl pintle\nraft\nkubelet raft\n"
+    );
 }
 
 #[test]
