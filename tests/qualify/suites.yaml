@@ -3,7 +3,7 @@
 timeout-seconds: 1800
 inherited: [PINTLE_ADVISORY_DB, PINTLE_CEL_SPEC, PINTLE_PEERS_DIR]
 
-product: [., ':!*.md', ':!docs', ':!exercises', ':!tests', ':!*/tests/*', ':!*/tests.rs', ':!benches', ':!xtask', ':!.github', ':!.config']
+product: [., ':!*.md', ':!docs', ':!exercises', ':!tests', ':!*/tests/*', ':!*/tests.rs', ':!benches', ':!xtask', ':!.github', ':!.config', ':!deny.toml', ':!install.sh']
 
 groups:
   code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
@@ -53,7 +53,7 @@ suites:
       - {minutes: 1, run: cargo xtask audit}
 
   - name: lint
-    needs: [cc, go, python3]
+    needs: [cc, go, micromamba, python3]
     sources: [code, docs/examples]
     is-build: true
     shards:
@@ -65,6 +65,13 @@ suites:
     is-build: true
     shards:
       - {minutes: 4, run: cargo xtask test api}
+
+  - name: rust-version
+    needs: [cc, make, micromamba]
+    sources: [xtask/src/rust_version.rs]
+    is-build: true
+    shards:
+      - {minutes: 3, run: cargo xtask test rust-version}
 
   - name: gate
     needs: &gate [root, go, python3, kubectl.1.27, kubectl.1.28, kubectl.1.29, kubectl.1.30, kubectl.1.31, kubectl.1.32, kubectl.1.33]
@@ -343,9 +350,9 @@ suites:
   - name: install
     needs: [root, go]
     setup: package
-    sources: [tasks, harness, node, xtask/src/install.rs]
+    sources: [tasks, harness, node, install.sh, xtask/src/install*]
     shards:
-      - {minutes: 2, run: cargo xtask test install}
+      - {minutes: 3, run: cargo xtask test install}
 
   - name: seeded-store
     needs: [root, go]

@@ -32,6 +32,7 @@ mod qualify;
 mod quick;
 mod releases;
 mod results;
+mod rust_version;
 mod source;
 mod structure;
 mod suite;
@@ -65,7 +66,7 @@ enum Task {
     Guest(guest::Options),
     /// Fuzz the parsers that outsiders reach, guided by coverage
     Fuzz(fuzz::Options),
-    /// Run the linters for Rust, Go, Python and shell
+    /// Run the linters for Rust, Go, Python, shell, workflows and dependencies
     Lint,
     /// Apply clippy's suggestions, and format
     Fix,
