@@ -109,7 +109,8 @@ impl Guard {
         let machines = source.machines(&self.node);
         if is_stale || !Arc::ptr_eq(&machines, &self.machines) {
             self.machines = machines;
-            for key in self.review() {
+            let allowed = crate::node_ports::resolve(&self.node_ports_at, &source.node_ips());
+            for key in self.review(&allowed) {
                 // Not the source's Service, which may be newer than the one that was reviewed.
                 let service = Some(self.exposed[&key].0.clone());
                 let slices = source.slices_of(&key);
@@ -149,17 +150,14 @@ impl Guard {
     }
 
     /// Updates all decisions, and returns the Services that have other ones than before.
-    fn review(&mut self) -> Vec<Key> {
+    fn review(&mut self, allowed: &[Prefix]) -> Vec<Key> {
         let view = View {
             reserved: &self.reserved,
             machines: &self.machines,
             host: &self.host,
         };
         let services = self.exposed.values().map(|it| &*it.0);
-        let (spare, mut affected) = (
-            view.spare_addresses(services, &self.node_ports_at),
-            Vec::new(),
-        );
+        let (spare, mut affected) = (view.spare_addresses(services, allowed), Vec::new());
         for (key, (service, known)) in &mut self.exposed {
             let decision = view.decide(service, &spare);
             if decision == *known {

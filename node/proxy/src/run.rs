@@ -59,8 +59,8 @@ struct Flags {
     /// Pod CIDRs of the cluster, comma-separated; Service traffic from outside them is masqueraded
     #[arg(long, value_delimiter = ',')]
     cluster_cidr: Vec<Prefix>,
-    /// CIDRs of the node addresses that accept node port traffic (default: all but loopback)
-    #[arg(long, value_delimiter = ',')]
+    /// CIDRs of the node addresses that accept node port traffic, or primary for the Node's IPs (default: all but loopback)
+    #[arg(long, value_delimiter = ',', value_parser = crate::node_ports::parse)]
     nodeport_addresses: Vec<Prefix>,
     /// Masquerade (SNAT) all traffic to cluster IPs, including traffic from pods
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", default_value_t = false)]

@@ -185,6 +185,13 @@ impl Source {
         node.map(|it| it.zone.clone()).unwrap_or_default()
     }
 
+    /// The addresses of this node, the internal ones first.
+    pub(crate) fn node_ips(&self) -> Vec<IpAddr> {
+        let node = self.state.lock().own_node.clone();
+        node.map(|it| [it.internal.as_slice(), it.external.as_slice()].concat())
+            .unwrap_or_default()
+    }
+
     /// Sets the endpoints of the `kubernetes` Service that get no new connections.
     pub(crate) fn exclude_api_servers(&self, excluded: BTreeSet<SocketAddr>) {
         let mut state = self.state.lock();

@@ -20,7 +20,7 @@ use crate::netlink::blocking;
 use crate::rules::{ServiceRules, Settings, service_rules};
 use crate::source::{ServiceInputs, Source};
 use crate::table::State;
-use crate::{flows, metrics};
+use crate::{flows, metrics, node_ports};
 
 /// The delay before empty chains are deleted; see [`State::sweep`].
 const SWEEP_DELAY: Duration = Duration::from_secs(5);
@@ -32,12 +32,12 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Keeps the tables in sync for as long as it is polled.
 pub(crate) async fn keep(
     source: &Source,
-    settings: &Settings,
+    configured: &Settings,
     health: &Health,
     mut guard: Option<Guard>,
 ) {
     source.synced().await;
-    let mut settings = settings.clone();
+    let mut settings = configured.clone();
     let mut states = vec![
         State::new(false, settings.clone()),
         State::new(true, settings.clone()),
@@ -48,9 +48,9 @@ pub(crate) async fn keep(
     let mut is_due = false;
     let mut next = Instant::now() + CHECK_INTERVAL;
     loop {
-        let zone = source.zone();
-        is_full_sync |= zone != settings.topology.zone;
-        settings.topology.zone = zone;
+        let current = for_own_node(configured, source);
+        is_full_sync |= current != settings;
+        settings = current;
         let triggers = source.take_triggers();
         let mut inputs = if is_full_sync {
             source.all()
@@ -115,6 +115,14 @@ pub(crate) async fn keep(
             }
         }
     }
+}
+
+/// Completes the settings with the zone and the addresses of this Node.
+fn for_own_node(configured: &Settings, source: &Source) -> Settings {
+    let mut settings = configured.clone();
+    settings.topology.zone = source.zone();
+    settings.node_ports_at = node_ports::resolve(&configured.node_ports_at, &source.node_ips());
+    settings
 }
 
 /// Writes changed Services to one table, or replaces the table in a full sync.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use nftables::Prefix;
+use nftables::{InvalidPrefix, Prefix};
 use serde::Deserialize;
 use serde_json::Value;
 use unenforced::{Rule, Warnings, no_effect};
@@ -91,19 +91,12 @@ pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> 
     }
     if flags.cluster_cidr.is_empty() {
         let cidrs = file.cluster_cidr.unwrap_or_default();
-        flags.cluster_cidr = prefixes("clusterCIDR", cidrs.split(','))?;
+        flags.cluster_cidr = prefixes("clusterCIDR", cidrs.split(','), str::parse)?;
     }
     if flags.nodeport_addresses.is_empty() {
         let cidrs = file.node_port_addresses.unwrap_or_default();
-        if cidrs == ["primary"] {
-            warnings.add_field(
-                "nodePortAddresses=primary",
-                "node ports are served on all addresses but loopback",
-            );
-        } else {
-            flags.nodeport_addresses =
-                prefixes("nodePortAddresses", cidrs.iter().map(String::as_str))?;
-        }
+        let items = cidrs.iter().map(String::as_str);
+        flags.nodeport_addresses = prefixes("nodePortAddresses", items, crate::node_ports::parse)?;
     }
     let kubeconfig = set(file.client_connection.and_then(|it| it.kubeconfig));
     flags.kubeconfig = flags.kubeconfig.take().or(kubeconfig.map(Into::into));
@@ -121,8 +114,12 @@ pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> 
     Ok(())
 }
 
-fn prefixes<'a>(field: &str, texts: impl Iterator<Item = &'a str>) -> Result<Vec<Prefix>, String> {
+fn prefixes<'a>(
+    field: &str,
+    texts: impl Iterator<Item = &'a str>,
+    parse: fn(&str) -> Result<Prefix, InvalidPrefix>,
+) -> Result<Vec<Prefix>, String> {
     let texts = texts.map(str::trim).filter(|text| !text.is_empty());
-    let prefixes: Result<Vec<Prefix>, _> = texts.map(str::parse).collect();
+    let prefixes: Result<Vec<Prefix>, _> = texts.map(parse).collect();
     prefixes.map_err(|error| format!("{field}: {error}"))
 }

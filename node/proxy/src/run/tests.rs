@@ -82,3 +82,13 @@ fn a_bind_address_may_lack_its_port() {
     assert_eq!(address(Some("")), Ok(None));
     assert!(address(Some("localhost:1")).is_err());
 }
+
+#[test]
+fn primary_means_the_same_in_the_file_and_as_a_flag() {
+    let (of_file, warnings) = with_file("nodePortAddresses: [primary]", &[]).unwrap();
+    let of_flag = parse(&["--nodeport-addresses=primary"]).unwrap().proxy();
+    assert_eq!(of_file.node_ports_at, of_flag.node_ports_at);
+    assert!(warnings.lines().is_empty());
+    assert!(with_file("nodePortAddresses: [first]", &[]).is_err());
+    assert!(with_file("clusterCIDR: primary", &[]).is_err());
+}

@@ -54,6 +54,7 @@ fn services_lead_to_their_endpoints() {
     restored_after_flush();
     stop.cancel();
     runtime.block_on(running).unwrap();
+    primary_address(&objects);
     proxy::cleanup().unwrap();
     assert_eq!(netns::script("nft list ruleset").unwrap(), "");
 }
@@ -232,4 +233,33 @@ fn restored_after_flush() {
     netns::script("nft flush ruleset").unwrap();
     let back = || fetch("p2", "10.96.0.22:80") == "connection refused";
     wait_until(back);
+}
+
+/// With `primary`, node ports are closed until the Node has an address, and then open only there.
+fn primary_address(objects: &Objects) {
+    netns::script("ip address add 192.0.2.3/24 dev eth0").unwrap();
+    assert_response(OUTSIDE, "192.0.2.3:30081", "p2 saw 192.0.2.1");
+    let arguments = [
+        "kube-proxy",
+        "--hostname-override=node",
+        "--nodeport-addresses=primary",
+    ];
+    let (proxy, _) = proxy::run::configure(arguments.map(str::to_owned).to_vec()).unwrap();
+    let stop = CancellationToken::new();
+    let running = supervise(vec![Arc::new(proxy)], objects.client.clone(), stop.clone());
+    let running = objects.runtime.spawn(running);
+    assert_response(OUTSIDE, "192.0.2.2:30081", "connection refused");
+
+    let node = json!({
+        "apiVersion": "v1", "kind": "Node", "metadata": {"name": "node"},
+        "status": {"addresses": [{"type": "InternalIP", "address": "192.0.2.2"}, {"type": "InternalIP", "address": "fd00::2"}]},
+    });
+    let created = reconcile::call::create(&objects.client, "/api/v1/nodes", &node);
+    objects.runtime.block_on(created).unwrap();
+    assert_response(OUTSIDE, "192.0.2.2:30081", "p2 saw 192.0.2.1");
+    assert_response(OUTSIDE, "192.0.2.3:30081", "connection refused");
+    // The IPv6 table is written last, so no transaction outlasts the stop.
+    wait_until(|| netns::script("nft list ruleset").is_ok_and(|rules| rules.contains("fd00::2")));
+    stop.cancel();
+    objects.runtime.block_on(running).unwrap();
 }
