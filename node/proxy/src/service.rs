@@ -135,7 +135,7 @@ impl Service {
                 .load_balancer_source_ranges
                 .unwrap_or_default()
                 .iter()
-                .filter_map(|range| range.trim().parse().ok())
+                .filter_map(|range| source_range(range))
                 .collect(),
             internal_local: is_local(spec.internal_traffic_policy.as_deref()),
             external_local,
@@ -175,6 +175,12 @@ impl Service {
     pub(crate) fn is_exposed(&self) -> bool {
         !self.external_ips.is_empty() || !self.balancer_ips.is_empty()
     }
+}
+
+/// Accepts leading zeros, which older Services may have: without its ranges, a Service is open to all clients.
+fn source_range(text: &str) -> Option<Prefix> {
+    let (address, length) = gocompat::net::parse_cidr_sloppy(text.trim())?;
+    Prefix::new(address, length).ok()
 }
 
 fn is_local(policy: Option<&str>) -> bool {

@@ -198,3 +198,11 @@ fn each_ip_family_has_its_own_rules() {
         ServiceRules::default()
     );
 }
+
+#[test]
+fn a_source_range_with_leading_zeros_restricts_too() {
+    let spec = json!({"clusterIP": "10.96.0.9", "loadBalancerSourceRanges": [" 010.0.0.0/8"]});
+    let service =
+        Service::of(serde_json::from_value(json!({"metadata": {}, "spec": spec})).unwrap());
+    assert_eq!(service.source_ranges[0].to_string(), "10.0.0.0/8");
+}
