@@ -17,6 +17,11 @@ use super::vxlan::{self, DEVICE, PORT, Tunnel, VNI};
 use crate::netlink::blocking;
 
 const NODES: &str = "nodes";
+const IPV6_PEERS: &str = "peers";
+const ICMPV6: u8 = 58;
+const PACKET_TOO_BIG: u8 = 2;
+/// The offset of the MTU in that message.
+const MTU_OFFSET: u32 = 4;
 /// The offset of the VNI behind the start of the UDP header. A reserved byte follows it.
 const VNI_OFFSET: u32 = 12;
 
@@ -25,6 +30,8 @@ const VNI_OFFSET: u32 = 12;
 pub(super) struct Filter {
     /// The addresses of the other nodes.
     nodes: BTreeSet<IpAddr>,
+    /// Those of them that the tunnel over IPv6 leads to.
+    ipv6_peers: BTreeSet<IpAddr>,
     /// The names of the devices, with their MTUs.
     devices: Vec<(&'static str, u32)>,
 }
@@ -61,6 +68,11 @@ impl Filter {
                 .copied()
                 .filter(|it| it.is_ipv6() == ipv6)
                 .collect(),
+            ipv6_peers: tunnels
+                .iter()
+                .filter(|it| ipv6 && it.local.is_ipv6())
+                .flat_map(|it| it.routes.values().copied())
+                .collect(),
             devices: tunnels.iter().map(device).collect(),
         })
     }
@@ -85,6 +97,9 @@ impl Filter {
         batch.add_rule(table, "input", &foreign);
         let relayed = tunneled().is_in(&[destination], NODES);
         batch.add_rule(table, "forward", &relayed.count().drop());
+        if !self.ipv6_peers.is_empty() {
+            self.keep_paths_wide_enough(batch, table);
+        }
 
         // It runs after kube-proxy's chain, which clears its mark.
         let chain = Chain::nat("postrouting", Hook::Postrouting, priority::SRCNAT + 1);
@@ -101,6 +116,26 @@ impl Filter {
             batch.add_rule(table, "postrouting", &leaving.from_this_host().masquerade());
         }
     }
+
+    /// Ignores a peer's "packet too big" if the tunnel could carry no IPv6 afterwards.
+    ///
+    /// A peer sends one when a datagram for its node port does not fit the tunnel. That lowers the path MTU of our
+    /// outer packets too, and so the MTU that we report in turn. Routers' messages are not affected.
+    fn keep_paths_wide_enough(&self, batch: &mut Batch, table: &Table) {
+        let peers = Set::new(IPV6_PEERS, &[Type::Ip6]);
+        let elements: Vec<Element> = self.ipv6_peers.iter().copied().map(Element::new).collect();
+        batch.add_set(table, &peers);
+        batch.add_elements(table, &peers, &elements);
+        let needed = vxlan::IPV6_MIN_MTU + vxlan::overhead(true);
+        let too_narrow = Rule::new()
+            .is(Field::Protocol, ICMPV6)
+            .is_in(&[Field::Ip6Source], IPV6_PEERS)
+            .step(load(0, 1))
+            .step(compare(Comparison::Equal, PACKET_TOO_BIG))
+            .step(load(MTU_OFFSET, 4))
+            .step(compare(Comparison::Less, needed.to_be()));
+        batch.add_rule(table, "input", &too_narrow.count().drop());
+    }
 }
 
 /// Matches the outer packets of our VXLAN network. The kernel drops those whose reserved byte is not zero.
@@ -108,16 +143,25 @@ fn tunneled() -> Rule {
     Rule::new()
         .is(Field::Protocol, nftables::UDP)
         .is(Field::DestinationPort, PORT)
-        .step(Expression::Payload {
-            to: Register(0),
-            header: Header::Transport,
-            offset: VNI_OFFSET,
-            length: 4,
-        })
-        .step(Expression::Compare {
-            from: Register(0),
-            by: Comparison::Equal,
-            // Numbers are compared in the host's byte order.
-            value: (VNI << 8).to_be().into(),
-        })
+        .step(load(VNI_OFFSET, 4))
+        .step(compare(Comparison::Equal, (VNI << 8).to_be()))
+}
+
+/// Loads bytes from behind the start of the transport header.
+fn load(offset: u32, length: usize) -> Expression {
+    Expression::Payload {
+        to: Register(0),
+        header: Header::Transport,
+        offset,
+        length,
+    }
+}
+
+/// Compares the loaded bytes. A `u32` keeps the host's byte order, so it needs `to_be`.
+fn compare(by: Comparison, value: impl Into<Value>) -> Expression {
+    Expression::Compare {
+        from: Register(0),
+        by,
+        value: value.into(),
+    }
 }

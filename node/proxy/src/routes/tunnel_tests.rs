@@ -139,8 +139,30 @@ fn either_family_carries_both() {
         let found = within("n1", || runtime().block_on(peers()).unwrap());
         assert_eq!(found, BTreeSet::from(addresses(2)));
     }
+    a_node_port_cannot_close_the_tunnel();
+    assert_eq!(transfer("p1", &six), "fd44:1::2");
     within("n1", || runtime().block_on(clear()).unwrap());
     assert_eq!(on("n1", "ip link show type vxlan; nft list ruleset"), "");
+}
+
+/// The second node forwards a port into a narrow route, and reports that route's MTU for its own address.
+fn a_node_port_cannot_close_the_tunnel() {
+    let node_port = r#"
+        ip route add fd44:2::9 via fd44:2::2 mtu lock 1300
+        nft add table ip6 port
+        nft "add chain ip6 port early { type nat hook prerouting priority -100; }"
+        nft add rule ip6 port early udp dport 30053 dnat to fd44:2::9"#;
+    on("n2", node_port);
+    let client = socket("n1", "[fd00:1::2]:0");
+    let is_ignored = eventually(LIMIT, || {
+        client.send_to(&[0; 1400], "[fd00:2::2]:30053").unwrap();
+        let rules = on("n1", "nft list chain ip6 pintle-vxlan input");
+        rules
+            .lines()
+            .any(|it| it.contains("@peers") && !it.contains("packets 0 "))
+    });
+    assert!(is_ignored);
+    assert!(!on("n1", "ip route get fd00:2::2").contains("mtu"));
 }
 
 /// Datagrams above the MTU of the tunnel, and from a socket that is bound to the node's address.

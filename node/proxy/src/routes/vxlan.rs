@@ -35,7 +35,7 @@ pub(crate) const PORT: u16 = 4789;
 /// The VXLAN network identifier. It differs from those of flannel, Calico and Docker, which may share the port.
 pub(super) const VNI: u32 = 80;
 /// The kernel removes IPv6 from a link with a smaller MTU.
-const IPV6_MIN_MTU: u32 = 1280;
+pub(super) const IPV6_MIN_MTU: u32 = 1280;
 
 /// This node's end of the tunnels.
 #[derive(Clone, Debug, PartialEq, Eq)]
