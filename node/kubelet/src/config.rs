@@ -39,6 +39,20 @@ pub(crate) struct Hardening {
     pub(crate) tls_min_version: Option<tls::Version>,
     pub(crate) tls_cipher_suites: Vec<tls::Suite>,
     pub(crate) stream_idle_timeout: Option<Duration>,
+    pub(crate) handlers: Handlers,
+}
+
+/// What the HTTPS server serves. Each variant leaves out more than the one before it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Handlers {
+    #[default]
+    All,
+    /// `enableSystemLogHandler` is off.
+    NoSystemLogs,
+    /// `enableDebuggingHandlers` is off.
+    NoDebugging,
+    /// `enableServer` is off.
+    NoServer,
 }
 
 impl Config {

@@ -166,7 +166,7 @@ async fn run(
         path: pods.display().to_string(),
         source,
     })?;
-    let listeners = listeners::open(settings).await?;
+    let listeners = listeners::open(settings, config.hardening.handlers).await?;
     let endpoint = &settings.runtime_endpoint;
     let cri = Cri::new(endpoint).map_err(|source| Error::Endpoint {
         endpoint: endpoint.clone(),

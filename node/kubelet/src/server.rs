@@ -44,10 +44,12 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
 use crate::capacity::Capacity;
+use crate::config::Handlers;
 use crate::credentials::serving::Issued;
 use crate::hooks::Hooks;
 use crate::metrics::HEALTH;
 use crate::pods::Pods;
+pub(crate) use accept::health;
 use reply::{Reply, Response};
 use route::Route;
 
@@ -80,6 +82,7 @@ pub struct Settings {
 pub(crate) struct Options {
     /// Streams that are idle for this long are closed.
     pub(crate) stream_idle_timeout: Option<Duration>,
+    pub(crate) handlers: Handlers,
     /// The settings that locate the pods' cgroups, if they have any.
     pub(crate) cgroups: Option<crate::settings::Settings>,
     pub(crate) capacity: Capacity,
@@ -100,6 +103,7 @@ struct Server {
     config: serde_json::Value,
     stats: stats::StatsState,
     stream_idle_timeout: Option<Duration>,
+    handlers: Handlers,
     cgroups: Option<crate::settings::Settings>,
     capacity: Capacity,
     hooks: Option<Arc<dyn Hooks>>,
@@ -154,12 +158,13 @@ pub(crate) async fn serve_with(
         config: settings.config,
         stats: stats::StatsState::default(),
         stream_idle_timeout: options.stream_idle_timeout,
+        handlers: options.handlers,
         cgroups: options.cgroups,
         capacity: options.capacity,
         hooks: options.hooks,
     });
-    if let Some(health) = settings.health {
-        tokio::spawn(accept::health(health, stop.clone()));
+    if let Some(listener) = settings.health {
+        tokio::spawn(health(listener, stop.clone()));
     }
     let tls = move || match &*issued.borrow() {
         Some((issued, expiry)) if jiff::Timestamp::now() < *expiry => issued.clone(),
@@ -184,7 +189,8 @@ impl Server {
         if let Some(hooks) = self.hooks.as_ref().filter(|it| it.serves(&path)) {
             return extension::upgrade(self, hooks, &mut parts).unwrap_or_else(Into::into);
         }
-        let result = match Route::of(&parts.method, &path) {
+        let route = Route::of(&parts.method, &path);
+        let result = match route.and_then(|it| it.if_enabled(self.handlers)) {
             Err(rejection) => Err(rejection),
             Ok(Route::Healthz) => Ok(reply::text(ping())),
             Ok(Route::Pods) => Ok(info::pods(self)),

@@ -1,11 +1,11 @@
-//! The kubelet options that the CIS benchmark requires: TLS versions and suites, idle streams and kernel parameters.
+//! The kubelet options for hardening: TLS versions and suites, handlers, idle streams and kernel parameters.
 
 use std::path::Path;
 
 use unenforced::Warnings;
 
 use super::File;
-use crate::config::Hardening;
+use crate::config::{Handlers, Hardening};
 
 /// The kernel parameters that Kubernetes expects of a node.
 const KERNEL_PARAMETERS: [(&str, &str); 6] = [
@@ -32,6 +32,12 @@ pub(crate) struct Flags {
     /// Refuse to start unless the kernel parameters have the values that Kubernetes expects (default: false)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     protect_kernel_defaults: Option<bool>,
+    /// Open the HTTPS port, which logs, exec and metrics need (default: true)
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    enable_server: Option<bool>,
+    /// Serve logs, exec, attach and port-forward (default: true)
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    enable_debugging_handlers: Option<bool>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -91,7 +97,23 @@ impl Flags {
             tls_min_version,
             tls_cipher_suites: tls::parse_suites(suites.iter().map(String::as_str))?,
             stream_idle_timeout: timeout.filter(|it| !it.is_zero()),
+            handlers: self.handlers(file),
         })
+    }
+
+    fn handlers(&self, file: &File) -> Handlers {
+        let debugging = self
+            .enable_debugging_handlers
+            .or(file.enable_debugging_handlers);
+        if self.enable_server.or(file.enable_server) == Some(false) {
+            Handlers::NoServer
+        } else if debugging == Some(false) {
+            Handlers::NoDebugging
+        } else if file.enable_system_log_handler == Some(false) {
+            Handlers::NoSystemLogs
+        } else {
+            Handlers::All
+        }
     }
 }
 
@@ -137,6 +159,32 @@ mod tests {
         let error = check_kernel(sysctls.path()).unwrap_err().to_string();
         let remedy = "`sysctl -w vm.overcommit_memory=1 kernel.panic=10`";
         assert!(error.contains(remedy), "{error}");
+    }
+
+    #[test]
+    fn handlers_are_switched_off_by_the_file_unless_a_flag_keeps_them() {
+        let keeping = Flags {
+            enable_server: Some(true),
+            enable_debugging_handlers: Some(true),
+            ..Flags::default()
+        };
+        for (field, expected, with_flags) in [
+            ("enableServer", Handlers::NoServer, Handlers::All),
+            (
+                "enableDebuggingHandlers",
+                Handlers::NoDebugging,
+                Handlers::All,
+            ),
+            (
+                "enableSystemLogHandler",
+                Handlers::NoSystemLogs,
+                Handlers::NoSystemLogs,
+            ),
+        ] {
+            let file: File = serde_json::from_value(serde_json::json!({field: false})).unwrap();
+            assert_eq!(Flags::default().handlers(&file), expected);
+            assert_eq!(keeping.handlers(&file), with_flags);
+        }
     }
 
     #[test]

@@ -18,7 +18,6 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("authorization.webhook.cacheUnauthorizedTTL", "a denial is cached for 30s").unless("30s"),
     no_effect("readOnlyPort", "there is no unauthenticated port").unless("0"),
     no_effect("healthzBindAddress", "the health port listens on 127.0.0.1").unless("127.0.0.1"),
-    no_effect("enableServer enableDebuggingHandlers enableSystemLogHandler", "logs, exec, attach, port-forward and /logs are always served to authorized clients").unless("true"),
     no_effect("enableProfilingHandler enableDebugFlagsHandler enableContentionProfiling enableSystemLogQuery", "this handler is not served").unless("false"),
     // Isolation and resources.
     no_effect("cgroupDriver", "cgroups are managed through cgroupfs").unless("cgroupfs"),

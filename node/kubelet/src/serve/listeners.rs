@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
-use crate::config::Hardening;
+use crate::config::{Handlers, Hardening};
 use crate::credentials;
 use crate::server;
 use crate::settings::Settings;
@@ -29,12 +29,12 @@ const BACKLOG: u32 = 1024;
 
 /// The kubelet's listening sockets.
 pub(super) struct Listeners {
-    main: TcpListener,
+    main: Option<TcpListener>,
     health: Option<TcpListener>,
 }
 
 /// Binds the ports, and writes a kernel-chosen port back to `settings`.
-pub(super) async fn open(settings: &mut Settings) -> Result<Listeners, Error> {
+pub(super) async fn open(settings: &mut Settings, handlers: Handlers) -> Result<Listeners, Error> {
     // As in Go, `0.0.0.0` includes IPv6, but not for a node that has been given only an IPv4 address.
     let ips = &settings.node_ips;
     let address = match settings.address.is_unspecified()
@@ -43,8 +43,12 @@ pub(super) async fn open(settings: &mut Settings) -> Result<Listeners, Error> {
         true => Ipv6Addr::UNSPECIFIED.into(),
         false => settings.address,
     };
-    let main = bind(address, settings.port).await?;
-    if let Ok(address) = main.local_addr() {
+    let main = if handlers == Handlers::NoServer {
+        None
+    } else {
+        Some(bind(address, settings.port).await?)
+    };
+    if let Some(Ok(address)) = main.as_ref().map(TcpListener::local_addr) {
         settings.port = address.port();
     }
     let health = match settings.healthz_port {
@@ -104,6 +108,12 @@ pub(super) async fn serve(
     cert_dir: Option<PathBuf>,
     stop: CancellationToken,
 ) -> io::Result<()> {
+    let Some(listener) = listeners.main else {
+        if let Some(health) = listeners.health {
+            server::health(health, stop).await;
+        }
+        return Ok(());
+    };
     let settings = &shared.settings;
     let mut tls = match &settings.certificate {
         Some((cert, key)) => tls::Settings {
@@ -125,7 +135,7 @@ pub(super) async fn serve(
     let authorities = authorities.map(fs::read_to_string).transpose()?;
     let own = server::Settings {
         node: settings.node_name.clone(),
-        listener: listeners.main,
+        listener,
         health: listeners.health,
         tls: tls.clone(),
         client_authorities: authorities.unwrap_or_default(),
@@ -140,6 +150,7 @@ pub(super) async fn serve(
     let client = shared.client.clone();
     let options = server::Options {
         stream_idle_timeout: hardening.stream_idle_timeout,
+        handlers: hardening.handlers,
         cgroups: settings.cgroups_per_qos.then(|| settings.clone()),
         capacity: shared.tuning.capacity,
         hooks: Some(shared.hooks.clone()),

@@ -118,7 +118,7 @@ pub(super) async fn serve(
 }
 
 /// Serves `/healthz` over plain HTTP.
-pub(super) async fn health(listener: TcpListener, stop: CancellationToken) {
+pub(crate) async fn health(listener: TcpListener, stop: CancellationToken) {
     let handle = |request: Parts, _| {
         std::future::ready(match request.uri.path().starts_with("/healthz") {
             true => text(StatusCode::OK, super::ping()),

@@ -1,8 +1,9 @@
 //! Request routing of the kubelet API.
 
-use http::Method;
+use http::{Method, StatusCode};
 
 use super::reply::{Reply, require_method};
+use crate::config::Handlers;
 
 /// A container, or a pod where `container` is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -85,6 +86,31 @@ impl<'a> Route<'a> {
         };
         require_method(method, allowed)?;
         Ok(route)
+    }
+
+    /// Refuses a route whose handler is switched off. One that is not named here counts as a debugging handler.
+    pub(super) fn if_enabled(self, handlers: Handlers) -> Result<Self, Reply> {
+        let disabled = |text: &str| Reply::new(StatusCode::METHOD_NOT_ALLOWED, text);
+        let has_debugging = matches!(handlers, Handlers::All | Handlers::NoSystemLogs);
+        let is_monitoring = matches!(
+            self,
+            Self::Healthz
+                | Self::Pods
+                | Self::Summary
+                | Self::Metrics
+                | Self::Resource
+                | Self::Cadvisor
+                | Self::Probes
+                | Self::Slis
+        );
+        match self {
+            Self::Files(_) if handlers == Handlers::NoSystemLogs => {
+                Err(disabled("logs endpoint is disabled.\n"))
+            }
+            _ if has_debugging || is_monitoring => Ok(self),
+            Self::Config | Self::Checkpoint => Err(unknown()),
+            _ => Err(disabled("Debug endpoints are disabled.\n")),
+        }
     }
 }
 

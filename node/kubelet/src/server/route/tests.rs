@@ -2,7 +2,7 @@
 
 use http::{Method, StatusCode};
 
-use super::{Route, target};
+use super::{Handlers, Route, target};
 
 #[test]
 fn paths_map_to_their_routes() {
@@ -31,4 +31,27 @@ fn unknown_paths_and_unsupported_methods_are_rejected() {
     let rejection = StatusCode::METHOD_NOT_ALLOWED;
     assert_eq!(code(&Method::POST, "/pods"), rejection);
     assert_eq!(code(&Method::GET, "/run/n/p/c"), rejection);
+}
+
+#[test]
+fn handlers_that_are_switched_off_refuse_their_routes() {
+    for (method, path, expected) in [
+        (Method::GET, "/logs/syslog", [200, 405, 405]),
+        (Method::GET, "/containerLogs/n/p/c", [200, 200, 405]),
+        (Method::GET, "//exec/n/p/c", [200, 200, 405]),
+        (Method::POST, "/attach/n/p/c", [200, 200, 405]),
+        (Method::POST, "/run/n/p/c", [200, 200, 405]),
+        (Method::POST, "/portForward/n/p", [200, 200, 405]),
+        (Method::GET, "/runningpods/", [200, 200, 405]),
+        (Method::GET, "/configz", [200, 200, 404]),
+        (Method::GET, "/pods", [200, 200, 200]),
+        (Method::GET, "/metrics/resource", [200, 200, 200]),
+    ] {
+        let codes =
+            [Handlers::All, Handlers::NoSystemLogs, Handlers::NoDebugging].map(|handlers| {
+                let route = Route::of(&method, path).and_then(|it| it.if_enabled(handlers));
+                route.err().map_or(200, |reply| reply.code.as_u16())
+            });
+        assert_eq!(codes, expected, "{path}");
+    }
 }
