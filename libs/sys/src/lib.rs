@@ -11,6 +11,8 @@ pub mod process;
 pub mod seccomp;
 #[doc(hidden)]
 pub mod tcp;
+#[doc(hidden)]
+pub mod xfs;
 pub mod yaml;
 
 #[cfg(test)]

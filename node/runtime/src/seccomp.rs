@@ -7,6 +7,7 @@ mod bpf;
 pub(crate) mod daemon;
 mod default;
 pub(crate) mod oci;
+pub(crate) mod quota;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

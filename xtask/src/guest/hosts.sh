@@ -56,9 +56,9 @@ EOF
   pintle image import --data-dir "$DATA" "$work/image.tar"
 }
 
-# Adds the guest's systemd to a directory, with a unit that makes it enable a controller for its children.
+# Adds the guest's systemd and xfs_io to a directory, with a unit that makes systemd enable a controller for its children.
 add_systemd() {
-  local programs=(/usr/lib/systemd/systemd /usr/lib/systemd/systemd-executor)
+  local programs=(/usr/lib/systemd/systemd /usr/lib/systemd/systemd-executor /usr/sbin/xfs_io)
   mkdir -p "$1/etc/systemd/system" "$1/tmp" "$1/run"
   ldd "${programs[@]}" | grep -o '/[^ :]*' | sort -u | xargs cp --parents --dereference -t "$1" /etc/os-release
   cat >"$1/etc/systemd/system/report.service" <<EOF
@@ -140,6 +140,8 @@ apparmor() {
 quota_checks() {
   check 'a volume of the default class has no hard limit' '^one two$' report local
   check 'a quota is a hard limit' '^one .*No space left on device$' report quota
+  check 'a file stays in its project' 'not permitted' inside quota '/usr/sbin/xfs_io -c "chproj 0" /data/a'
+  check 'a directory passes its project on' 'not permitted' inside quota '/usr/sbin/xfs_io -c "chattr -P" /data'
   kubectl patch pvc quota --patch '{"spec": {"resources": {"requests": {"storage": "32Mi"}}}}' >/dev/null
   check 'a claim with a quota grows' 'condition met' \
     kubectl wait pvc/quota --for=jsonpath='{.status.capacity.storage}'=32Mi --timeout=10m

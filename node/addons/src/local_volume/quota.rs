@@ -13,9 +13,7 @@ use rustix::fs::IFlags;
 use super::error::{VolumeError, failed_to};
 use crate::ext4::{command, run};
 
-/// IDs begin far above those that administrators and Docker assign, and stay below 2^31.
-const FIRST_PROJECT: u64 = 1 << 30;
-/// A prime, because inode numbers above it differ mostly in their high bits.
+/// A prime, because inode numbers above it differ mostly in their high bits. It keeps IDs below 2^31.
 const PROJECTS: u64 = 1_073_741_789;
 /// Limits are multiples of this, and so of every block size.
 const UNIT: u64 = 1 << 20;
@@ -121,7 +119,7 @@ fn set_limit(data: &Path, size: u64) -> Result<(), VolumeError> {
 /// Runs a subcommand for the project of `data`, and in that directory, because subcommands cannot quote a path.
 fn xfs_quota(data: &Path, subcommand: &str) -> Result<(), VolumeError> {
     let inode = data.metadata().map_err(failed_to("examine", data))?.ino();
-    let project = FIRST_PROJECT + inode % PROJECTS;
+    let project = u64::from(sys::xfs::FIRST_VOLUME_PROJECT) + inode % PROJECTS;
     let mount = sys::mount::containing(data).map_err(failed_to("examine", data))?;
     let mut program = command("xfs_quota");
     program.args(["-x", "-D", "/dev/null", "-P", "/dev/null", "-c"]);

@@ -212,3 +212,22 @@ fn a_daemon_has_threads_and_ip_sockets_but_no_files_or_processes() {
         assert_eq!(call(&program, abi, name, arguments), expected, "{name}");
     }
 }
+
+#[test]
+fn the_quota_filter_denies_only_changes_of_file_attributes() {
+    let program = super::quota::filter().unwrap();
+    for abi in Architecture::of_host().unwrap() {
+        for (name, request, expected) in [
+            ("ioctl", 0x401c_5820, EPERM),
+            ("ioctl", 0x1_401c_5820, EPERM),
+            ("ioctl", 0x4008_6602, EPERM),
+            ("ioctl", 0x4004_6602, EPERM),
+            ("file_setattr", 0, EPERM),
+            ("ioctl", 0x801c_581f, ALLOW),
+            ("mount", 0, ALLOW),
+        ] {
+            let action = call(&program, abi, name, &[3, request]);
+            assert_eq!(action, expected, "{abi:?} {name}({request:#x})");
+        }
+    }
+}

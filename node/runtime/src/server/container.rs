@@ -249,6 +249,11 @@ impl Runtime {
             filters: crate::seccomp::filters(&security).map_err(Error::failed)?,
         })
         .map_err(Error::invalid)?;
+        if !security.privileged && mount_sources::has_volume_project(&record.config.mounts)? {
+            // It goes first, because the container's profile may forbid loading another filter.
+            let filter = crate::seccomp::quota::filter().map_err(Error::failed)?;
+            spec.process.filters.insert(0, filter);
+        }
         mount_sources::omit_unmountable(&mut spec.mounts, &record.config);
         devices::cdi_edits(pod, &cdi::requested(&record.config))?.apply(&mut spec);
         spec.process.apparmor = apparmor_profile(pod, &record.config)?;

@@ -1,5 +1,6 @@
 //! The parts of a container's mounts that depend on the host's files. These calls can block on a file system that hangs.
 
+use std::io;
 use std::path::Path;
 
 use proto::cri::ContainerConfig;
@@ -32,6 +33,19 @@ pub(super) fn create(mounts: &[proto::cri::Mount]) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+/// Whether a writable mount belongs to the XFS project of a local volume.
+pub(super) fn has_volume_project(mounts: &[proto::cri::Mount]) -> io::Result<bool> {
+    for mount in mounts.iter().filter(|it| !it.readonly) {
+        match sys::xfs::project(Path::new(&mount.host_path)) {
+            Ok(Some(project)) if project >= sys::xfs::FIRST_VOLUME_PROJECT => return Ok(true),
+            // A rootless node may mount what it cannot read, and sets no quotas.
+            Err(error) if error.kind() != io::ErrorKind::PermissionDenied => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(false)
 }
 
 /// Removes those of the pod's own mounts that a volume on `/etc` or `/dev` cannot take.
