@@ -11,7 +11,7 @@ use proto::cri::security_profile::ProfileType;
 
 /// The name of the profile in `apparmor/default.profile`. A loaded profile is never replaced, so a changed text needs
 /// a new name.
-const DEFAULT: &str = "pintle-default-1";
+const DEFAULT: &str = "pintle-default-2";
 
 const LOADED: &str = "/sys/kernel/security/apparmor/profiles";
 

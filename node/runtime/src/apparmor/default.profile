@@ -1,17 +1,19 @@
 # The RuntimeDefault profile: a container may use what its user and capabilities allow, except that it cannot
-# mount, change the kernel's settings, or signal and trace processes outside this profile.
-profile pintle-default-1 flags=(attach_disconnected, mediate_deleted) {
+# mount, change the kernel's settings, or signal and trace processes outside the versions of this profile.
+profile pintle-default-2 flags=(attach_disconnected, mediate_deleted) {
   capability,
   file,
   network,
   umount,
 
   signal (receive),
-  signal (send) peer=pintle-default-1,
+  signal (send) peer=pintle-default-*,
   ptrace (readby, tracedby),
-  ptrace (read, trace) peer=pintle-default-1,
+  ptrace (read, trace) peer=pintle-default-*,
 
   deny mount,
+  # seccomp cannot see the address family of a socketcall.
+  deny network alg,
 
   deny /proc/* w,
   deny /proc/{acpi,bus,fs,irq,scsi}/** w,
