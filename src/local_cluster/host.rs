@@ -4,8 +4,9 @@
 //! their traffic with each other. The switch has one link to a bridge on the host, which all clusters share, and with
 //! it IP forwarding and the exceptions in the host's firewall. The last cluster to stop removes those.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -162,27 +163,46 @@ pub(super) async fn maintain_firewall(subnet: Subnet) -> anyhow::Result<()> {
     }
 }
 
-/// Maintains the limits of forwarding, in the relay of one cluster at a time. A node of `pintle up` on the host uses
-/// the same table, and has precedence.
+/// Maintains the limits of forwarding, in the relay of one cluster at a time.
 pub(super) async fn limit_forwarding(subnet: Subnet) -> anyhow::Result<()> {
     let turn = File::open(RUN_DIR)?;
+    while turn.try_lock().is_err() {
+        tokio::time::sleep(REPAIR_INTERVAL).await;
+    }
+    let failures = reconcile::FailureLog::default();
+    let mut guards = BTreeMap::new();
     loop {
-        if !has_node() && turn.try_lock().is_ok() {
-            let stop = CancellationToken::new();
-            let _stop = stop.clone().drop_guard();
-            let family = shared_family();
-            for gateway in family.on_link(subnet.gateway()) {
-                // Without a default route, there are no neighbors to keep out.
-                if machine::address_of(gateway.family()).is_ok() {
-                    tokio::spawn(uplink(gateway)?.run(stop.clone()));
-                }
-            }
-            while !has_node() && shared_family() == family {
-                tokio::time::sleep(REPAIR_INTERVAL).await;
+        for gateway in shared_family().on_link(subnet.gateway()) {
+            if let Err(error) = repair_guard(gateway, &mut guards).await {
+                failures.warn("limit IP forwarding", gateway, error);
             }
         }
         tokio::time::sleep(REPAIR_INTERVAL).await;
     }
+}
+
+/// Limits forwarding in the gateway's family. A node of `pintle up` on the host uses the same table, and has precedence
+/// in its own families. `guards` has those that this relay has written, by gateway.
+async fn repair_guard(gateway: IpAddr, guards: &mut BTreeMap<IpAddr, Uplink>) -> io::Result<()> {
+    let family = gateway.family();
+    if claim::holders()
+        .iter()
+        .any(|(_, node)| node.may_use(family))
+    {
+        guards.remove(&gateway);
+        return Ok(());
+    }
+    if let Some(guard) = guards.get(&gateway) {
+        return guard.repair(false).await;
+    }
+    // Until there is a default route, there are no neighbors to keep out.
+    if machine::address_of(family).is_err() {
+        return Ok(());
+    }
+    let guard = uplink(gateway)?;
+    guard.repair(true).await?;
+    guards.insert(gateway, guard);
+    Ok(())
 }
 
 /// Removes what all clusters share, after the last one has left the bridge.
@@ -274,11 +294,11 @@ fn has_node() -> bool {
 }
 
 /// Records whether the host forwards. Its neighbors may then reach only the gateway, which is its own address.
-fn uplink(gateway: IpAddr) -> anyhow::Result<Uplink> {
+fn uplink(gateway: IpAddr) -> io::Result<Uplink> {
     let address = machine::address_of(gateway.family()).unwrap_or(gateway);
     let own = routing::single_address(gateway);
     let (nodes, run_dir) = (subnet_of(gateway), Path::new(RUN_DIR));
-    Ok(Uplink::prepare(address, nodes, Some(own), run_dir)?)
+    Uplink::prepare(address, nodes, Some(own), run_dir)
 }
 
 /// The families that the host forwards for all clusters together.

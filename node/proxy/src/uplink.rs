@@ -28,6 +28,8 @@ use crate::routes::{OURS, tunnel_address};
 
 /// The name of the nftables table.
 pub(crate) const TABLE: &str = "pintle-forward";
+/// Exists while a local cluster runs.
+pub(crate) const LOCAL_CLUSTERS_BRIDGE: &str = "pintle-local";
 /// The sysctls of IPv4 and IPv6.
 const FORWARDING: [&str; 2] = [
     "/proc/sys/net/ipv4/ip_forward",
@@ -123,15 +125,19 @@ impl Uplink {
     }
 
     /// Removes the tables and routes. Turns forwarding off if it was off, unless an interface has appeared since:
-    /// Docker, libvirt or a VPN may have found it on and rely on it. `own` names the pod bridges.
+    /// Docker, libvirt or a VPN may have found it on and rely on it. `own` names the pod bridges. The tables stay
+    /// for as long as a local cluster runs.
     ///
     /// # Errors
     ///
     /// If the kernel refuses.
     pub async fn clear(state_dir: &Path, own: &[&str]) -> io::Result<()> {
+        let has_local_cluster = interfaces()?.contains(LOCAL_CLUSTERS_BRIDGE);
         for ipv6 in [false, true] {
             restore_forwarding(ipv6, state_dir, own).await?;
-            remove_table(ipv6).await?;
+            if !has_local_cluster {
+                remove_table(ipv6).await?;
+            }
             let handle = connect()?;
             for route in list_routes(&handle, ipv6).await.map_err(io::Error::other)? {
                 let is_fallback = route.header.table == FALLBACK_TABLE
@@ -146,7 +152,12 @@ impl Uplink {
     }
 
     /// `first` replaces the table of an earlier run, which may have had another interface or other flags.
-    async fn repair(&self, first: bool) -> io::Result<()> {
+    ///
+    /// # Errors
+    ///
+    /// If the kernel refuses.
+    #[doc(hidden)]
+    pub async fn repair(&self, first: bool) -> io::Result<()> {
         let ipv6 = self.services.is_ipv6();
         if first && self.pods.is_none() {
             remove_table(ipv6).await?;

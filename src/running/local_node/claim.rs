@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::{daemons, node, standard_paths, teardown};
+use crate::host::ip_family::Family;
 use crate::state::data_dir::LOCAL_CLUSTERS_RUN_DIR;
 
 const RECORD: &str = "claim.json";
@@ -39,6 +40,9 @@ pub(crate) struct Record {
     directory: (u64, u64),
     /// The inode of the network namespace; none once another node has taken that over.
     netns: Option<u64>,
+    /// The IP families of its pods. An earlier release records none.
+    #[serde(default)]
+    families: Vec<String>,
 }
 
 /// Claims the host for a node that is about to start.
@@ -84,10 +88,12 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
         record.netns = None;
         record.write(other)?;
     }
+    let families = node_config.pods.ranges.families().values();
     let record = Record {
         data_dir: data_dir.to_string_lossy().as_ref().into(),
         directory: directory(data_dir)?,
         netns: Some(netns()?),
+        families: families.map(|family| family.to_string()).collect(),
     };
     record.write(id)?;
     inherit_forwarding(id).context("failed to record the state of IP forwarding")?;
@@ -133,6 +139,11 @@ impl NetworkLock {
 }
 
 impl Record {
+    /// Whether the node may have pods of this family, and so decides what the host forwards in it.
+    pub(crate) fn may_use(&self, family: Family) -> bool {
+        self.families.is_empty() || self.families.contains(&family.to_string())
+    }
+
     /// None if the node has not started since boot, or was started by release 565fbf1.
     pub(crate) fn read(id: NodeId) -> Option<Self> {
         serde_json::from_slice(&fs::read(id.state_dir().join(RECORD)).ok()?).ok()

@@ -163,9 +163,23 @@ fn forwarding_is_limited_until_the_last_of_a_node_and_a_local_cluster_has_gone()
     let node = HostNode::start(&laptop);
     laptop.cluster("start dev");
     drop(node);
+    assert!(guard().contains("drop"));
     wait_until(|| guard().contains("10.213.1.1"));
     laptop.cluster("delete dev");
     assert_eq!(forwarding().trim(), "0");
+}
+
+#[test]
+fn ipv6_forwarding_is_limited_beside_an_ipv4_node_once_there_is_a_route() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    let _node = HostNode::start(&laptop);
+    laptop.cluster("create dev --ip-family dual");
+    add_outside(&laptop);
+    shell("ip -6 route replace default via 2001:db8::1");
+    wait_until(|| shell("nft list table ip6 pintle-forward 2>/dev/null || true").contains("drop"));
+    assert!(shell("nft list table ip pintle-forward").contains("10.244.0.0/16"));
 }
 
 #[test]

@@ -86,6 +86,13 @@ fn forwarding_serves_only_the_cluster_and_is_restored() {
     let left = netns::script("nft list ruleset; ip route show table all proto 80").unwrap();
     assert_eq!((left.as_str(), forwards()), ("", false));
 
+    // A local cluster keeps forwarding on, so the guard outlives the node.
+    start();
+    netns::script("ip link add pintle-local type bridge").unwrap();
+    clear();
+    assert!(netns::script("nft list ruleset").unwrap().contains("drop"));
+    netns::script("ip link delete pintle-local; sysctl -qw net.ipv4.ip_forward=0").unwrap();
+
     // Docker has started meanwhile, and from then on the host counts as a router.
     start();
     netns::script("ip link add docker0 type bridge").unwrap();
