@@ -263,6 +263,7 @@ impl Images {
             names: names.iter().cloned().chain(digests).collect(),
             size: image.size,
             imported: true,
+            imported_tags: names.iter().cloned().collect(),
             ..ImageRecord::default()
         };
         let id = self.record(image.config, layers, record).await?;

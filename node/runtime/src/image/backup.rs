@@ -82,6 +82,7 @@ pub fn adopt(root: &Path, source: &Path) -> Result<usize, Error> {
         image
             .names
             .retain(|name| present.images.values().all(|it| !it.names.contains(name)));
+        image.imported_tags.retain(|tag| image.names.contains(tag));
         if image.names.is_empty() {
             continue;
         }

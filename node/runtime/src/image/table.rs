@@ -49,6 +49,9 @@ pub(crate) struct ImageRecord {
     /// Came from an archive, so no registry may have it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) imported: bool,
+    /// Those of its tags that an archive gave it. A pull may have added others.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) imported_tags: BTreeSet<String>,
 }
 
 impl ImageRecord {
@@ -71,6 +74,9 @@ impl Table {
             if other != id {
                 let had_tag = record.has_tag();
                 record.names.retain(|name| !image.names.contains(name));
+                record
+                    .imported_tags
+                    .retain(|tag| !image.names.contains(tag));
                 record.imported &= record.has_tag() || !had_tag;
             }
         }
@@ -79,6 +85,7 @@ impl Table {
                 record.names.extend(image.names);
                 record.removed = false;
                 record.imported |= image.imported;
+                record.imported_tags.extend(image.imported_tags);
             }
             None => drop(self.images.insert(id.clone(), image)),
         }
@@ -92,6 +99,7 @@ impl Table {
         record.names.clear();
         record.removed = true;
         record.imported = false;
+        record.imported_tags.clear();
         true
     }
 
@@ -118,6 +126,13 @@ impl Table {
         }
         let mut found = self.images.keys().filter(|id| id.hex().starts_with(hex));
         found.next().filter(|_| found.next().is_none())
+    }
+
+    /// The image that has this tag from an archive.
+    pub(crate) fn imported_as(&self, tag: &str) -> Option<&Digest> {
+        let mut images = self.images.iter();
+        let (id, _) = images.find(|(_, image)| image.imported_tags.contains(tag))?;
+        Some(id)
     }
 
     fn named(&self, reference: &Reference) -> Option<&Digest> {

@@ -42,8 +42,10 @@ pub(super) async fn endpoints(
 /// The image that was loaded under this name, if its tag is `latest`. Pods pull that tag by default.
 pub(super) fn loaded_latest(store: &Store, reference: &Reference) -> Option<Digest> {
     let is_latest = matches!(&reference.version, Version::Tag(tag) if tag == "latest");
-    let id = Digest::parse(&store.named(reference)?.id)?;
-    (is_latest && store.table().images.get(&id)?.imported).then_some(id)
+    if !is_latest || store.named(reference).is_none() {
+        return None;
+    }
+    store.table().imported_as(&reference.to_string()).cloned()
 }
 
 fn endpoints_of_host(directory: Option<PathBuf>, registry: &str) -> Result<Vec<Endpoint>, Error> {

@@ -104,3 +104,24 @@ fn an_import_is_pinned_until_it_is_replaced_or_removed() {
     // As an earlier release recorded an import.
     assert!(image(&["localhost/a:1"], &[]).is_pinned());
 }
+
+#[test]
+fn a_pulled_tag_of_an_imported_image_is_not_imported() {
+    let latest = "localhost/a:latest";
+    let import = |tag: &str| ImageRecord {
+        imported: true,
+        imported_tags: [tag.to_owned()].into(),
+        ..image(&[tag], &[])
+    };
+    let mut table = Table::default();
+    table.add(&id("old"), import("localhost/a:1"));
+    table.add(&id("old"), image(&[latest], &[]));
+    assert_eq!(table.imported_as(latest), None);
+
+    table.add(&id("old"), import(latest));
+    assert_eq!(table.imported_as(latest), Some(&id("old")));
+    table.add(&id("new"), image(&[latest], &[]));
+    assert_eq!(table.imported_as(latest), None);
+    table.remove(&id("old"));
+    assert_eq!(table.imported_as("localhost/a:1"), None);
+}
