@@ -11,7 +11,7 @@ use runtime::image::local_host;
 
 use super::mounts::BIN_DIR;
 use super::owner::Owner;
-use super::state::Spec;
+use super::state::{Cluster, Spec};
 use super::{host_access, logins, note};
 
 /// The variables that nodes inherit, in either case.
@@ -47,6 +47,27 @@ pub(crate) fn refresh(spec: &mut Spec) {
     }
     merge(&mut spec.environment, current);
     spec.owner = Owner::refreshed(spec.owner.take());
+}
+
+/// Gives a running cluster the logins that this process chooses, and names the variables that need a restart.
+pub(crate) fn refresh_running(cluster: &mut Cluster) -> anyhow::Result<()> {
+    for (name, value) in inherited() {
+        let saved = cluster.spec.environment.get(&name);
+        if saved.map_or("", String::as_str) != value {
+            note(&format!(
+                "The new {name} has no effect on a running cluster: stop it first."
+            ));
+        }
+    }
+    if !Owner::are_logins_chosen() {
+        return Ok(());
+    }
+    let owner = Owner::refreshed(cluster.spec.owner.clone());
+    if owner != cluster.spec.owner {
+        cluster.spec.owner = owner;
+        cluster.save()?;
+    }
+    logins::update(cluster)
 }
 
 /// The variables of `pintle up` and `pintle join` on a node.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
-use std::io::Write;
+use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -16,27 +16,27 @@ use runtime::image::local_host::LocalHost;
 use serde_json::json;
 
 use super::mounts::BIN_DIR;
+use super::note;
 use super::owner::Owner;
-use super::state::Spec;
+use super::state::{Cluster, Spec};
 use crate::operations::admin::block_on;
 
 /// The `DOCKER_CONFIG` of a node.
 pub(crate) const CONFIG_DIR: &str = "/run/node/docker";
-const OWNER_FILE: &str = "/run/node/docker/owner.json";
+/// A file in [`CONFIG_DIR`].
+const OWNER_FILE: &str = "owner.json";
 const HELPER: &str = "pintle-host";
 /// The protocol's response for a registry without a login.
 const NOT_FOUND: &str = "credentials not found in native keychain";
 
 /// Sets up the helper in the mount namespace of a node.
 pub(crate) fn install(spec: &Spec) -> anyhow::Result<()> {
-    let Some(mut owner) = spec.owner.clone() else {
+    let Some(owner) = owner_with_proxy(spec) else {
         return Ok(());
     };
-    // The helpers of cloud registries need the proxy too.
-    owner.variables.extend(spec.environment.clone());
     let directory = Path::new(CONFIG_DIR);
     osutil::fs::create_private_dir(directory)?;
-    fs::write(OWNER_FILE, serde_json::to_vec(&owner)?)?;
+    write_owner(directory, &owner)?;
     fs::write(
         directory.join("config.json"),
         json!({"credsStore": HELPER}).to_string(),
@@ -45,6 +45,29 @@ pub(crate) fn install(spec: &Spec) -> anyhow::Result<()> {
     let script = format!("#!/bin/sh\nexec {BIN_DIR}/pintle cluster run-credential-helper\n");
     fs::write(&program, script)?;
     Ok(fs::set_permissions(program, Permissions::from_mode(0o700))?)
+}
+
+/// Replaces the owner on the running nodes, from the host.
+pub(crate) fn update(cluster: &Cluster) -> anyhow::Result<()> {
+    let Some(owner) = owner_with_proxy(&cluster.spec) else {
+        return Ok(());
+    };
+    for node in &cluster.spec.nodes {
+        let Some(init) = cluster.home.init(node) else {
+            continue;
+        };
+        let name = &node.name;
+        match init.find(CONFIG_DIR) {
+            // It has started without an owner, so it has no helper.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => note(&format!(
+                "DOCKER_CONFIG takes effect on {name} once you stop and start it."
+            )),
+            found => found
+                .and_then(|directory| write_owner(&beneath::path_of(&directory), &owner))
+                .with_context(|| format!("failed to change the registry logins of {name}"))?,
+        }
+    }
+    Ok(())
 }
 
 /// Responds to the kubelet. The protocol has errors on standard output.
@@ -70,9 +93,21 @@ pub(crate) fn run_helper(out: &mut dyn Write) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
+/// The helpers of cloud registries need the proxy too.
+fn owner_with_proxy(spec: &Spec) -> Option<Owner> {
+    let mut owner = spec.owner.clone()?;
+    owner.variables.extend(spec.environment.clone());
+    Some(owner)
+}
+
+fn write_owner(directory: &Path, owner: &Owner) -> io::Result<()> {
+    osutil::fs::write_private(&directory.join(OWNER_FILE), &serde_json::to_vec(owner)?)
+}
+
 fn find() -> anyhow::Result<Credentials> {
     let image = std::env::var(IMAGE_VARIABLE).context("only a kubelet runs this command")?;
-    let owner: Owner = serde_json::from_slice(&fs::read(OWNER_FILE)?)?;
+    let record = fs::read(Path::new(CONFIG_DIR).join(OWNER_FILE))?;
+    let owner: Owner = serde_json::from_slice(&record)?;
     let host = LocalHost::of_process()?.context("this is no node of a local cluster")?;
     host.enter()
         .context("failed to enter the host's namespaces")?;

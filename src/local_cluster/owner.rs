@@ -65,6 +65,11 @@ impl Owner {
         Self::merged(saved, Self::current(), has_environment)
     }
 
+    /// Whether this command has `DOCKER_CONFIG`.
+    pub(crate) fn are_logins_chosen() -> bool {
+        variables().contains_key(DOCKER_CONFIG)
+    }
+
     /// Keeps the choice of logins of a clone's source, unless this user has made one.
     pub(crate) fn inherit_logins(&mut self, source: &Self) {
         if !self.variables.contains_key(DOCKER_CONFIG) {

@@ -42,6 +42,11 @@ impl Process {
         }
     }
 
+    /// Resolves a path as the process does. Below `/proc/<pid>/root`, an absolute symlink would lead to the host.
+    pub(crate) fn find(&self, path: impl AsRef<Path>) -> std::io::Result<beneath::Entry> {
+        Ok(beneath::Root::file_system(&self.entry("root"))?.find(path)?)
+    }
+
     /// An entry of its directory in `/proc`.
     pub(crate) fn entry(&self, name: &str) -> PathBuf {
         format!("/proc/{}/{name}", self.pid()).into()
