@@ -63,6 +63,29 @@ fn a_node_pulls_through_the_hosts_loopback_settings_and_proxy() {
 }
 
 #[test]
+fn only_a_registry_on_the_hosts_loopback_redirects_there() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    let user = laptop.user();
+    let server = Server::new(&laptop);
+    for address in ["10.99.0.1:5000", "127.0.0.1:5000", "127.0.0.1:5001"] {
+        server.listen(address);
+    }
+    allow_http("10.99.0.1:5000");
+    let hosts = laptop.home().join("hosts");
+    fs::write(&hosts, "127.0.0.1 localhost near.test\n").unwrap();
+    netns::script(&format!("mount --bind {} /etc/hosts", hosts.display())).unwrap();
+    user.run("pintle cluster create dev");
+    for host in ["127.0.0.1", "localhost", "near.test"] {
+        let image = format!("10.99.0.1:5000/moved-to-{host}:1");
+        laptop.refused(&pull("dev", &image), "is on the host's loopback");
+    }
+    assert_eq!(server.config_downloads.load(SeqCst), 0);
+    laptop.cluster(&pull("dev", "localhost:5000/moved-to-127.0.0.1:1"));
+}
+
+#[test]
 fn pods_get_the_owners_logins_and_loaded_images() {
     let Some(laptop) = Laptop::isolated() else {
         return;
@@ -109,6 +132,12 @@ fn pods_get_the_owners_logins_and_loaded_images() {
         "pintle cluster stop dev --grace-period 0s; DOCKER_CONFIG=none pintle cluster start dev",
     );
     run_pod(&laptop, "withheld", private, "pull access denied");
+
+    user.run("DOCKER_CONFIG=.docker pintle cluster start dev");
+    run_pod(&laptop, "granted-live", private, "running");
+    let said = user.run("DOCKER_CONFIG=none NO_PROXY=far.test pintle cluster start dev 2>&1");
+    assert!(said.contains("NO_PROXY has no effect"), "{said}");
+    run_pod(&laptop, "withheld-live", private, "pull access denied");
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod fetch;
 mod hosts;
 pub(super) mod ignored;
 mod local;
+mod loopback;
 mod redirect;
 mod remote;
 mod resolve;

@@ -66,6 +66,10 @@ impl Server {
             .1
             .split_once('/')
             .unwrap();
+        if let Some(host) = repository.strip_prefix("moved-to-") {
+            let status = format!("307 Moved\r\nLocation: http://{host}:5001/v2/app/{path}");
+            return write_head(stream, &status, 0);
+        }
         let Ok(body) = fs::read(self.files.join(path)) else {
             return write_head(stream, "404 Not Found", 0);
         };

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 use reqwest::redirect::Policy;
-use reqwest::{Client, Method, Response, StatusCode, Url};
+use reqwest::{Client, ClientBuilder, Method, Response, StatusCode, Url};
 use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
 use super::access::{Authorizer, Credentials};
@@ -61,8 +61,10 @@ impl Transport {
             let name = HeaderName::try_from(name).map_err(|_| invalid())?;
             headers.append(name, HeaderValue::try_from(value).map_err(|_| invalid())?);
         }
+        let url = Url::parse(&endpoint.url).ok();
+        let route = Route::new(|| builder(config.clone()), url, host_thread);
         Ok(Self {
-            route: Route::new(client(config)?, host_thread),
+            route: route.map_err(|error| Failure::network(error).error)?,
             headers,
             credentials,
             repository: repository.to_owned(),
@@ -157,13 +159,11 @@ impl Transport {
     }
 }
 
-fn client(config: rustls::ClientConfig) -> Result<Client, Error> {
+fn builder(config: rustls::ClientConfig) -> ClientBuilder {
     Client::builder()
         .tls_backend_preconfigured(config)
         .redirect(Policy::none())
         .read_timeout(IDLE_TIMEOUT)
         .connect_timeout(CONNECT_TIMEOUT)
         .user_agent(concat!("pintle/", env!("CARGO_PKG_VERSION")))
-        .build()
-        .map_err(|error| Failure::network(error).error)
 }
