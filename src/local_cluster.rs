@@ -41,6 +41,7 @@ mod mounts;
 mod network;
 mod node_files;
 mod node_flags;
+pub(crate) mod node_links;
 pub(crate) mod nodes;
 mod owner;
 mod plan;

@@ -4,12 +4,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Context;
 use kube::Client;
 use kube::config::Kubeconfig;
 use reconcile::call::{self, array};
 use serde_json::Value;
 
+use super::node_links;
 use super::state::{Cluster, Node, Spec};
 use super::wait::POLL_INTERVAL;
 use crate::running::local_node::readiness::State;
@@ -154,10 +154,7 @@ fn url_of(cluster: &Cluster, server: &Node, port: u16) -> String {
 }
 
 fn kubeconfig_at(cluster: &Cluster, server: &Node, url: &str) -> anyhow::Result<String> {
-    let read = |name| {
-        let path = cluster.home.data_dir(server).join("pki").join(name);
-        std::fs::read_to_string(&path).with_context(|| format!("failed to read {}", path.display()))
-    };
+    let read = |name: &str| node_links::read(cluster, server, &format!("pintle/pki/{name}"));
     let (ca, cert, key) = (read("ca.crt")?, read("admin.crt")?, read("admin.key")?);
     Ok(pki::kubeconfig(url, &ca, &cert, &key, "kubernetes-admin"))
 }

@@ -21,7 +21,7 @@ use self::host_data::Sharing;
 use super::cgroup::Cgroup;
 use super::create::Placement;
 use super::state::{Cluster, Name, Node, Spec, StateDir};
-use super::{api, copy, join, rekey, relay, space};
+use super::{api, copy, join, node_links, rekey, relay, space};
 use crate::clients::store::store_status;
 use crate::host::progress::Progress;
 use crate::operations::backup::install::Installer;
@@ -110,7 +110,7 @@ async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<BTree
     };
     let database =
         Import::open(&snapshot, Digest::Required).context("failed to read the snapshot")?;
-    let files = ClusterFiles::read(&source.home.data_dir(source.first_server()))?;
+    let files = ClusterFiles::read(&node_links::data_dir(source, source.first_server())?)?;
     let files = rekey::files(&files, &scratch.join("keys"))?;
     let written = host_data::written_paths(&database)?;
     installer.install(&database, files, &rekey::is_omitted)?;
@@ -128,7 +128,8 @@ async fn snapshot_of_leader(source: &Cluster, scratch: &Path) -> anyhow::Result<
     Cgroup::of(&source.home)?.thaw();
     loop {
         for server in source.reachable_servers() {
-            let (data_dir, url) = (source.home.data_dir(server), api::store_url(source, server));
+            let data_dir = node_links::data_dir(source, server)?;
+            let url = api::store_url(source, server);
             let status = store_status(&data_dir, &url).await;
             if status.is_ok_and(|it| {
                 it.header
@@ -147,11 +148,21 @@ async fn snapshot_of_leader(source: &Cluster, scratch: &Path) -> anyhow::Result<
 async fn snapshot_of_latest(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
     let mut snapshots = Vec::new();
     for server in source.servers() {
-        let (data_dir, store) = (source.home.data_dir(server), scratch.join(&server.name));
-        if !data_dir.join(data_dir::MEMBER).exists() {
+        let data_dir = node_links::data_dir(source, server)?;
+        let store = scratch.join(&server.name);
+        let member =
+            node_links::on_host(source, server, Path::new("pintle").join(data_dir::MEMBER))?;
+        if !member.exists() {
             continue;
         }
-        copy::tree(&data_dir.join(data_dir::MEMBER), &store.join("member")).await?;
+        copy::tree(&member, &store.join("member")).await?;
+        // Opening the copy would write through it.
+        anyhow::ensure!(
+            !node_links::any_below(&store)?,
+            "the store of {} contains a symlink: run `pintle cluster start {}` before you clone it",
+            server.name,
+            source.home.name
+        );
         let any = "https://127.0.0.1:0";
         let own = vec![
             format!("--name={}", server.name),

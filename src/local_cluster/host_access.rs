@@ -5,7 +5,7 @@
 
 use std::fs::{self, File};
 use std::os::fd::AsRawFd as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use runtime::image::local_host::LocalHost;
@@ -58,12 +58,15 @@ pub(crate) fn set_connected(cluster: &Cluster, node: &Node, is_on: bool) -> anyh
     let Some(init) = cluster.home.init(node) else {
         return Ok(());
     };
-    let marker = init.entry(&format!("root{DISCONNECTED}"));
-    let changed = if is_on {
-        fs::remove_file(marker)
-    } else {
-        fs::write(marker, "")
-    };
+    let path = Path::new(DISCONNECTED);
+    let changed = init.find(osutil::fs::parent(path)).and_then(|directory| {
+        let marker = beneath::path_of(&directory).join(path.file_name().unwrap_or_default());
+        if is_on {
+            fs::remove_file(marker)
+        } else {
+            osutil::fs::write_private(&marker, b"")
+        }
+    });
     match changed {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
         result => {

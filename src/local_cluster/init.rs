@@ -149,7 +149,8 @@ fn arguments(spec: &Spec, node: &Node) -> Vec<String> {
     ];
     if node.is_server {
         // The further servers of a new cluster are added at once.
-        all.push(format!("--etcd-arg=max-learners={}", MAX_SERVERS - 1));
+        let learners = format!("max-learners={}", MAX_SERVERS - 1);
+        all.extend(node_flags::add_to_list(spec, node, "etcd-arg", &learners));
     }
     if node.is_server && spec.ip_family.has_ipv6() {
         all.push(format!("--ip-family={}", spec.ip_family.name()));

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::api::{self, peer};
 use super::init::JOIN_KUBECONFIG;
 use super::state::{Cluster, Node};
-use super::{images, machine, note, space, wait};
+use super::{images, machine, node_links, note, space, wait};
 use crate::clients::store::store_at;
 use crate::state::data_dir;
 use crate::state::data_dir::cluster_files::ClusterFiles;
@@ -163,7 +163,7 @@ pub(crate) async fn leave(cluster: &Cluster, through: &Node, node: &Node) -> any
 /// A transport to one server's store member.
 pub(crate) fn store(cluster: &Cluster, server: &Node) -> anyhow::Result<Route> {
     store_at(
-        &cluster.home.data_dir(server),
+        &node_links::data_dir(cluster, server)?,
         &[api::store_url(cluster, server)],
     )
 }
@@ -198,7 +198,7 @@ async fn add_servers(cluster: &Cluster, through: &Node, servers: &[&Node]) -> an
     let listed = cluster.servers().filter(|it| member(it).is_some());
     let initial =
         Vec::from_iter(listed.map(|it| format!("{}={}", it.name, peer(cluster, it).url())));
-    let files = ClusterFiles::read(&cluster.home.data_dir(through))?;
+    let files = ClusterFiles::read(&node_links::data_dir(cluster, through)?)?;
     for server in servers {
         let data_dir = cluster.home.data_dir(server);
         data_dir::create(&data_dir)?;

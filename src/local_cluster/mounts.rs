@@ -33,14 +33,13 @@ pub(crate) use self::requested::{check, check_source};
 use self::tree::{Tree, mount_new};
 pub(crate) use self::upper::IMAGE as FILES_IMAGE;
 use super::cgroup::Cgroup;
+use super::node_links::{self, OPT, SPECIAL};
 use super::state::{Cluster, Node};
 use super::{node_flags, program};
 use crate::running::shared_files;
 
 /// What a node has written outside `/var/lib`, `/var/log` and [`OPT`], relative to its directory.
 pub(crate) const WRITTEN: [&str; 4] = [upper::LAYER, upper::IMAGE, inherited::DIRECTORY, CERTS];
-/// The `/opt` of a node that shares the host's files and has no built-in pod network.
-pub(crate) const OPT: &str = "opt";
 const CERTS: &str = "certs.d";
 
 /// Sets up the mount namespace of this process, which is a new one.
@@ -77,7 +76,7 @@ pub(crate) fn set_up(cluster: &Cluster, node: &Node, cgroup: &Cgroup) -> anyhow:
 
 /// Where a node without private files does not simply have the host's.
 pub(crate) fn unshared_paths(cluster: &Cluster, node: &Node) -> Vec<PathBuf> {
-    let mut paths = Vec::from(paths::SPECIAL.map(PathBuf::from));
+    let mut paths = Vec::from(SPECIAL.map(PathBuf::from));
     paths.push("/etc".into());
     if has_own_opt(cluster) {
         paths.push("/opt".into());
@@ -88,23 +87,18 @@ pub(crate) fn unshared_paths(cluster: &Cluster, node: &Node) -> Vec<PathBuf> {
 
 /// A symlink on the way to a node's volumes that does not lead to the same files on the host.
 pub(crate) fn link_to_hidden_volumes(cluster: &Cluster, node: &Node) -> Option<PathBuf> {
-    let data_dir = cluster.home.data_dir(node);
-    let volumes = data_dir.join("volumes");
-    let entries = fs::read_dir(&volumes).into_iter().flatten().flatten();
-    let mut paths = vec![data_dir, volumes];
-    paths.extend(entries.map(|it| it.path()));
-    let differs = |target: &Path| {
-        let mounts = cluster.spec.mounts_of(node);
-        let around = mounts.filter(|it| target.starts_with(&it.node_path));
-        match around.max_by_key(|it| it.node_path.as_os_str().len()) {
-            Some(mount) => mount.host_path != mount.node_path,
-            None if cluster.spec.has_private_files => target.is_absolute(),
-            None => target.starts_with("/var/lib"),
-        }
-    };
+    let lib = cluster.home.node_dir(node).join("lib");
+    let volumes = Path::new("pintle/volumes");
+    let entries = fs::read_dir(lib.join(volumes))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let mut paths = vec![PathBuf::from("pintle"), volumes.to_owned()];
+    paths.extend(entries.map(|it| volumes.join(it.file_name())));
     paths
         .into_iter()
-        .find(|path| fs::read_link(path).is_ok_and(|target| !path.exists() || differs(&target)))
+        .find(|path| node_links::on_host(cluster, node, path).is_err())
+        .map(|path| lib.join(path))
 }
 
 /// CNI plugins install their programs in `/opt/cni/bin`. Private files include that anyway.

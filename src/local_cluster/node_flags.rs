@@ -6,11 +6,11 @@ mod tests;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::node_files;
 use super::state::{Cluster, Node, Spec};
+use super::{node_files, node_links};
 use crate::state::config;
 use crate::state::settings::addons::Addon;
-use crate::state::settings::addons::replaced::Replaced;
+use crate::state::settings::addons::replaced::{RECORD, Replaced};
 
 /// What may surround a path in a YAML file.
 const SEPARATORS: &str = " \t=,\"'[]{}";
@@ -29,7 +29,8 @@ pub(crate) fn disables_pod_network(cluster: &Cluster) -> bool {
     cluster.servers().any(|server| {
         let disabled = values(cluster, server, "disable");
         let named = Replaced::named(disabled.iter().flat_map(|it| it.split(',')));
-        let recorded = Replaced::read(&cluster.home.data_dir(server)).unwrap_or_default();
+        let record = node_links::read(cluster, server, &format!("pintle/{RECORD}"));
+        let recorded = Replaced::named(record.unwrap_or_default().lines());
         named.has(Addon::PodNetwork) || recorded.has(Addon::PodNetwork)
     })
 }
@@ -37,8 +38,9 @@ pub(crate) fn disables_pod_network(cluster: &Cluster) -> bool {
 /// All values that are given for a flag, including those that another one overrides.
 pub(crate) fn values(cluster: &Cluster, node: &Node, flag: &str) -> Vec<String> {
     let mut files = config_files(&cluster.spec, node);
-    let own = node_files::CONFIG.trim_start_matches("/var/");
-    files.push(cluster.home.node_dir(node).join(own));
+    let own = node_files::CONFIG.trim_start_matches("/var/lib/");
+    let own = node_links::on_host(cluster, node, own);
+    files.extend(own.ok().filter(|it| it.is_file()));
     let mut values = given(&cluster.spec.arguments_of(node), flag);
     values.extend(files.iter().flat_map(|it| config::peek(it, flag)));
     values
@@ -90,21 +92,34 @@ pub(crate) fn merge(own_file: &Path, arguments: &[String], working_dir: &Path) -
             merged.overridden.push(key);
             continue;
         }
-        let argument = |value: &String| format!("--{key}={}", value.trim_end_matches('\n'));
         for value in config::peek(own_file, &key) {
             let name = name_of(&value);
             if of_cluster.iter().any(|it| name_of(it) == name) {
                 merged.overridden.push(format!("{key} {name}"));
             } else {
-                merged.arguments.push(argument(&value));
+                merged.arguments.push(argument(&key, &value));
             }
         }
         // The new arguments would replace a list in the cluster's config file.
         if given(arguments, &key).is_empty() {
-            merged.arguments.extend(of_cluster.iter().map(argument));
+            merged
+                .arguments
+                .extend(of_cluster.iter().map(|it| argument(&key, it)));
         }
     }
     merged
+}
+
+/// The arguments that add a built-in `flag` to a list such as `etcd-arg`. Alone, it would replace a config file's list.
+pub(crate) fn add_to_list(spec: &Spec, node: &Node, key: &str, flag: &str) -> Vec<String> {
+    let arguments = spec.arguments_of(node);
+    let mut values = Vec::new();
+    if given(&arguments, key).is_empty() {
+        values = effective(&arguments, &spec.working_dir, key);
+        values.retain(|it| name_of(it) != name_of(flag));
+    }
+    values.push(flag.to_owned());
+    values.iter().map(|it| argument(key, it)).collect()
 }
 
 /// The name in a role's flag, such as `max-pods=50`.
@@ -122,6 +137,10 @@ fn effective(arguments: &[String], working_dir: &Path, flag: &str) -> Vec<String
     let mut files = files_of(arguments, working_dir).into_iter();
     let last = files.rfind(|file| config::peek_keys(file).iter().any(|key| key == flag));
     last.map(|it| config::peek(&it, flag)).unwrap_or_default()
+}
+
+fn argument(key: &str, value: &str) -> String {
+    format!("--{key}={}", value.trim_end_matches('\n'))
 }
 
 fn files_of(arguments: &[String], working_dir: &Path) -> Vec<PathBuf> {

@@ -11,6 +11,7 @@ use proxy::wireguard::{KEY_ANNOTATION, TRUSTED_ANNOTATION};
 use reconcile::call::{self, text};
 use serde_json::{Value, json};
 
+use super::node_links;
 use super::state::{Cluster, Node, Spec};
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation;
@@ -114,7 +115,9 @@ pub(crate) async fn rewrite_secrets(cluster: &Cluster, client: &Client) -> anyho
         }
     }
     for server in cluster.servers() {
-        let path = cluster.home.data_dir(server).join("pki").join(ENCRYPTION);
+        let path = node_links::data_dir(cluster, server)?
+            .join("pki")
+            .join(ENCRYPTION);
         if path.exists() {
             let config = with_keys(&std::fs::read_to_string(&path)?, |keys| keys.truncate(1))?;
             osutil::fs::write_private(&path, config.as_bytes())?;

@@ -16,7 +16,7 @@ use crate::host::container::init;
 use crate::host::{output_owner, sudo};
 use crate::local_cluster::current::{self, Current};
 use crate::local_cluster::state::{Cluster, Node};
-use crate::local_cluster::{api, machine, visit};
+use crate::local_cluster::{api, machine, node_links, visit};
 use crate::running::locate::Invocation;
 
 /// How the command goes on.
@@ -46,6 +46,9 @@ pub(crate) fn direct(invocation: &Invocation, arguments: &[OsString]) -> anyhow:
     let server = server.unwrap_or(cluster.node_or_first(None)?);
     if let Some(arguments) = on_host(invocation, arguments, &cluster) {
         say(&format!("Using the local cluster {name}."));
+        if matches!(invocation.words[..], ["kubeconfig"]) {
+            node_links::data_dir(&cluster, server)?;
+        }
         let data_dir = cluster.home.data_dir(server);
         return Ok(Next::Run {
             arguments,

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::local_cluster::init::JOIN_KUBECONFIG;
 use crate::local_cluster::mounts::{self, DATA_DIR, inherited};
 use crate::local_cluster::state::{Cluster, Node};
-use crate::local_cluster::{copy, note};
+use crate::local_cluster::{copy, node_links, note};
 use crate::running::local_node::storage;
 use crate::state::data_dir;
 
@@ -22,6 +22,9 @@ pub(super) async fn copy(
             node.name,
             link.display()
         );
+    }
+    for path in ["pintle/runtime/images", "pintle/kubelet/image-access"] {
+        node_links::on_host(source, node, path)?;
     }
     let from = source.home.data_dir(node);
     let to = cluster.home.data_dir(node);
@@ -59,9 +62,9 @@ async fn copy_files(from: &Path, to: &Path) -> anyhow::Result<()> {
             copy::tree(&from.join(name), &to.join(name)).await?;
         }
     }
-    if from.join(mounts::OPT).exists() {
+    if from.join(node_links::OPT).exists() {
         let copy = inherited::add(to, Path::new("/opt"))?;
-        copy::tree(&from.join(mounts::OPT), &copy).await?;
+        copy::tree(&from.join(node_links::OPT), &copy).await?;
     }
     // A node that has never started has none.
     if !from.join("lib").exists() {

@@ -12,15 +12,3 @@ pub(crate) const CONFIG: &str = "/run/node/config.yaml";
 pub(super) const PROGRAM_DIR: &str = "/run/node/program";
 pub(super) const OLD_SYS: &str = "/run/node/sys";
 pub(super) const ETC_LAYERS: &str = "/run/node/etc";
-
-/// The directories that belong to the kernel or to the node, with or without private files.
-pub(super) const SPECIAL: [&str; 8] = [
-    "/dev",
-    "/proc",
-    "/run",
-    "/sys",
-    "/var/lib",
-    "/var/lock",
-    "/var/log",
-    "/var/run",
-];

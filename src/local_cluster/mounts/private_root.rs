@@ -12,10 +12,10 @@ use rustix::io::Errno;
 use rustix::mount::{UnmountFlags, unmount};
 
 use super::etc;
-use super::paths::SPECIAL;
 use super::tree::{Tree, is_visible, mount_new};
 use super::upper::Upper;
 use crate::local_cluster::node_flags;
+use crate::local_cluster::node_links::SPECIAL;
 use crate::local_cluster::state::{Cluster, Node};
 
 /// The types of file systems whose server may be away, which would block the node's start.

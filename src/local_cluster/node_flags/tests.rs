@@ -1,4 +1,4 @@
-use super::{Spec, disables_pod_network, merge, paths, sets_manifests};
+use super::{Spec, add_to_list, disables_pod_network, merge, paths, sets_manifests};
 use crate::local_cluster::state::StateDir;
 
 fn is_disabled(arguments: &str, config: &str) -> bool {
@@ -67,4 +67,17 @@ fn the_static_pods_of_a_kubelet_config_file_are_found() {
     assert!(sets_manifests(&spec, &node));
     assert!(paths(&spec, &node).contains(&"/srv/pods".into()));
     assert!(!paths(&spec, &node).contains(&"/srv/old".into()));
+}
+
+#[test]
+fn a_built_in_flag_keeps_the_list_in_the_clusters_config_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "etcd-arg: [snapshot-count=5, max-learners=1]").unwrap();
+    let mut spec = Spec::new("10.213.1.0/24".parse().unwrap(), 6451);
+    spec.add_node(true).unwrap();
+    spec.arguments = vec![format!("--config={}", file.path().display())];
+    assert_eq!(
+        add_to_list(&spec, &spec.nodes[0], "etcd-arg", "max-learners=8"),
+        ["--etcd-arg=snapshot-count=5", "--etcd-arg=max-learners=8"]
+    );
 }

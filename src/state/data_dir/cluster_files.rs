@@ -37,7 +37,7 @@ pub(crate) struct ClusterFiles(BTreeMap<String, String>);
 
 impl ClusterFiles {
     /// The paths below `pki/` of all files that a cluster may have.
-    pub(super) fn names() -> impl Iterator<Item = &'static str> {
+    pub(crate) fn names() -> impl Iterator<Item = &'static str> {
         REQUIRED.iter().chain(OPTIONAL).copied()
     }
 

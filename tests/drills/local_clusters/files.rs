@@ -142,6 +142,29 @@ fn a_clone_writes_through_its_sources_mounts_only_on_request() {
 }
 
 #[test]
+fn a_clone_opens_no_store_through_a_nodes_symlink() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    laptop.cluster("create old --private-files");
+    laptop.cluster("stop old");
+    let member = format!(
+        "{}/old/nodes/server-1/lib/pintle/store/member",
+        laptop.state_dir().display()
+    );
+    on_host(
+        &laptop,
+        &format!("mkdir other; ln -s $PWD/other {member}/link"),
+    );
+    laptop.refused("clone old new", "contains a symlink");
+    on_host(
+        &laptop,
+        &format!("mv {member} moved; ln -s $PWD/moved {member}"),
+    );
+    laptop.refused("clone old new", "cannot follow the symlink");
+}
+
+#[test]
 fn no_removal_or_failure_changes_files_through_a_mount() {
     let Some(laptop) = Laptop::isolated() else {
         return;
