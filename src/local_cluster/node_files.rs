@@ -8,6 +8,9 @@
 //!
 //! The links hide the host's files of those names, such as its static pods, unless the cluster's flags name them.
 
+#[cfg(test)]
+mod tests;
+
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -64,16 +67,29 @@ pub(crate) fn create(node_dir: &Path, has_own_manifests: bool) -> io::Result<()>
 /// Adds kubeadm's paths to the node's own layer of `/etc`, while the host's `/etc` is in view. It leaves out those that
 /// would hide a file of the host that the cluster's flags have `named`.
 pub(crate) fn link_etc(etc: &Path, node: &Node, named: &[PathBuf]) -> io::Result<()> {
+    link_over(Path::new(KUBERNETES), etc, node.is_server, named)
+}
+
+fn link_over(of_host: &Path, etc: &Path, is_server: bool, named: &[PathBuf]) -> io::Result<()> {
+    let is_named = |path: &Path| named.iter().any(|it| it.starts_with(path));
+    // An overlay merges a directory with the host's directory, but not with the host's symlink to one.
+    let is_named_link = |path: &Path| path.is_symlink() && is_named(path);
+    if is_named_link(of_host) {
+        return Ok(());
+    }
     let add = |target: &str, name: &str| -> io::Result<()> {
-        let of_host = Path::new(KUBERNETES).join(name);
-        if of_host.exists() && named.iter().any(|it| it.starts_with(&of_host)) {
+        let hidden = of_host.join(name);
+        if (hidden.exists() && is_named(&hidden)) || is_named_link(osutil::fs::parent(&hidden)) {
             return Ok(());
         }
         link(target, &etc.join("kubernetes").join(name))
     };
-    fs::create_dir_all(etc.join("kubernetes/pki"))?;
+    fs::create_dir_all(etc.join("kubernetes"))?;
+    if !is_named_link(&of_host.join("pki")) {
+        fs::create_dir_all(etc.join("kubernetes/pki"))?;
+    }
     add(MANIFESTS, "manifests")?;
-    if node.is_server {
+    if is_server {
         add(ADMIN_KUBECONFIG, "admin.conf")?;
         for name in PKI_ENTRIES {
             add(&format!("{PKI}/{name}"), &format!("pki/{name}"))?;
