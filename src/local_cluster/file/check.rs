@@ -44,6 +44,11 @@ impl Check<'_> {
                 continue;
             }
             if let Some(reason) = refusal(&flag) {
+                if flag.role == Role::Proxy && flag.name == "config" {
+                    return Err(flag.as_item().mistake(
+                        "this file is not read and may hold protections: move its settings to a KubeProxyConfiguration patch",
+                    ));
+                }
                 if matches!(flag.role, Role::Controllers | Role::Scheduler) {
                     // These roles have no port that a flag could protect.
                     let message = format!("{} has no effect: {reason}", flag.name);
