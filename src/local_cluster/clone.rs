@@ -21,7 +21,7 @@ use self::host_data::Sharing;
 use super::cgroup::Cgroup;
 use super::create::Placement;
 use super::state::{Cluster, Name, Node, Spec, StateDir};
-use super::{api, copy, join, node_links, rekey, relay, space};
+use super::{api, copy, join, node_links, rekey, relay};
 use crate::clients::store::store_status;
 use crate::host::progress::Progress;
 use crate::operations::backup::install::Installer;
@@ -80,8 +80,6 @@ impl CloneCluster {
             Ok(())
         };
         let build = async move |cluster: &mut Cluster| {
-            // The copy does not have the nodes' config files yet.
-            space::check(&source)?;
             let written = copy_store(&source, cluster).await?;
             copy_nodes(&source, cluster, &self.sharing, &written).await?;
             drop(source);

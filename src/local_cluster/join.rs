@@ -32,7 +32,6 @@ const REJOIN_GRACE: Duration = Duration::from_secs(10);
 
 /// Starts the first server, on a new or a restored store, and returns a client once its API serves.
 pub(crate) async fn found(cluster: &Cluster) -> anyhow::Result<Client> {
-    space::check(cluster)?;
     let server = cluster.first_server();
     let data_dir = cluster.home.data_dir(server);
     if !data_dir::exists(&data_dir) {
