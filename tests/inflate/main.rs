@@ -26,9 +26,5 @@ fn no_inflated_object_takes_the_node() {
         return run::run();
     }
     clients::build();
-    // `netns::isolate` has a time limit, and holds back the output.
-    let test = std::thread::current().name().unwrap().to_owned();
-    let mut inside = netns::reexec().unwrap();
-    inside.args([&test, "--exact", "--nocapture"]);
-    assert!(inside.status().unwrap().success());
+    assert!(netns::reexec_test().status().unwrap().success());
 }

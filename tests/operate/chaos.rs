@@ -148,9 +148,7 @@ impl Fault {
 
 /// As [`Network::isolated`], with more time. The long form prints as it goes.
 fn rerun_isolated(is_long: bool) {
-    let mut again = netns::reexec().unwrap();
-    let test = std::thread::current().name().unwrap().to_owned();
-    again.args([&test, "--exact", "--nocapture"]);
+    let mut again = netns::reexec_test();
     if is_long {
         return assert!(again.status().unwrap().success());
     }

@@ -49,9 +49,7 @@ fn data_survives_random_commands_and_faults() {
 
 /// Runs one seed in namespaces of its own. It prints as it goes.
 fn passes_isolated(seed: u64) -> bool {
-    let test = std::thread::current().name().unwrap().to_owned();
-    let mut again = netns::reexec().unwrap();
-    again.args([&test, "--exact", "--nocapture"]);
+    let mut again = netns::reexec_test();
     let status = again.env(SEED, seed.to_string()).status();
     status.unwrap().success()
 }

@@ -76,6 +76,21 @@ pub fn reexec() -> Result<Command, Error> {
     Ok(command)
 }
 
+/// Like [`reexec`], with the arguments for the calling test. Unlike [`isolate`], it sets no time limit and does not
+/// hold back the output.
+///
+/// # Panics
+/// If the program cannot be found, or this is not a test's thread.
+#[doc(hidden)]
+#[must_use]
+pub fn reexec_test() -> Command {
+    let thread = std::thread::current();
+    let test = thread.name().expect("a test's thread has its name");
+    let mut command = crate::error::or_fail(reexec());
+    command.args([test, "--exact", "--nocapture"]);
+    command
+}
+
 /// Like [`reexec`], but without a PID namespace: the command becomes the program, which receives signals itself, and
 /// its children can clean up after it has been killed.
 ///
