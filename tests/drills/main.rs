@@ -27,6 +27,7 @@ mod power;
 mod pressure;
 mod problems;
 mod servers;
+mod soak;
 mod store_set;
 mod systemd;
 mod upgrade;

@@ -1,7 +1,7 @@
 //! The drills of docs/applications/storage.md: PostgreSQL keeps every acknowledged row.
 
 mod bucket;
-mod database;
+pub(crate) mod database;
 mod disk;
 
 use std::process::Stdio;
@@ -26,7 +26,7 @@ fn up(machine: &mut Machine, arguments: &[&str]) -> Database {
 
 /// Waits until `pintle status` lists a problem with this text, or succeeds if there is none to expect.
 #[track_caller]
-fn await_status(machine: &Machine, problem: Option<&str>) {
+pub(crate) fn await_status(machine: &Machine, problem: Option<&str>) {
     let status = || output(machine.command(&machine.program).arg("status"), DEADLINE).unwrap();
     wait_for("the status", status, |done| {
         let printed = String::from_utf8_lossy(&done.stdout);

@@ -16,7 +16,7 @@ fn joining(server: &Machine) -> Vec<String> {
         .into()
 }
 
-fn strs(arguments: &[String]) -> Vec<&str> {
+pub(crate) fn strs(arguments: &[String]) -> Vec<&str> {
     arguments.iter().map(String::as_str).collect()
 }
 

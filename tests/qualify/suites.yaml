@@ -226,6 +226,15 @@ suites:
     shards:
       - {minutes: 10, run: PINTLE_HA_SECONDS=480 cargo xtask test ha}
 
+  # It looks for what grows with time, so it cannot be split.
+  - name: soak
+    needs: [root, go]
+    setup: package
+    sources: [tasks, harness, drills, xtask/src/images*]
+    extra-minutes: 120
+    shards:
+      - {minutes: 124, run: cargo xtask test soak}
+
   - name: operator
     needs: [root, go]
     setup: package

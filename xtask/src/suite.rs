@@ -15,6 +15,8 @@ use crate::{
 const NODE_PACKAGE: &str = "kubernetes-node=1.34.3";
 /// The one that has the control plane.
 const SERVER_PACKAGE: &str = "kubernetes-server=1.34.3";
+/// The module of the drills that is a suite of its own.
+const SOAK: &str = "soak::";
 const WIREGUARD_GO: (&str, &str) = ("/usr/bin/wireguard-go", "wireguard-go");
 /// Files that the drills need, and the Debian package each comes from.
 const DRILL_PACKAGES: [(&str, &str); 9] = [
@@ -84,6 +86,8 @@ pub(crate) enum Suite {
     Kubeadm,
     /// Three servers and two nodes under load while servers fail, for `PINTLE_HA_SECONDS` or 20 minutes (as root)
     Ha,
+    /// A database on four machines under churn, backups and kills, for `PINTLE_SOAK_SECONDS` or two hours (as root)
+    Soak,
     /// Random commands and faults on three servers and a node: 20 seeds of 30 steps (as root)
     Operator,
     /// Objects with each field inflated, on a node with 1 GiB of memory; builds the release binary (as root)
@@ -186,6 +190,7 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
             conda::path_with(workspace, NODE_PACKAGE, "kubeadm")?,
         )),
         Suite::Ha => ha(workspace),
+        Suite::Soak => soak(workspace),
         Suite::Operator => operator(workspace),
         Suite::Inflate => inflate(workspace),
         Suite::Benches => run_visibly(&mut test("quick")?),
@@ -217,7 +222,7 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
     }
     let path = std::env::join_paths(directories)?;
     let mut drills = cargo_test(workspace, "drills")?;
-    drills.arg("--").args(filters);
+    drills.args(["--", "--skip", SOAK]).args(filters);
     drills
         .env("PATH", path)
         .env("PINTLE_TEST_POSTGRES_IMAGE", postgres);
@@ -250,6 +255,13 @@ fn ha(workspace: &Path) -> anyhow::Result<()> {
     let mut operate = cargo_test(workspace, "operate")?;
     operate.args(["--", "chaos::", "--nocapture"]);
     run_visibly(operate.env(SECONDS, seconds))
+}
+
+fn soak(workspace: &Path) -> anyhow::Result<()> {
+    let postgres = crate::images::applications::write_postgres(workspace)?;
+    let mut drills = cargo_test(workspace, "drills")?;
+    drills.args(["--", SOAK, "--nocapture"]);
+    run_visibly(drills.env("PINTLE_TEST_POSTGRES_IMAGE", postgres))
 }
 
 fn operator(workspace: &Path) -> anyhow::Result<()> {

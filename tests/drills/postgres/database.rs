@@ -10,20 +10,20 @@ const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/examples/postg
 const BATCH: u32 = 1_000;
 
 /// Imports the image that `cargo xtask test drills` makes of Debian's PostgreSQL.
-pub(super) fn import_image(machine: &Machine) {
+pub(crate) fn import_image(machine: &Machine) {
     let archive = std::env::var("PINTLE_TEST_POSTGRES_IMAGE");
     machine.import_archive(archive.expect("run `cargo xtask test drills`").as_ref());
 }
 
 /// The StatefulSet `db` of a namespace. Every method takes the server to run kubectl on.
-pub(super) struct Database {
+pub(crate) struct Database {
     namespace: &'static str,
     rows: u32,
 }
 
 impl Database {
     /// Creates the namespace, the database and its first rows.
-    pub(super) fn create(server: &Machine, namespace: &'static str) -> Self {
+    pub(crate) fn create(server: &Machine, namespace: &'static str) -> Self {
         let mut this = Self { namespace, rows: 0 };
         this.apply(server);
         this.await_result(server, "select 1", "1");
@@ -42,12 +42,12 @@ impl Database {
     }
 
     /// Its claim, as `pintle volume` takes it.
-    pub(super) fn claim(&self) -> String {
+    pub(crate) fn claim(&self) -> String {
         format!("{}/data-db-0", self.namespace)
     }
 
     /// The node of its pod.
-    pub(super) fn node(&self, server: &Machine) -> String {
+    pub(crate) fn node(&self, server: &Machine) -> String {
         let namespace = self.namespace;
         server.kubectl(&format!(
             "-n {namespace} get pod db-0 -o jsonpath={{.spec.nodeName}}"
@@ -76,7 +76,7 @@ impl Database {
     }
 
     /// The output of psql, or its error.
-    pub(super) fn query(&self, server: &Machine, sql: &str) -> Result<String, String> {
+    pub(crate) fn query(&self, server: &Machine, sql: &str) -> Result<String, String> {
         result(output(&mut self.exec(server, &["psql", "-Atc", sql]), DEADLINE).unwrap())
     }
 

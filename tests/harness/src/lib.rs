@@ -17,6 +17,7 @@
 //! - `ControlPlane` and `ApiServer`: Kubernetes without a node; `machines`: whole machines in network namespaces.
 //! - `Process`: what every fixture runs its programs with. It prints the end of its log if the test fails.
 //! - `wait_until` and `wait_for`: poll until `DEADLINE`, and then fail the test.
+//! - `growth`: tells a leak from a resource that levels off.
 //! - `build`: Go programs and Python environments; `skipped`: report a check that cannot run.
 //!
 //! Nothing here speaks the etcd protocol: tests bring the client they want to test with.
@@ -34,6 +35,8 @@ mod deprecated;
 mod dialer;
 mod error;
 mod fuzz;
+#[doc(hidden)]
+pub mod growth;
 mod http;
 pub mod image;
 mod kubernetes;

@@ -188,8 +188,13 @@ impl Machine {
 
     /// Whether the latest `pintle up` or `pintle join` has printed that it serves.
     pub fn has_been_ready(&self) -> bool {
+        self.times_ready() > 0
+    }
+
+    /// How often it has printed that. It does so again when it restarts itself, which keeps its PID.
+    pub fn times_ready(&self) -> usize {
         let log = self.log();
-        READY.iter().any(|line| log.contains(line))
+        READY.iter().map(|line| log.matches(*line).count()).sum()
     }
 
     /// The ID that names its cgroup and its directory in `/run/pintle`.

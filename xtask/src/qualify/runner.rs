@@ -198,7 +198,7 @@ impl<'a> Runner<'a> {
                 command.env(variable, self.output_of(name).join(path));
             }
         }
-        let timeout = (!suite.is_build).then(|| Duration::from_secs(self.table.timeout_seconds));
+        let timeout = (!suite.is_build).then(|| self.table.timeout(suite));
         let mut execution = self.execute(job, &job.id(), &mut command, timeout)?;
         let expected = self.table.expected.of(&suite.name).on_this_machine();
         if !execution.has_unexpected_failure(&expected) {

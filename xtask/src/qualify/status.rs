@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::keys::Keys;
 use super::record::{Entry, Outcome, Record};
-use super::table::{Job, SHARD_MINUTES};
+use super::table::Job;
 
 /// The worst comes first. A suite stands as its worst shard does.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -178,9 +178,10 @@ fn notes(job: Job<'_>, keys: &Keys, record: &Record) -> Vec<String> {
             .iter()
             .map(|problem| format!("{id}: {problem}")),
     );
-    if entry.seconds > SHARD_MINUTES * 60 && !job.suite.is_build {
+    let max_minutes = job.max_minutes();
+    if entry.seconds > max_minutes * 60 && !job.suite.is_build {
         notes.push(format!(
-            "{id}: it took more than {SHARD_MINUTES} minutes, and should be split"
+            "{id}: it took more than {max_minutes} minutes, and should be split"
         ));
     }
     notes

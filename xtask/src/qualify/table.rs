@@ -6,6 +6,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
@@ -15,13 +16,13 @@ use crate::expected::{self, Expected};
 const FILE: &str = "tests/qualify/suites.yaml";
 
 /// A shard that takes longer should be split.
-pub(super) const SHARD_MINUTES: u64 = 15;
+const SHARD_MINUTES: u64 = 15;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Table {
     /// After this time of testing, a shard is killed.
-    pub(super) timeout_seconds: u64,
+    timeout_seconds: u64,
     /// The only `PINTLE_` variables that commands inherit. Others could shrink a suite, or replace its binary.
     #[serde(default)]
     pub(super) inherited: Vec<String>,
@@ -62,6 +63,9 @@ pub(super) struct Suite {
     /// Its work is to compile: all its time is set-up, and its exit status is its one test.
     #[serde(default)]
     pub(super) is_build: bool,
+    /// Time that each shard has beyond the usual limit and timeout, because its purpose is to last.
+    #[serde(default)]
+    extra_minutes: u64,
     pub(super) shards: Vec<Shard>,
 }
 
@@ -123,6 +127,11 @@ impl Table {
             .collect()
     }
 
+    /// The time of testing after which a shard of this suite is killed.
+    pub(super) fn timeout(&self, suite: &Suite) -> Duration {
+        Duration::from_secs(self.timeout_seconds + suite.extra_minutes * 60)
+    }
+
     fn validate(&self) -> anyhow::Result<()> {
         let mut names = BTreeSet::new();
         for suite in &self.suites {
@@ -152,6 +161,11 @@ impl Table {
 }
 
 impl Job<'_> {
+    /// If it takes longer, it should be split.
+    pub(super) fn max_minutes(&self) -> u64 {
+        SHARD_MINUTES + self.suite.extra_minutes
+    }
+
     /// Its name in the record and on the command line.
     pub(super) fn id(&self) -> String {
         match &self.shard.name {

@@ -56,17 +56,33 @@ fn text(file: &str) -> String {
 }
 
 #[test]
-fn shards_are_estimated_at_fifteen_minutes_each_and_eight_hours_in_all() {
+fn shards_are_estimated_at_fifteen_minutes_each_and_ten_hours_in_all() {
     let table = table();
     for job in table.jobs() {
         assert!(
-            (1..=SHARD_MINUTES).contains(&job.shard.minutes),
+            (1..=job.max_minutes()).contains(&job.shard.minutes),
             "{}",
             job.id()
         );
     }
     let total: u64 = table.jobs().map(|job| job.shard.minutes).sum();
-    assert!(total <= 10 * 60, "{total} minutes");
+    let extra: u64 = table.jobs().map(|job| job.suite.extra_minutes).sum();
+    assert!(total <= 10 * 60 + extra, "{total} minutes");
+}
+
+#[test]
+fn only_the_soak_has_two_more_hours() {
+    let table = table();
+    for job in table.jobs() {
+        let id = job.id();
+        let extra = if id == "soak" { 120 } else { 0 };
+        assert_eq!(job.max_minutes(), 15 + extra, "{id}");
+        assert_eq!(
+            table.timeout(job.suite).as_secs(),
+            (30 + extra) * 60,
+            "{id}"
+        );
+    }
 }
 
 #[test]
@@ -136,7 +152,8 @@ fn every_fuzz_target_release_and_topic_has_one_shard() {
 
 #[test]
 fn every_module_of_drills_has_one_shard() {
-    let mut files = files(&workspace(), &["tests/drills/*.rs".into()]).unwrap();
+    let drills = ["tests/drills/*.rs", ":!tests/drills/soak.rs"].map(String::from);
+    let mut files = files(&workspace(), &drills).unwrap();
     files.retain(|file| {
         ["#[test]", "#[tokio::test"]
             .iter()
