@@ -4,14 +4,18 @@ pub(crate) mod namespace;
 
 use std::fs;
 use std::io::Write as _;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use proto::cri::LinuxContainerSecurityContext;
 use proto::cri::security_profile::ProfileType;
 
-/// The name of the profile in `apparmor/default.profile`. A loaded profile is never replaced, so a changed text needs
-/// a new name.
-const DEFAULT: &str = "pintle-default-2";
+/// The name of the profile in `apparmor/default.profile`. Pods and other profiles refer to it. A loaded profile is never
+/// replaced, so a changed text takes effect at the next boot.
+const DEFAULT: &str = "pintle-default-1";
+
+/// Parsers that come with this file leave out network rules for mainline kernels, unless a profile names an ABI.
+const ABI: &str = "/etc/apparmor.d/abi/3.0";
 
 const LOADED: &str = "/sys/kernel/security/apparmor/profiles";
 
@@ -84,6 +88,9 @@ fn load_default() -> std::io::Result<()> {
         .stderr(Stdio::piped())
         .spawn()?;
     if let Some(mut input) = parser.stdin.take() {
+        if Path::new(ABI).exists() {
+            input.write_all(b"abi <abi/3.0>,\n")?;
+        }
         input.write_all(include_bytes!("apparmor/default.profile"))?;
     }
     let output = parser.wait_with_output()?;

@@ -1,15 +1,15 @@
 # The RuntimeDefault profile: a container may use what its user and capabilities allow, except that it cannot
-# mount, change the kernel's settings, or signal and trace processes outside the versions of this profile.
-profile pintle-default-2 flags=(attach_disconnected, mediate_deleted) {
+# mount, change the kernel's settings, or signal and trace processes outside this profile.
+profile pintle-default-1 flags=(attach_disconnected, mediate_deleted) {
   capability,
   file,
   network,
   umount,
 
   signal (receive),
-  signal (send) peer=pintle-default-*,
+  signal (send) peer=pintle-default-1,
   ptrace (readby, tracedby),
-  ptrace (read, trace) peer=pintle-default-*,
+  ptrace (read, trace) peer=pintle-default-1,
 
   deny mount,
   # seccomp cannot see the address family of a socketcall.

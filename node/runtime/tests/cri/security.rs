@@ -168,11 +168,11 @@ async fn an_apparmor_profile_is_enforced_or_refused() {
             mount -t tmpfs x /tmp 2>/dev/null || echo denied
             echo 1 >/proc/sys/kernel/shm_rmid_forced && echo x >/f && ping -c1 127.0.0.1 >/dev/null
             sleep 1000 & kill $! && echo allowed";
-        let expected = "pintle-default-2 (enforce)\n".repeat(2) + "denied\nallowed\n";
+        let expected = "pintle-default-1 (enforce)\n".repeat(2) + "denied\nallowed\n";
         // The first container loads the profile that the second one names.
         for config in [
             default,
-            confined(ProfileType::Localhost, "pintle-default-2"),
+            confined(ProfileType::Localhost, "pintle-default-1"),
         ] {
             let id = node.run(&pod, config).await;
             assert_eq!(node.exec(&id, script).await.1, expected);
