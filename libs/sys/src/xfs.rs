@@ -4,6 +4,7 @@
 
 use std::io;
 use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use rustix::fs::{FsWord, Mode, OFlags};
@@ -14,12 +15,33 @@ pub const FIRST_VOLUME_PROJECT: u32 = 1 << 30;
 const MAGIC: FsWord = 0x5846_5342;
 const FS_IOC_FSGETXATTR: libc::c_ulong = 0x801c_581f;
 
-/// The project of a directory or a regular file on XFS, and `None` for anything else.
+/// Whether a volume's quota may limit a path. A regular file does not show its limit, so its project decides alone.
 ///
 /// # Errors
 ///
 /// If it is on XFS and cannot be read.
-pub fn project(path: &Path) -> io::Result<Option<u32>> {
+pub fn may_have_volume_quota(path: &Path) -> io::Result<bool> {
+    if project(path)?.is_none_or(|it| it < FIRST_VOLUME_PROJECT) {
+        return Ok(false);
+    }
+    Ok(path.is_file() || has_limit(path)?)
+}
+
+/// XFS reports a limit as the size of a directory's file system. The directory may be a bind mount, so the real size
+/// comes from the other mounts of its device.
+fn has_limit(directory: &Path) -> io::Result<bool> {
+    let failed = |error: io::Error| crate::context("read the XFS quota of", directory, error);
+    let device = directory.metadata().map_err(failed)?.dev();
+    let reported = rustix::fs::statvfs(directory).map_err(|error| failed(error.into()))?;
+    Ok(crate::mount::table()?.iter().any(|mount| {
+        mount.fs_type == "xfs"
+            && mount.point.metadata().is_ok_and(|it| it.dev() == device)
+            && rustix::fs::statvfs(&mount.point).is_ok_and(|it| it.f_blocks > reported.f_blocks)
+    }))
+}
+
+/// The project of a directory or a regular file on XFS, and `None` for anything else.
+fn project(path: &Path) -> io::Result<Option<u32>> {
     let is_on_xfs = rustix::fs::statfs(path).is_ok_and(|it| it.f_type == MAGIC);
     if !(is_on_xfs && (path.is_dir() || path.is_file())) {
         return Ok(None);

@@ -139,6 +139,7 @@ apparmor() {
 
 quota_checks() {
   check 'a volume of the default class has no hard limit' '^one two$' report local
+  check 'its files take attributes' '^changed$' inside local '/usr/sbin/xfs_io -c "chattr +d" /data/a && echo changed'
   check 'a quota is a hard limit' '^one .*No space left on device$' report quota
   check 'a file stays in its project' 'not permitted' inside quota '/usr/sbin/xfs_io -c "chproj 0" /data/a'
   check 'a directory passes its project on' 'not permitted' inside quota '/usr/sbin/xfs_io -c "chattr -P" /data'

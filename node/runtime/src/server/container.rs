@@ -249,7 +249,7 @@ impl Runtime {
             filters: crate::seccomp::filters(&security).map_err(Error::failed)?,
         })
         .map_err(Error::invalid)?;
-        if !security.privileged && mount_sources::has_volume_project(&record.config.mounts)? {
+        if !security.privileged && mount_sources::may_have_quota(&record.config.mounts)? {
             // It goes first, because the container's profile may forbid loading another filter.
             let filter = crate::seccomp::quota::filter().map_err(Error::failed)?;
             spec.process.filters.insert(0, filter);

@@ -35,11 +35,11 @@ pub(super) fn create(mounts: &[proto::cri::Mount]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether a writable mount belongs to the XFS project of a local volume.
-pub(super) fn has_volume_project(mounts: &[proto::cri::Mount]) -> io::Result<bool> {
+/// Whether the XFS quota of a local volume may limit a writable mount.
+pub(super) fn may_have_quota(mounts: &[proto::cri::Mount]) -> io::Result<bool> {
     for mount in mounts.iter().filter(|it| !it.readonly) {
-        match sys::xfs::project(Path::new(&mount.host_path)) {
-            Ok(Some(project)) if project >= sys::xfs::FIRST_VOLUME_PROJECT => return Ok(true),
+        match sys::xfs::may_have_volume_quota(Path::new(&mount.host_path)) {
+            Ok(true) => return Ok(true),
             // A rootless node may mount what it cannot read, and sets no quotas.
             Err(error) if error.kind() != io::ErrorKind::PermissionDenied => return Err(error),
             _ => {}
