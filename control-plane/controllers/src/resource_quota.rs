@@ -18,7 +18,6 @@ use async_trait::async_trait;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
-use kube::api::DynamicObject;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -134,29 +133,22 @@ impl State {
                 ));
             }
         }
-        let mut status = self.status(key, &quota);
-        let counted = resource_list::from_json(&status["used"]);
-        let freed = self.with_ledger(key, |it| it.begin_recount(&counted, Instant::now()));
-        // The cached quota may not yet have the charge of what was freed.
-        if freed.is_empty() && !quota::status_differs(&quota, &status) {
+        let freed = self.with_ledger(key, |it| it.begin_recount(Instant::now()));
+        let Some(mut status) = self.status(key, &quota) else {
             return Ok(());
-        }
-        let keep_freed = || self.with_ledger(key, |it| resource_list::add(&mut it.freed, &freed));
+        };
         // The controller's role allows `list` but not `get`.
         let collection = self.resource.collection(&key.namespace);
-        let found = call::find(&self.client, &collection, &key.name).await;
-        let Some(mut live) = found.inspect_err(|_| keep_freed())? else {
+        let Some(mut live) = call::find(&self.client, &collection, &key.name).await? else {
             return Ok(());
         };
         // Later changes arrive as events, which trigger another calculation.
         let same = call::text(&live, "/metadata/uid") == call::text(&quota, "/metadata/uid")
             && live.get("spec") == quota.get("spec");
         if !same {
-            if live["metadata"]["uid"] == quota["metadata"]["uid"] {
-                keep_freed();
-            }
             return Ok(());
         }
+        let counted = resource_list::from_json(&status["used"]);
         let usage = self.with_ledger(key, |ledger| {
             ledger.observe(&live, Instant::now());
             ledger.usage(&counted, &freed)
@@ -175,7 +167,7 @@ impl State {
             Err(error) if error.is_not_found() => {}
             Err(error) => {
                 if error.is_conflict() {
-                    keep_freed();
+                    self.with_ledger(key, |it| resource_list::add(&mut it.freed, &freed));
                 }
                 return Err(error);
             }
@@ -191,15 +183,18 @@ impl State {
         }
     }
 
-    /// Credits the quotas of a namespace with what an object releases when it changes to `new`, or is deleted.
-    fn release(&self, evaluator: &Evaluator, namespace: &str, old: &Value, new: Option<&Value>) {
+    /// Credits the quotas of a namespace with the usage of a deleted object.
+    fn release(&self, evaluator: &Evaluator, namespace: &str, object: &Value) {
         for (key, quota) in self.quotas.within(namespace) {
-            let usage = ledger::released(evaluator, &quota, old, new);
-            self.with_ledger(&key, |it| resource_list::add(&mut it.freed, &usage));
+            if evaluator.is_in_scope(&quota, object) {
+                // At that time no pod's grace period has ended.
+                let usage = evaluator.usage(object, Timestamp::UNIX_EPOCH);
+                self.with_ledger(&key, |it| resource_list::add(&mut it.freed, &usage));
+            }
         }
     }
 
-    fn status(&self, key: &Key, quota: &Value) -> Value {
+    fn status(&self, key: &Key, quota: &Value) -> Option<Value> {
         let objects = |evaluator: &Evaluator| {
             let store = self.objects.lock().get(evaluator).cloned()?;
             if !store.is_synced() {
@@ -214,7 +209,7 @@ impl State {
         };
         let mut status = quota::status(quota, objects, Timestamp::now());
         self.add_extended(&key.namespace, quota, &mut status);
-        status
+        quota::status_differs(quota, &status).then_some(status)
     }
 
     /// Starts an informer for each requested resource, once discovery knows it.
@@ -267,24 +262,16 @@ impl State {
     ) {
         let interner = Interner::default();
         let is_classes = evaluator == extended::classes();
-        // The last state of the object that the informer is about to report.
-        let previous: Mutex<Option<Arc<Interned<Value>>>> = Mutex::default();
         let on_change = |change: Change<Interned<Value>>| match change {
             Change::Applied(..) if !store.is_synced() => {}
             Change::Applied(..) | Change::Deleted(..) if is_classes => {
                 self.enqueue(&evaluator, self.quotas.all(), SETTLE);
             }
-            Change::Applied(key, object) => {
-                if let Some(old) = previous.lock().take() {
-                    let new: &Value = &object;
-                    self.release(&evaluator, &key.namespace, &old, Some(new));
-                }
+            Change::Applied(key, _) => {
                 self.enqueue(&evaluator, self.quotas.within(&key.namespace), SETTLE);
             }
             Change::Deleted(key, object) => {
-                // A new object of the same name may be reported next.
-                *previous.lock() = None;
-                self.release(&evaluator, &key.namespace, &object, None);
+                self.release(&evaluator, &key.namespace, &object);
                 self.enqueue(
                     &evaluator,
                     self.quotas.within(&key.namespace),
@@ -296,10 +283,7 @@ impl State {
         // Counting objects needs only their metadata.
         if is_classes || !matches!(evaluator, Evaluator::Count { .. }) {
             let api = informer::object_api(&self.client, &resource, "");
-            let extract = |object: DynamicObject| {
-                *previous.lock() = store.get(&Key::of(&object.metadata));
-                interner.share(charged::fields(&evaluator, object))
-            };
+            let extract = |object| interner.share(charged::fields(&evaluator, object));
             let config = informer::config();
             informer::follow_without_managed_fields(api, config, store.clone(), extract, on_change)
                 .await;

@@ -1,8 +1,8 @@
 //! The recent changes of one quota's usage.
 //!
 //! Admission charges a quota before the object is stored, and the informers see the object later still. A recount in
-//! between would undo the charge, and let other requests exceed the quota. So usage falls at once only by what objects
-//! have released. Beyond that, charges stay on top of the count until it catches up, or their requests have timed out.
+//! between would undo the charge, and let other requests exceed the quota. So usage falls at once only by what deleted
+//! objects have used. Beyond that, recent charges stay on top of the count.
 
 #[cfg(test)]
 mod tests;
@@ -10,18 +10,12 @@ mod tests;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use api::quota::Evaluator;
 use api::resource_list::{self, ResourceList};
-use jiff::Timestamp;
 use reconcile::call::text;
 use serde_json::Value;
 
-/// How long after its charge an object may still be missing from the informers: more than the default request timeout.
-const IN_FLIGHT: Duration = Duration::from_secs(65);
-/// Under steady writes, the charge of a failed one looks like a recent charge. So after this time, which is Kubernetes'
-/// resync period, one recount keeps only the charges of the last [`USUAL_DELAY`].
-const MAX_SURPLUS_AGE: Duration = Duration::from_secs(300);
-const USUAL_DELAY: Duration = Duration::from_secs(3);
+/// How long after its charge an object may still be missing from the informers.
+const IN_FLIGHT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
@@ -30,9 +24,7 @@ pub(super) struct Ledger {
     used: ResourceList,
     /// The increases of `used`, oldest first.
     charges: VecDeque<(Instant, ResourceList)>,
-    /// Since when each recount has found less than `used`.
-    surplus_since: Option<Instant>,
-    /// The usage that deleted and changed objects have released since the last recount.
+    /// The usage of the objects that were deleted since the last recount.
     pub(super) freed: ResourceList,
 }
 
@@ -56,22 +48,10 @@ impl Ledger {
         self.used = used;
     }
 
-    /// Begins a recount: forgets the charges that are counted or lost, and returns what was freed since the last one.
-    pub(super) fn begin_recount(&mut self, counted: &ResourceList, now: Instant) -> ResourceList {
-        let mut surplus = self.used.clone();
-        resource_list::saturating_sub(&mut surplus, &self.freed);
-        resource_list::saturating_sub(&mut surplus, counted);
-        let since = self.surplus_since.take().unwrap_or(now);
-        let max_age = if surplus.is_empty() {
-            Duration::ZERO
-        } else if now.duration_since(since) >= MAX_SURPLUS_AGE {
-            USUAL_DELAY
-        } else {
-            self.surplus_since = Some(since);
-            IN_FLIGHT
-        };
+    /// Begins a recount: forgets the charges that it will include, and returns what was freed since the last one.
+    pub(super) fn begin_recount(&mut self, now: Instant) -> ResourceList {
         self.charges
-            .retain(|(at, _)| now.duration_since(*at) < max_age);
+            .retain(|(at, _)| now.duration_since(*at) < IN_FLIGHT);
         std::mem::take(&mut self.freed)
     }
 
@@ -92,27 +72,6 @@ impl Ledger {
         resource_list::max(&mut usage, &held);
         usage
     }
-}
-
-/// What an object releases of a quota when it changes to `new`, or is deleted.
-pub(super) fn released(
-    evaluator: &Evaluator,
-    quota: &Value,
-    old: &Value,
-    new: Option<&Value>,
-) -> ResourceList {
-    if !evaluator.is_in_scope(quota, old) {
-        return ResourceList::new();
-    }
-    // At that time no pod's grace period has ended.
-    let time = Timestamp::UNIX_EPOCH;
-    let mut usage = evaluator.usage(old, time);
-    if let Some(new) = new
-        && evaluator.is_in_scope(quota, new)
-    {
-        resource_list::saturating_sub(&mut usage, &evaluator.usage(new, time));
-    }
-    usage
 }
 
 fn version(quota: &Value) -> u64 {
