@@ -250,13 +250,14 @@ pub async fn list(
 /// Serves a LIST request.
 pub(crate) async fn respond(cache: &Arc<Cache>, ctx: &RequestContext) -> Result<Response<Body>> {
     let (mut options, selector) = options(ctx)?;
-    let is_unpaged = options.limit == 0;
-    if is_unpaged {
+    // Joined pages are read twice, and a selector may scan the whole store for a few objects.
+    let joins_pages = options.limit == 0 && selector.is_everything();
+    if joins_pages {
         options.limit = first_limit(cache, ctx);
     }
     let page = read_page(cache, ctx, &options, &selector).await?;
     super::corrupt::check(cache, ctx, &page.items)?;
-    if is_unpaged && !page.next.is_empty() {
+    if joins_pages && !page.next.is_empty() {
         return Box::pin(respond_with_all(cache, ctx, &selector, page)).await;
     }
     response::page(ctx, page)

@@ -224,6 +224,10 @@ async fn an_unpaged_list_joins_its_pages() {
     let server = environment.start_pintle(&FLAGS).await.unwrap();
     let client = &server.client;
 
+    let joined = client.get(EVENTS).await.ok();
+    assert_eq!(names(&joined), all);
+    assert!(joined["metadata"]["continue"].is_null());
+
     let path = format!("{EVENTS}?fieldSelector=metadata.name!=e750");
     let selected = client.get(&path).await.ok();
     assert_eq!(names(&selected), all[..750]);
