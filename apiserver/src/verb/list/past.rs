@@ -180,7 +180,7 @@ impl Reader<'_> {
                 .await?;
             let mut remaining = usize::try_from(keys.total).unwrap_or(0);
             if !self.is_cached && from == selected && selected.ends_with(b"/") {
-                let namespace = self.selector.prefix.trim_end_matches('/');
+                let namespace = self.selector.prefix.strip_suffix('/').unwrap_or_default();
                 self.cache.event_counts.record(namespace, remaining);
             }
             for position in 0..keys.items.len() {
