@@ -133,7 +133,7 @@ fn a_guard_in_the_kubelets_own_file_is_not_dropped() {
     let config = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(
         config.path(),
-        "kind: KubeletConfiguration\nenableServer: false\n",
+        "kind: KubeletConfiguration\nimagePullCredentialsVerificationPolicy: AlwaysVerify\n",
     )
     .unwrap();
     let text = format!(
@@ -142,7 +142,7 @@ fn a_guard_in_the_kubelets_own_file_is_not_dropped() {
     );
     let problem = parse(text.as_bytes(), &mut Warnings::default()).unwrap_err();
     assert!(
-        problem.message.contains("protection of enableServer"),
+        problem.message.contains("protection of imagePull"),
         "{problem}"
     );
 }
