@@ -99,8 +99,8 @@ impl Revocations {
                 &granted.tokens(),
             );
             revocations.warn(
-                "this machine does not know which nodes were removed after the snapshot, so any that joined later \
-                 and these have access until you run `kubectl delete node`",
+                "this machine does not know which nodes were removed after the snapshot, so their certificates are \
+                 valid: if a removed one is among these Nodes, or registers later, delete it again",
                 &granted.names(NODES),
             );
         }
@@ -121,7 +121,8 @@ impl Revocations {
             self.omitted.insert(format!("{SECRETS}{FILES_PREFIX}{id}"));
         }
         self.warn(
-            "these tokens are revoked, used or expired, and do not return",
+            "these tokens were gone or used when this server last saw the cluster, and do not return; \
+             `pintle token create` makes new ones",
             &ended,
         );
     }
@@ -141,8 +142,8 @@ impl Revocations {
             );
             returning.extend(present.removals.values().map(|it| text(it, "/data/node")));
             self.warn(
-                "the ConfigMaps are encrypted, so those of these nodes that were removed after the snapshot have \
-                 access again until you run `kubectl delete node`",
+                "the ConfigMaps are encrypted, so removals after the snapshot are undone: if one of these Nodes \
+                 returns and is not wanted, delete it again",
                 &returning,
             );
             return Ok(());
@@ -164,20 +165,30 @@ impl Revocations {
             } else if granted.0.contains_key(&node_key) && !keeps_removals {
                 returning.push(node);
                 continue;
-            } else {
+            }
+            // A damaged copy must not prevent the restore.
+            let Ok(stored) = encoding::encode(&mut kept, true) else {
+                anyhow::ensure!(
+                    !keeps_removals,
+                    "the record of the removal of node {node} is damaged: restore without --keep-removals"
+                );
+                returning.push(node);
+                continue;
+            };
+            if !has_joined_again {
                 shut_out.push(node);
                 self.omitted.insert(node_key);
             }
             self.omitted.insert(key.clone());
-            self.additions
-                .push((key.into(), encoding::encode(&mut kept, true)?));
+            self.additions.push((key.into(), stored));
         }
         self.warn(
             "these nodes stay removed, and need a new token to join",
             &shut_out,
         );
         self.warn(
-            "these removed nodes return with valid certificates, unless you restore with --keep-removals",
+            "these removed nodes return with valid certificates, unless you restore with --keep-removals before the \
+             next start, or delete them again",
             &returning,
         );
         Ok(())
