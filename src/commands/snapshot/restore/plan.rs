@@ -71,11 +71,10 @@ impl Plan {
         let mut files = source.files.clone();
         if is_same_cluster && (flags.keep_keys || flags.to.is_some()) {
             files = succession::present_files(data_dir, &source.files)?;
-        } else if let Some(present) = ClusterFiles::read(data_dir)
-            .ok()
-            .filter(|_| is_same_cluster)
-        {
-            warnings = succession::undone_keys(&present, &files);
+        } else if is_same_cluster {
+            if let Ok(present) = ClusterFiles::read(data_dir) {
+                warnings = succession::undone_keys(&present, &files);
+            }
             files = wireguard::keep_later(files, data_dir);
         }
         let has_later_keys = !KeyDigests::of(&files)
