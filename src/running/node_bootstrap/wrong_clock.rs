@@ -65,6 +65,9 @@ pub(crate) fn retry_while_in_doubt<T>(
             "the clock reads {}, and no server confirms an expiry, so the node waits: {error:#}",
             Timestamp::now().strftime("%F %T UTC")
         );
+        if let Some(reason) = block_on(async { Ok(ahead(data_dir).await) })? {
+            tracing::warn!("{reason}");
+        }
         let failed = Instant::now();
         while failed.elapsed() < RETRY_INTERVAL && is_in_doubt()? {
             std::thread::sleep(POLL_INTERVAL);
@@ -72,18 +75,13 @@ pub(crate) fn retry_while_in_doubt<T>(
     }
 }
 
-/// Whether the node's certificate has expired by this clock, while its servers are silent or disagree.
+/// Whether the node's certificate has expired by this clock, while no server rejects it.
 async fn is_expiry_in_doubt(data_dir: &Path) -> bool {
     if !seems_expired(data_dir) {
         return false;
     }
-    let found = server_certificates(data_dir).await;
-    let has_witness = found.iter().any(|pem| !has_expired(pem));
-    if !has_witness {
-        return true;
-    }
     let response = own_node::read(data_dir, TIMEOUT).await;
-    matches!(response, Ok((_, OwnNode::Registered(_) | OwnNode::Missing)))
+    !matches!(response, Ok((_, OwnNode::Rejected)))
 }
 
 fn seems_expired(data_dir: &Path) -> bool {
