@@ -17,15 +17,39 @@ pub(crate) async fn entry(from: &Path, to: &Path) -> anyhow::Result<()> {
     cp(&["--reflink=auto"], from, to).await
 }
 
-/// As [`tree`], for a directory of volumes. A volume that is a symlink to another disk is copied too.
-pub(crate) async fn volumes(from: &Path, to: &Path) -> anyhow::Result<()> {
-    tree(from, to).await?;
+/// As [`tree`]. Unless `has_room` accepts its size in bytes, the copy has to share all its blocks.
+pub(crate) async fn tree_within(
+    from: &Path,
+    to: &Path,
+    has_room: &impl Fn(u64) -> bool,
+) -> anyhow::Result<()> {
+    let bytes = size(from).await?;
+    if has_room(bytes) {
+        return tree(from, to).await;
+    }
+    let shared = cp(&["-H", "--reflink=always"], from, to).await;
+    ensure!(
+        shared.is_ok(),
+        "a copy of {} ({} MiB) would leave too little room: free some space",
+        from.display(),
+        bytes >> 20
+    );
+    Ok(())
+}
+
+/// As [`tree_within`], for a directory of volumes. A volume that is a symlink to another disk is copied too.
+pub(crate) async fn volumes(
+    from: &Path,
+    to: &Path,
+    has_room: &impl Fn(u64) -> bool,
+) -> anyhow::Result<()> {
+    tree_within(from, to, has_room).await?;
     for entry in std::fs::read_dir(from)? {
         let entry = entry?;
         let copy = to.join(entry.file_name());
         if copy.is_symlink() {
             std::fs::remove_file(&copy)?;
-            tree(&entry.path(), &copy).await?;
+            tree_within(&entry.path(), &copy, has_room).await?;
         }
     }
     Ok(())
@@ -90,7 +114,7 @@ mod tests {
         symlink(path("other-disk"), path("disk/pvc-1")).unwrap();
         symlink(path("disk"), path("source")).unwrap();
 
-        super::volumes(&path("source"), &path("clone"))
+        super::volumes(&path("source"), &path("clone"), &|_: u64| true)
             .await
             .unwrap();
         assert_eq!(fs::read(path("clone/pvc-1/rows")).unwrap(), b"source");

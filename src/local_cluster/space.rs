@@ -50,12 +50,13 @@ pub(crate) fn has_room_for(directory: &Path, bytes: u64) -> bool {
     check_disk(directory, bytes).is_ok()
 }
 
-/// Whether a cluster's directory can take `bytes` more. With the user's own thresholds, they only have to fit.
+/// Whether a cluster's directory can take `bytes` more. With the user's own thresholds, or on a disk that already
+/// keeps pods from running, they only have to fit.
 pub(crate) fn can_grow(cluster: &Cluster, bytes: u64) -> bool {
     match check_disk(&cluster.home.path, bytes) {
         Ok(()) => true,
         Err(DiskFull::Bytes { free_bytes, .. }) if free_bytes < bytes => false,
-        Err(_) => has_own_thresholds(cluster),
+        Err(_) => !has_room_for(&cluster.home.path, 0) || has_own_thresholds(cluster),
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::local_cluster::init::JOIN_KUBECONFIG;
 use crate::local_cluster::mounts::{self, DATA_DIR, inherited};
 use crate::local_cluster::state::{Cluster, Node};
-use crate::local_cluster::{copy, node_links, note};
+use crate::local_cluster::{copy, node_links, note, space};
 use crate::running::local_node::storage;
 use crate::state::data_dir;
 
@@ -49,22 +49,29 @@ pub(super) async fn copy(
         cluster.update(&node.name, |it| it.imported = 0)?;
     }
     flush(source, node);
+    // A full disk would evict the source's pods, so its thresholds count.
+    let has_room = |bytes: u64| space::can_grow(source, bytes);
     if from.join("volumes").exists() {
-        copy::volumes(&from.join("volumes"), &to.join("volumes")).await?;
+        copy::volumes(&from.join("volumes"), &to.join("volumes"), &has_room).await?;
     }
-    copy_files(&source.home.node_dir(node), &cluster.home.node_dir(node)).await
+    copy_files(
+        &source.home.node_dir(node),
+        &cluster.home.node_dir(node),
+        &has_room,
+    )
+    .await
 }
 
 /// Copies all that is outside the data directory, except for logs.
-async fn copy_files(from: &Path, to: &Path) -> anyhow::Result<()> {
+async fn copy_files(from: &Path, to: &Path, has_room: &impl Fn(u64) -> bool) -> anyhow::Result<()> {
     for name in mounts::WRITTEN {
         if from.join(name).exists() {
-            copy::tree(&from.join(name), &to.join(name)).await?;
+            copy::tree_within(&from.join(name), &to.join(name), has_room).await?;
         }
     }
     if from.join(node_links::OPT).exists() {
         let copy = inherited::add(to, Path::new("/opt"))?;
-        copy::tree(&from.join(node_links::OPT), &copy).await?;
+        copy::tree_within(&from.join(node_links::OPT), &copy, has_room).await?;
     }
     // A node that has never started has none.
     if !from.join("lib").exists() {
@@ -73,8 +80,14 @@ async fn copy_files(from: &Path, to: &Path) -> anyhow::Result<()> {
     for entry in fs::read_dir(from.join("lib"))? {
         let entry = entry?;
         let name = entry.file_name();
-        if name != "pintle" && name != JOIN_KUBECONFIG {
-            copy::entry(&entry.path(), &to.join("lib").join(name)).await?;
+        if name == "pintle" || name == JOIN_KUBECONFIG {
+            continue;
+        }
+        let target = to.join("lib").join(name);
+        if entry.file_type()?.is_symlink() {
+            copy::entry(&entry.path(), &target).await?;
+        } else {
+            copy::tree_within(&entry.path(), &target, has_room).await?;
         }
     }
     Ok(())

@@ -75,6 +75,33 @@ fn create_names_a_full_disk_and_stop_and_delete_need_no_space() {
 }
 
 #[test]
+fn a_clone_needs_room_for_volumes_and_files() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    on_host(
+        &laptop,
+        "mkdir clusters; mount -t tmpfs -o size=1000m none clusters",
+    );
+    laptop.cluster("create dev");
+    laptop.cluster("stop dev");
+    for name in ["pintle/volumes/pvc-1", "data"] {
+        let directory = format!("clusters/dev/nodes/server-1/lib/{name}");
+        on_host(
+            &laptop,
+            &format!("mkdir -p {directory}; fallocate -l 501M {directory}/rows"),
+        );
+        laptop.refused("clone dev copy", "too little room");
+        assert_eq!(laptop.list().len(), 1);
+        on_host(&laptop, &format!("truncate -s 1M {directory}/rows"));
+    }
+    laptop.cluster("clone dev copy");
+    laptop.cluster("delete copy");
+    laptop.cluster("delete dev");
+    on_host(&laptop, "umount clusters");
+}
+
+#[test]
 fn a_node_with_volumes_behind_a_symlink_is_removed_only_on_request() {
     let Some(laptop) = Laptop::isolated() else {
         return;
