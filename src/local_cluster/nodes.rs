@@ -4,12 +4,14 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use addons::local_volume::{Trashed, Volumes};
 use anyhow::{Context, ensure};
 
 use super::state::{Cluster, Name, Node, Size, StateDir};
 use super::wait::{Grace, Timeout};
 use super::{api, edit, join, lifecycle, list, machine, note};
 use crate::host::table::Format;
+use crate::state::data_dir::VOLUMES;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Action {
@@ -96,7 +98,14 @@ impl Action {
                 let mut guard = timeout.guard()?;
                 for node in &nodes {
                     check_removal(&cluster, node, *delete_volumes)?;
+                    let trashed = trashed_volumes(&cluster, node);
                     guard.run(remove(&mut cluster, node)).await?;
+                    for volume in trashed {
+                        note(&format!(
+                            "Deleted the volume {} in the trash of {}.",
+                            volume.name, node.name
+                        ));
+                    }
                     writeln!(out, "Removed {}.", node.name)?;
                 }
                 return Ok(());
@@ -197,7 +206,7 @@ fn check_removal(cluster: &Cluster, node: &Node, delete_volumes: bool) -> anyhow
          `pintle cluster start {of}`"
     );
     // What cannot be read may be a volume.
-    let has_volumes = holds_volumes(&cluster.home.data_dir(node).join("volumes")).unwrap_or(true)
+    let has_volumes = holds_volumes(&cluster.home.data_dir(node).join(VOLUMES)).unwrap_or(true)
         || super::mounts::link_to_hidden_volumes(cluster, node).is_some();
     ensure!(
         delete_volumes || !has_volumes,
@@ -218,6 +227,20 @@ fn holds_volumes(directory: &Path) -> io::Result<bool> {
         }
     }
     Ok(false)
+}
+
+/// The deleted volumes that go with a node's directory. Those behind a symlink to another disk stay.
+fn trashed_volumes(cluster: &Cluster, node: &Node) -> Vec<Trashed> {
+    let Ok(node_dir) = cluster.home.node_dir(node).canonicalize() else {
+        return Vec::new();
+    };
+    let volumes = Volumes::new(cluster.home.data_dir(node).join(VOLUMES));
+    let mut trashed = volumes.trash().list().unwrap_or_default();
+    trashed.retain(|volume| {
+        let path = volume.disk.path().canonicalize();
+        path.is_ok_and(|it| it.starts_with(&node_dir))
+    });
+    trashed
 }
 
 async fn remove(cluster: &mut Cluster, node: &Node) -> anyhow::Result<()> {

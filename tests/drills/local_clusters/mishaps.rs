@@ -102,6 +102,24 @@ fn a_clone_needs_room_for_volumes_and_files() {
 }
 
 #[test]
+fn removing_a_node_names_the_volumes_in_its_trash() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    laptop.cluster("create dev --nodes 1");
+    laptop.cluster("node stop dev node-1");
+    on_host(
+        &laptop,
+        "mkdir -p clusters/dev/nodes/node-1/lib/pintle/volumes/.trash/pvc-1@20260101T000000.000Z",
+    );
+    let mut remove = laptop.cluster_command("node remove dev node-1");
+    let removed = output(&mut remove, DEADLINE * 2).unwrap();
+    let remarks = String::from_utf8_lossy(&removed.stderr);
+    assert!(removed.status.success(), "{remarks}");
+    assert!(remarks.contains("pvc-1 in the trash"), "{remarks}");
+}
+
+#[test]
 fn a_node_with_volumes_behind_a_symlink_is_removed_only_on_request() {
     let Some(laptop) = Laptop::isolated() else {
         return;
