@@ -11,7 +11,6 @@ use std::path::Path;
 use std::str::FromStr;
 
 use anyhow::{Context, anyhow, bail};
-use serde_json::Value;
 use store::config::NoticeLevel;
 use unenforced::Warnings;
 
@@ -230,15 +229,16 @@ impl NodeArgs {
         })
     }
 
-    /// The content of the kubelet's `--config` file; null without one.
-    fn kubelet_file(&self) -> anyhow::Result<Value> {
+    /// The content of the kubelet's `--config` file; null without one. It is read as YAML 1.2, so that a file of a released
+    /// version replaces the same flags.
+    fn kubelet_file(&self) -> anyhow::Result<serde_norway::Value> {
         let config = self.kubelet_arg.iter().find(|arg| arg.name == "config");
         let Some(path) = config.and_then(|arg| arg.value.as_deref()) else {
-            return Ok(Value::Null);
+            return Ok(serde_norway::Value::Null);
         };
         let failed = || format!("--kubelet-arg: failed to read {path}");
-        let bytes = std::fs::read(path).with_context(failed)?;
-        Ok(goyaml::read(&bytes).with_context(failed)?.value)
+        let text = std::fs::read_to_string(path).with_context(failed)?;
+        serde_norway::from_str(text.trim_start_matches('\u{feff}')).with_context(failed)
     }
 }
 
@@ -261,13 +261,13 @@ impl FromStr for RoleArg {
 }
 
 /// With `mergeDefaultEvictionSettings`, the flag that lays the file's hard thresholds over Pintle's defaults.
-fn merged_thresholds(own: &[String], file: &Value) -> Option<String> {
+fn merged_thresholds(own: &[String], file: &serde_norway::Value) -> Option<String> {
     let mut flag = own
         .iter()
         .find(|it| name_of(it) == "eviction-hard")?
         .clone();
-    for (signal, threshold) in file["evictionHard"].as_object()? {
-        flag += &format!(",{signal}<{}", threshold.as_str()?);
+    for (signal, threshold) in file["evictionHard"].as_mapping()? {
+        flag += &format!(",{}<{}", signal.as_str()?, threshold.as_str()?);
     }
     file["mergeDefaultEvictionSettings"]
         .as_bool()?

@@ -59,6 +59,8 @@ fn a_kubelet_config_file_replaces_pintles_flags() {
     let settings = flags(&line).node.kubelet(ours).unwrap().settings;
     assert_eq!((settings.max_pods, settings.seccomp_default), (7, false));
     assert_eq!(settings.cluster_domain, "cluster.local");
+    std::fs::write(&path, "kind: KubeletConfiguration\ncgroupsPerQOS: yes\n").unwrap();
+    check(&line).unwrap();
     std::fs::write(&path, "kind: KubeletConfiguration\ncgroupRoot: /other\n").unwrap();
     assert!(
         check(&line)
