@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use reconcile::config_file::{self, Parsed};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -190,8 +191,8 @@ impl Loaded {
     }
 
     fn parse(text: &str) -> Result<Self, ConfigError> {
-        let file: File = serde_norway::from_str(text)?;
-        let warnings = ignored::check(&serde_norway::from_str(text).unwrap_or_default(), &file);
+        let Parsed { file, tree } = config_file::parse::<File>(text.as_bytes())?;
+        let warnings = ignored::check(&tree, &file);
         let (version, kind) = (&file.api_version, &file.kind);
         if version != "kubescheduler.config.k8s.io/v1" || kind != "KubeSchedulerConfiguration" {
             let message = format!("no kind {kind:?} is registered for version {version:?}");

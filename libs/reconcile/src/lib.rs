@@ -11,10 +11,12 @@
 //! 2. [`informer`] caches and watches objects; [`queue`] and [`limiter`] are the work queue.
 //! 3. [`list_watch`] keeps informers in sync through restarts and lost connections, and [`call`] sends single requests.
 //! 4. [`client`] connects, [`decode`] and [`time`] cope with extreme values, and [`metrics`] defines Prometheus metrics.
-//!    [`node_affinity`], [`pod_resources`] and [`taints`] evaluate typed objects.
+//!    [`node_affinity`], [`pod_resources`] and [`taints`] evaluate typed objects, and `config_file` reads YAML.
 
 pub mod call;
 pub mod client;
+#[doc(hidden)]
+pub mod config_file;
 pub mod decode;
 mod deprecated;
 pub mod discovery;

@@ -88,3 +88,18 @@ fn a_specific_extension_point_overrides_multi_point() {
     assert!(!entry(&config.profiles[0], "NodePorts").filters);
     assert!(entry(&config.profiles[0], "NodeName").filters);
 }
+
+#[test]
+fn both_dialects_of_yaml_are_read() {
+    let elects = "leaderElection: {leaderElect: yes}\n";
+    assert_eq!(parse(elects).unwrap().elects, Some(true));
+    let config = parse("profiles: [{schedulerName: on}]").unwrap();
+    assert_eq!(config.profiles[0].name, "on");
+
+    let error = parse(&format!("{elects}profile: []")).unwrap_err();
+    assert!(error.contains("unknown field `profile`"), "{error}");
+    let error = parse("profiles: []\nprofiles: []").unwrap_err();
+    assert!(error.contains("duplicate"), "{error}");
+    let error = parse("podMaxBackoffSeconds: long").unwrap_err();
+    assert!(error.contains("line 3"), "{error}");
+}

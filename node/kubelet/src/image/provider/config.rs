@@ -83,6 +83,9 @@ pub(crate) fn load(
         let is_usable = token["requireServiceAccount"] == false;
         let instead = match is_usable {
             true => "the plugin gets no ServiceAccount token",
+            false if token["requireServiceAccount"].is_string() => {
+                "the plugin is never run unless requireServiceAccount is written as false"
+            }
             false => "the plugin requires a ServiceAccount token, so it is never run",
         };
         warnings.add(
@@ -145,8 +148,9 @@ fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn read(path: PathBuf) -> Result<Vec<Provider>, Error> {
     let bytes = fs::read(&path).map_err(|error| Error::Read(path.clone(), error))?;
-    let file: File =
-        serde_norway::from_slice(&bytes).map_err(|error| Error::Parse(path.clone(), error))?;
+    let file = reconcile::config_file::parse::<File>(&bytes)
+        .map_err(|error| Error::Parse(path.clone(), error))?
+        .file;
     if file.kind != "CredentialProviderConfig"
         || !is_of_group(&file.api_version, "kubelet.config.k8s.io")
     {

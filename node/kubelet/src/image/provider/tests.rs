@@ -121,3 +121,25 @@ fn an_invalid_provider_is_an_error() {
     let needs_token = json!({"tokenAttributes": {"requireServiceAccount": true}});
     assert_eq!(load(directory.path(), "", needs_token).unwrap(), []);
 }
+
+#[test]
+fn both_dialects_of_yaml_are_read() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("a.yaml");
+    for args in ["args: [no, 010]", "<<: {args: ['no', '010']}"] {
+        let text = format!(
+            "apiVersion: kubelet.config.k8s.io/v1
+kind: CredentialProviderConfig
+providers:
+- name: sh
+  apiVersion: {VERSION}
+  defaultCacheDuration: 1h
+  matchImages: [a.test]
+  {args}
+"
+        );
+        fs::write(&path, text).unwrap();
+        let providers = config::load(&path, Path::new("/bin"), &mut Warnings::default()).unwrap();
+        assert_eq!(providers[0].args.as_ref().unwrap().join(" "), "no 010");
+    }
+}
