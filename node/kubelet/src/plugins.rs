@@ -24,6 +24,7 @@ use crate::csi::{self, Driver};
 use crate::csi_state::Error;
 use crate::dra::Plugin;
 use crate::plugin_socket;
+use crate::retry::Backoff;
 use crate::shared::Shared;
 use directory::{Directory, Socket};
 
@@ -65,14 +66,13 @@ async fn keep_registered(shared: Arc<Shared>, path: PathBuf, removed: Cancellati
     const ACTION: &str = "register the plugin";
     let mut driver = None;
     let registering = async {
-        let mut backoff = INITIAL_BACKOFF;
+        let mut backoff = Backoff::default();
         loop {
             match register(&shared, &path, &mut driver).await {
                 Ok(plugin) => break plugin,
                 Err(error) => shared.failures.transient(ACTION, path.display(), error),
             }
-            tokio::time::sleep(backoff).await;
-            backoff = MAX_BACKOFF.min(backoff * 2);
+            tokio::time::sleep(backoff.next_between(INITIAL_BACKOFF, MAX_BACKOFF)).await;
         }
     };
     let plugin = removed.run_until_cancelled(registering).await.flatten();

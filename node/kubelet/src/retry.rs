@@ -18,7 +18,12 @@ impl Backoff {
 
     /// Counts a failure, and returns the delay before the next attempt.
     pub(crate) fn next_delay(&mut self) -> Duration {
-        self.0 = (self.0 * 2).clamp(INITIAL, MAX);
+        self.next_between(INITIAL, MAX)
+    }
+
+    /// As [`Self::next_delay`], for an operation with limits of its own.
+    pub(crate) fn next_between(&mut self, initial: Duration, max: Duration) -> Duration {
+        self.0 = (self.0 * 2).clamp(initial, max);
         self.0
     }
 

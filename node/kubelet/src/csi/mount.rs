@@ -27,6 +27,7 @@ use crate::csi_state::{Error, VolumeLock, blocking};
 use crate::fs_group::FsGroup;
 use crate::plugin_socket;
 use crate::pod::PodExt;
+use crate::retry::Backoff;
 use crate::shared::Shared;
 use crate::tokens::Tokens;
 
@@ -158,7 +159,7 @@ impl Mount {
     /// Returns `None` if it is stopped first.
     async fn set_up_with_backoff(&self) -> Option<Attached> {
         let mut registrations = self.shared.csi.drivers.subscribe();
-        let mut backoff = INITIAL_BACKOFF;
+        let mut backoff = Backoff::default();
         loop {
             let mut attempt = Box::pin(self.set_up());
             let result = loop {
@@ -171,9 +172,9 @@ impl Mount {
                 Ok(volume) => return Some(volume),
                 Err(failure) => self.fail(failure),
             }
-            let retry = tokio::time::timeout(backoff, registrations.changed());
+            let delay = backoff.next_between(INITIAL_BACKOFF, MAX_BACKOFF);
+            let retry = tokio::time::timeout(delay, registrations.changed());
             let _ = self.signals.stop.run_until_cancelled(retry).await?;
-            backoff = MAX_BACKOFF.min(backoff * 2);
         }
     }
 

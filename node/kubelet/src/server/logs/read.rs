@@ -15,6 +15,7 @@ use super::line::Line;
 use super::options::Options;
 use super::watch::{Events, Watch};
 use super::{rotated, tail};
+use crate::retry::Backoff;
 
 /// The size at which buffered output is sent.
 const CHUNK_SIZE: usize = 32 * 1024;
@@ -131,11 +132,11 @@ async fn next_events<F: Future<Output = bool>>(
     if !is_closed {
         return watch.next().await.map(Some);
     }
-    let mut backoff = POLL_BACKOFF;
+    let mut backoff = Backoff::default();
     while is_running().await {
         tokio::select! {
             events = watch.next() => return events.map(Some),
-            () = tokio::time::sleep(backoff) => backoff = (backoff * 2).min(POLL_BACKOFF_MAX),
+            () = tokio::time::sleep(backoff.next_between(POLL_BACKOFF, POLL_BACKOFF_MAX)) => {}
         }
     }
     Ok(None)
