@@ -110,7 +110,7 @@ fn certificates(texts: [&str; 2], now: i64) -> String {
     result
 }
 
-/// Splits a PEM bundle into its certificate blocks.
+/// Splits a PEM bundle into its certificate blocks. rustls' iterator would lose the certificate after a truncated one.
 fn blocks(text: &str) -> impl Iterator<Item = &str> {
     const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
     const END: &str = "-----END CERTIFICATE-----";

@@ -1,5 +1,5 @@
 //! Preemption: finds the lower-priority victims whose removal lets a pod fit, and the node where that does the least
-//! harm. Pure; source of the rules: Kubernetes, `pkg/scheduler/framework/preemption`.
+//! harm. Pure.
 //!
 //! Source of the rules: Kubernetes, `pkg/scheduler/framework/preemption`.
 

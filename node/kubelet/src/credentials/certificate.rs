@@ -137,7 +137,7 @@ impl Certificate {
     }
 }
 
-/// The PEM blocks whose first line ends with `label`.
+/// The PEM blocks whose first line ends with `label`. The `pem` crate would fail on a malformed block of any other label.
 fn blocks(pem: &str, label: &str) -> String {
     let (mut found, mut is_inside) = (String::new(), false);
     for line in pem.lines().map(str::trim) {
