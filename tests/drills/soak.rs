@@ -16,7 +16,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use harness::machines::Network;
-use harness::{netns, wait_for_ok};
+use harness::netns;
 use jiff::Timestamp;
 
 use crate::postgres::await_status;
@@ -121,10 +121,8 @@ impl Soak {
     fn check_stored_data(&mut self) {
         self.cluster.kubectl("delete pod db-0");
         self.orders.check(&self.cluster);
-        let server = self.cluster.server();
-        let verify = || server.try_pintle(&["snapshot", "verify"]);
-        say(&wait_for_ok("an intact backup", verify));
-        await_status(server, None);
+        self.cluster.verify_backup();
+        await_status(self.cluster.server(), None);
     }
 }
 

@@ -18,6 +18,8 @@ use crate::servers::{await_voters, strs};
 
 const VOTERS: [&str; 3] = ["one", "three", "two"];
 const RETENTION: usize = 2;
+/// A snapshot must outlast the backups of the volume and of four machines' images, also in a shortened run.
+const MIN_BACKUP_INTERVAL: Duration = Duration::from_secs(75);
 const ETCDCTL: [&str; 5] = [
     "etcdctl",
     "--endpoints=https://127.0.0.1:2379",
@@ -47,6 +49,7 @@ struct Member {
 struct Backup {
     of: String,
     created: String,
+    snapshot: String,
 }
 
 impl Cluster {
@@ -196,19 +199,35 @@ impl Cluster {
 
     /// Waits until the schedule has backed up the database after `since`, and has deleted the old backups.
     pub(super) fn await_backup(&self, since: Timestamp) {
-        let list = || {
-            let arguments = ["snapshot", "list", "--volumes", "-o", "json"];
-            let listed = wait_for_ok("the backups", || self.server().try_pintle(&arguments));
-            let mut backups: Vec<Backup> = serde_json::from_str(&listed).unwrap();
-            backups.retain(|it| it.of == self.database.claim());
-            backups
-        };
+        let list = || self.backups();
         let is_new = |it: &Backup| it.created.parse::<Timestamp>().unwrap() > since;
         // A backup is added before the oldest is deleted.
         let backups = wait_for("a new backup, and few old ones", list, |backups| {
             backups.iter().any(is_new) && backups.len() <= RETENTION + 1
         });
         say(&format!("{backups:?}"));
+    }
+
+    /// Reads back the database's last backup with its snapshot. The newest snapshot may have no backup yet, and
+    /// would get none while attempts to verify it hold the backups' Lease.
+    pub(super) fn verify_backup(&self) {
+        let verify = || {
+            let backups = wait_for("a backup", || self.backups(), |all| !all.is_empty());
+            let snapshot = backups.last().unwrap().snapshot.as_str();
+            self.server().try_pintle(&["snapshot", "verify", snapshot])
+        };
+        let printed = wait_for_ok("an intact backup", verify);
+        say(&printed);
+        assert!(printed.contains(&format!("of {} is intact", self.database.claim())));
+    }
+
+    /// The database's backups, the oldest first.
+    fn backups(&self) -> Vec<Backup> {
+        let arguments = ["snapshot", "list", "--volumes", "-o", "json"];
+        let listed = wait_for_ok("the backups", || self.server().try_pintle(&arguments));
+        let mut backups: Vec<Backup> = serde_json::from_str(&listed).unwrap();
+        backups.retain(|it| it.of == self.database.claim());
+        backups
     }
 
     /// Appends the log of a machine's latest start to those of its earlier ones.
@@ -264,14 +283,15 @@ fn server_flags(round_length: Duration) -> Vec<String> {
     ]
 }
 
-/// Writes a password file, and returns the flags for a backup in each round.
+/// Writes a password file, and returns the flags for scheduled backups.
 fn backup_flags(network: &Network, round_length: Duration) -> Vec<String> {
     let password = network.directory().join("password");
     fs::write(&password, "of the volumes\n").unwrap();
+    let interval = round_length.max(MIN_BACKUP_INTERVAL);
     vec![
         format!("--volume-backup-password-file={}", password.display()),
         format!("--snapshot-dir={}/backups", network.directory().display()),
-        format!("--snapshot-interval={}s", round_length.as_secs()),
+        format!("--snapshot-interval={}s", interval.as_secs()),
         format!("--snapshot-retention={RETENTION}"),
     ]
 }
