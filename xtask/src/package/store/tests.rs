@@ -20,25 +20,25 @@ fn with_packages(script: &str) -> String {
 }
 
 #[test]
-fn each_program_of_the_tarball_works_without_the_others() {
-    let script = "sha256sum --check SHA256SUMS | wc -l
+fn the_tarballs_have_independent_programs_and_their_own_sboms_and_can_be_installed() {
+    let script = r#"sha256sum --check SHA256SUMS | wc -l
         tar -xzf pintle-etcd-*.tar.gz
         stat -c %h pintle-etcd-*/etcd
-        for name in etcd etcdctl etcdutl; do mv pintle-etcd-*/$name .; ./$name $name; rm $name; done";
-    assert_eq!(with_packages(script), "4\n3\netcd\netcdctl\netcdutl\n");
-}
+        for name in etcd etcdctl etcdutl; do mv pintle-etcd-*/$name .; ./$name $name; rm $name; done
 
-#[test]
-fn each_tarball_has_its_own_sbom_and_is_found_by_the_install_script() {
-    let script = r#"sh install.sh --store --dir bin file:///proc/self/cwd >&2
-        sh install.sh --dir bin file:///proc/self/cwd >&2
-        ls -A bin | xargs
         for tarball in pintle-etcd-*.tar.gz pintle-[0-9]*.tar.gz; do
           tar -xzOf $tarball --wildcards '*/sbom.cdx.json' | grep -oE '"(kubelet|raft)"' | xargs
-        done"#;
+        done
+
+        sh install.sh --store --dir bin file:///proc/self/cwd >&2
+        sh install.sh --dir bin file:///proc/self/cwd >&2
+        ls -A bin | xargs"#;
+    let programs = "4\n3\netcd\netcdctl\netcdutl\n";
+    let crates = "raft\nkubelet raft\n";
+    let installed = "etcd etcdctl etcdutl pintle\n";
     assert_eq!(
         with_packages(script),
-        "etcd etcdctl etcdutl pintle\nraft\nkubelet raft\n"
+        [programs, crates, installed].concat()
     );
 }
 
