@@ -60,7 +60,8 @@ pub(crate) async fn connect(home: &Home, spec: &Spec) -> anyhow::Result<File> {
             .context("failed to record the state of IP forwarding")?;
     }
     for gateway in spec.gateways() {
-        uplink(gateway).context("failed to record the state of IP forwarding")?;
+        let address = machine::address_of(gateway.family()).unwrap_or(gateway);
+        uplink(address, gateway).context("failed to record the state of IP forwarding")?;
     }
     if spec.ip_family.has_ipv6() {
         fs::write(Path::new(RUN_DIR).join(IPV6_MARKER), "")?;
@@ -173,7 +174,8 @@ pub(super) async fn limit_forwarding(subnet: Subnet) -> anyhow::Result<()> {
     let mut guards = BTreeMap::new();
     loop {
         for gateway in shared_family().on_link(subnet.gateway()) {
-            if let Err(error) = repair_guard(gateway, &mut guards).await {
+            let guard = guards.entry(gateway).or_default();
+            if let Err(error) = repair_guard(gateway, guard).await {
                 failures.warn("limit IP forwarding", gateway, error);
             }
         }
@@ -181,27 +183,36 @@ pub(super) async fn limit_forwarding(subnet: Subnet) -> anyhow::Result<()> {
     }
 }
 
+/// What a relay has written to limit forwarding in one IP family.
+#[derive(Default)]
+struct Guard {
+    /// The host's address at that time.
+    address: Option<IpAddr>,
+    /// All that have had the default route. Neighbors on the LAN remain when a VPN takes it.
+    interfaces: BTreeSet<String>,
+}
+
 /// Limits forwarding in the gateway's family. A node of `pintle up` on the host uses the same table, and has precedence
-/// in its own families. `guards` has those that this relay has written, by gateway.
-async fn repair_guard(gateway: IpAddr, guards: &mut BTreeMap<IpAddr, Uplink>) -> io::Result<()> {
+/// in its own families.
+async fn repair_guard(gateway: IpAddr, guard: &mut Guard) -> io::Result<()> {
     let family = gateway.family();
     if claim::holders()
         .iter()
         .any(|(_, node)| node.may_use(family))
     {
-        guards.remove(&gateway);
+        guard.address = None;
         return Ok(());
-    }
-    if let Some(guard) = guards.get(&gateway) {
-        return guard.repair(false).await;
     }
     // Until there is a default route, there are no neighbors to keep out.
-    if machine::address_of(family).is_err() {
+    let Some(address) = machine::address_of(family).ok().or(guard.address) else {
         return Ok(());
-    }
-    let guard = uplink(gateway)?;
-    guard.repair(true).await?;
-    guards.insert(gateway, guard);
+    };
+    let has_moved = guard.address != Some(address);
+    let uplink = uplink(address, gateway)?;
+    uplink
+        .repair_among(has_moved, &mut guard.interfaces)
+        .await?;
+    guard.address = Some(address);
     Ok(())
 }
 
@@ -294,8 +305,7 @@ fn has_node() -> bool {
 }
 
 /// Records whether the host forwards. Its neighbors may then reach only the gateway, which is its own address.
-fn uplink(gateway: IpAddr) -> io::Result<Uplink> {
-    let address = machine::address_of(gateway.family()).unwrap_or(gateway);
+fn uplink(address: IpAddr, gateway: IpAddr) -> io::Result<Uplink> {
     let own = routing::single_address(gateway);
     let (nodes, run_dir) = (subnet_of(gateway), Path::new(RUN_DIR));
     Uplink::prepare(address, nodes, Some(own), run_dir)

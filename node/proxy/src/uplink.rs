@@ -158,6 +158,21 @@ impl Uplink {
     /// If the kernel refuses.
     #[doc(hidden)]
     pub async fn repair(&self, first: bool) -> io::Result<()> {
+        self.repair_among(first, &mut BTreeSet::new()).await
+    }
+
+    /// Like [`Self::repair`], for a host that changes its uplink: the table also covers the interfaces in `guarded`,
+    /// to which this one is added.
+    ///
+    /// # Errors
+    ///
+    /// If the kernel refuses.
+    #[doc(hidden)]
+    pub async fn repair_among(
+        &self,
+        first: bool,
+        guarded: &mut BTreeSet<String>,
+    ) -> io::Result<()> {
         let ipv6 = self.services.is_ipv6();
         if first && self.pods.is_none() {
             remove_table(ipv6).await?;
@@ -177,7 +192,8 @@ impl Uplink {
             return Ok(());
         };
         if let Some(pods) = guard {
-            apply(guard_batch(&name, &pods)).await?;
+            guarded.insert(name);
+            apply(guard_batch(guarded, &pods)).await?;
         }
         if needs_route {
             let route = self.service_route(index);
@@ -281,22 +297,24 @@ fn table(ipv6: bool) -> Table {
 }
 
 /// Packets that leave by the same interface pass: with `br_netfilter`, those of a bridged uplink look like that.
-fn guard_batch(interface: &str, pods: &Prefix) -> Batch {
+fn guard_batch(interfaces: &BTreeSet<String>, pods: &Prefix) -> Batch {
     let (table, mut batch) = (table(pods.is_ipv6()), Batch::default());
     batch.replace_table(&table);
     batch.add_chain(
         &table,
         &Chain::filter("forward", Hook::Forward, priority::FILTER),
     );
-    let rule = Rule::new()
-        .is(Field::InputInterface, Value::interface(interface))
-        .is_not(Field::OutputInterface, Value::interface(interface))
-        .not_to(pods)
-        .lacks(Field::State, Field::ESTABLISHED | Field::RELATED)
-        .lacks(Field::Status, Field::DNAT)
-        .drop()
-        .comment("this host did not route before Pintle enabled forwarding");
-    batch.add_rule(&table, "forward", &rule);
+    for interface in interfaces {
+        let rule = Rule::new()
+            .is(Field::InputInterface, Value::interface(interface))
+            .is_not(Field::OutputInterface, Value::interface(interface))
+            .not_to(pods)
+            .lacks(Field::State, Field::ESTABLISHED | Field::RELATED)
+            .lacks(Field::Status, Field::DNAT)
+            .drop()
+            .comment("this host did not route before Pintle enabled forwarding");
+        batch.add_rule(&table, "forward", &rule);
+    }
     batch
 }
 

@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::net::UdpSocket;
 use std::time::Duration;
 
@@ -92,6 +93,18 @@ fn forwarding_serves_only_the_cluster_and_is_restored() {
     clear();
     assert!(netns::script("nft list ruleset").unwrap().contains("drop"));
     netns::script("ip link delete pintle-local; sysctl -qw net.ipv4.ip_forward=0").unwrap();
+
+    // A laptop that has moved to another interface keeps out the neighbors of both.
+    let mut guarded = BTreeSet::from(["wifi".to_owned()]);
+    let moved = start();
+    runtime
+        .block_on(moved.repair_among(true, &mut guarded))
+        .unwrap();
+    let rules = netns::script("nft list ruleset").unwrap();
+    for name in ["lan", "wifi"] {
+        assert!(rules.contains(&format!("iifname \"{name}\"")), "{rules}");
+    }
+    clear();
 
     // Docker has started meanwhile, and from then on the host counts as a router.
     start();
