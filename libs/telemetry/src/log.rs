@@ -1,7 +1,7 @@
 //! The log of the Kubernetes roles: text, or one JSON object per line with Kubernetes' keys.
 //!
 //! ```text
-//! {"ts":1767225600123.456,"level":"warn","caller":"kubelet::image","msg":"failed to pull","v":0,"err":"timeout"}
+//! {"ts":1767225600123.456,"level":"warn","caller":"kubelet::state::image","msg":"failed to pull","v":0,"err":"timeout"}
 //! ```
 //! `tracing-subscriber`'s JSON format cannot have these keys.
 

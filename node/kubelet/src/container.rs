@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
 
-use crate::budget::{Budget, Exceeded};
+use crate::base::budget::{Budget, Exceeded};
+use crate::base::expand::expand;
 use crate::env::Variables;
-use crate::expand::expand;
 use crate::plan::{HASH, RESOURCES, amounts_in, hash};
 use crate::pod::{Member, PodExt};
 use crate::security::{self, ImageUser};

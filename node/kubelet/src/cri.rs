@@ -10,7 +10,7 @@ use proto::cri::runtime_service_client::RuntimeServiceClient;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-use crate::metrics;
+use crate::base::metrics;
 
 /// The maximum size of a CRI response, in bytes, as in Kubernetes.
 const MAX_MESSAGE_BYTES: usize = 16 << 20;

@@ -15,11 +15,11 @@ use k8s_openapi::api::core::v1::{ConfigMap, EnvVarSource, Pod, Secret, Service};
 pub(crate) use services::ServiceAddress;
 pub use services::variables as of_services;
 
-use crate::budget::{Budget, Exceeded};
+use crate::base::budget::{Budget, Exceeded};
+use crate::base::expand::expand;
 use crate::downward_api;
-use crate::expand::expand;
+use crate::host::pod_dir::VolumeLocations;
 use crate::pod::{Member, PodExt};
-use crate::pod_dir::VolumeLocations;
 use crate::references::Values;
 use crate::resources::List;
 use crate::worker_state::Failure;

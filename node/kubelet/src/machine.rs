@@ -11,7 +11,7 @@ use api::quantity::{Format, Quantity as Amount};
 use k8s_openapi::api::core::v1::NodeSystemInfo;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-use crate::capacity::Capacity;
+use crate::base::capacity::Capacity;
 use crate::resources::{self, List};
 use crate::settings::Settings;
 

@@ -12,9 +12,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
+use crate::action;
 use crate::cri::Cri;
 use crate::pod::{Kind, Member, PodExt as _};
-use crate::{action, hook};
+use crate::steps::hook;
 
 /// The pod's termination grace period.
 pub(crate) const GRACE: &str = "io.kubernetes.pod.terminationGracePeriod";

@@ -11,11 +11,11 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use unenforced::Warnings;
 
-use crate::config::{Config, Hardening, Tuning};
-use crate::credentials::{self, Sources};
+use crate::base::hooks::NoHooks;
 use crate::flags::{File, Options, ignored};
-use crate::hooks::NoHooks;
+use crate::loops::credentials::{self, Sources};
 use crate::settings::Settings;
+use crate::state::config::{Config, Hardening, Tuning};
 use crate::thresholds::policy::{Policy, Signal};
 
 /// A pod worker needs more than the default of 2 MiB in a debug build. Pages that are never touched cost no memory.
@@ -138,7 +138,7 @@ fn start(options: &Options, mut warnings: Warnings) -> Result<(), Failure> {
     let (mut config, file) = load(options, &mut warnings)?;
     file.logging.unwrap_or_default().apply();
     config.link_logs(
-        crate::log_links::DEFAULT_DIRECTORY.into(),
+        crate::state::log_links::DEFAULT_DIRECTORY.into(),
         config.settings.pod_logs_dir.clone(),
     );
     warnings.log();

@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
 
+use crate::host::cgroup;
 use crate::pod::PodExt;
 use crate::settings::Settings;
-use crate::{cgroup, dns, hosts, security};
+use crate::{dns, hosts, security};
 
 /// The CRI label with the pod's name.
 pub const NAME: &str = "io.kubernetes.pod.name";

@@ -43,12 +43,12 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
-use crate::capacity::Capacity;
-use crate::config::Handlers;
-use crate::credentials::serving::Issued;
-use crate::hooks::Hooks;
-use crate::metrics::HEALTH;
+use crate::base::capacity::Capacity;
+use crate::base::hooks::Hooks;
+use crate::base::metrics::HEALTH;
+use crate::loops::credentials::serving::Issued;
 use crate::pods::Pods;
+use crate::state::config::Handlers;
 pub(crate) use accept::health;
 use reply::{Reply, Response};
 use route::Route;

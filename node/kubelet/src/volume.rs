@@ -39,15 +39,15 @@ pub use local::pods_with_mount;
 #[cfg(test)]
 pub(crate) use mount::tests::in_mount_namespace;
 
-use crate::budget::Budget;
-use crate::fs_group::{self, FsGroup};
-use crate::pod::PodExt;
-use crate::pod_certificates::PodCertificates;
-pub use crate::pod_dir::{
+use crate::base::budget::Budget;
+use crate::host::fs_group::{self, FsGroup};
+pub use crate::host::pod_dir::{
     VolumeLocation, VolumeLocations, path as pod_folder, remove, unmount_below,
 };
-pub use crate::pod_files::disk_usage::disk_usage;
+use crate::pod::PodExt;
 use crate::resources;
+pub use crate::state::pod_files::disk_usage::disk_usage;
+use crate::steps::pod_certificates::PodCertificates;
 use payload::{Certificates, Payload, Sources};
 
 #[allow(deprecated, reason = "alias of a released name")]

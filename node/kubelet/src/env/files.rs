@@ -13,8 +13,8 @@ use std::io;
 use k8s_openapi::api::core::v1::FileKeySelector;
 
 use super::Variables;
-use crate::budget::{Budget, Exceeded};
-use crate::pod_dir::{VolumeLocation, VolumeLocations};
+use crate::base::budget::{Budget, Exceeded};
+use crate::host::pod_dir::{VolumeLocation, VolumeLocations};
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 

@@ -13,10 +13,10 @@ use gocompat::duration::parse_non_negative;
 use unenforced::Warnings;
 
 use super::File;
-use crate::capacity::Capacity;
-use crate::config::{ImageGc, LogRotation, Tuning};
-use crate::image::provider::config::{self as providers, Provider};
-use crate::sysctls::Allowlist;
+use crate::base::capacity::Capacity;
+use crate::rules::sysctls::Allowlist;
+use crate::state::config::{ImageGc, LogRotation, Tuning};
+use crate::state::image::provider::config::{self as providers, Provider};
 
 /// Rotated logs are named after the second of their rotation.
 const MIN_LOG_INTERVAL: Duration = Duration::from_secs(3);

@@ -9,8 +9,8 @@ use std::path::Path;
 use k8s_openapi::api::core::v1::Pod;
 use rustix::mount::MountPropagationFlags;
 
+use crate::host::pod_dir::{VolumeLocation, VolumeLocations};
 use crate::pod::{Member, PodExt as _};
-use crate::pod_dir::{VolumeLocation, VolumeLocations};
 
 #[derive(Debug, thiserror::Error)]
 #[error("failed to make volume {volume:?} a shared mount: {source}")]

@@ -13,11 +13,11 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
-use crate::config::{Handlers, Hardening};
-use crate::credentials;
+use crate::loops::credentials;
 use crate::server;
 use crate::settings::Settings;
-use crate::shared::Shared;
+use crate::state::config::{Handlers, Hardening};
+use crate::state::shared::Shared;
 
 /// The validity of a self-signed serving certificate, in years.
 const CERTIFICATE_YEARS: u64 = 1;

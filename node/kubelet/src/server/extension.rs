@@ -9,7 +9,7 @@ use hyper::upgrade::OnUpgrade;
 
 use super::Server;
 use super::reply::{Reply, Response, require_method};
-use crate::hooks::Hooks;
+use crate::base::hooks::Hooks;
 
 /// Accepts the upgrade, and hands the connection to `hooks`.
 pub(super) fn upgrade(

@@ -110,7 +110,7 @@ pub(super) async fn cadvisor(server: &Server) -> Result<Response, Reply> {
         Vec::new()
     });
     let sandboxes = server.stats.sandboxes.of(&server.runtime, &pods).await;
-    let classes = Vec::from_iter(server.cgroups.iter().flat_map(crate::cgroup::classes));
+    let classes = Vec::from_iter(server.cgroups.iter().flat_map(crate::host::cgroup::classes));
     let writing =
         tokio::task::spawn_blocking(move || cadvisor::write(&node, &classes, &pods, &sandboxes));
     writing.await.map(metrics).map_err(Reply::internal)
@@ -132,7 +132,7 @@ pub(super) async fn own(server: &Server, query: Option<&str>) -> Result<Response
 
 /// Handles `/metrics/probes`.
 pub(super) fn probes(server: &Server) -> Response {
-    metrics(crate::probe::metrics::render() + &kubelet::started(server.stats.started))
+    metrics(crate::steps::probe::metrics::render() + &kubelet::started(server.stats.started))
 }
 
 fn seconds(nanoseconds: u64) -> f64 {

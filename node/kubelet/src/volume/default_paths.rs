@@ -7,10 +7,10 @@ use std::path::Path;
 use k8s_openapi::api::core::v1::Pod;
 use reconcile::events::EventType;
 
-use crate::csi::DEFAULT_ROOT;
-use crate::log_links;
 use crate::pod::PodExt as _;
-use crate::shared::Shared;
+use crate::state::log_links;
+use crate::state::shared::Shared;
+use crate::steps::csi::DEFAULT_ROOT;
 
 const DEFAULT_POD_LOGS: &str = "/var/log/pods";
 

@@ -14,11 +14,11 @@ use super::host_path;
 use super::local::expand::{self, Expandable, Expander};
 use super::local::{self, LocalVolume};
 use super::nfs::NfsVolume;
-use crate::csi::{self, Mounter, Spec};
-use crate::fs_group::FsGroup;
+use crate::host::fs_group::FsGroup;
 use crate::pod::PodExt;
 use crate::pods::MountedClaim;
-use crate::shared::Shared;
+use crate::state::shared::Shared;
+use crate::steps::csi::{self, Mounter, Spec};
 
 /// The annotation of a PersistentVolume with a supplemental group for its pods.
 const GROUP: &str = "pv.beta.kubernetes.io/gid";

@@ -17,13 +17,13 @@ use super::external::{self, ExternalVolumes};
 use super::metrics::{self, PodVolumes};
 use super::payload::{Certificates, Sources};
 use super::{Unmounted, VolumeLocation, VolumeLocations, host_path, unmounted};
-use crate::budget::Budget;
-use crate::fs_group::FsGroup;
+use crate::base::budget::Budget;
+use crate::host::fs_group::FsGroup;
 use crate::pod::{Member, PodExt};
-use crate::pod_certificates::PodCertificates;
 use crate::references::Values;
-use crate::shared::Shared;
-use crate::tokens::Tokens;
+use crate::state::shared::Shared;
+use crate::state::tokens::Tokens;
+use crate::steps::pod_certificates::PodCertificates;
 
 /// The number of failed volumes that one sync reports.
 pub(crate) const MAX_FAILURES: usize = 8;

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rustix::mount::MountFlags;
 
-use crate::pod_dir::remove;
+use crate::host::pod_dir::remove;
 
 /// Mounts a tmpfs of at most `size` bytes, unless something is mounted there.
 pub(super) fn memory(path: &Path, size: Option<i64>) -> io::Result<()> {

@@ -8,9 +8,9 @@ use k8s_openapi::api::core::v1::{Pod, Volume, VolumeMount};
 use proto::cri;
 
 use super::{VolumeLocation, VolumeLocations, external, mount};
-use crate::budget::Budget;
+use crate::base::budget::Budget;
+use crate::base::expand::expand;
 use crate::env::Variables;
-use crate::expand::expand;
 use crate::pod::{Member, PodExt};
 use crate::worker_state::Failure;
 

@@ -14,13 +14,14 @@ use k8s_openapi::api::core::v1::{
     ConfigMap, DownwardAPIVolumeFile, KeyToPath, Pod, ProjectedVolumeSource, Secret, Volume,
 };
 
-use crate::budget::Budget;
+use crate::base::budget::Budget;
+use crate::downward_api;
 use crate::pod::PodExt;
-use crate::pod_certificates::{Credentials, PodCertificates};
 use crate::references::Values;
 use crate::resources::List;
-use crate::tokens::Tokens;
-use crate::{downward_api, trust_bundles};
+use crate::rules::trust_bundles;
+use crate::state::tokens::Tokens;
+use crate::steps::pod_certificates::{Credentials, PodCertificates};
 
 /// The default file mode.
 const MODE: i32 = 0o644;

@@ -82,7 +82,7 @@ pub(super) fn is_written(volume_dir: &Path) -> bool {
 
 /// Writes the files into an empty directory. No mode depends on the umask.
 fn fill(directory: &Path, payload: &Payload, group: Option<u32>) -> io::Result<()> {
-    let open_to_all = |path: &Path| crate::fs_group::set_directory(path, 0o755, group);
+    let open_to_all = |path: &Path| crate::host::fs_group::set_directory(path, 0o755, group);
     open_to_all(directory)?;
     for (path, file) in payload {
         let target = directory.join(path);

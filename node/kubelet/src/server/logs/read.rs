@@ -15,7 +15,7 @@ use super::line::Line;
 use super::options::Options;
 use super::watch::{Events, Watch};
 use super::{rotated, tail};
-use crate::retry::Backoff;
+use crate::base::retry::Backoff;
 
 /// The size at which buffered output is sent.
 const CHUNK_SIZE: usize = 32 * 1024;

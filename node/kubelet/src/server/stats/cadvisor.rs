@@ -18,7 +18,7 @@ use super::node::Node;
 use super::pods::{Container, Pod, number};
 use super::sandboxes::{Sandbox, Sandboxes};
 use super::seconds;
-use crate::cgroup;
+use crate::host::cgroup;
 
 /// The `image` of a sandbox that has none. Queries select sandboxes by `image!=""`.
 const NO_IMAGE: &str = "sandbox";

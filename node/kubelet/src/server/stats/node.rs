@@ -6,7 +6,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
-use crate::capacity::Capacity;
+use crate::base::capacity::Capacity;
 
 /// Node stats, in bytes and nanoseconds. Counters are cumulative since boot.
 #[derive(Clone, Debug, Default, PartialEq)]

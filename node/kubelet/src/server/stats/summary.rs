@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use super::node::{Disk, Interface, Node};
 use super::pods::{Container, Pod, number};
 use super::volumes::Usage;
-use crate::pod_files::{PodFiles, Size};
+use crate::state::pod_files::{PodFiles, Size};
 
 /// Builds the summary. With `is_short` it has only CPU and memory.
 pub(super) fn write(

@@ -13,7 +13,7 @@ use tokio::net::UnixStream;
 
 use super::node::{self, Node};
 use super::pods::Container;
-use crate::cgroup;
+use crate::host::cgroup;
 use crate::settings::Settings;
 
 /// Samples the system containers.

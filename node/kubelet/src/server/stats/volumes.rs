@@ -8,10 +8,10 @@ use telemetry::scrape::{Kind, Text};
 
 use super::super::Server;
 use super::node::Disk;
-use crate::blocking;
+use crate::base::blocking;
 use crate::pod::PodExt as _;
-use crate::pod_files::PodFiles;
 use crate::pods::MountedClaim;
+use crate::state::pod_files::PodFiles;
 
 /// A network file system may not respond.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -13,9 +13,9 @@ use reconcile::events::EventType;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::csi::expand::{bytes, complete};
 use crate::pod::PodExt;
-use crate::shared::Shared;
+use crate::state::shared::Shared;
+use crate::steps::csi::expand::{bytes, complete};
 use crate::volume::host_path;
 use crate::volume::program::{command, run};
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{Payload, Sources, payload};
 use crate::plan::tests::pod;
 use crate::references::Values;
-use crate::tokens::Tokens;
+use crate::state::tokens::Tokens;
 
 fn build(volume: Value) -> Result<Payload, String> {
     let pod =

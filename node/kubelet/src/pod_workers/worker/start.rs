@@ -1,0 +1,450 @@
+//! Creates and starts pod sandboxes and containers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::node::v1::RuntimeClass;
+use kube::api::Api;
+use proto::cri;
+use reconcile::events::EventType;
+
+use super::setup::Setup;
+use super::{RETRY_INTERVAL, Worker, after};
+use crate::base::metrics;
+use crate::container::{self, ContainerInputs};
+use crate::env::{self, ServiceAddress, Sources};
+use crate::observed::{RuntimePodStatus, attempt, order_addresses};
+use crate::plan::{Cause, back_off_key};
+use crate::pod::{Member, PodExt, is_static};
+use crate::restart::forced;
+use crate::state::image::{ImageError, ImageRequest};
+use crate::steps::hook;
+use crate::steps::runtime_features;
+use crate::volume::{VolumeLocation, mounts};
+use crate::worker_state::Failure;
+use crate::{dns, hosts, sandbox, security};
+
+/// The initial delay after a failed pull, after which the container is reported as waiting.
+const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
+/// Kubernetes gives `postStart` hooks no timeout.
+const POST_START_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+
+impl Worker {
+    /// Stops the old sandboxes and creates a new one.
+    pub(super) async fn renew(
+        &mut self,
+        pod: &Arc<Pod>,
+        observed: &mut RuntimePodStatus,
+        attempt: u32,
+    ) -> Result<(), Timestamp> {
+        self.prepare_claims(pod).await?;
+        let events = self.shared.events.clone();
+        if !observed.sandboxes.is_empty() {
+            let message = "Pod sandbox changed, it will be killed and re-created.";
+            events.pod(pod, None, EventType::Normal, "SandboxChanged", message);
+            if let Err(error) = self.stop_all(pod, observed, None).await {
+                tracing::warn!(pod = pod.full_name(), %error, "failed to stop old sandbox");
+                return Err(after(RETRY_INTERVAL));
+            }
+            self.remove_init_containers(pod, observed).await;
+        }
+        for message in dns::exceeded_limits(&self.shared.settings, pod) {
+            self.warn(pod, "DNSConfigForming", &message);
+        }
+        let mut config = self.sandbox(pod, attempt);
+        let fail = |action: &str, error: &tonic::Status| {
+            let message = format!("{action}: {}", error.message());
+            events.pod(
+                pod,
+                None,
+                EventType::Warning,
+                "FailedCreatePodSandBox",
+                message,
+            );
+            after(RETRY_INTERVAL)
+        };
+        let directory = std::path::PathBuf::from(&config.log_directory);
+        if let Err(error) = std::fs::create_dir_all(&directory) {
+            let error = tonic::Status::internal(error.to_string());
+            return Err(fail("Failed to create pod sandbox", &error));
+        }
+        let handler = async {
+            let handler = self.handler(pod).await?;
+            runtime_features::configure_sandbox(&self.shared, pod, &handler, &mut config).await?;
+            Ok::<_, runtime_features::Error>(handler)
+        };
+        let handler = handler.await.map_err(|error| {
+            fail(
+                "Failed to create pod sandbox",
+                &tonic::Status::internal(error.to_string()),
+            )
+        })?;
+        let cri = self.shared.cri.clone();
+        metrics::starting_pod();
+        let created =
+            self.create_uncancelled(async move { cri.run_sandbox(config, handler).await });
+        let id = created.await;
+        let id = id.map_err(|error| fail("Failed to create pod sandbox", &error))?;
+        let request = cri::PodSandboxStatusRequest {
+            pod_sandbox_id: id,
+            verbose: false,
+        };
+        let status = self.shared.cri.runtime().pod_sandbox_status(request).await;
+        let status = status.map_err(|error| fail("Unable to get pod sandbox status", &error))?;
+        let mut status = status.into_inner().status.unwrap_or_default();
+        order_addresses(&mut status, &self.shared.machine.ips);
+        observed.sandboxes.insert(0, status);
+        // Report the pod's IP now, since image pulls may take long.
+        self.update_status(pod, observed, false);
+        Ok(())
+    }
+
+    /// Resolves the pod's RuntimeClass to a runtime handler.
+    async fn handler(&self, pod: &Pod) -> Result<String, runtime_features::Error> {
+        let class = pod.spec().runtime_class_name.as_deref().unwrap_or_default();
+        if class.is_empty() {
+            return Ok(String::new());
+        }
+        let classes: Api<RuntimeClass> = Api::all(self.shared.client.clone());
+        let found = classes.get(class).await;
+        found
+            .map(|class| class.handler)
+            .map_err(|error| runtime_features::Error::RuntimeClass(class.to_owned(), error.into()))
+    }
+
+    fn sandbox(&self, pod: &Pod, attempt: u32) -> cri::PodSandboxConfig {
+        let settings = &self.shared.settings;
+        sandbox::config(settings, pod, attempt, &dns::host(settings, pod))
+    }
+
+    /// Init containers run again in a new sandbox.
+    async fn remove_init_containers(&self, pod: &Pod, observed: &mut RuntimePodStatus) {
+        for member in pod.inits() {
+            for found in observed.all(&member.container.name) {
+                self.remove_container(pod, found).await;
+            }
+        }
+        let is_init = |name: &str| pod.inits().any(|member| member.container.name == name);
+        observed.containers.retain(|found| !is_init(found.name()));
+    }
+
+    /// Starts a container. Failures are recorded in the worker's state and as events.
+    pub(super) async fn start(
+        &mut self,
+        pod: &Arc<Pod>,
+        observed: &RuntimePodStatus,
+        setup: &Setup,
+        name: &str,
+        attempt: u32,
+        after_exit: Option<Timestamp>,
+    ) -> Result<(), Timestamp> {
+        let Some(member) = pod.member(name) else {
+            return Ok(());
+        };
+        // This has work to do only if the checkpoint was lost.
+        self.prepare_claims(pod).await?;
+        self.prepare_network(pod, observed).await?;
+        if let Some(exit) = after_exit {
+            let key = back_off_key(&member);
+            self.state.back_offs.count(&key, exit, Timestamp::now());
+        }
+        match self.try_start(pod, &member, observed, setup, attempt).await {
+            Ok(()) => {
+                self.state.failures.remove(name);
+                Ok(())
+            }
+            Err(ImageError { failure, retry }) => {
+                let reason = &failure.reason;
+                let text = match reason.as_str() {
+                    "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
+                        format!("Error: {}", failure.message)
+                    }
+                    "PostStartHookError" => String::new(),
+                    _ => format!("Error: {reason}"),
+                };
+                if !text.is_empty() {
+                    self.container_event(pod, &member, EventType::Warning, "Failed", &text);
+                }
+                let delay = if reason == "ErrImagePull" {
+                    INITIAL_BACKOFF
+                } else {
+                    RETRY_INTERVAL
+                };
+                self.state.failures.insert(name.to_owned(), failure);
+                Err(retry.unwrap_or_else(|| after(delay)))
+            }
+        }
+    }
+
+    /// Runs the network hook, unless the sandbox already has containers.
+    async fn prepare_network(
+        &self,
+        pod: &Pod,
+        observed: &RuntimePodStatus,
+    ) -> Result<(), Timestamp> {
+        let is_new = observed.sandboxes.first().is_some_and(|sandbox| {
+            observed
+                .containers
+                .iter()
+                .all(|it| it.sandbox != sandbox.id)
+        });
+        if !is_new || pod.is_host_network() || is_static(pod) {
+            return Ok(());
+        }
+        let ips = observed.ips();
+        let prepared = self.shared.hooks.prepare_network(pod, &ips).await;
+        prepared.map_err(|message| {
+            let events = &self.shared.events;
+            events.pod(pod, None, EventType::Warning, "NetworkNotReady", message);
+            after(INITIAL_BACKOFF)
+        })
+    }
+
+    async fn try_start(
+        &self,
+        pod: &Arc<Pod>,
+        member: &Member<'_>,
+        observed: &RuntimePodStatus,
+        setup: &Setup,
+        number: u32,
+    ) -> Result<(), ImageError> {
+        let fail = |failure: Failure| ImageError {
+            failure,
+            retry: None,
+        };
+        let rejected =
+            |reason: &str, error: tonic::Status| fail(Failure::new(reason, error.message()));
+        let Some(sandbox) = observed.sandboxes.first() else {
+            return Ok(());
+        };
+        let mut sandbox_config = self.sandbox(pod, attempt(sandbox));
+        let pulls = pod.spec().image_pull_secrets.iter().flatten();
+        let (mut secrets, mut missing) = (Vec::new(), Vec::new());
+        for name in pulls.map(|it| it.name.as_str()).filter(|it| !it.is_empty()) {
+            match setup.values.secrets.get(name).and_then(Option::as_deref) {
+                Some(secret) => secrets.push(secret),
+                None => missing.push(name),
+            }
+        }
+        if !missing.is_empty() {
+            let names = missing.join(", ");
+            let message = format!(
+                "Unable to retrieve some image pull secrets ({names}); attempting to pull the image may not succeed."
+            );
+            self.warn(pod, "FailedToRetrieveImagePullSecret", &message);
+        }
+        let image_request = ImageRequest {
+            pod,
+            member: Some(member),
+            image: member.container.image.as_deref().unwrap_or_default(),
+            policy: member.container.image_pull_policy.as_deref(),
+            secrets: &secrets,
+            sandbox: &sandbox_config,
+        };
+        let image = self.shared.images.ensure(&image_request).await?;
+        let mut locations = setup.locations.clone();
+        for volume in pod.spec().volumes.iter().flatten() {
+            let mut mounts = member.container.volume_mounts.iter().flatten();
+            if let Some(source) = &volume.image
+                && mounts.any(|mount| mount.name == volume.name)
+            {
+                let image_request = ImageRequest {
+                    image: source.reference.as_deref().unwrap_or_default(),
+                    policy: source.pull_policy.as_deref(),
+                    ..image_request
+                };
+                let pulled = self.shared.images.ensure(&image_request).await?;
+                locations.insert(volume.name.clone(), VolumeLocation::Image(pulled.id));
+            }
+        }
+        security::check_user(pod, member, &image.user).map_err(fail)?;
+        let ips = self.ips(pod, observed);
+        let services = ServiceAddress::visible_in(&self.shared.services, pod.namespace());
+        let machine = &self.shared.machine;
+        let sources = Sources {
+            values: &setup.values,
+            services: &services,
+            ips: &ips,
+            host_ips: &machine.ips,
+            allocatable: &machine.allocatable,
+        };
+        let mut variables =
+            env::variables_with_files(pod, member, &sources, &locations).map_err(fail)?;
+        let altered = env::altered(&variables, &setup.values).join(", ");
+        if !altered.is_empty() {
+            let message = format!(
+                "Bytes that are not UTF-8 were replaced in {altered}: mount the Secret as a volume instead"
+            );
+            self.container_event(
+                pod,
+                member,
+                EventType::Warning,
+                "InvalidEnvironmentVariable",
+                &message,
+            );
+        }
+        let devices = self.prepare_devices(pod, member).await.map_err(fail)?;
+        devices.add_variables(&mut variables);
+        let hosts = self.hosts(pod, &ips);
+        let invalid = |message: String| fail(Failure::new("CreateContainerConfigError", message));
+        container::command_line(member, &variables).map_err(|error| invalid(error.to_string()))?;
+        let mounts = self
+            .mounts(pod, member, &locations, &variables, hosts)
+            .await
+            .map_err(fail)?;
+        let target = member.target.and_then(|target| observed.active(target));
+        let mut config = container::config(
+            pod,
+            member,
+            ContainerInputs {
+                attempt: number,
+                image: image.id,
+                user: &image.user,
+                variables: &variables,
+                mounts,
+                target: target.map(|found| found.status.id.as_str()),
+                memory: machine.memory,
+                filtered: self.shared.settings.seccomp_default,
+            },
+        );
+        if let generation @ 1.. = forced::generation(pod, observed) {
+            config
+                .annotations
+                .insert(forced::GENERATION.to_owned(), generation.to_string());
+        }
+        devices.apply(&mut config);
+        self.shared
+            .claims
+            .add_devices(pod, &member.container.name, &mut config.cdi_devices);
+        config
+            .devices
+            .extend(mounts::devices(pod, member, &locations));
+        let linux = config.linux.get_or_insert_default();
+        linux.resources = Some(self.resources(pod, member));
+        self.volumes.add_groups(
+            &mut linux
+                .security_context
+                .get_or_insert_default()
+                .supplemental_groups,
+        );
+        let (shared, handler) = (&self.shared, &sandbox.runtime_handler);
+        runtime_features::configure_container(
+            shared,
+            (pod, member),
+            handler,
+            &mut config,
+            &mut sandbox_config,
+        )
+        .await
+        .map_err(|error| invalid(error.to_string()))?;
+        let logs = std::path::Path::new(&sandbox_config.log_directory);
+        let logs = logs.join(&member.container.name);
+        std::fs::create_dir_all(logs).map_err(|error| {
+            fail(Failure::new(
+                "CreateContainerConfigError",
+                error.to_string(),
+            ))
+        })?;
+        let (cri, sandbox) = (self.shared.cri.clone(), sandbox.id.clone());
+        let created = self.create_uncancelled(async move {
+            let created = cri.create_container(&sandbox, config, sandbox_config);
+            created.await
+        });
+        let id = created
+            .await
+            .map_err(|error| rejected("CreateContainerError", error))?;
+        self.container_event(
+            pod,
+            member,
+            EventType::Normal,
+            "Created",
+            "Container created",
+        );
+        metrics::starting_container(member.kind);
+        let (cri, result) = (self.shared.cri.clone(), id.clone());
+        let started = self.create_uncancelled(async move { cri.start_container(&result).await });
+        started
+            .await
+            .map_err(|error| rejected("RunContainerError", error))?;
+        self.container_event(
+            pod,
+            member,
+            EventType::Normal,
+            "Started",
+            "Container started",
+        );
+        self.post_start(pod, member, &id, ips.first().map_or("", String::as_str))
+            .await
+    }
+
+    async fn post_start(
+        &self,
+        pod: &Arc<Pod>,
+        member: &Member<'_>,
+        id: &str,
+        ip: &str,
+    ) -> Result<(), ImageError> {
+        let lifecycle = member.container.lifecycle.as_ref();
+        let Some(handler) = lifecycle.and_then(|lifecycle| lifecycle.post_start.as_ref()) else {
+            return Ok(());
+        };
+        let outcome = hook::run(
+            &self.shared.cri,
+            id,
+            ip,
+            member,
+            handler,
+            POST_START_TIMEOUT,
+        )
+        .await;
+        if outcome.good {
+            return Ok(());
+        }
+        tracing::info!(
+            pod = pod.full_name(),
+            text = outcome.text,
+            "postStart hook failed"
+        );
+        let text = "PostStartHook failed";
+        self.container_event(pod, member, EventType::Warning, "FailedPostStartHook", text);
+        let name = &member.container.name;
+        let killed = self.kill(pod, id, name, "FailedPostStartHook", Cause::Other);
+        let retry = killed.await.err();
+        Err(ImageError {
+            failure: Failure::new("PostStartHookError", outcome.text),
+            retry: retry.or_else(|| Some(Timestamp::now())),
+        })
+    }
+
+    fn ips(&self, pod: &Pod, observed: &RuntimePodStatus) -> Vec<String> {
+        if pod.is_host_network() {
+            self.shared.machine.ips.clone()
+        } else {
+            observed.ips()
+        }
+    }
+
+    fn hosts(&self, pod: &Pod, ips: &[String]) -> String {
+        let settings = &self.shared.settings;
+        let own = if pod.is_host_network() {
+            std::fs::read_to_string(&settings.hosts_file).unwrap_or_default()
+        } else {
+            String::new()
+        };
+        hosts::file(pod, ips, &settings.cluster_domain, &own)
+    }
+
+    pub(super) fn container_event(
+        &self,
+        pod: &Pod,
+        member: &Member<'_>,
+        kind: EventType,
+        reason: &str,
+        message: &str,
+    ) {
+        let events = &self.shared.events;
+        events.pod(pod, Some(member), kind, reason, message);
+    }
+}

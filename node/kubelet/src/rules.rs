@@ -1,0 +1,6 @@
+//! Rules for a pod's admission, projected files and status.
+
+pub(crate) mod evicted;
+pub(crate) mod resize;
+pub(crate) mod sysctls;
+pub(crate) mod trust_bundles;
