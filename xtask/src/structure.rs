@@ -16,6 +16,8 @@ use crate::source::{self, Module, Tests, tokens};
 
 /// The binary whose top-level modules are layers.
 const LAYERED: &str = "pintle";
+/// The crates whose top-level folders are layers, so that cycles are also sought within them.
+const GROUPED: [&str; 2] = [LAYERED, "kubelet"];
 
 /// Fails with a list of all problems in the workspace's structure.
 pub(crate) fn check(workspace: &Path) -> anyhow::Result<()> {
@@ -42,11 +44,13 @@ fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
             let file = name(&target.src_path);
             let imports = imports::find(&modules);
             let mut cycles = cycles::find(&imports, &[]);
-            if target.is("bin") && target.name == LAYERED {
-                let layers = layers::of(&modules);
+            let layers = layers::of(&modules);
+            if GROUPED.contains(&target.name.as_str()) {
                 for layer in &layers {
                     cycles.extend(cycles::find(&imports, std::slice::from_ref(layer)));
                 }
+            }
+            if target.is("bin") && target.name == LAYERED {
                 let violations = layers::violations(&imports, &layers);
                 problems.extend(violations.iter().map(|it| format!("in {file}, {it}")));
             }
