@@ -10,6 +10,7 @@ use crate::base::expand::expand;
 use crate::env::Variables;
 use crate::plan::{HASH, RESOURCES, amounts_in, hash};
 use crate::pod::{Member, PodExt};
+use crate::rules::stop_annotations;
 use crate::security::{self, ImageUser};
 use crate::{resources, sandbox};
 
@@ -25,7 +26,7 @@ pub const MESSAGE_POLICY: &str = "io.kubernetes.container.terminationMessagePoli
 /// The annotation with the restart count.
 const RESTART_COUNT: &str = "io.kubernetes.container.restartCount";
 /// The annotation with the pod's termination grace period.
-pub const GRACE: &str = crate::offline_stop::GRACE;
+pub const GRACE: &str = stop_annotations::GRACE;
 
 /// The inputs of a container's CRI config, besides the pod.
 #[derive(Clone, Debug)]
@@ -134,7 +135,7 @@ fn annotations(pod: &Pod, member: &Member<'_>, attempt: u32) -> HashMap<String, 
     if let Some(grace) = pod.spec().termination_grace_period_seconds {
         all.insert(GRACE.to_owned(), grace.to_string());
     }
-    crate::offline_stop::annotate(pod, member, &mut all);
+    stop_annotations::annotate(pod, member, &mut all);
     all
 }
 

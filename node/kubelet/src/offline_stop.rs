@@ -1,28 +1,20 @@
 //! Stops a pod's containers while no kubelet runs. What that takes from the pod's spec is in their annotations.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use k8s_openapi::api::core::v1::{Container, LifecycleHandler, Pod};
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use k8s_openapi::api::core::v1::{Container, LifecycleHandler};
 use proto::cri;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
-use crate::action;
 use crate::cri::Cri;
-use crate::pod::{Kind, Member, PodExt as _};
+use crate::pod::{Kind, Member};
+use crate::rules::stop_annotations::{GRACE, PRE_STOP, SIDECAR};
 use crate::steps::hook;
 
-/// The pod's termination grace period.
-pub(crate) const GRACE: &str = "io.kubernetes.pod.terminationGracePeriod";
-/// The container's `preStop` hook as JSON, with a port's number in place of its name.
-const PRE_STOP: &str = "io.kubernetes.container.preStopHandler";
-/// A sidecar's position among the init containers.
-const SIDECAR: &str = "pintle.io/sidecar";
 /// The default termination grace period, in seconds.
 const DEFAULT_GRACE: u32 = 30;
 /// What a container gets after SIGTERM if its hook has used up the grace period, in seconds.
@@ -78,26 +70,6 @@ impl Policy {
             }
         });
         join_all(stops).await.into_iter().collect()
-    }
-}
-
-/// Adds the annotations that [`Policy::stop`] reads.
-pub(crate) fn annotate(pod: &Pod, member: &Member<'_>, all: &mut HashMap<String, String>) {
-    let lifecycle = member.container.lifecycle.as_ref();
-    if let Some(mut handler) = lifecycle.and_then(|it| it.pre_stop.clone()) {
-        if let Some(get) = &mut handler.http_get
-            && let Some(port) = action::port(&get.port, member)
-        {
-            get.port = IntOrString::Int(port.into());
-        }
-        let json = serde_json::to_string(&handler).expect("a handler is plain data");
-        all.insert(PRE_STOP.to_owned(), json);
-    }
-    let is_this = |it: Member<'_>| it.container.name == member.container.name;
-    if member.kind == Kind::Sidecar
-        && let Some(position) = pod.inits().position(is_this)
-    {
-        all.insert(SIDECAR.to_owned(), position.to_string());
     }
 }
 

@@ -2,5 +2,6 @@
 
 pub(crate) mod evicted;
 pub(crate) mod resize;
+pub(crate) mod stop_annotations;
 pub(crate) mod sysctls;
 pub(crate) mod trust_bundles;
