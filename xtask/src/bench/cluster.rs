@@ -92,7 +92,12 @@ pub(super) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
         nodes: 0,
         ..plain
     };
-    let setups = [baseline, private, plain, single];
+    let single_baseline = Setup {
+        servers: 1,
+        nodes: 0,
+        ..baseline
+    };
+    let setups = [baseline, private, plain, single_baseline, single];
     let ratio = compare(&setups, &kubectl, Duration::from_secs(options.idle))?;
 
     let mut out = std::io::stdout();
