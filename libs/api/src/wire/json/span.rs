@@ -39,13 +39,34 @@ fn skip_space(text: &[u8], mut at: usize) -> usize {
 fn skip_string(text: &[u8], mut at: usize) -> Option<usize> {
     at += 1;
     loop {
-        let mut rest = text.get(at..)?.iter();
-        at += rest.position(|byte| matches!(byte, b'"' | b'\\'))?;
+        at = next_quote_or_escape(text, at)?;
         if text[at] == b'"' {
             return Some(at + 1);
         }
         at += 2;
     }
+}
+
+/// Tests 16 bytes at a time. Most strings end within them, so their lengths cause no mispredicted branch.
+fn next_quote_or_escape(text: &[u8], mut at: usize) -> Option<usize> {
+    while let Some(chunk) = text.get(at..)?.first_chunk::<16>() {
+        let word = u128::from_le_bytes(*chunk);
+        let marks = mark_first(word, b'"') | mark_first(word, b'\\');
+        if marks != 0 {
+            return Some(at + marks.trailing_zeros() as usize / 8);
+        }
+        at += chunk.len();
+    }
+    let mut rest = text[at..].iter();
+    Some(at + rest.position(|byte| matches!(byte, b'"' | b'\\'))?)
+}
+
+/// The lowest bit that is set in the result lies in the lowest byte of `word` that equals `byte`. It is zero if none does.
+fn mark_first(word: u128, byte: u8) -> u128 {
+    const LOW_BITS: u128 = u128::from_le_bytes([0x01; 16]);
+    const HIGH_BITS: u128 = u128::from_le_bytes([0x80; 16]);
+    let difference = word ^ (LOW_BITS * u128::from(byte));
+    difference.wrapping_sub(LOW_BITS) & !difference & HIGH_BITS
 }
 
 fn skip_value(text: &[u8], mut at: usize) -> Option<usize> {
@@ -96,6 +117,21 @@ mod tests {
                     object.pointer(&format!("/{path}")),
                     "{path}"
                 );
+            }
+        }
+    }
+
+    #[test]
+    fn a_quote_or_an_escape_is_found_at_any_offset_among_any_bytes() {
+        let marks = *b"\"\\";
+        for filler in (0..=u8::MAX).filter(|byte| !marks.contains(byte)) {
+            let mut text = [filler; 40];
+            assert_eq!(next_quote_or_escape(&text, 0), None);
+            for offset in (0..text.len()).rev() {
+                for mark in marks {
+                    text[offset] = mark;
+                    assert_eq!(next_quote_or_escape(&text, 0), Some(offset));
+                }
             }
         }
     }
