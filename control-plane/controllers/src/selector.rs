@@ -27,7 +27,7 @@ impl Selector {
     }
 
     pub(crate) fn matches_labels(&self, labels: Option<&BTreeMap<String, String>>) -> bool {
-        let find = |key: &str| labels.and_then(|labels| labels.get(key));
+        let find = |key: &str| labels.and_then(|labels| reconcile::labels::get(labels, key));
         self.0.matches(|key| find(key).map(String::as_str))
     }
 }

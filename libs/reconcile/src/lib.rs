@@ -26,6 +26,8 @@ pub mod events;
 pub mod informer;
 mod key;
 mod key_map;
+#[doc(hidden)]
+pub mod labels;
 pub mod limiter;
 pub mod list_watch;
 pub mod metrics;

@@ -128,6 +128,9 @@ pub(super) fn wanted(
 ) -> Vec<Wanted> {
     let publishes_all = publishes_all(service);
     let mut all: Vec<Wanted> = Vec::new();
+    // Replicas declare the same ports, which are resolved once.
+    let mut declared_ports = None;
+    let mut group = 0;
     for pod in pods.iter().filter(|pod| is_listed(pod, true)) {
         let node = node(pods::node(pod));
         // The Service is enqueued again when the node appears.
@@ -137,16 +140,23 @@ pub(super) fn wanted(
         let Some(endpoint) = endpoint(service, pod, node.as_deref(), kind) else {
             continue;
         };
-        let ports = ports(service, pod);
-        match all.iter_mut().find(|wanted| wanted.ports == ports) {
-            Some(wanted) => wanted.endpoints.push(endpoint),
-            None => all.push(Wanted {
-                ports,
-                endpoints: vec![endpoint],
-            }),
+        if declared_ports != Some(&pod.ports) {
+            declared_ports = Some(&pod.ports);
+            group = find_or_add_group(&mut all, ports(service, pod));
         }
+        all[group].endpoints.push(endpoint);
     }
     all
+}
+
+/// Returns the position of the group with these ports.
+fn find_or_add_group(groups: &mut Vec<Wanted>, ports: Vec<EndpointPort>) -> usize {
+    if let Some(position) = groups.iter().position(|group| group.ports == ports) {
+        return position;
+    }
+    let endpoints = Vec::new();
+    groups.push(Wanted { ports, endpoints });
+    groups.len() - 1
 }
 
 /// Whether the Service sets `publishNotReadyAddresses`.
@@ -182,7 +192,7 @@ fn endpoint(
     let (serving, terminating) = (pods::is_ready(pod), pod.deletion_timestamp.is_some());
     let ready = publishes_all(service) || (serving && !terminating);
     let zone = node
-        .and_then(|node| node.labels().get(ZONE))
+        .and_then(|node| reconcile::labels::get(node.labels(), ZONE))
         .filter(|zone| !zone.is_empty());
     let node = Some(pods::node(pod).to_owned()).filter(|node| !node.is_empty());
     Some(Endpoint {

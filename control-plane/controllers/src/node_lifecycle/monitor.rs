@@ -123,7 +123,7 @@ impl<'a> Monitor<'a> {
                 }
             };
             let is_ready = nodes::ready(&node) == Some("True");
-            if !node.labels().contains_key(EXCLUDED) {
+            if reconcile::labels::get(node.labels(), EXCLUDED).is_none() {
                 let count = counts.entry(zones::of(&node)).or_default();
                 *(if is_ready {
                     &mut count.ready

@@ -70,7 +70,7 @@ impl Count {
 /// The zone of a node. Nodes without zone labels share one.
 #[must_use]
 pub fn of(node: &Node) -> String {
-    let label = |key: &str| node.labels().get(key).map_or("", String::as_str);
+    let label = |key: &str| reconcile::labels::get(node.labels(), key).map_or("", String::as_str);
     let (region, zone) = (
         label("topology.kubernetes.io/region"),
         label("topology.kubernetes.io/zone"),

@@ -112,11 +112,7 @@ impl<K: Object> SharedInformer<K> {
         let mut found = self.with_any(rarest);
         found.retain(|object| {
             let has = |(key, value)| {
-                object
-                    .metadata()
-                    .labels
-                    .get(key)
-                    .is_some_and(|it| it == value)
+                reconcile::labels::get(object.metadata().labels, key).is_some_and(|it| it == value)
             };
             labels.clone().all(has)
         });

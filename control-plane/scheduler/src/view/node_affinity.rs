@@ -4,6 +4,7 @@ use api::selector::{Operator, Requirement};
 use k8s_openapi::api::core::v1::{
     NodeAffinity as ApiNodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
 };
+use reconcile::labels;
 
 use super::{Labels, Node};
 
@@ -46,7 +47,7 @@ impl Term {
     /// Whether a node matches.
     #[must_use]
     pub fn matches(&self, name: &str, labels: &Labels) -> bool {
-        let label = |it: &Requirement| it.matches(labels.get(&*it.key).map(String::as_str));
+        let label = |it: &Requirement| it.matches(labels::get(labels, &it.key).map(String::as_str));
         !self.is_invalid
             && self.labels.iter().all(label)
             && self.names.iter().all(|it| it.matches(Some(name)))
@@ -165,7 +166,7 @@ impl NodeAffinity {
     #[must_use]
     pub fn matches(&self, node: &Node) -> bool {
         let mut selector = self.selector.iter();
-        selector.all(|(key, value)| node.labels.get(key) == Some(value))
+        selector.all(|(key, value)| labels::get(&node.labels, key) == Some(value))
             && self
                 .required
                 .as_ref()
