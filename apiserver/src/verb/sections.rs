@@ -78,10 +78,14 @@ impl<'a> Attempt<'a> {
         })
     }
 
+    /// The cached JSON, as in [`Entry::bare`]. It is empty if the object cannot be decoded.
+    pub(super) fn cached_json(&self) -> &[u8] {
+        self.entry.bare.as_deref().unwrap_or_default()
+    }
+
     /// Whether the cached JSON contains a text.
     pub(super) fn mentions(&self, text: &str) -> bool {
-        let json = self.entry.bare.as_deref().unwrap_or_default();
-        memchr::memmem::find(json, text.as_bytes()).is_some()
+        memchr::memmem::find(self.cached_json(), text.as_bytes()).is_some()
     }
 
     pub(super) fn excerpt(&self, outline: Outline) -> Option<Excerpt<'_>> {

@@ -50,6 +50,13 @@ pub fn check_time(text: &str) -> Result<(), String> {
     time::parse(text).map(drop)
 }
 
+/// Decodes the text of a `MicroTime` to its canonical value, or `None` if it is malformed.
+#[doc(hidden)]
+#[must_use]
+pub fn read_micro_time(text: &str) -> Option<Value> {
+    Some(leaf::print_moment(time::parse_micro(text).ok()?, true))
+}
+
 /// A decoded object.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Read {

@@ -2,8 +2,11 @@
 //!
 //! No rule restricts that field, and an update is not rejected for what it leaves unchanged. Only admission remains.
 
+#[cfg(test)]
+mod tests;
+
 use api::validate::tree::{items, map};
-use api::wire::json;
+use api::wire::json::{self, span};
 use bytes::Bytes;
 use serde_json::{Map, Value};
 
@@ -34,7 +37,7 @@ const PLAIN_METADATA: [&str; 10] = [
 pub(super) fn renew(attempt: &Attempt<'_>, body: &Bytes) -> Option<Encoded> {
     let excerpt = attempt.excerpt(Outline::Shown)?;
     let old = &excerpt.found.object;
-    let mut new = read(attempt.ctx, body)?;
+    let mut new = read(attempt, old, body)?;
     // A client may ask each time for the field managers to be cleared.
     if items(&new["metadata"]["managedFields"]) == [Value::Object(Map::new())] {
         object::set(&mut new, "managedFields", None);
@@ -50,15 +53,40 @@ pub(super) fn renew(attempt: &Attempt<'_>, body: &Bytes) -> Option<Encoded> {
     attempt.encode(excerpt, new)
 }
 
-fn read(ctx: &RequestContext, body: &Bytes) -> Option<Value> {
+fn read(attempt: &Attempt<'_>, old: &Value, body: &Bytes) -> Option<Value> {
+    let ctx = attempt.ctx;
     if decode::encoding(ctx) != Ok(Encoding::Json) {
         return decode::object(ctx, body, &Expected::of(ctx).ok()?).ok();
+    }
+    if old["metadata"]["managedFields"].is_null()
+        && let Some(time) = heartbeat_time(attempt.cached_json(), body)
+    {
+        let mut new = old.clone();
+        *new.get_mut("spec")?.get_mut("renewTime")? = time;
+        crate::audit::request_object(&new);
+        return Some(new);
     }
     // A renewal repeats the stored kind and defaults.
     let (schema, id) = ctx.endpoint.schema()?;
     let read = json::read(schema, id, body).ok()?;
     crate::audit::request_object(&read.value);
     read.problems.is_empty().then_some(read.value)
+}
+
+/// Returns the `renewTime` of a body that otherwise repeats the cached bytes and clears the field managers, as
+/// Pintle's kubelet sends it. Comparing it costs much less than decoding it.
+fn heartbeat_time(cached: &[u8], body: &[u8]) -> Option<Value> {
+    const NAME: &[u8] = br#""name":"#;
+    let name = span::find(cached, &["metadata", "name"])?;
+    let former_time = span::find(cached, &["spec", "renewTime"])?;
+    let time = body
+        .strip_prefix(br#"{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","#)?
+        .strip_prefix(cached[1..name.start].strip_suffix(NAME)?)?
+        .strip_prefix(br#""managedFields":[{}],"#)?
+        .strip_prefix(NAME)?
+        .strip_prefix(cached.get(name.start..former_time.start)?)?
+        .strip_suffix(&cached[former_time.end..])?;
+    api::wire::read_micro_time(serde_json::from_slice::<&str>(time).ok()?)
 }
 
 /// Sets the time of the only field manager. `None` unless that makes this request, and already owns `renewTime`.
