@@ -193,21 +193,21 @@ impl Server {
         bundle::hide_query(&mut parts.uri);
         let (audit_id, record) = self.begin_audit(&mut parts, &info);
         let mut schema = None;
-        let filtered = self.filtered(parts, query, info, &mut body, &mut warnings, &mut schema);
-        let filtered = audit::scope(record.as_ref(), filtered);
-        let outcome = match request_timeout {
-            Err(status) => {
-                drop(filtered);
-                Err(status)
-            }
-            Ok(None) => filtered.await,
-            Ok(Some(request_timeout)) => {
-                let ended = tokio::time::timeout(request_timeout, filtered).await;
-                ended.unwrap_or_else(|_| {
-                    requests.terminated(&labels, "504");
-                    let why = "request did not complete within the allotted timeout";
-                    Err(Status::timeout(why, 0))
-                })
+        let outcome = {
+            let filtered = self.filtered(parts, query, info, &mut body, &mut warnings, &mut schema);
+            // Pinned, so that the timeout does not copy this large future.
+            let filtered = pin!(audit::scope(record.as_ref(), filtered));
+            match request_timeout {
+                Err(status) => Err(status),
+                Ok(None) => filtered.await,
+                Ok(Some(request_timeout)) => {
+                    let ended = tokio::time::timeout(request_timeout, filtered).await;
+                    ended.unwrap_or_else(|_| {
+                        requests.terminated(&labels, "504");
+                        let why = "request did not complete within the allotted timeout";
+                        Err(Status::timeout(why, 0))
+                    })
+                }
             }
         };
         drop(running);
@@ -500,10 +500,10 @@ impl Server {
                 return bind::bind(cache, ctx, &read.await?).await;
             }
             "eviction" if is_create => {
-                return bind::evict(cache, ctx, &read.await?).await;
+                return Box::pin(bind::evict(cache, ctx, &read.await?)).await;
             }
             "scale" => {
-                return scale::respond(cache, ctx, &read.await?).await;
+                return Box::pin(scale::respond(cache, ctx, &read.await?)).await;
             }
             // Proxied subresources were handled earlier.
             _ => return Err(Status::no_such_resource()),
@@ -524,7 +524,7 @@ impl Server {
             "patch" if has(Verb::Patch) => patch::patch(cache, ctx, &read.await?).await,
             "delete" if has(Verb::Delete) => delete::delete(cache, ctx, &read.await?).await,
             "deletecollection" if has(Verb::DeleteCollection) => {
-                delete::delete_collection(cache, ctx, &read.await?).await
+                Box::pin(delete::delete_collection(cache, ctx, &read.await?)).await
             }
             _ => Err(Status::method_not_allowed()),
         }
