@@ -35,6 +35,9 @@ use crate::response::{self, Pages};
 
 /// The interval between bookmarks for an idle watcher.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
+/// That of a Pintle node while the resource has no events. Its revision cannot leave the ring then, and has only to stay
+/// ahead of the store's compaction, which by default keeps five minutes.
+const QUIET_BOOKMARK_INTERVAL: Duration = Duration::from_secs(180);
 /// Caps `timeoutSeconds`, which could otherwise overflow an `Instant`.
 const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
@@ -140,6 +143,8 @@ struct Watch<F> {
     /// The revision of the bookmark that ends them, until it is sent.
     initial_end: Option<i64>,
     bookmarks: bool,
+    /// The interval between bookmarks while the cursor does not move.
+    quiet_interval: Duration,
     next_bookmark: Instant,
     end: Instant,
     stop: signal::Receiver<bool>,
@@ -249,7 +254,8 @@ pub async fn watch<F: Framer>(
     if resumable.is_some() {
         end = pacing::align(end);
     }
-    let mut next_bookmark = Instant::now() + BOOKMARK_INTERVAL;
+    let quiet_interval = quiet_interval(ctx, resumable.is_some());
+    let mut next_bookmark = Instant::now() + quiet_interval;
     let key = selector.only(ctx.endpoint.namespaced).map(FieldValue::key);
     if let Some(field) = key.or_else(|| selector.indexed_field(ctx)) {
         cursor.narrow(field);
@@ -277,6 +283,7 @@ pub async fn watch<F: Framer>(
         is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
         initial_end,
         bookmarks: options.bookmarks,
+        quiet_interval,
         next_bookmark,
         end,
         stop,
@@ -289,6 +296,14 @@ pub async fn watch<F: Framer>(
         Some((frames, watch))
     });
     Ok(stream::iter(confirmation).chain(frames))
+}
+
+fn quiet_interval(ctx: &RequestContext, is_resumable: bool) -> Duration {
+    if is_resumable && ctx.user.name == "system:kube-proxy" {
+        QUIET_BOOKMARK_INTERVAL
+    } else {
+        BOOKMARK_INTERVAL
+    }
 }
 
 impl<F: Framer> Watch<F> {
@@ -320,10 +335,16 @@ impl<F: Framer> Watch<F> {
             {
                 tokio::time::sleep(delay).await;
             }
-            match self.queue_events().await {
-                Ok(true) => continue,
-                Ok(false) => {}
+            let position = self.cursor.position();
+            let has_queued = match self.queue_events().await {
+                Ok(has_queued) => has_queued,
                 Err(fault) => return Some(self.fail(&fault)),
+            };
+            if self.cursor.position() != position {
+                self.next_bookmark = self.next_bookmark.min(Instant::now() + BOOKMARK_INTERVAL);
+            }
+            if has_queued {
+                continue;
             }
             let now = Instant::now();
             if now >= self.end {
@@ -331,7 +352,7 @@ impl<F: Framer> Watch<F> {
                 continue;
             }
             if self.bookmarks && now >= self.next_bookmark {
-                self.next_bookmark = now + BOOKMARK_INTERVAL;
+                self.next_bookmark = now + self.quiet_interval;
                 return Some(self.bookmark());
             }
             let until = if self.bookmarks {
