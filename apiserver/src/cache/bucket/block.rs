@@ -33,13 +33,35 @@ enum Content {
 
 #[derive(Debug)]
 struct Compressed {
-    /// For each event: its kind, revision and time, and whether it has a previous object.
-    headers: Box<[(EventKind, i64, Instant, bool)]>,
+    /// For each event: its kind, revision and time, and where its previous object is.
+    headers: Box<[(EventKind, i64, Instant, Previous)]>,
     objects: Box<[u8]>,
     /// The sorted hashes of the objects' keys and selectable fields.
     field_hashes: Box<[u32]>,
     /// The number of selectable fields that all of them have.
     common_fields: usize,
+}
+
+/// Where a compressed block has an event's previous object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Previous {
+    Absent,
+    /// It follows the event's object.
+    Written,
+    /// It is the object of the block's event at this position.
+    ObjectOf(u8),
+}
+
+impl Previous {
+    fn of(event: &Event, earlier: &[Arc<Event>]) -> Self {
+        let Some(before) = &event.before else {
+            return Self::Absent;
+        };
+        let position = earlier.iter().position(|it| is_same(&it.object, before));
+        position
+            .and_then(|it| it.try_into().ok())
+            .map_or(Self::Written, Self::ObjectOf)
+    }
 }
 
 impl Block {
@@ -110,7 +132,17 @@ impl Block {
 impl Compressed {
     fn new(events: &[Arc<Event>]) -> Self {
         let mut buffer = Vec::with_capacity(entries(events).map(|it| it.memory() + 512).sum());
-        entries(events).for_each(|entry| write_entry(entry, &mut buffer));
+        let mut headers = Vec::with_capacity(events.len());
+        for (position, event) in events.iter().enumerate() {
+            let previous = Previous::of(event, &events[..position]);
+            headers.push((event.kind, event.revision, event.at, previous));
+            write_entry(&event.object, &mut buffer);
+            if previous == Previous::Written
+                && let Some(before) = &event.before
+            {
+                write_entry(before, &mut buffer);
+            }
+        }
         let fields = entries(events).flat_map(|entry| entry.fields.iter().enumerate());
         let mut hashes: Vec<u32> = fields.map(|(at, value)| field_hash(at, value)).collect();
         hashes.extend(
@@ -120,9 +152,8 @@ impl Compressed {
         );
         hashes.sort_unstable();
         hashes.dedup();
-        let header = |it: &Arc<Event>| (it.kind, it.revision, it.at, it.before.is_some());
         Self {
-            headers: events.iter().map(header).collect(),
+            headers: headers.into(),
             // Copied, because shrinking the larger buffer in place would keep most of its pages.
             objects: lz4_flex::compress_prepend_size(&buffer).as_slice().into(),
             field_hashes: hashes.as_slice().into(),
@@ -134,18 +165,25 @@ impl Compressed {
         let buffer = lz4_flex::decompress_size_prepended(&self.objects);
         let buffer = buffer.expect("this process has compressed it");
         let mut rest = &buffer[..];
-        let event = |&(kind, revision, at, has_before): &(EventKind, i64, Instant, bool)| {
-            Arc::new(Event {
+        let mut events: Vec<Arc<Event>> = Vec::with_capacity(self.headers.len());
+        for &(kind, revision, at, previous) in &self.headers {
+            let object = read_entry(&mut rest);
+            let before = match previous {
+                Previous::Absent => None,
+                Previous::Written => Some(read_entry(&mut rest)),
+                Previous::ObjectOf(position) => Some(events[usize::from(position)].object.clone()),
+            };
+            events.push(Arc::new(Event {
                 kind,
                 revision,
                 at,
                 fingerprints: OnceLock::new(),
                 frames: SharedFrames::default(),
-                object: read_entry(&mut rest),
-                before: has_before.then(|| read_entry(&mut rest)),
-            })
-        };
-        self.headers.iter().map(event).collect()
+                object,
+                before,
+            }));
+        }
+        events.into()
     }
 }
 
@@ -161,6 +199,16 @@ fn entries(events: &[Arc<Event>]) -> impl Iterator<Item = &Entry> {
         .iter()
         .flat_map(|it| [Some(&it.object), it.before.as_ref()]);
     entries.flatten().map(|entry| &**entry)
+}
+
+/// The entries of a packed object are copies, so their addresses differ.
+fn is_same(one: &Entry, other: &Entry) -> bool {
+    one.revision == other.revision
+        && one.lease == other.lease
+        && one.key == other.key
+        && one.version == other.version
+        && one.fields == other.fields
+        && one.bare == other.bare
 }
 
 fn field_hash(position: usize, value: &str) -> u32 {
