@@ -27,6 +27,8 @@ use crate::state::data_dir::membership::{Membership, Peer};
 /// The store refuses a change of its members until they have been connected for five seconds.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a new store member waits for a silent peer.
+const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// For the pods of a node that is restarted to register again.
 const REJOIN_GRACE: Duration = Duration::from_secs(10);
 
@@ -54,13 +56,25 @@ pub(crate) async fn begin(cluster: &Cluster, through: &Node, nodes: &[Node]) -> 
     if !servers.is_empty() {
         add_servers(cluster, through, &servers).await?;
     }
-    for worker in workers {
+    for worker in &workers {
         invite(cluster, through, worker)?;
     }
-    for node in nodes {
+    for node in servers.first().into_iter().chain(&workers) {
         machine::boot(cluster, node).await?;
     }
+    for (previous, server) in servers.iter().zip(servers.iter().skip(1)) {
+        await_identity(cluster, previous).await;
+        machine::boot(cluster, server).await?;
+    }
     Ok(())
+}
+
+/// A new store member queries all its peers before it responds to any, so two that start together would wait for each
+/// other until their queries time out.
+async fn await_identity(cluster: &Cluster, server: &Node) {
+    let directory = cluster.home.data_dir(server).join("store");
+    let has_identity = || store::datadir::wal_of(&directory).is_some();
+    wait::within(PEER_QUERY_TIMEOUT, has_identity).await;
 }
 
 /// Restarts those of the nodes whose Node was deleted, so that they register again. They keep their data.
