@@ -5,7 +5,7 @@ use std::time::Duration;
 /// Controllers finish their first lists shortly after the node is ready.
 const DELAY: Duration = Duration::from_secs(1);
 
-/// To be called once, when the server or node is ready.
+/// To be called once, when a long-running process is ready.
 pub(crate) fn release_after_start() {
     tokio::task::spawn(async {
         tokio::time::sleep(DELAY).await;

@@ -38,6 +38,7 @@ pub(crate) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     let mut stop_pods = pintle(cluster);
     stop_pods.args(["service", "stop-pods"]);
     let supervisor = Supervisor::new(|| prepare_start(cluster, node))?;
+    crate::host::memory::release_after_start();
     supervisor.run(terminate, &mut stop_pods).await
 }
 

@@ -74,6 +74,7 @@ pub(crate) async fn run(cluster: Cluster, out: &mut dyn Write) -> anyhow::Result
     let subnet = spec.subnet;
     let reconciler = Reconciler::start(cluster).await?;
     writeln!(out, "{READY}")?;
+    crate::host::memory::release_after_start();
     tokio::select! {
         () = reconciler.run() => Ok(()),
         Err(error) = host::maintain_firewall(subnet) => Err(error),
