@@ -35,9 +35,6 @@ use crate::response::{self, Pages};
 
 /// The interval between bookmarks for an idle watcher.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
-/// That of a Pintle node while the resource has no events. Its revision cannot leave the ring then, and has only to stay
-/// ahead of the store's compaction, which by default keeps five minutes.
-const QUIET_BOOKMARK_INTERVAL: Duration = Duration::from_secs(180);
 /// Caps `timeoutSeconds`, which could otherwise overflow an `Instant`.
 const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
@@ -143,8 +140,6 @@ struct Watch<F> {
     /// The revision of the bookmark that ends them, until it is sent.
     initial_end: Option<i64>,
     bookmarks: bool,
-    /// The interval between bookmarks while the cursor does not move.
-    quiet_interval: Duration,
     next_bookmark: Instant,
     end: Instant,
     stop: signal::Receiver<bool>,
@@ -254,8 +249,7 @@ pub async fn watch<F: Framer>(
     if resumable.is_some() {
         end = pacing::align(end);
     }
-    let quiet_interval = quiet_interval(ctx, resumable.is_some());
-    let mut next_bookmark = Instant::now() + quiet_interval;
+    let mut next_bookmark = Instant::now() + BOOKMARK_INTERVAL;
     let key = selector.only(ctx.endpoint.namespaced).map(FieldValue::key);
     if let Some(field) = key.or_else(|| selector.indexed_field(ctx)) {
         cursor.narrow(field);
@@ -283,7 +277,6 @@ pub async fn watch<F: Framer>(
         is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
         initial_end,
         bookmarks: options.bookmarks,
-        quiet_interval,
         next_bookmark,
         end,
         stop,
@@ -296,14 +289,6 @@ pub async fn watch<F: Framer>(
         Some((frames, watch))
     });
     Ok(stream::iter(confirmation).chain(frames))
-}
-
-fn quiet_interval(ctx: &RequestContext, is_resumable: bool) -> Duration {
-    if is_resumable && ctx.user.name == "system:kube-proxy" {
-        QUIET_BOOKMARK_INTERVAL
-    } else {
-        BOOKMARK_INTERVAL
-    }
 }
 
 impl<F: Framer> Watch<F> {
@@ -335,16 +320,10 @@ impl<F: Framer> Watch<F> {
             {
                 tokio::time::sleep(delay).await;
             }
-            let position = self.cursor.position();
-            let has_queued = match self.queue_events().await {
-                Ok(has_queued) => has_queued,
+            match self.queue_events().await {
+                Ok(true) => continue,
+                Ok(false) => {}
                 Err(fault) => return Some(self.fail(&fault)),
-            };
-            if self.cursor.position() != position {
-                self.next_bookmark = self.next_bookmark.min(Instant::now() + BOOKMARK_INTERVAL);
-            }
-            if has_queued {
-                continue;
             }
             let now = Instant::now();
             if now >= self.end {
@@ -352,7 +331,7 @@ impl<F: Framer> Watch<F> {
                 continue;
             }
             if self.bookmarks && now >= self.next_bookmark {
-                self.next_bookmark = now + self.quiet_interval;
+                self.next_bookmark = now + BOOKMARK_INTERVAL;
                 return Some(self.bookmark());
             }
             let until = if self.bookmarks {

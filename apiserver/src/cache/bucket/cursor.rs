@@ -44,7 +44,7 @@ impl Cursor {
         }
     }
 
-    /// The number of events that the bucket had before this cursor's next one. It stands still in a narrowed cursor.
+    /// The number of events that the bucket had before this cursor's next one. Not for a narrowed cursor.
     pub(crate) fn position(&self) -> u64 {
         self.next
     }
