@@ -59,12 +59,17 @@ pub(crate) async fn begin(cluster: &Cluster, through: &Node, nodes: &[Node]) -> 
     for worker in &workers {
         invite(cluster, through, worker)?;
     }
+    // A query to an address that does not exist yet would time out, instead of being refused.
+    let mut waiting = Vec::new();
+    for server in servers.iter().skip(1) {
+        waiting.push((server, machine::prepare(cluster, server).await?));
+    }
     for node in servers.first().into_iter().chain(&workers) {
         machine::boot(cluster, node).await?;
     }
-    for (previous, server) in servers.iter().zip(servers.iter().skip(1)) {
+    for (previous, (server, network)) in servers.iter().zip(waiting) {
         await_identity(cluster, previous).await;
-        machine::boot(cluster, server).await?;
+        machine::boot_in(cluster, server, &network)?;
     }
     Ok(())
 }

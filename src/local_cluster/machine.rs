@@ -25,9 +25,20 @@ const NAMESPACES: [&str; 6] = ["cgroup", "ipc", "net", "uts", "pid", "mnt"];
 
 /// Starts a node that is not running, and does not wait for it.
 pub(crate) async fn boot(cluster: &Cluster, node: &Node) -> anyhow::Result<()> {
+    let network = prepare(cluster, node).await?;
+    boot_in(cluster, node, &network)
+}
+
+/// The first half of [`boot`], after which the node's address refuses connections. Returns its network namespace.
+pub(crate) async fn prepare(cluster: &Cluster, node: &Node) -> anyhow::Result<File> {
+    let cgroup = Cgroup::of(&cluster.home)?.child(&node.name);
+    cgroup.remove().await?;
+    plug_in(cluster, node).await
+}
+
+/// The second half of [`boot`].
+pub(crate) fn boot_in(cluster: &Cluster, node: &Node, network: &File) -> anyhow::Result<()> {
     let home = &cluster.home;
-    Cgroup::of(home)?.child(&node.name).remove().await?;
-    let network = plug_in(cluster, node).await?;
     let directory = home.node_dir(node);
     fs::create_dir_all(&directory)?;
     program::keep(home, node).with_context(|| format!("failed to start {}", node.name))?;
