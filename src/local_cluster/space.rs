@@ -51,11 +51,11 @@ pub(crate) fn has_room_for(directory: &Path, bytes: u64) -> bool {
 }
 
 /// Whether a cluster's directory can take `bytes` more. With the user's own thresholds, or on a disk that already
-/// keeps pods from running, they only have to fit.
+/// keeps pods from running, they may take half of the rest, so that the stores can still write.
 pub(crate) fn can_grow(cluster: &Cluster, bytes: u64) -> bool {
     match check_disk(&cluster.home.path, bytes) {
         Ok(()) => true,
-        Err(DiskFull::Bytes { free_bytes, .. }) if free_bytes < bytes => false,
+        Err(DiskFull::Bytes { free_bytes, .. }) if free_bytes / 2 < bytes => false,
         Err(_) => !has_room_for(&cluster.home.path, 0) || has_own_thresholds(cluster),
     }
 }

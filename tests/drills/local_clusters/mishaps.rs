@@ -89,7 +89,7 @@ fn a_clone_needs_room_for_volumes_and_files() {
         let directory = format!("clusters/dev/nodes/server-1/lib/{name}");
         on_host(
             &laptop,
-            &format!("mkdir -p {directory}; fallocate -l 501M {directory}/rows"),
+            &format!("mkdir -p {directory}; fallocate -l 400M {directory}/rows"),
         );
         laptop.refused("clone dev copy", "too little room");
         assert_eq!(laptop.list().len(), 1);
