@@ -62,7 +62,8 @@ impl Plan {
                 "the snapshot needs release {finalized} or a later one"
             );
         }
-        let is_same_cluster = name::cluster_of(data_dir)?.as_ref() == Some(cluster);
+        let present_cluster = name::cluster_of(data_dir)?;
+        let is_same_cluster = present_cluster.as_ref() == Some(cluster);
         ensure!(
             is_same_cluster || !flags.keep_keys,
             "--keep-keys needs the keys of the snapshot's cluster in the data directory"
@@ -75,6 +76,9 @@ impl Plan {
             if let Ok(present) = ClusterFiles::read(data_dir) {
                 warnings = succession::undone_keys(&present, &files);
             }
+            files = wireguard::keep_later(files, data_dir);
+        } else if present_cluster.is_none() && LocalCopy::read(data_dir, cluster).is_some() {
+            // The cluster's own directory has lost its CA certificate.
             files = wireguard::keep_later(files, data_dir);
         }
         let has_later_keys = !KeyDigests::of(&files)
