@@ -148,6 +148,7 @@ impl Revocations {
             );
             return Ok(());
         }
+        let mut damaged = Vec::new();
         for (name, record) in &present.removals {
             let key = format!("{CONFIG_MAPS}{name}");
             let earlier = granted.config_map(&key);
@@ -172,7 +173,7 @@ impl Revocations {
                     !keeps_removals,
                     "the record of the removal of node {node} is damaged: restore without --keep-removals"
                 );
-                returning.push(node);
+                damaged.push(node);
                 continue;
             };
             if !has_joined_again {
@@ -190,6 +191,10 @@ impl Revocations {
             "these removed nodes return with valid certificates, unless you restore with --keep-removals before the \
              next start, or delete them again",
             &returning,
+        );
+        self.warn(
+            "the records of these removals are damaged, so delete each Node again once it appears",
+            &damaged,
         );
         Ok(())
     }

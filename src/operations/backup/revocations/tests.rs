@@ -112,7 +112,7 @@ fn a_damaged_removal_does_not_prevent_a_restore() {
     let mut access = present();
     access.removals.get_mut("later").unwrap()["kind"] = "Damaged".into();
     let kept = Revocations::new(&snapshot(), Some(&access), false).unwrap();
-    assert_eq!(named(&kept), ["leaked", "deleted, later"]);
+    assert_eq!(named(&kept), ["leaked", "deleted", "later"]);
     assert_eq!(kept.additions.len(), 1);
     assert!(Revocations::new(&snapshot(), Some(&access), true).is_err());
 }
