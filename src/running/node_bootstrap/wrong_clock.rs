@@ -81,7 +81,17 @@ async fn is_expiry_in_doubt(data_dir: &Path) -> bool {
         return false;
     }
     let response = own_node::read(data_dir, TIMEOUT).await;
-    !matches!(response, Ok((_, OwnNode::Rejected)))
+    !matches!(response, Ok((_, OwnNode::Rejected))) && !has_missed_rotation(data_dir).await
+}
+
+/// Whether all servers that respond have an unknown CA. No correction of a clock lets the node return then.
+async fn has_missed_rotation(data_dir: &Path) -> bool {
+    let Ok(bundle) = credentials::read(&credentials::ca_path(data_dir)) else {
+        return false;
+    };
+    let is_known = |pem: &String| pki::certificates(&bundle).any(|ca| pki::is_signed(pem, ca));
+    let found = server_certificates(data_dir).await;
+    !found.is_empty() && !found.iter().any(is_known)
 }
 
 fn seems_expired(data_dir: &Path) -> bool {
