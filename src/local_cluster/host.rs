@@ -186,9 +186,9 @@ pub(super) async fn limit_forwarding(subnet: Subnet) -> anyhow::Result<()> {
 /// What a relay has written to limit forwarding in one IP family.
 #[derive(Default)]
 struct Guard {
-    /// The host's address at that time.
+    /// The host's address at that time, or `None` if the table must be written again.
     address: Option<IpAddr>,
-    /// All that have had the default route. Neighbors on the LAN remain when a VPN takes it.
+    /// All that have had a default route.
     interfaces: BTreeSet<String>,
 }
 
@@ -207,6 +207,18 @@ async fn repair_guard(gateway: IpAddr, guard: &mut Guard) -> io::Result<()> {
     let Some(address) = machine::address_of(family).ok().or(guard.address) else {
         return Ok(());
     };
+    let routes = if gateway.is_ipv6() {
+        machine::ipv6::routes()
+    } else {
+        machine::routes()
+    };
+    // A VPN overrides the LAN's default route without removing it.
+    for route in routes {
+        let is_default = route.network.length() == 0 && route.has_gateway;
+        if is_default && guard.interfaces.insert(route.interface) {
+            guard.address = None;
+        }
+    }
     let has_moved = guard.address != Some(address);
     let uplink = uplink(address, gateway)?;
     uplink

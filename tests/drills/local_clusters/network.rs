@@ -183,6 +183,33 @@ fn ipv6_forwarding_is_limited_beside_an_ipv4_node_once_there_is_a_route() {
 }
 
 #[test]
+fn forwarding_is_limited_on_each_uplink_also_under_a_vpn() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    let await_guard = |interface: &str| {
+        let rule = format!("iifname \"{interface}\"");
+        wait_until(|| {
+            shell("nft list table ip pintle-forward 2>/dev/null || true").contains(&rule)
+        });
+    };
+    shell(
+        "sysctl -qw net.ipv4.ip_forward=0
+         ip link add vpn up type bridge; ip address add 192.0.2.1/24 dev vpn; ip route add 128.0.0.0/1 dev vpn",
+    );
+    laptop.cluster("create dev");
+    await_guard("vpn");
+    await_guard("uplink");
+
+    shell(
+        "ip link add wifi up type bridge; ip address add 198.51.100.1/24 dev wifi
+         ip route replace default via 198.51.100.254",
+    );
+    await_guard("wifi");
+    await_guard("uplink");
+}
+
+#[test]
 fn pods_and_nodes_resolve_the_host_and_the_nodes_without_a_resolver() {
     let Some(laptop) = Laptop::isolated() else {
         return;
