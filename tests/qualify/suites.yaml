@@ -48,6 +48,7 @@ setups:
 
 suites:
   - name: audit
+    after-every-fix: true
     sources: [xtask/src/audit.rs]
     shards:
       - {minutes: 1, run: cargo xtask audit}
@@ -74,20 +75,21 @@ suites:
       - {minutes: 3, run: cargo xtask test rust-version}
 
   - name: gate
+    after-every-fix: true
     needs: &gate [root, go, python3, kubectl.1.27, kubectl.1.28, kubectl.1.29, kubectl.1.30, kubectl.1.31, kubectl.1.32, kubectl.1.33]
     setup: package
     sources: [code, pages]
     shards:
-      - {name: 1, minutes: 9, run: cargo xtask ci --partition 1/2}
-      - {name: 2, minutes: 9, run: cargo xtask ci --partition 2/2}
+      - {name: 1, minutes: 6, run: cargo xtask ci --partition 1/2}
+      - {name: 2, minutes: 6, run: cargo xtask ci --partition 2/2}
 
   - name: long
     needs: *gate
     setup: package
     sources: [code, pages]
     shards:
-      - {name: 1, minutes: 5, run: cargo xtask ci --long --partition 1/2}
-      - {name: 2, minutes: 5, run: cargo xtask ci --long --partition 2/2}
+      - {name: 1, minutes: 8, run: cargo xtask ci --long --partition 1/2}
+      - {name: 2, minutes: 8, run: cargo xtask ci --long --partition 2/2}
 
   - name: quick
     needs: [cc]
@@ -96,6 +98,7 @@ suites:
       - {minutes: 3, run: cargo xtask quick}
 
   - name: conformance
+    after-every-fix: true
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]

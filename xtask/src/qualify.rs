@@ -44,6 +44,9 @@ pub(crate) struct Options {
     /// Run nothing: list the suites, and fail unless all have passed on these sources
     #[arg(long, conflicts_with_all = ["budget", "again"])]
     status: bool,
+    /// Run nothing: keep the passes from before the committed fixes, except those of these suites or shards
+    #[arg(long, value_name = "NAME", num_args = 1.., conflicts_with_all = ["budget", "again", "only", "status"])]
+    fix_touches: Vec<String>,
     /// Qualify this checkout instead
     #[arg(long, hide = true)]
     workspace: Option<PathBuf>,
@@ -62,6 +65,10 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     let jobs = table.select(&options.only)?;
     let keys = Keys::compute(workspace, &table)?;
     let mut blocked = 0;
+    if !options.fix_touches.is_empty() {
+        let touched = table.select(&options.fix_touches)?;
+        return Runner::open(workspace, &table, &keys)?.keep_passes(&touched);
+    }
     if !options.status {
         let mut runner = Runner::open(workspace, &table, &keys)?;
         runner.run(&jobs, options.budget, options.again)?;

@@ -321,3 +321,35 @@ fn bad_input_and_edits_during_a_run_record_nothing() {
     repository.write("tests/qualify/record.yaml", "<<<<<<< ours");
     repository.red("", &["failed to read tests/qualify/record.yaml"]);
 }
+
+#[test]
+fn a_fix_keeps_only_the_passes_that_it_does_not_touch_and_marks_them() {
+    let planted = format!("{PASS}; [ -s product ] || {{ echo 'FAILED: planted'; exit 1; }}");
+    let mut repository = Repository::new(&[("a", PASS), ("b", PASS), ("c", PASS), ("d", &planted)]);
+    repository.table["suites"][0]["after-every-fix"] = true.into();
+    repository.red("", &["d failed"]);
+    assert_eq!(repository.ran(), "a b c d");
+    repository.shell("echo fix >product; echo target/qualify >.gitignore");
+    repository.red("--fix-touches b", &["commit the fix first"]);
+    repository.commit();
+    repository.red("--fix-touches e", &["no suite or shard is named e"]);
+    repository.green("--fix-touches b");
+    repository.green("--fix-touches d");
+    repository.red(
+        "--status",
+        &["a not-run", "b not-run", "c passed", "d stale"],
+    );
+    repository.green("");
+    assert_eq!(repository.ran(), "d a b");
+    let marked_rows = || {
+        let page = repository.read("docs/reference/qualification.md");
+        let rows = page.lines().filter(|line| line.starts_with('|'));
+        String::from_iter(
+            rows.filter(|row| row.contains("(before "))
+                .map(|row| &row[..5]),
+        )
+    };
+    assert_eq!(marked_rows(), "| c |");
+    repository.green("--again --only c");
+    assert_eq!(marked_rows(), "");
+}

@@ -10,7 +10,8 @@ const INTRODUCTION: &str = "# Qualification results
 
 [`cargo xtask qualify`](../contribute/releasing.md) generates this page from its record. It shows how the suites stood at the last run;
 `cargo xtask qualify --status` shows how they stand for your checkout. Minutes with `~` are estimates, and a commit with `+` had
-uncommitted changes. In a suite that has passed, all failures and skips are [expected](#expected-failures-and-skips).
+uncommitted changes. `A (before B)` ran on A, and [was not repeated](../contribute/releasing.md#fixes-after-the-freeze) for the fixes up to B.
+In a suite that has passed, all failures and skips are [expected](#expected-failures-and-skips).
 
 ";
 

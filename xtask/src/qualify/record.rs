@@ -39,6 +39,9 @@ pub(super) struct Entry {
     pub(super) outcome: Outcome,
     pub(super) key: String,
     pub(super) commit: String,
+    /// The last fix after which this pass was kept without another run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) predates: Option<String>,
     /// When it ended, in seconds since 1970.
     pub(super) time: u64,
     /// Its duration without set-up.
@@ -97,6 +100,14 @@ impl Record {
 }
 
 impl Entry {
+    /// The commit that was tested, and the fix that it lacks.
+    pub(super) fn origin(&self) -> String {
+        match &self.predates {
+            Some(fix) => format!("{} (before {fix})", self.commit),
+            None => self.commit.clone(),
+        }
+    }
+
     pub(super) fn could_not_run(problem: String) -> Self {
         Self {
             problems: vec![problem],

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 
 use super::execution::{End, Execution};
 use super::keys::Keys;
@@ -105,6 +105,34 @@ impl<'a> Runner<'a> {
             process::check_interrupt()?;
         }
         Ok(())
+    }
+
+    /// Lets stale passes stand for the current sources, and marks them as predating this commit.
+    pub(super) fn keep_passes(&mut self, touched: &[Job<'_>]) -> anyhow::Result<()> {
+        let fix = commit(self.workspace)?;
+        ensure!(
+            !fix.ends_with('+'),
+            "commit the fix first, since the record names its commit"
+        );
+        for job in self.table.jobs() {
+            let id = job.id();
+            let key = self.keys.of(job);
+            let Some(entry) = self.record.0.get_mut(&id) else {
+                continue;
+            };
+            if entry.outcome != Outcome::Passed || entry.key == key {
+                continue;
+            }
+            if job.suite.after_every_fix || touched.iter().any(|it| it.id() == id) {
+                // If it only stayed stale, the next fix could keep it.
+                self.record.0.remove(&id);
+                say(&format!("== {id}: must run again"))?;
+            } else {
+                key.clone_into(&mut entry.key);
+                entry.predates = Some(fix.clone());
+            }
+        }
+        self.save()
     }
 
     /// The shards to run: first those that have failed, then those without a result, then the oldest.

@@ -141,7 +141,7 @@ impl Summary {
             .iter()
             .all(|job| measured_seconds(*job, record).is_some());
         let total = minutes(jobs.iter().map(|job| duration(*job, record)).sum());
-        let commits = BTreeSet::from_iter(entries.iter().map(|entry| entry.commit.as_str()));
+        let commits = BTreeSet::from_iter(entries.iter().map(|entry| entry.origin()));
         Self {
             standing,
             cells: [

@@ -63,6 +63,9 @@ pub(super) struct Suite {
     /// Its work is to compile: all its time is set-up, and its exit status is its one test.
     #[serde(default)]
     pub(super) is_build: bool,
+    /// Its passes are never kept across a fix.
+    #[serde(default)]
+    pub(super) after_every_fix: bool,
     /// Time that each shard has beyond the usual limit and timeout, because its purpose is to last.
     #[serde(default)]
     extra_minutes: u64,
