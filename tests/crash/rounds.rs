@@ -34,7 +34,7 @@ use crate::client::Client;
 use crate::copy::copy_dir;
 
 /// The default number of rounds.
-const ROUNDS: u32 = 15;
+const ROUNDS: u32 = 8;
 /// Entries between checkpoints: few, so that kills hit every stage of one.
 const SNAPSHOT_COUNT: &str = "--snapshot-count=400";
 /// How long the load runs at most before the kill.

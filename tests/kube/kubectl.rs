@@ -14,9 +14,9 @@ pub(crate) fn own() -> PathBuf {
 #[test]
 fn the_scripts_pass_with_every_kubectl_version() {
     let mut versions = harness::peers::kubectls().unwrap();
-    // The gate runs the current version and the oldest; `cargo xtask test kubectl` runs all.
+    // The gate runs the current version; `cargo xtask test kubectl` runs all.
     if std::env::var_os("PINTLE_EVERY_KUBECTL").is_none() {
-        versions.truncate(2);
+        versions.truncate(1);
     }
     let failed: Vec<String> = std::thread::scope(|scope| {
         // Two at a time are as many as a small machine can run.

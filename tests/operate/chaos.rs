@@ -1,7 +1,7 @@
 //! Three servers and two nodes on two subnets, under API writes, rollouts and pod traffic, while one server at a time
 //! is killed, paused or cut off.
 //!
-//! The gate injects each kind of fault once and asserts no durations. With `PINTLE_HA_SECONDS`, which `cargo xtask test
+//! By default it injects each kind of fault once and asserts no durations. With `PINTLE_HA_SECONDS`, which `cargo xtask test
 //! ha` sets, faults continue for that long, and the limits on durations apply. `PINTLE_HA_SEED` selects their order.
 
 mod api;
@@ -25,7 +25,7 @@ use writer::Writer;
 
 /// The longest time from a kill to the next acknowledged write.
 const WRITE_LIMIT: Duration = Duration::from_secs(3);
-/// The limit of the gate's form as a whole.
+/// The limit of the short form as a whole.
 const SHORT_LIMIT: Duration = Duration::from_secs(1800);
 /// How many seconds a fault lasts in the long form: around the Leases' 15 s, and past the node grace period of 40 s.
 const FAULT_SECONDS: [u64; 8] = [1, 2, 5, 5, 10, 20, 20, 50];

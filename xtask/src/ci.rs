@@ -76,13 +76,20 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
 fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     side_by_side(workspace, &[Step::Format], &[Step::Tools], 0)?;
     side_by_side(workspace, &[Step::Build], &[Step::Peers], 0)?;
-    if options.long {
-        return nextest::run(workspace, Selection::Long, options.partition);
-    }
-    if options.partition.is_some() {
-        let elections = nextest::run(workspace, Selection::Elections, options.partition);
-        let others = nextest::run(workspace, Selection::Others, options.partition);
-        return elections.and(others).and(Step::Guards.run(workspace));
+    if options.long || options.partition.is_some() {
+        let [elections, others] = [true, false].map(|has_elections| {
+            let selection = Selection {
+                is_long: options.long,
+                has_elections,
+            };
+            nextest::run(workspace, selection, options.partition)
+        });
+        let guards = if options.long {
+            Ok(())
+        } else {
+            Step::Guards.run(workspace)
+        };
+        return elections.and(others).and(guards);
     }
     side_by_side(workspace, &[Step::Elections, Step::Tests], &LINTERS, 19)
 }
@@ -146,8 +153,13 @@ impl Step {
                 nextest::list_binaries(workspace)
             }
             Self::Peers => peers::build_for_gate(workspace),
-            Self::Elections => nextest::run(workspace, Selection::Elections, None),
-            Self::Tests => nextest::run(workspace, Selection::Others, None),
+            Self::Elections | Self::Tests => {
+                let selection = Selection {
+                    is_long: false,
+                    has_elections: matches!(self, Self::Elections),
+                };
+                nextest::run(workspace, selection, None)
+            }
             Self::Clippy => lint::clippy(workspace),
             Self::Doctests => lint::doctests(workspace),
             Self::Scripts => lint::changed_scripts(workspace),

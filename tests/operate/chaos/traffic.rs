@@ -62,7 +62,7 @@ impl Traffic {
             stop: Arc::default(),
         };
         for (index, (name, process)) in workloads.clients.iter().enumerate() {
-            // A server's rules are stale for a moment after its fault, and the gate's rollouts do not drain.
+            // A server's rules are stale for a moment after its fault, and the short form's rollouts do not drain.
             let services = match is_long && index >= SERVERS {
                 true => &["stable", "rolling"][..],
                 false => &["stable"],

@@ -52,7 +52,7 @@ pub(super) struct Features {
 }
 
 impl Features {
-    /// Those that the variable lists, or else the seed's. Seed 1, the gate's, has none, and 16 seeds in a row have every
+    /// Those that the variable lists, or else the seed's. Seed 1, the default, has none, and 16 seeds in a row have every
     /// combination of the first four. Only every fifth has the backups, which keep a core busy.
     pub(super) fn of(seed: u64) -> Self {
         let bit = |name: &str| {

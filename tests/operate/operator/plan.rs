@@ -15,7 +15,7 @@ use super::procedures::Procedure;
 /// The names of the machines, servers first.
 pub(super) const NAMES: [&str; 4] = ["s1", "s2", "s3", "worker"];
 pub(super) const SERVERS: usize = 3;
-/// The first steps, which are all that the gate runs, are of the kinds that take little time.
+/// The first steps, which are all that run by default, are of the kinds that take little time.
 const QUICK_STEPS: usize = 4;
 
 pub(super) struct Plan {

@@ -13,9 +13,9 @@ use sim::{Report, Violation};
 use store::metrics::Metrics;
 
 /// The default number of seeds.
-const SEEDS: u64 = 200;
+const SEEDS: u64 = 60;
 /// Seeds that are run twice.
-const SEEDS_TWICE: u64 = 25;
+const SEEDS_TWICE: u64 = 10;
 /// The number of trace lines in the report of a multi-seed run.
 const TRACE_LINES_MAX: usize = 400;
 

@@ -17,7 +17,7 @@ const METADATA: &str = "target/gate/metadata.json";
 
 /// Tests with several store members, whose elections and leases suffer if the CPU is busy.
 const ELECTIONS: &str = "
-  (binary_id(pintle::e2e) & not test(/^migration::long::/)) | binary_id(interop::failover)
+  binary_id(pintle::e2e) | binary_id(interop::failover)
   | (binary_id(pintle::etcdctl) & test(/^(cluster|failover)::/))
   | (binary_id(pintle::kube) & test(/^kills::a_store_that_loses/))
   | (binary_id(pintle::operate) & test(/^(chaos|servers)::/))
@@ -27,29 +27,40 @@ const ELECTIONS: &str = "
 const LONG: &str = "
   binary_id(sim::planted)
   | (binary_id(controllers::workloads) & test(/^roles::/))
-  | (binary_id(pintle::e2e) & test(/^migration::long::/))
-  | (binary_id(pintle::kube) & test(/^(envtest::|python::|hostile::watches::unread_|kubectl::.*real_etcd)/))
-  | (binary_id(pintle::node) & test(/^(leaks::|lesson::.*containerd)/))
-  | (binary_id(pintle::operate) & test(/^(addons::daemons::ten_restarts|boot::|keys::a_restore_to_a_time)/))
-  | (binary_id(pintle::operate) & test(/^volume_backups::(a_lost_nodes|a_workers_pod)/))
+  | (binary_id(scheduler::whole) & test(/^many_pods/))
+  | (binary_id(pintle::compat) & test(/^(limit_cases|oversized_cases|v2::random)/))
+  | (binary_id(pintle::crash) & test(/^faults::(slow_watch|other_etcd)::/))
+  | (binary_id(pintle::e2e) & test(/^(migration::long::|table::|membership::etcdctl|rolling::upgrade::members_of_this)/))
+  | (binary_id(pintle::etcdctl) & test(/^(v2::|failover::|users_and_roles|etcdctl_manages_users)/))
+  | (binary_id(pintle::kube) & test(/^(envtest|python|fuzz|hostile::(bombs|frames|lists|watches))::/))
+  | (binary_id(pintle::kube) & test(/^(kubectl::.*real_etcd|kills::(a_store_that|a_server_that)|lists::unread)/))
+  | (binary_id(pintle::node) & test(/^((aslr|daily|leaks|rejoin|runtime_class)::|lesson::.*containerd|heal::pods_of)/))
+  | (binary_id(pintle::node) & test(/^host::(a_hung|an_ordinary|charts|pods_work|the_(built|cluster|command|file))/))
+  | (binary_id(pintle::operate) & test(/^(boot|chaos|containment|hardening|history|node_load|operator|removal|roles|volume_backups)::/))
+  | (binary_id(pintle::operate) & test(/^addons::(daemons|directories|entry_points|external_ips|load_balancer|monitoring|replaced)::/))
+  | (binary_id(pintle::operate) & test(/^(addons::ingress::no_request|join::(a_server|machines)|keys::(a_restore_to|a_rotation_shuts))/))
 ";
 
-/// A part of the tests. Together the three have each test once.
+/// A part of the tests. Together the four combinations have each test once.
 #[derive(Clone, Copy)]
-pub(super) enum Selection {
-    Elections,
-    Long,
-    Others,
+pub(super) struct Selection {
+    pub(super) is_long: bool,
+    pub(super) has_elections: bool,
 }
 
 impl Selection {
     fn arguments(self) -> Vec<String> {
-        let filter = |filter: &str| format!("--filterset={}", filter.replace('\n', ""));
-        match self {
-            Self::Elections => vec![filter(ELECTIONS), "--test-threads=2".to_owned()],
-            Self::Long => vec![filter(LONG)],
-            Self::Others => vec![filter(&format!("not ({ELECTIONS} | {LONG})"))],
+        let set = |is_included, filter: &str| {
+            let negation = if is_included { "" } else { "not " };
+            format!("({negation}({}))", filter.replace('\n', ""))
+        };
+        let long = set(self.is_long, LONG);
+        let elections = set(self.has_elections, ELECTIONS);
+        let mut arguments = vec![format!("--filterset={long} & {elections}")];
+        if self.has_elections {
+            arguments.push("--test-threads=2".to_owned());
         }
+        arguments
     }
 }
 
