@@ -5,6 +5,8 @@
 //! built-in proxy with nginx. `bench failover ...` compares the store with etcd under faults, `bench cluster`
 //! measures local clusters, `bench wireguard` the encrypted pod network, and `bench floating` the failover of an
 //! address. All other arguments go to `load`, which compares the store with etcd.
+//!
+//! With `PINTLE_TEST_PINTLE`, each of them measures that binary instead of a release build.
 
 mod cluster;
 mod earlier;
@@ -35,38 +37,24 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             if !rest.is_empty() {
                 crate::say("warning: `bench apiserver` ignores its arguments")?;
             }
-            cargo(workspace, &["build", "--release", "-p", "pintle"])?;
             plane(workspace, &["compare".to_owned()])
         }
-        Some((first, rest)) if first == "node" => {
-            cargo(workspace, &["build", "--release", "-p", "pintle"])?;
-            cargo(workspace, &["build", "--release", "-p", "nodeload"])?;
-            node(workspace, rest)
-        }
+        Some((first, rest)) if first == "node" => node(workspace, rest),
         Some((first, rest)) if first == "cluster" => cluster::run(workspace, rest),
         Some((first, rest)) if first == "wireguard" => wireguard::run(workspace, rest),
         Some((first, rest)) if first == "floating" => floating::run(workspace, rest),
         Some((first, rest)) if first == "failover" => failover(workspace, rest),
-        Some((first, _)) if first == "gateway" => {
-            cargo(workspace, &["build", "--release", "-p", "pintle"])?;
-            gateway(workspace)
-        }
-        Some((first, rest)) if first == "plane" => {
-            cargo(workspace, &["build", "--release", "-p", "pintle"])?;
-            plane(workspace, rest)
-        }
+        Some((first, _)) if first == "gateway" => gateway(workspace),
+        Some((first, rest)) if first == "plane" => plane(workspace, rest),
         _ => {
-            let links = build_and_link(workspace)?;
+            let links = link(workspace, &measured_binary(workspace)?)?;
             cargo(workspace, &["build", "--release", "-p", "load"])?;
             let mut arguments = match arguments {
                 [] => ["table", "--last", RESULTS].map(str::to_owned).to_vec(),
                 given => given.to_vec(),
             };
             run_last_again(workspace, &mut arguments)?;
-            if !arguments
-                .iter()
-                .any(|it| it.split('=').next() == Some("--ours"))
-            {
+            if !has_flag(&arguments, "--ours") {
                 arguments.push(format!("--ours={}", links.join("etcd").display()));
             }
             measure(workspace, "release/load", &arguments)
@@ -74,21 +62,41 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
     }
 }
 
-/// Builds README's binary in a checkout, and returns the directory of the links that users install.
-fn build_and_link(tree: &Path) -> anyhow::Result<PathBuf> {
+fn has_flag(arguments: &[String], flag: &str) -> bool {
+    arguments
+        .iter()
+        .any(|it| it.split('=').next() == Some(flag))
+}
+
+/// The binary that `PINTLE_TEST_PINTLE` names, or else a release build.
+fn measured_binary(workspace: &Path) -> anyhow::Result<PathBuf> {
+    let Some(path) = std::env::var_os("PINTLE_TEST_PINTLE").map(PathBuf::from) else {
+        return build(workspace);
+    };
+    path.canonicalize()
+        .with_context(|| format!("failed to find {}", path.display()))
+}
+
+/// Builds README's binary in a checkout, and returns its path.
+fn build(tree: &Path) -> anyhow::Result<PathBuf> {
     cargo(
         tree,
         &["build", "--release", "-p", "pintle", "--target-dir=target"],
     )?;
+    Ok(tree.join("target/release/pintle"))
+}
+
+/// Makes the links to `pintle` that users install, and returns their directory in the checkout.
+fn link(tree: &Path, pintle: &Path) -> anyhow::Result<PathBuf> {
     let links = tree.join("target/release/links");
-    let mut install = Command::new(tree.join("target/release/pintle"));
+    let mut install = Command::new(pintle);
     crate::run_visibly(install.args(["install", "--dir"]).arg(&links))?;
     Ok(links)
 }
 
 /// Runs the failover benchmark or the failure table.
 fn failover(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
-    let links = build_and_link(workspace)?;
+    let links = link(workspace, &measured_binary(workspace)?)?;
     cargo(workspace, &["build", "--release", "-p", "failover"])?;
     let mut command = Command::new(workspace.join("target/release/failover"));
     command
@@ -105,7 +113,12 @@ fn node(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
         ("/usr/sbin/iptables", "iptables"),
     ])?;
     let path = crate::conda::path_with(workspace, KUBELET_PACKAGE, "kubelet")?;
+    cargo(workspace, &["build", "--release", "-p", "nodeload"])?;
     let mut command = Command::new(workspace.join("target/release/nodeload"));
+    let pintle = measured_binary(workspace)?;
+    if !has_flag(arguments, "--program") {
+        command.arg("--program").arg(pintle);
+    }
     crate::run_visibly(
         command
             .args(arguments)
@@ -126,11 +139,11 @@ fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     command
         .arg("-B")
         .arg(workspace.join("benches/plane/bench.py"))
-        .arg(workspace.join("target/release/pintle"))
+        .arg(measured_binary(workspace)?)
         .args(arguments)
         .env("PATH", path);
     let is_replace = arguments.first().is_some_and(|it| it == "replace");
-    if is_replace && !arguments.iter().any(|it| it.starts_with("--released")) {
+    if is_replace && !has_flag(arguments, "--released") {
         let [.., last] = &crate::releases::RELEASES;
         command.arg("--released").arg(last.binary(workspace)?);
     }
@@ -147,7 +160,7 @@ fn gateway(workspace: &Path) -> anyhow::Result<()> {
     command
         .args(["--net", "--mount", "python3"])
         .arg(workspace.join("benches/gateway/bench.py"))
-        .arg(workspace.join("target/release/pintle"))
+        .arg(measured_binary(workspace)?)
         .env("PATH", path);
     crate::run_visibly(&mut command)
 }
@@ -165,7 +178,7 @@ fn run_last_again(workspace: &Path, arguments: &mut Vec<String>) -> anyhow::Resu
     crate::say(&format!("baseline commit: {commit}"))?;
     let tree = earlier::check_out(workspace, &commit)?;
     arguments.drain(position);
-    let server = build_and_link(&tree)?.join("etcd");
+    let server = link(&tree, &build(&tree)?)?.join("etcd");
     arguments.push(format!("--earlier={}", server.display()));
     Ok(())
 }
