@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use failures::Backoff;
 use futures::future::select_ok;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -53,7 +54,7 @@ pub(super) async fn run(
     findings: Arc<ProbeResults>,
 ) {
     let cache = &server.cache;
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = Backoff::new(INITIAL_BACKOFF, PROBE_INTERVAL);
     loop {
         // Subscribe before probing, so that no change is missed.
         let mut changes = [SERVICES, SLICES].map(|prefix| {
@@ -74,13 +75,11 @@ pub(super) async fn run(
             is_new
         });
         write(&server, &name, &verdict).await;
-        let delay = match verdict.reason {
-            FAILED => backoff,
-            _ => PROBE_INTERVAL,
-        };
-        backoff = match verdict.reason {
-            FAILED => (backoff * 2).min(PROBE_INTERVAL),
-            _ => INITIAL_BACKOFF,
+        let delay = if verdict.reason == FAILED {
+            backoff.next_delay()
+        } else {
+            backoff.reset();
+            PROBE_INTERVAL
         };
         let reference = &remote.reference;
         let is_service = |entry: &Entry| *entry.key == *reference.key();

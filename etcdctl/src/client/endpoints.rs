@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use dial::{Connection, Pings, Target};
+use failures::Backoff;
 use proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -48,10 +49,9 @@ impl Client {
                 if is_last {
                     sleep(HEAD_START).await;
                 }
-                let mut backoff = INITIAL_BACKOFF;
+                let mut backoff = Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF);
                 while sender.send(client.dial(&target).await).await.is_ok() {
-                    sleep(backoff).await;
-                    backoff = (backoff * 2).min(MAX_BACKOFF);
+                    sleep(backoff.next_delay()).await;
                 }
             });
         }

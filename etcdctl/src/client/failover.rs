@@ -9,6 +9,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use dial::Connection;
+use failures::Backoff;
 use proto::etcdserverpb as pb;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Code, Status};
@@ -233,13 +234,12 @@ impl Client {
     ) -> Result<T, Interrupted> {
         let may_move = policy.retry != Retry::IfRejected && self.has_alternatives();
         let replaced = async {
-            let mut interval = policy.probe_after;
+            let mut backoff = Backoff::new(policy.probe_after, PROBE_INTERVAL_MAX);
             loop {
-                sleep(interval).await;
+                sleep(backoff.next_delay()).await;
                 if let Some(serving) = self.replacement(connection).await {
                     return serving;
                 }
-                interval = (interval * 2).min(PROBE_INTERVAL_MAX);
             }
         };
         let limit = policy.attempt_timeout;

@@ -1,9 +1,10 @@
-//! Rate-limited warnings for loops that retry.
+//! Rate-limited warnings and backoff for loops that retry.
 //!
 //! A loop that keeps failing must be visible at the default log level without flooding it. [`FailureLog`] logs
 //! "failed to ACTION" with the object and the cause at WARN, once a minute for each action and object, and at
 //! DEBUG in between.
 
+mod backoff;
 #[cfg(test)]
 mod tests;
 
@@ -13,6 +14,9 @@ use std::time::Duration;
 use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::time::Instant;
+
+#[doc(hidden)]
+pub use backoff::Backoff;
 
 /// The shortest time between two warnings about the same action and object.
 const INTERVAL: Duration = Duration::from_secs(60);

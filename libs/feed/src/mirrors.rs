@@ -9,6 +9,7 @@ use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Namespace, Node, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Client;
+use reconcile::Backoff;
 use reconcile::shared_watches::{Collection, Writer};
 
 use crate::kind::Kind;
@@ -70,13 +71,12 @@ impl Mirrors {
 
 /// Waits until the server has been upgraded, or the permission granted.
 async fn retry(subscription: &mut Subscription) -> Update {
-    let mut delay = MIN_RETRY;
+    let mut backoff = Backoff::new(MIN_RETRY, MAX_RETRY);
     loop {
-        tokio::time::sleep(delay).await;
+        tokio::time::sleep(backoff.next_delay()).await;
         if let Ok(update) = subscription.next().await {
             return update;
         }
-        delay = MAX_RETRY.min(delay * 2);
     }
 }
 

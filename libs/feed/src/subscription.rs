@@ -9,8 +9,8 @@ use http_body_util::BodyExt as _;
 use kube::Client;
 use kube::client::Body;
 use kube::core::Status;
-use reconcile::FailureLog;
 use reconcile::client::DetectsDeadPeer;
+use reconcile::{Backoff, FailureLog};
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::position::{self, Position};
@@ -86,7 +86,7 @@ pub(crate) struct Subscription {
     client: Client,
     replica: Replica,
     stream: Option<Stream>,
-    backoff: Duration,
+    backoff: Backoff,
     /// Since when the server has failed to deliver a snapshot.
     failing_since: Option<Instant>,
     mismatches: u64,
@@ -99,7 +99,7 @@ impl Subscription {
             client,
             replica: Replica::new(mode),
             stream: None,
-            backoff: MIN_BACKOFF,
+            backoff: Backoff::new(MIN_BACKOFF, MAX_BACKOFF),
             failing_since: None,
             mismatches: 0,
             failures: FailureLog::default(),
@@ -118,7 +118,7 @@ impl Subscription {
                 .take()
                 .is_some_and(|stream| stream.opened.elapsed() > MAX_BACKOFF)
             {
-                self.backoff = MIN_BACKOFF;
+                self.backoff.reset();
             }
             if self.is_final(&interruption) {
                 self.replica.clear();
@@ -133,8 +133,8 @@ impl Subscription {
                 }
                 error => self.failures.transient(ACTION, PATH, error),
             }
-            let delay = self.backoff.mul_f64(rand::random_range(0.5..1.0));
-            self.backoff = MAX_BACKOFF.min(self.backoff * 2);
+            let jitter: f64 = rand::random_range(0.5..1.0);
+            let delay = self.backoff.next_delay().mul_f64(jitter);
             sleep(delay).await;
         }
     }

@@ -44,6 +44,8 @@ pub mod taints;
 pub mod time;
 
 pub use error::Error;
+#[doc(hidden)]
+pub use failures::Backoff;
 pub use failures::FailureLog;
 pub use key_map::KeyMap;
 pub use run::{Controller, supervise};

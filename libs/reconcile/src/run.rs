@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use containment::Unit;
+use failures::Backoff;
 use kube::Client;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -78,7 +79,7 @@ where
     F: Fn() -> Fut,
     Fut: Future<Output = Result<(), Error>> + Send + 'static,
 {
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF);
     while !stop.is_cancelled() {
         let started = Instant::now();
         let ended = containment::catch_async(Unit::Controller, name, pin!(start())).await;
@@ -91,12 +92,11 @@ where
             Err(error) => tracing::error!(name, %error, "controller panicked, restarting"),
         }
         if started.elapsed() >= BACKOFF_RESET_AFTER {
-            backoff = INITIAL_BACKOFF;
+            backoff.reset();
         }
         tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(backoff) => {}
+            () = tokio::time::sleep(backoff.next_delay()) => {}
         }
-        backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use failures::Backoff;
 use futures::future::{BoxFuture, join_all};
 use http::header::{CONNECTION, HOST, UPGRADE};
 use http::{HeaderValue, Request, StatusCode};
@@ -105,7 +106,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send + 'static> Agent<T> {
     async fn offer_with_retries(self: &Arc<Self>, url: &str, servers: &Servers) {
         let count = servers.advertised.len().max(1);
         let is_one_server = servers.advertised.iter().any(|it| it == url);
-        let mut backoff = MIN_BACKOFF;
+        let mut backoff = Backoff::new(MIN_BACKOFF, MAX_BACKOFF);
         for attempt in 1_usize.. {
             let outcome = timeout(OFFER_TIMEOUT, self.offer(url)).await;
             match outcome.unwrap_or_else(|late| Err(late.into())) {
@@ -119,9 +120,9 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send + 'static> Agent<T> {
                 Err(error) => tracing::debug!(%url, %error, "failed to offer a tunnel"),
             }
             if attempt > QUICK_ATTEMPTS * count {
-                backoff = MAX_BACKOFF.min(backoff * 2);
+                backoff.increase();
             }
-            sleep(backoff).await;
+            sleep(backoff.delay()).await;
             if self.responded.lock().len() >= count {
                 return;
             }

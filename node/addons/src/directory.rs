@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
-use reconcile::FailureLog;
+use reconcile::{Backoff, FailureLog};
 use tokio::time::Instant;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -18,7 +18,7 @@ struct Tracked {
     stamp: Stamp,
     /// When to handle it; `None` once that has succeeded.
     due: Option<Instant>,
-    backoff: Duration,
+    backoff: Backoff,
 }
 
 /// Calls `handle` for each file with one of `extensions`, in the order of their names: at once for those that exist,
@@ -42,7 +42,7 @@ pub async fn follow<F: Future<Output = anyhow::Result<()>>>(
             let file = tracked.entry(path.clone()).or_insert(Tracked {
                 stamp,
                 due: Some(Instant::now() + settle),
-                backoff: POLL_INTERVAL,
+                backoff: Backoff::new(POLL_INTERVAL, MAX_BACKOFF),
             });
             if file.due.is_none_or(|due| due > Instant::now()) {
                 continue;
@@ -52,8 +52,8 @@ pub async fn follow<F: Future<Output = anyhow::Result<()>>>(
                 Ok(()) => failures.clear(action, path.display()),
                 Err(error) => failures.warn(action, path.display(), format!("{error:#}")),
             }
-            file.due = handled.is_err().then(|| Instant::now() + file.backoff);
-            file.backoff = MAX_BACKOFF.min(file.backoff * 2);
+            let delay = file.backoff.next_delay();
+            file.due = handled.is_err().then(|| Instant::now() + delay);
         }
         settle = POLL_INTERVAL;
         tokio::time::sleep(POLL_INTERVAL).await;

@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::process::Stdio;
 use std::time::Duration;
 
-use failures::FailureLog;
+use failures::{Backoff, FailureLog};
 use rustix::process::Pid;
 use serde::Serialize;
 use tokio::time::Instant;
@@ -55,7 +55,7 @@ pub struct Supervisor {
     is_updated: bool,
     predecessors: Vec<Link>,
     started: Option<Instant>,
-    backoff: Duration,
+    backoff: Backoff,
     failures: FailureLog,
 }
 
@@ -84,7 +84,7 @@ impl Supervisor {
             is_updated: false,
             predecessors,
             started: None,
-            backoff: MIN_BACKOFF,
+            backoff: Backoff::new(MIN_BACKOFF, MAX_BACKOFF),
             failures: FailureLog::default(),
         }
     }
@@ -141,11 +141,12 @@ impl Supervisor {
 
     async fn start(&mut self) -> io::Result<Link> {
         if let Some(started) = self.started {
-            self.backoff = match started.elapsed() < STABLE_AFTER {
-                true => MAX_BACKOFF.min(self.backoff * 2),
-                false => MIN_BACKOFF,
-            };
-            tokio::time::sleep_until(started + self.backoff).await;
+            if started.elapsed() < STABLE_AFTER {
+                self.backoff.increase();
+            } else {
+                self.backoff.reset();
+            }
+            tokio::time::sleep_until(started + self.backoff.delay()).await;
         } else {
             // The executable's folios cannot be split once the daemon maps them too (docs/adr/0025). A failure only
             // costs memory.

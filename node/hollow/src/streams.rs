@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::{Namespace, Node, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::{Api, Client};
+use reconcile::Backoff;
 use reconcile::informer::{self, Store, config};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -50,12 +51,12 @@ impl Streams {
     pub(crate) async fn follow_feed(&self, clients: &Clients, number: u32, mode: Mode) {
         let Clients { kubelet, proxy } = clients;
         let mut watches = None;
-        let mut delay = MIN_RETRY;
+        let mut backoff = Backoff::new(MIN_RETRY, MAX_RETRY);
         loop {
             let reached = |progress: feed::Progress| {
                 self.report.record(number, mode, progress);
                 watches = None;
-                delay = MIN_RETRY;
+                backoff.reset();
                 if *self.has_feed.borrow() != Some(true) {
                     self.has_feed.send_replace(Some(true));
                 }
@@ -73,8 +74,7 @@ impl Streams {
                     all::<Node>(proxy, config()),
                 ])
             });
-            tokio::time::sleep(delay).await;
-            delay = MAX_RETRY.min(delay * 2);
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 

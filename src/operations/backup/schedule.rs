@@ -17,6 +17,7 @@ use anyhow::{Context, ensure};
 use apiserver::storage::Route;
 use jiff::{SignedDuration, Timestamp};
 use prometheus::{GaugeVec, IntCounterVec};
+use reconcile::Backoff;
 use reconcile::metrics::{self, NO_LABELS};
 use tokio::sync::watch;
 
@@ -192,23 +193,22 @@ impl ScheduleFlags {
             has_reached_s3: false,
             taken,
         };
-        let (mut ledger, mut backoff) = (None, FIRST_BACKOFF);
+        let mut ledger = None;
+        let mut backoff = Backoff::new(FIRST_BACKOFF, CHECK_INTERVAL.min(self.snapshot_interval));
         loop {
             let wait = match schedule.round(&mut ledger).await {
                 Ok(wait) => {
                     condition.send_replace(Condition::Healthy);
-                    backoff = FIRST_BACKOFF;
+                    backoff.reset();
                     wait
                 }
                 Err(error) => {
                     let error = format!("{error:#}");
-                    tracing::warn!(error, retry_in = ?backoff, "failed to back up the cluster");
+                    tracing::warn!(error, retry_in = ?backoff.delay(), "failed to back up the cluster");
                     failures.inc();
                     let message = format!("the scheduled backup failed: {error}");
                     condition.send_replace(Condition::Failing(message));
-                    let wait = backoff;
-                    backoff = (wait * 2).min(CHECK_INTERVAL).min(self.snapshot_interval);
-                    wait
+                    backoff.next_delay()
                 }
             };
             tokio::time::sleep(wait.min(CHECK_INTERVAL)).await;

@@ -13,7 +13,7 @@ use std::{fs, io};
 use addons::local_volume::{Record, Volumes};
 use anyhow::Context as _;
 use jiff::Timestamp;
-use reconcile::call;
+use reconcile::{Backoff, call};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
@@ -258,24 +258,24 @@ pub(crate) async fn volume(
 
 /// Does the jobs of a server, for as long as it is polled. It holds `turn` except while it waits.
 pub(super) async fn finish_pending(admin: &Admin, turn: &Mutex<()>) -> Infallible {
-    let mut backoff = POLL_INTERVAL;
+    let mut backoff = Backoff::new(POLL_INTERVAL, MAX_BACKOFF);
     loop {
         let held = turn.lock().await;
         let attempted = attempt_all(admin).await;
         drop(held);
         match attempted {
             Ok(Progressed::Finished) => return std::future::pending().await,
-            Ok(Progressed::Waiting) => backoff = POLL_INTERVAL,
-            Ok(Progressed::Failing) => backoff = MAX_BACKOFF.min(backoff * 2),
+            Ok(Progressed::Waiting) => backoff.reset(),
+            Ok(Progressed::Failing) => backoff.increase(),
             Err(error) => {
                 tracing::warn!(
                     error = format!("{error:#}"),
                     "failed to restore the volumes"
                 );
-                backoff = MAX_BACKOFF.min(backoff * 2);
+                backoff.increase();
             }
         }
-        tokio::time::sleep(backoff).await;
+        tokio::time::sleep(backoff.delay()).await;
     }
 }
 

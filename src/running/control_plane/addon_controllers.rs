@@ -16,7 +16,7 @@ use apiserver::server::Server;
 use clap::ValueEnum as _;
 use gateway::{Apis, Gateway};
 use kube::Client;
-use reconcile::{Controller, Error, FailureLog, supervise};
+use reconcile::{Backoff, Controller, Error, FailureLog, supervise};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -166,10 +166,10 @@ async fn retry<F: Future<Output = Result<(), Error>>>(
     action: &'static str,
     attempt: impl Fn() -> F,
 ) {
-    let (failures, mut backoff) = (FailureLog::default(), MIN_BACKOFF);
+    let failures = FailureLog::default();
+    let mut backoff = Backoff::new(MIN_BACKOFF, MAX_BACKOFF);
     while let Err(error) = attempt().await {
         failures.transient(action, "this server", error);
-        tokio::time::sleep(backoff).await;
-        backoff = MAX_BACKOFF.min(backoff * 2);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }

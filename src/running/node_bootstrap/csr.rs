@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use controllers::certificates::rules;
 use kube::Client;
 use pki::Request;
-use reconcile::call;
+use reconcile::{Backoff, call};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -156,11 +156,11 @@ impl Requester<'_> {
 
     /// Waits for the outcome of a CSR.
     async fn certificate(&self, name: &str) -> anyhow::Result<String> {
-        let (deadline, mut interval) = (Instant::now() + SIGNING_TIMEOUT, FIRST_POLL);
+        let deadline = Instant::now() + SIGNING_TIMEOUT;
+        let mut backoff = Backoff::new(FIRST_POLL, SLOWEST_POLL);
         let path = format!("{PATH}/{name}");
         loop {
-            tokio::time::sleep(interval).await;
-            interval = SLOWEST_POLL.min(interval * 2);
+            tokio::time::sleep(backoff.next_delay()).await;
             let cause = match call::get(self.client, &path).await {
                 Ok(csr) => {
                     if let Some(refusal) = condition(&csr, "Denied").or(condition(&csr, "Failed")) {

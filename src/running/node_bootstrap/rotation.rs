@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, ensure};
 use kube::Client;
 use kubelet::certificate_metrics;
-use reconcile::call;
+use reconcile::{Backoff, call};
 
 use super::connection::{KeyPair, connect_as};
 use super::csr::{Identity, Kind, Requester};
@@ -48,7 +48,7 @@ impl Rotation {
     /// Runs for as long as it is polled.
     pub(crate) async fn run(&self) {
         let client = self.failover.client(&self.kubelet);
-        let mut backoff = MIN_DELAY;
+        let mut backoff = Backoff::new(MIN_DELAY, MAX_BACKOFF);
         let client_errors = certificate_metrics::client(self.expiry(Kind::Kubelet));
         let server_errors = certificate_metrics::server(self.expiry(Kind::Serving));
         loop {
@@ -72,12 +72,12 @@ impl Rotation {
                 }
             }
             let delay = if has_failed {
-                backoff = MAX_BACKOFF.min(backoff * 2);
+                backoff.increase();
                 // There must be several more attempts before the kubelet's certificate expires.
                 let left = self.time_to_expiry();
-                left.map_or(MAX_DELAY, |left| backoff.min(left / 8))
+                left.map_or(MAX_DELAY, |left| backoff.delay().min(left / 8))
             } else {
-                backoff = MIN_DELAY;
+                backoff.reset();
                 let times = Kind::ALL.map(|kind| self.time_to_renewal(kind));
                 // A certificate that is due on arrival means a clock that is far ahead.
                 let times = times.into_iter().filter(|time| !time.is_zero());

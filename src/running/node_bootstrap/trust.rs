@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use k8s_openapi::api::core::v1::Node;
 use kube::{Api, Client};
-use reconcile::{FailureLog, call, informer};
+use reconcile::{Backoff, FailureLog, call, informer};
 use serde::{Deserialize, Serialize};
 
 use super::credentials;
@@ -47,7 +47,9 @@ pub(crate) fn has_rotated(data_dir: &Path) -> bool {
 
 /// Completes when the node has taken a step, and has to restart.
 pub(crate) async fn until_restart(rotation: &Rotation, client: &Client) {
-    let (name, failures, mut backoff) = (&rotation.node.name, FailureLog::default(), MIN_BACKOFF);
+    let name = &rotation.node.name;
+    let failures = FailureLog::default();
+    let mut backoff = Backoff::new(MIN_BACKOFF, MAX_BACKOFF);
     let running = credentials::read(&rotation.data_dir.join(RECORD)).unwrap_or_default();
     loop {
         let nodes = Api::<Node>::all(client.clone());
@@ -72,14 +74,14 @@ pub(crate) async fn until_restart(rotation: &Rotation, client: &Client) {
             false => take(rotation, client, &order).await,
         };
         match outcome {
-            Ok(()) if is_taken => backoff = MIN_BACKOFF,
+            Ok(()) if is_taken => backoff.reset(),
             Ok(()) => return tracing::warn!("restarting to rotate the cluster's keys"),
             Err(error) => {
                 failures.warn("follow the key rotation", &order.step, format!("{error:#}"));
-                backoff = MAX_BACKOFF.min(backoff * 2);
+                backoff.increase();
             }
         }
-        tokio::time::sleep(backoff).await;
+        tokio::time::sleep(backoff.delay()).await;
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use failures::Backoff;
+
 /// Backoff after the first failure.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// The maximum backoff. Only a retry detects that the cause has gone.
@@ -10,18 +12,19 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 /// The backoff state after consecutive failures.
 #[derive(Debug, Default)]
 pub(super) struct Retry {
-    /// The current backoff and its end; `None` if the last attempt succeeded.
-    backoff: Option<(Duration, Instant)>,
+    /// The backoff and the end of the current delay; `None` if the last attempt succeeded.
+    backoff: Option<(Backoff, Instant)>,
 }
 
 impl Retry {
     /// Records a failed attempt and increases the backoff.
     pub(super) fn failed(&mut self, now: Instant) {
-        let backoff = match self.backoff {
-            None => BACKOFF_MIN,
-            Some((backoff, _)) => (backoff * 2).min(BACKOFF_MAX),
+        let mut backoff = match self.backoff {
+            None => Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
+            Some((backoff, _)) => backoff,
         };
-        self.backoff = Some((backoff, now + backoff));
+        let end = now + backoff.next_delay();
+        self.backoff = Some((backoff, end));
     }
 
     /// Resets the backoff.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use failures::Backoff;
 use tokio::time::sleep;
 
 use crate::damage::{self, FoundBy};
@@ -144,7 +145,7 @@ impl Scrub {
             .disk_space
             .first_sound_segment
             .fetch_max(segment + 1, Ordering::Relaxed);
-        let mut backoff = PAUSE;
+        let mut backoff = Backoff::new(PAUSE, BACKOFF_MAX);
         while self
             .log
             .segments()
@@ -153,8 +154,7 @@ impl Scrub {
         {
             // The apply loop reports a failure.
             let _ = raft.defragment().await;
-            sleep(backoff).await;
-            backoff = BACKOFF_MAX.min(backoff * 2);
+            sleep(backoff.next_delay()).await;
         }
         self.member.metrics.repair.repairs.inc();
         tracing::warn!(

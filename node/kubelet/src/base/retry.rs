@@ -7,24 +7,20 @@ use jiff::Timestamp;
 const INITIAL: Duration = Duration::from_millis(500);
 const MAX: Duration = Duration::from_secs(16);
 
-/// The backoff of one operation. The default is the state after a success.
+/// The backoff of one operation, with the kubelet's usual limits. The default is the state after a success.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Backoff(Duration);
+pub(crate) struct Backoff(Option<reconcile::Backoff>);
 
 impl Backoff {
     pub(crate) fn has_failed(self) -> bool {
-        !self.0.is_zero()
+        self.0.is_some()
     }
 
     /// Counts a failure, and returns the delay before the next attempt.
     pub(crate) fn next_delay(&mut self) -> Duration {
-        self.next_between(INITIAL, MAX)
-    }
-
-    /// As [`Self::next_delay`], for an operation with limits of its own.
-    pub(crate) fn next_between(&mut self, initial: Duration, max: Duration) -> Duration {
-        self.0 = (self.0 * 2).clamp(initial, max);
         self.0
+            .get_or_insert_with(|| reconcile::Backoff::new(INITIAL, MAX))
+            .next_delay()
     }
 
     /// As [`Self::next_delay`], as a point in time.

@@ -22,6 +22,7 @@ use jiff::Timestamp;
 use kube::client::Body;
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
+use reconcile::Backoff;
 use reconcile::client::REQUEST_TIMEOUT;
 use reconcile::process::Failure;
 use serde_json::json;
@@ -128,7 +129,7 @@ impl Sources {
         let connection = current.subscribe();
         let errors =
             crate::certificate_metrics::client(move || connection.borrow().as_ref()?.expires);
-        let mut delay = MIN_DELAY;
+        let mut backoff = Backoff::new(MIN_DELAY, MAX_BACKOFF);
         loop {
             while let Some(left) = renewal.and_then(time_until) {
                 tokio::time::sleep(left.min(CLOCK_CHECK_INTERVAL)).await;
@@ -141,15 +142,16 @@ impl Sources {
                     if !self.rotates {
                         return;
                     }
-                    (renewal, delay) = (Some(certificate.renewal_time(rand::random())), MIN_DELAY);
+                    renewal = Some(certificate.renewal_time(rand::random()));
+                    backoff.reset();
                 }
                 Err(error) => {
                     errors.inc();
                     tracing::warn!(%error, "failed to obtain a client certificate, retrying");
-                    delay = (delay * 2).min(MAX_BACKOFF);
+                    backoff.increase();
                 }
             }
-            tokio::time::sleep(delay).await;
+            tokio::time::sleep(backoff.delay()).await;
         }
     }
 

@@ -17,10 +17,10 @@ use std::time::Duration;
 
 use csiapi::registration::registration_client::RegistrationClient;
 use csiapi::registration::{InfoRequest, RegistrationStatus};
+use reconcile::Backoff;
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::base::retry::Backoff;
 use crate::host::plugin_socket;
 use crate::state::csi_state::Error;
 use crate::state::dra::Plugin;
@@ -66,13 +66,13 @@ async fn keep_registered(shared: Arc<Shared>, path: PathBuf, removed: Cancellati
     const ACTION: &str = "register the plugin";
     let mut driver = None;
     let registering = async {
-        let mut backoff = Backoff::default();
+        let mut backoff = Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF);
         loop {
             match register(&shared, &path, &mut driver).await {
                 Ok(plugin) => break plugin,
                 Err(error) => shared.failures.transient(ACTION, path.display(), error),
             }
-            tokio::time::sleep(backoff.next_between(INITIAL_BACKOFF, MAX_BACKOFF)).await;
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     };
     let plugin = removed.run_until_cancelled(registering).await.flatten();

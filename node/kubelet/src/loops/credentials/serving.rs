@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use reconcile::Backoff;
 use reconcile::process::Failure;
 use tokio::sync::watch;
 
@@ -43,7 +44,8 @@ pub(crate) async fn rotate(
         .and_then(publish)
         .ok();
     let mut covered = stored.map(|it| (it.renewal_time(rand::random()), it.names));
-    let (node, mut backoff) = (&shared.settings.node_name, MIN_DELAY);
+    let node = &shared.settings.node_name;
+    let mut backoff = Backoff::new(MIN_DELAY, MAX_BACKOFF);
     loop {
         let wanted = names(shared);
         let is_current = covered
@@ -58,13 +60,13 @@ pub(crate) async fn rotate(
             () = names_change(shared, &wanted) => continue,
         };
         let stored = requested.and_then(|it| it.store(dir, Purpose::Server).map(|()| it));
-        backoff = (backoff * 2).min(MAX_BACKOFF);
+        backoff.increase();
         match stored.and_then(publish) {
             Ok(certificate) => {
                 tracing::info!(expires = %certificate.not_after, "obtained a new serving certificate");
                 let due = certificate.renewal_time(rand::random());
                 if due > Timestamp::now() {
-                    backoff = MIN_DELAY;
+                    backoff.reset();
                 }
                 // A signer that drops a name would drop it again.
                 covered = Some((due, wanted));
@@ -76,7 +78,7 @@ pub(crate) async fn rotate(
                     .warn("obtain a serving certificate", node, error);
             }
         }
-        tokio::time::sleep(backoff).await;
+        tokio::time::sleep(backoff.delay()).await;
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use jiff::Timestamp;
+use reconcile::Backoff;
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncSeekExt as _, BufReader};
 use tokio::sync::mpsc::Sender;
@@ -15,7 +16,6 @@ use super::line::Line;
 use super::options::Options;
 use super::watch::{Events, Watch};
 use super::{rotated, tail};
-use crate::base::retry::Backoff;
 
 /// The size at which buffered output is sent.
 const CHUNK_SIZE: usize = 32 * 1024;
@@ -132,11 +132,11 @@ async fn next_events<F: Future<Output = bool>>(
     if !is_closed {
         return watch.next().await.map(Some);
     }
-    let mut backoff = Backoff::default();
+    let mut backoff = Backoff::new(POLL_BACKOFF, POLL_BACKOFF_MAX);
     while is_running().await {
         tokio::select! {
             events = watch.next() => return events.map(Some),
-            () = tokio::time::sleep(backoff.next_between(POLL_BACKOFF, POLL_BACKOFF_MAX)) => {}
+            () = tokio::time::sleep(backoff.next_delay()) => {}
         }
     }
     Ok(None)

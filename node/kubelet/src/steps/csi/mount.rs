@@ -11,6 +11,7 @@ use csiapi::v1::{NodePublishVolumeRequest, NodeStageVolumeRequest};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSIDriverSpec};
 use kube::Api;
+use reconcile::Backoff;
 use reconcile::decode::Lenient;
 use reconcile::events::EventType;
 use tokio::sync::{Notify, OwnedMutexGuard};
@@ -21,7 +22,6 @@ use tokio_util::sync::CancellationToken;
 use super::request::{self, Strings};
 use super::spec::Spec;
 use super::{attach, expand, unmount};
-use crate::base::retry::Backoff;
 use crate::host::fs_group::FsGroup;
 use crate::host::plugin_socket;
 use crate::pod::PodExt;
@@ -159,7 +159,7 @@ impl Mount {
     /// Returns `None` if it is stopped first.
     async fn set_up_with_backoff(&self) -> Option<Attached> {
         let mut registrations = self.shared.csi.drivers.subscribe();
-        let mut backoff = Backoff::default();
+        let mut backoff = Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF);
         loop {
             let mut attempt = Box::pin(self.set_up());
             let result = loop {
@@ -172,7 +172,7 @@ impl Mount {
                 Ok(volume) => return Some(volume),
                 Err(failure) => self.fail(failure),
             }
-            let delay = backoff.next_between(INITIAL_BACKOFF, MAX_BACKOFF);
+            let delay = backoff.next_delay();
             let retry = tokio::time::timeout(delay, registrations.changed());
             let _ = self.signals.stop.run_until_cancelled(retry).await?;
         }

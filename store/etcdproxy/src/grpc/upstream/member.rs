@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dial::{Connection, Pings, Target};
+use failures::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
@@ -121,11 +122,11 @@ async fn keep(
     pings: Pings,
     changed: watch::Sender<u64>,
 ) {
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF);
     loop {
         match Connection::open(&target, tls.as_ref(), pings).await {
             Ok(connection) => {
-                backoff = INITIAL_BACKOFF;
+                backoff.reset();
                 *state.why.lock() = None;
                 {
                     let mut live = state.live.lock();
@@ -142,7 +143,6 @@ async fn keep(
                 changed.send_modify(|count| *count += 1);
             }
         }
-        tokio::time::sleep(backoff).await;
-        backoff = (backoff * 2).min(MAX_BACKOFF);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
