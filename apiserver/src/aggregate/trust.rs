@@ -7,10 +7,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use api::pem;
 use api::status::Reason;
 use jiff::Timestamp;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
@@ -93,32 +92,20 @@ impl Trust {
 
 /// Merges PEM bundles, dropping duplicate and expired certificates.
 fn certificates(texts: [&str; 2], now: i64) -> String {
-    let mut seen: Vec<CertificateDer<'static>> = Vec::new();
+    let mut seen: Vec<Vec<u8>> = Vec::new();
     let mut result = String::new();
-    for block in texts.into_iter().flat_map(blocks) {
-        let Ok(certificate) = CertificateDer::from_pem_slice(block.as_bytes()) else {
+    for block in texts.into_iter().flat_map(pem::blocks) {
+        if block.label != pem::CERTIFICATE {
             continue;
-        };
-        let ends = X509Certificate::from_der(&certificate)
+        }
+        let ends = X509Certificate::from_der(&block.der)
             .map(|(_, parsed)| parsed.validity().not_after.timestamp());
-        if ends.is_ok_and(|ends| ends + GRACE > now) && !seen.contains(&certificate) {
-            result.push_str(block);
-            result.push('\n');
-            seen.push(certificate);
+        if ends.is_ok_and(|ends| ends + GRACE > now) && !seen.contains(&block.der) {
+            result.push_str(&block.text);
+            seen.push(block.der);
         }
     }
     result
-}
-
-/// Splits a PEM bundle into its certificate blocks. rustls' iterator would lose the certificate after a truncated one.
-fn blocks(text: &str) -> impl Iterator<Item = &str> {
-    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-    const END: &str = "-----END CERTIFICATE-----";
-    let starts = text.match_indices(BEGIN);
-    starts.filter_map(move |(start, _)| {
-        let length = text[start..].find(END)?;
-        Some(&text[start..start + length + END.len()])
-    })
 }
 
 /// Publishes the ConfigMap, and again whenever it is changed, for as long as the future is polled.

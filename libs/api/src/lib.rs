@@ -37,6 +37,8 @@ pub mod toleration;
 
 // Foundations.
 pub mod ingress;
+#[doc(hidden)]
+pub mod pem;
 pub mod quantity;
 pub mod regexp;
 pub mod schema;

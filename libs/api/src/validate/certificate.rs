@@ -3,7 +3,6 @@
 pub(super) mod bundle;
 mod issued;
 pub(super) mod key_pair;
-mod pem;
 pub(super) mod pod_request;
 pub(super) mod request;
 mod x509;

@@ -1,9 +1,8 @@
 //! Validation of a CRD's `spec.conversion`. Errors have the paths of Kubernetes' internal type.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
+use crate::pem;
 use crate::status::field::{Error, Path};
 use crate::unstructured::{items, text};
 use crate::validate::admission::webhook;
@@ -69,8 +68,6 @@ pub(super) fn check(new: &Value, old: Option<&Value>, path: &Path<'_>, errors: &
 /// Whether a CRD's `caBundle` is empty or has a PEM block of a certificate. The certificate is not parsed.
 pub(in crate::crd) fn has_valid_ca(definition: &Value) -> bool {
     let encoded = text(&definition["spec"]["conversion"]["webhook"]["clientConfig"]["caBundle"]);
-    let bundle = STANDARD.decode(encoded).unwrap_or_default();
-    let bundle = String::from_utf8_lossy(&bundle);
-    let block = bundle.split_once("-----BEGIN CERTIFICATE-----");
-    encoded.is_empty() || block.is_some_and(|(_, rest)| rest.contains("-----END CERTIFICATE-----"))
+    let blocks = pem::blocks_of_bytes(encoded);
+    encoded.is_empty() || blocks.iter().any(|block| block.label == pem::CERTIFICATE)
 }

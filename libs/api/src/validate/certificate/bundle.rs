@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{pem, x509};
+use super::x509;
+use crate::pem;
 use crate::validate::field::Field;
 use crate::validate::meta::invalid_each;
 use crate::validate::signer;

@@ -4,7 +4,8 @@ use jiff::Timestamp;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::X509Certificate;
 
-use super::{pem, x509};
+use super::x509;
+use crate::pem;
 use crate::validate::Host;
 use crate::validate::field::Field;
 use crate::validate::tree::int;

@@ -1,6 +1,7 @@
 //! The warning about a TLS Secret whose certificate or key is malformed, with the messages of Go's `tls.X509KeyPair`.
 
-use super::{pem, x509};
+use super::x509;
+use crate::pem;
 
 const PRIVATE_KEY: &str = "PRIVATE KEY";
 

@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
+use super::issued;
 use super::x509::{self, Key};
-use super::{issued, pem};
+use crate::pem;
 use crate::status::field::{Error, Path};
 use crate::validate::field::Field;
 use crate::validate::tree::{map, text};

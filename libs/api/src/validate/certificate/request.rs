@@ -7,7 +7,8 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::{pem, x509};
+use super::x509;
+use crate::pem;
 use crate::status::text::quote;
 use crate::validate::field::Field;
 use crate::validate::tree::{is_set, items, text};

@@ -47,10 +47,8 @@ pub(super) struct Certificate {
 impl Certificate {
     /// Takes the certificates of one PEM text and the key of another. Both may be the same text.
     pub(super) fn parse(chain: &str, key: &str) -> Result<Self, Failure> {
-        let (chain, key) = (
-            blocks(chain, "CERTIFICATE-----"),
-            blocks(key, "PRIVATE KEY-----"),
-        );
+        let chain = blocks(chain, "CERTIFICATE");
+        let key = blocks(key, "PRIVATE KEY");
         if chain.is_empty() || key.is_empty() {
             return Err("expected a PEM certificate and a private key".into());
         }
@@ -137,17 +135,14 @@ impl Certificate {
     }
 }
 
-/// The PEM blocks whose first line ends with `label`. The `pem` crate would fail on a malformed block of any other label.
+/// The PEM blocks whose label ends with `label`. They may be indented.
 fn blocks(pem: &str, label: &str) -> String {
-    let (mut found, mut is_inside) = (String::new(), false);
-    for line in pem.lines().map(str::trim) {
-        is_inside |= line.starts_with("-----BEGIN ") && line.ends_with(label);
-        if is_inside {
-            found.extend([line, "\n"]);
-        }
-        is_inside &= !line.starts_with("-----END ");
-    }
-    found
+    let lines: Vec<&str> = pem.lines().map(str::trim).collect();
+    api::pem::blocks(&lines.join("\n"))
+        .into_iter()
+        .filter(|block| block.label.ends_with(label))
+        .map(|block| block.text)
+        .collect()
 }
 
 fn host(name: &GeneralName<'_>) -> Option<String> {
