@@ -2,7 +2,7 @@
 
 use api::schema::builtin;
 use api::wire::envelope;
-use apiserver::storage::encoding;
+use apiserver::storage::{Store, encoding};
 use http::Method;
 use serde_json::{Value, json};
 
@@ -27,6 +27,13 @@ fn names(list: &Value) -> Vec<&str> {
         .collect()
 }
 
+/// Writes an Event directly to the store.
+async fn put(store: &Store, name: &str, value: Vec<u8>) {
+    let key = format!("/registry/events/kube-public/{name}");
+    let created = store.create(key.as_bytes(), value.into(), 0).await;
+    created.unwrap().unwrap();
+}
+
 /// Stores `e000` to `e519`, which exceed a batch of keys and what a list holds unpacked. Every hundredth is `Rare`.
 async fn store_many(environment: &Environment) {
     let store = environment.store();
@@ -40,12 +47,7 @@ async fn store_many(environment: &Environment) {
         } else {
             encoding::seal(&event).unwrap()
         };
-        let key = format!("/registry/events/kube-public/{name}");
-        store
-            .create(key.as_bytes(), value.into(), 0)
-            .await
-            .unwrap()
-            .unwrap();
+        put(&store, &name, value).await;
     };
     futures::future::join_all((0..520).map(create)).await;
 }
@@ -192,9 +194,8 @@ async fn a_policy_sees_events_as_objects_and_as_parameters() {
 async fn an_embedded_server_caches_events() {
     let environment = Environment::new();
     let store = environment.store();
-    let key = b"/registry/events/kube-public/a";
     let value = encoding::seal(&event("a", "Usual")).unwrap();
-    store.create(key, value.into(), 0).await.unwrap().unwrap();
+    put(&store, "a", value).await;
     environment
         .with_embedded(|ready| {
             let bucket = ready.server.cache.bucket("events");
@@ -207,19 +208,11 @@ async fn an_embedded_server_caches_events() {
 async fn an_unpaged_list_joins_its_pages() {
     let environment = Environment::new();
     let store = environment.store();
-    let put = async |name: &str, value: Vec<u8>| {
-        let key = format!("/registry/events/kube-public/{name}");
-        store
-            .create(key.as_bytes(), value.into(), 0)
-            .await
-            .unwrap()
-            .unwrap();
-    };
     // The last one is alone on the third page.
     let all: Vec<String> = (0..=750).map(|it| format!("e{it:03}")).collect();
     let puts = all
         .iter()
-        .map(|name| put(name, encoding::seal(&event(name, "Usual")).unwrap()));
+        .map(|name| put(&store, name, encoding::seal(&event(name, "Usual")).unwrap()));
     futures::future::join_all(puts).await;
     let server = environment.start_pintle(&FLAGS).await.unwrap();
     let client = &server.client;
@@ -254,6 +247,6 @@ async fn an_unpaged_list_joins_its_pages() {
             .contains("initial-events-end")
     );
 
-    put("e300-damaged", b"damaged".to_vec()).await;
+    put(&store, "e300-damaged", b"damaged".to_vec()).await;
     assert_eq!(client.get(EVENTS).await.code, 500);
 }
