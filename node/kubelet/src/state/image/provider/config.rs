@@ -148,13 +148,21 @@ fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn read(path: PathBuf) -> Result<Vec<Provider>, Error> {
     let bytes = fs::read(&path).map_err(|error| Error::Read(path.clone(), error))?;
-    let file = reconcile::config_file::parse::<File>(&bytes)
+    let mut file = reconcile::config_file::parse::<File>(&bytes)
         .map_err(|error| Error::Parse(path.clone(), error))?
         .file;
     if file.kind != "CredentialProviderConfig"
         || !is_of_group(&file.api_version, "kubelet.config.k8s.io")
     {
         return Err(Error::Kind(path));
+    }
+    // These attributes have no type, so YAML 1.2 accepts `no` in them as a string. To Kubernetes it is a boolean.
+    if let Ok(document) = api::wire::yaml::read_any(&bytes) {
+        for (index, provider) in file.providers.iter_mut().enumerate() {
+            if let Some(attributes) = &mut provider.token_attributes {
+                attributes.clone_from(&document.value["providers"][index]["tokenAttributes"]);
+            }
+        }
     }
     Ok(file.providers)
 }

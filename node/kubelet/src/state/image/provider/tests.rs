@@ -135,6 +135,8 @@ providers:
   apiVersion: {VERSION}
   defaultCacheDuration: 1h
   matchImages: [a.test]
+  tokenAttributes:
+    requireServiceAccount: no
   {args}
 "
         );
