@@ -126,6 +126,12 @@ fn credential_providers_image_ages_log_rotation_and_sysctls() {
     for threshold in [r#""memory.available":"1Mi""#, r#""nodefs.available":"1Gi""#] {
         assert!(effective.contains(threshold), "{effective}");
     }
+    for switch in [
+        r#""enableServer":true"#,
+        r#""enableDebuggingHandlers":true"#,
+    ] {
+        assert!(effective.contains(switch), "{effective}");
+    }
 
     let uid = machine.kubectl("get pod a -o jsonpath={.metadata.uid}");
     let logs = machine.data_dir().join(format!("logs/default_a_{uid}/c"));

@@ -143,7 +143,7 @@ pub(super) async fn serve(
         pod_logs: settings.pod_logs_dir.clone(),
         system_logs: "/var/log".into(),
         root: settings.root_dir.clone(),
-        config: config(shared),
+        config: config(shared, hardening.handlers),
     };
     let (pods, runtime) = (shared.table.clone(), shared.cri.channel());
     let pods: Arc<dyn crate::pods::Pods> = pods;
@@ -170,13 +170,16 @@ pub(super) async fn serve(
 }
 
 /// The effective `KubeletConfiguration`, for `/configz`.
-fn config(shared: &Shared) -> serde_json::Value {
+fn config(shared: &Shared, handlers: Handlers) -> serde_json::Value {
     let settings = &shared.settings;
     let mut config = json!({
         "kind": "KubeletConfiguration",
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "address": settings.address,
         "port": settings.port,
+        "enableServer": handlers != Handlers::NoServer,
+        "enableDebuggingHandlers": matches!(handlers, Handlers::All | Handlers::NoSystemLogs),
+        "enableSystemLogHandler": handlers == Handlers::All,
         "healthzPort": settings.healthz_port,
         "clusterDNS": settings.cluster_dns,
         "clusterDomain": settings.cluster_domain,
