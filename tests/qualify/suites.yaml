@@ -21,14 +21,13 @@ groups:
 setups:
   package:
     needs: &packaging [cc, make, micromamba, dpkg-deb, readelf, tar]
-    sources: [xtask/src/package*, tests/qualify/pintle-runtime.sh]
+    sources: [xtask/src/package*]
     run: |
       cargo xtask package --no-image --output "$OUT"
       dpkg-deb --extract "$OUT"/pintle_*.deb "$OUT/root"
       dpkg-deb --extract "$OUT"/pintle-etcd_*.deb "$OUT/store"
       mkdir "$OUT/roles"
       for role in etcd etcdctl etcdutl kubelet; do ln -s ../root/usr/bin/pintle "$OUT/roles/$role"; done
-      cp tests/qualify/pintle-runtime.sh "$OUT/roles/pintle-runtime"
     exports:
       PINTLE_TEST_PINTLE: root/usr/bin/pintle
       PINTLE_TEST_PINTLE_ETCD: store/usr/bin/etcd
@@ -36,7 +35,7 @@ setups:
       PINTLE_TEST_ETCDCTL: roles/etcdctl
       PINTLE_TEST_ETCDUTL: roles/etcdutl
       PINTLE_TEST_KUBELET: roles/kubelet
-      PINTLE_TEST_PINTLE_RUNTIME: roles/pintle-runtime
+      PINTLE_TEST_PINTLE_RUNTIME: root/usr/bin/pintle
   package-arm64:
     needs: *packaging
     sources: [xtask/src/package*]
@@ -327,6 +326,7 @@ suites:
 
   - name: imagediff
     needs: [root, apt-get, go]
+    setup: package
     sources: [tasks, harness, node/runtime/tests]
     shards:
       - {minutes: 4, run: cargo xtask test seeded imagediff}

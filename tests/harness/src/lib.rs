@@ -109,6 +109,20 @@ pub fn binary(name: &str) -> Result<PathBuf, Error> {
     })
 }
 
+/// A command that starts the container runtime. `PINTLE_TEST_PINTLE_RUNTIME` may name a `pintle`, which has it as a role.
+///
+/// # Errors
+/// As [`binary`].
+#[doc(hidden)]
+pub fn runtime_command() -> Result<std::process::Command, Error> {
+    let program = binary("pintle-runtime")?;
+    let mut command = std::process::Command::new(&program);
+    if program.ends_with("pintle") {
+        command.arg("runtime");
+    }
+    Ok(command)
+}
+
 /// The server under test and the baseline: the given paths, by default Pintle and the real etcd.
 ///
 /// # Errors

@@ -277,6 +277,7 @@ fn serve(directory: &Path, group: &str, prelude: &str) -> Child {
         .create(true)
         .append(true)
         .open(directory.join("server.log"));
+    let server = harness::runtime_command().unwrap();
     Command::new("unshare")
         .args(["--net", "--mount", "--"])
         .args([
@@ -287,7 +288,8 @@ fn serve(directory: &Path, group: &str, prelude: &str) -> Child {
         ])
         .env("DIR", directory)
         .env("GROUP", group)
-        .arg(harness::binary("pintle-runtime").unwrap())
+        .arg(server.get_program())
+        .args(server.get_args())
         .arg("--listen")
         .arg(directory.join("cri.sock"))
         .arg("--root")

@@ -53,7 +53,7 @@ async fn chmod_own_binary(node: &mut Node, name: &str) {
 #[tokio::test]
 async fn a_container_cannot_change_the_runtimes_binary() {
     // In the second location, the kernel refuses an overlay of the binary's directory and the pod's.
-    for location in ["bin/runtime", "runtime"] {
+    for location in ["bin/pintle", "pintle"] {
         let prelude = format!(
             r#"mkdir "$DIR/bin"; install -m 755 "$1" "$DIR/original"; ln "$DIR/original" "$DIR/{location}"
             shift; set -- "$DIR/{location}" "$@""#

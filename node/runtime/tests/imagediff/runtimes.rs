@@ -41,7 +41,7 @@ impl Runtimes {
         fs::write(&path, fs::read_to_string(&path).unwrap() + &section).unwrap();
         containerd.launch().unwrap();
 
-        let mut command = Command::new(harness::binary("pintle-runtime").unwrap());
+        let mut command = harness::runtime_command().unwrap();
         for (flag, name) in [
             ("--listen", "cri.sock"),
             ("--root", "root"),
