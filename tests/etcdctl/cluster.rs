@@ -2,7 +2,6 @@
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
-use std::path::PathBuf;
 
 use harness::{Options, Server, free_port, peers, wait_until};
 
@@ -16,8 +15,7 @@ struct ThreeMembers {
 
 impl ThreeMembers {
     fn start() -> Self {
-        let binary = std::env::var_os("PINTLE_TEST_ETCD").map(PathBuf::from);
-        let binary = binary.unwrap_or_else(|| peers::etcd().unwrap());
+        let binary = peers::etcd().unwrap();
         let urls: Vec<(String, String)> = (0..3)
             .map(|at| {
                 (

@@ -10,7 +10,7 @@
 //! - [`cluster`]: both clients, one after the other, at one cluster of three members.
 //! - [`failover`], [`job`], [`settings`]: our client alone, as a [`process`], where it does more than the real one.
 //!
-//! `PINTLE_TEST_ETCD` names another server for both sides. A case that differs shows both outputs.
+//! `PINTLE_TEST_ETCD` replaces our server, and never the real one. A case that differs shows both outputs.
 
 #![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 

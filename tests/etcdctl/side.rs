@@ -41,8 +41,7 @@ pub(crate) enum Client {
 
 /// The server binary. Each client gets its own instance.
 fn server() -> PathBuf {
-    let named = std::env::var_os("PINTLE_TEST_ETCD").map(PathBuf::from);
-    named.unwrap_or_else(|| peers::etcd().unwrap())
+    peers::etcd().unwrap()
 }
 
 /// One server and one client.
