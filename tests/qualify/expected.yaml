@@ -28,6 +28,11 @@
   message: no cgroup v1 device controller to take away
   reason: The guest has cgroup v2.
 
+- suites: [guest]
+  outcome: skipped
+  message: 'not installed: kubectl.1.27'
+  reason: The guest has only the current kubectl. The suite `long` runs this test with older ones too.
+
 - suites: [critest]
   outcome: skipped
   message: containerd does not pass it either
