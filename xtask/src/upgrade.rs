@@ -22,11 +22,17 @@ const OF_A_NODE: &[Tests] = &[("node", "host::an_upgrade")];
 /// For every later release.
 const OF_A_CLUSTER: &[Tests] = &[
     ("e2e", "rolling::upgrade"),
-    ("drills", "upgrade::"),
+    ("drills", "upgrade::three_servers_with_pods"),
     ("drills", "a_node_of_the_last_release_has_dns"),
 ];
-/// For the last release. Local clusters are newer than the others.
-const OF_A_LOCAL_CLUSTER: Tests = ("drills", "a_local_cluster_of_the_last_release");
+/// For the last release. The others have no local clusters, and going back to them needs `pintle down`.
+const OF_THE_LAST_RELEASE: &[Tests] = &[
+    (
+        "drills",
+        "upgrade::three_servers_and_a_node_go_forward_back",
+    ),
+    ("drills", "a_local_cluster_of_the_last_release"),
+];
 
 /// The options of `cargo xtask upgrade`.
 #[derive(clap::Args)]
@@ -48,7 +54,11 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         }
         let binary = binary(workspace, release)?;
         let tests = if index == 0 { OF_A_NODE } else { OF_A_CLUSTER };
-        let of_last = release.is_last().then_some(&OF_A_LOCAL_CLUSTER);
+        let of_last = if release.is_last() {
+            OF_THE_LAST_RELEASE
+        } else {
+            &[]
+        };
         for (target, filter) in tests.iter().chain(of_last) {
             let listed = run_quietly(test_target::cargo_test(workspace, target)?.args([
                 "--",
