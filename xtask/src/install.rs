@@ -79,6 +79,10 @@ fn install_from_git(workspace: &Path, root: &Path) -> anyhow::Result<PathBuf> {
         .arg(build)
         // Outside the checkout, so that its `.cargo/config.toml` does not apply.
         .current_dir("/");
+    // That binary stands for the optimized build, which takes several times as long.
+    if std::env::var_os("PINTLE_TEST_PINTLE").is_some() {
+        install.arg("--profile=quick");
+    }
     run_visibly(&mut install)?;
     Ok(root.join("bin/pintle"))
 }

@@ -223,6 +223,10 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
     let path = std::env::join_paths(directories)?;
     let mut drills = cargo_test(workspace, "drills")?;
     drills.args(["--", "--skip", SOAK]).args(filters);
+    // A filter matches anywhere in a name, and two modules have this one.
+    if filters.iter().any(|it| it == "network::") && !may_select("local_clusters::") {
+        drills.args(["--skip", "local_clusters::network::"]);
+    }
     drills
         .env("PATH", path)
         .env("PINTLE_TEST_POSTGRES_IMAGE", postgres);
