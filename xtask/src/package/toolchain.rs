@@ -65,6 +65,8 @@ fn cargo_build(workspace: &Path, profile: &str, crates: &[&str]) -> Command {
         .args(["build", "--locked", "--target-dir=target"])
         .args(crates.iter().flat_map(|name| ["-p", name]))
         .args(["--profile", profile])
+        // It would turn on the features of the workspace's tests, such as the store's planted bugs.
+        .env_remove("CARGO_RESOLVER_FEATURE_UNIFICATION")
         .current_dir(workspace);
     build
 }
