@@ -233,6 +233,12 @@ fn merges_the_ca_bundles_of_several_servers() {
     );
     assert_eq!(trust.combined(&alone, now), alone);
 
+    // Go's certificate pools skip a block with headers, so it must not displace the plain one.
+    let mut annotated = alone.clone();
+    let with_header = alone["client-ca-file"].replacen('\n', "\nComment: a\n", 1);
+    annotated.insert("client-ca-file".to_owned(), with_header);
+    assert_eq!(trust.combined(&annotated, now), alone);
+
     // Another server has published before.
     let mut before = alone.clone();
     before.insert("client-ca-file".to_owned(), pki.store_ca.cert_pem.clone());

@@ -95,7 +95,7 @@ fn certificates(texts: [&str; 2], now: i64) -> String {
     let mut seen: Vec<Vec<u8>> = Vec::new();
     let mut result = String::new();
     for block in texts.into_iter().flat_map(pem::blocks) {
-        if block.label != pem::CERTIFICATE {
+        if block.label != pem::CERTIFICATE || block.has_headers {
             continue;
         }
         let ends = X509Certificate::from_der(&block.der)

@@ -6,6 +6,13 @@ mod tests;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
+
+/// Go's standard encoding: padded, but tolerant of non-zero trailing bits.
+pub(crate) const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
+);
 
 /// The label of an X.509 certificate.
 pub const CERTIFICATE: &str = "CERTIFICATE";
@@ -15,7 +22,8 @@ pub const CERTIFICATE: &str = "CERTIFICATE";
 pub struct Block {
     /// The type that its first line names.
     pub label: String,
-    pub(crate) has_headers: bool,
+    /// Whether lines such as `Proc-Type: 4,ENCRYPTED` precede the content.
+    pub has_headers: bool,
     /// The decoded content.
     pub der: Vec<u8>,
     /// Its lines, including the markers. Each ends with a line feed.
@@ -39,7 +47,7 @@ pub fn blocks(text: &str) -> Vec<Block> {
         } else if line.starts_with("-----END ") {
             if let Some(mut block) = open.take()
                 && marker(line, "-----END ") == Some(block.label.as_str())
-                && let Ok(der) = STANDARD.decode(&body)
+                && let Ok(der) = BASE64.decode(&body)
             {
                 block.der = der;
                 block.text.extend([line, "\n"]);

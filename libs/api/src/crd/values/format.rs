@@ -4,16 +4,10 @@ use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
 use base64::Engine as _;
-use base64::alphabet::STANDARD;
-use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 use gocompat::net::{parse_cidr_sloppy, parse_ip_sloppy};
 use regex::Regex;
 
-/// Go's standard encoding: padded, but tolerant of non-zero trailing bits.
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &STANDARD,
-    GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
-);
+use crate::pem::BASE64;
 
 const KNOWN: [&str; 26] = [
     "bsonobjectid",
