@@ -269,6 +269,7 @@ suites:
       - {name: pods, minutes: 6, run: cargo xtask test clusterdiff environment init lifecycle probes storage-limits termination volumes}
       - {name: cluster, minutes: 4, run: cargo xtask test clusterdiff disruption-budget garbage-collection node-faults scheduling taints volume-binding}
       - {name: streams, minutes: 6, run: cargo xtask test clusterdiff streams}
+      - {name: random, minutes: 5, run: cargo xtask test clusterdiff random}
 
   - name: apidiff
     needs: [go]

@@ -142,12 +142,12 @@ fn every_fuzz_target_release_and_topic_has_one_shard() {
         operands_of("upgrade"),
         possible_values("upgrade", "releases")
     );
-    let files = files(&workspace(), &["tests/clusterdiff/scenarios".into()]).unwrap();
+    // A generated topic has only a recording.
+    let directories = ["scenarios", "recording"].map(|it| format!("tests/clusterdiff/{it}"));
+    let files = files(&workspace(), &directories).unwrap();
     let topic = |file: &String| Path::new(file).file_stem().unwrap().display().to_string();
-    assert_eq!(
-        operands_of("test clusterdiff"),
-        sorted(files.iter().map(topic).collect())
-    );
+    let topics = BTreeSet::from_iter(files.iter().map(topic));
+    assert_eq!(operands_of("test clusterdiff"), Vec::from_iter(topics));
 }
 
 #[test]
