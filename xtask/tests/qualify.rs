@@ -335,10 +335,7 @@ fn a_fix_keeps_only_the_passes_that_it_does_not_touch_and_marks_them() {
     repository.red("--fix-touches e", &["no suite or shard is named e"]);
     repository.green("--fix-touches b");
     repository.green("--fix-touches d");
-    repository.red(
-        "--status",
-        &["a not-run", "b not-run", "c passed", "d stale"],
-    );
+    repository.red("--status", &["a stale", "b stale", "c passed", "d stale"]);
     repository.green("");
     assert_eq!(repository.ran(), "d a b");
     let marked_rows = || {
@@ -352,4 +349,24 @@ fn a_fix_keeps_only_the_passes_that_it_does_not_touch_and_marks_them() {
     assert_eq!(marked_rows(), "| c |");
     repository.green("--again --only c");
     assert_eq!(marked_rows(), "");
+}
+
+#[test]
+fn a_fix_hides_no_failure_new_command_or_forgotten_suite() {
+    let planted = format!("{PASS}; [ -e mended ] || {{ echo 'FAILED: planted'; exit 1; }}");
+    let mut repository = Repository::new(&[("a", PASS), ("b", PASS), ("c", PASS), ("d", &planted)]);
+    repository.red("--only d", &["d failed"]);
+    repository.shell("echo fix >product; touch mended; echo target/qualify >.gitignore");
+    repository.green("");
+
+    // These are the sources on which d has failed.
+    repository.write("product", "");
+    repository.table["suites"][2]["shards"][0]["run"] = "false".into();
+    repository.red("--status", &["b stale"]);
+    repository.commit();
+    repository.green("--fix-touches a");
+    repository.red("--status", &["b passed", "c stale", "d stale"]);
+    repository.green("--fix-touches b d");
+    repository.red("--status", &["a stale", "b stale"]);
+    repository.red("--only d", &["d flaky"]);
 }

@@ -51,12 +51,7 @@ impl Keys {
         }
         let mut shards = BTreeMap::new();
         for job in table.jobs() {
-            let mut parts = vec![
-                hash_sources(&job.suite.sources)?,
-                job.shard.run.clone(),
-                job.suite.is_build.to_string(),
-                serde_json::to_string(&table.expected.of(&job.suite.name))?,
-            ];
+            let mut parts = vec![hash_sources(&job.suite.sources)?, definition(table, job)?];
             parts.extend(job.suite.setup.iter().map(|name| setups[name].clone()));
             shards.insert(job.id(), hash(&parts));
         }
@@ -81,6 +76,15 @@ impl Keys {
         );
         Ok(())
     }
+}
+
+/// The hash of what a shard runs, and of what counts as its pass.
+pub(super) fn definition(table: &Table, job: Job<'_>) -> anyhow::Result<String> {
+    Ok(hash(&[
+        job.shard.run.clone(),
+        job.suite.is_build.to_string(),
+        serde_json::to_string(&table.expected.of(&job.suite.name))?,
+    ]))
 }
 
 /// The pathspecs of a group, or else the source itself.

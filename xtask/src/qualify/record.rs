@@ -38,6 +38,8 @@ pub(super) enum Outcome {
 pub(super) struct Entry {
     pub(super) outcome: Outcome,
     pub(super) key: String,
+    /// The part of the key that must stay the same for a pass to be kept after a fix.
+    pub(super) definition: String,
     pub(super) commit: String,
     /// The last fix after which this pass was kept without another run.
     #[serde(skip_serializing_if = "Option::is_none")]

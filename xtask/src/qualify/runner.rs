@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use anyhow::{Context as _, ensure};
 
 use super::execution::{End, Execution};
-use super::keys::Keys;
+use super::keys::{Keys, definition};
 use super::record::{self, Entry, Outcome, Record};
 use super::status::{self, Standing, Summary};
 use super::table::{Job, Table};
@@ -120,12 +120,17 @@ impl<'a> Runner<'a> {
             let Some(entry) = self.record.0.get_mut(&id) else {
                 continue;
             };
-            if entry.outcome != Outcome::Passed || entry.key == key {
+            let has_run_on_fix = entry.key == key && entry.predates.is_none();
+            if entry.outcome != Outcome::Passed || has_run_on_fix {
                 continue;
             }
-            if job.suite.after_every_fix || touched.iter().any(|it| it.id() == id) {
-                // If it only stayed stale, the next fix could keep it.
-                self.record.0.remove(&id);
+            let is_touched = job.suite.after_every_fix || touched.iter().any(|it| it.id() == id);
+            let is_redefined = entry.definition != definition(self.table, job)?;
+            let has_failed_on_fix = entry.failed_key.as_deref() == Some(key);
+            if is_touched || is_redefined || has_failed_on_fix {
+                entry.key.clear();
+                // Otherwise the next fix could keep it.
+                entry.definition.clear();
                 say(&format!("== {id}: must run again"))?;
             } else {
                 key.clone_into(&mut entry.key);
@@ -285,6 +290,7 @@ impl<'a> Runner<'a> {
         // as one failure, so any further one is that of a doctest.
         let can_be_flaky = !job.suite.is_build || entry.failed > 1;
         entry.key = self.keys.of(job).to_owned();
+        entry.definition = definition(self.table, job)?;
         entry.commit = commit(self.workspace)?;
         entry.time = UNIX_EPOCH.elapsed()?.as_secs();
         self.record.add(job.id(), entry, can_be_flaky);
