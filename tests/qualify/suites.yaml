@@ -83,6 +83,7 @@ suites:
       - {name: 2, minutes: 6, run: cargo xtask ci --partition 2/2}
 
   - name: long
+    after-every-fix: true
     needs: *gate
     setup: package
     sources: [code, pages]
