@@ -17,6 +17,7 @@ fn jemalloc_has_our_options() {
         "percpu_arena:percpu",
         "dirty_decay_ms:1000",
         "muzzy_decay_ms:0",
+        "cache_oblivious:false",
     ] {
         let line = format!("Set conf value: {option}");
         assert!(printed.contains(&line), "{printed}");

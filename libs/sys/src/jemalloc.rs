@@ -5,9 +5,11 @@
 
 #![expect(unsafe_code, reason = "the symbol must have jemalloc's name")]
 
-/// One arena for each CPU. Memory that has been free for a second is returned to the kernel.
+/// One arena for each CPU. Memory that has been free for a second is returned to the kernel. A large allocation gets no
+/// extra page for a random offset.
 const OPTIONS: &[u8] =
-    c"percpu_arena:percpu,dirty_decay_ms:1000,muzzy_decay_ms:0".to_bytes_with_nul();
+    c"percpu_arena:percpu,dirty_decay_ms:1000,muzzy_decay_ms:0,cache_oblivious:false"
+        .to_bytes_with_nul();
 
 /// The options as a `const char *`. jemalloc reads them before its first allocation; `_RJEM_MALLOC_CONF` in the
 /// environment overrides them.
