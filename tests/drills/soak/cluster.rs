@@ -96,9 +96,9 @@ impl Cluster {
         [self.server(), &self.machines[3]]
     }
 
-    /// The addresses at which they serve the Ingress.
-    pub(super) fn gateways(&self) -> [String; 2] {
-        self.spared().map(|it| format!("{}:80", it.address))
+    /// The address at which the spared server serves the Ingress.
+    pub(super) fn gateway(&self) -> String {
+        format!("{}:80", self.server().address)
     }
 
     /// Repeats a command in the application's namespace until it succeeds, since an election may fail it.
@@ -133,19 +133,18 @@ impl Cluster {
         } else {
             self.kubectl(delete);
         }
-        for gateway in self.gateways() {
-            let mut reached = BTreeSet::new();
-            let request = || {
-                if let Ok((200, name)) = harness::get(&gateway, "/churn")
-                    && !old.contains(name.trim())
-                {
-                    reached.insert(name);
-                }
-                reached.clone()
-            };
-            let what = format!("{wanted} new pods behind {gateway}");
-            wait_for(&what, request, |names| names.len() >= wanted);
-        }
+        let gateway = self.gateway();
+        let mut reached = BTreeSet::new();
+        let request = || {
+            if let Ok((200, name)) = harness::get(&gateway, "/churn")
+                && !old.contains(name.trim())
+            {
+                reached.insert(name);
+            }
+            reached.clone()
+        };
+        let what = format!("{wanted} new pods behind {gateway}");
+        wait_for(&what, request, |names| names.len() >= wanted);
     }
 
     pub(super) fn rotate_keys(&self, grace: Duration) {

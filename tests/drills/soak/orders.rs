@@ -13,7 +13,7 @@ use super::say;
 const INTERVAL: Duration = Duration::from_millis(250);
 /// The outcomes of several hours. The client waits if the queue is full.
 const QUEUE: usize = 100_000;
-/// A check waits for this many new rows in a row, which have passed through both gateways.
+/// A check waits for this many new rows in a row.
 const STREAK: u32 = 4;
 
 /// The client stops when this is dropped.
@@ -33,8 +33,8 @@ enum Outcome {
 impl Orders {
     pub(super) fn start(cluster: &Cluster) -> Self {
         let (sender, outcomes) = mpsc::sync_channel(QUEUE);
-        let gateways = cluster.gateways();
-        thread::spawn(move || insert_rows(&gateways, &sender));
+        let gateway = cluster.gateway();
+        thread::spawn(move || insert_rows(&gateway, &sender));
         Self {
             outcomes,
             acknowledged: BTreeSet::new(),
@@ -82,14 +82,12 @@ impl Orders {
     }
 }
 
-fn insert_rows(gateways: &[String], outcomes: &SyncSender<Outcome>) {
-    for (id, gateway) in (1..u32::MAX).zip(gateways.iter().cycle()) {
+fn insert_rows(gateway: &str, outcomes: &SyncSender<Outcome>) {
+    for id in 1..u32::MAX {
         let outcome = match harness::get(gateway, &format!("/cgi-bin/order?{id}")) {
             Ok((200, body)) if body.trim() == "committed" => Outcome::Acknowledged(id),
             other => {
-                say(&format!(
-                    "failed to insert row {id} at {gateway}: {other:?}"
-                ));
+                say(&format!("failed to insert row {id}: {other:?}"));
                 Outcome::Failed
             }
         };

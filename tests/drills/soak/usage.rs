@@ -8,7 +8,6 @@ use super::say;
 
 /// Sizes are in KiB.
 const MIB: u64 = 1024;
-const DAEMONS: [&str; 2] = ["dns", "gateway"];
 
 pub(super) struct Usage {
     gauges: Vec<Gauge>,
@@ -96,9 +95,7 @@ impl Usage {
         let id = machine.node_id();
         let data = machine.data_dir().display().to_string();
         self.add_processes(&name("pintle"), &format!("cat {data}/pintle.lock"));
-        for daemon in DAEMONS {
-            self.add_processes(&name(daemon), &find_daemon(machine, daemon));
-        }
+        self.add_processes(&name("dns"), &find_daemon(machine, "dns"));
         let mounts = format!("grep -F -e {data}/ -e {id} /proc/self/mountinfo");
         self.add_count(&name("mounts"), &mounts, 0);
         let cgroups =
@@ -111,6 +108,7 @@ impl Usage {
         let files = format!("{others} {data} /run/pintle/{id}");
         self.add_disk(&name("files"), &files, MIB / 4);
         if machine.data_dir().join("store/member").exists() {
+            self.add_processes(&name("gateway"), &find_daemon(machine, "gateway"));
             let wal = format!("{data}/store/member/wal");
             // It grows by segments of twice this size.
             self.add_disk(&name("wal"), &wal, 32 * MIB);
@@ -163,12 +161,12 @@ impl Usage {
 
 /// A text that changes if a machine's process or one of its daemons restarts, which would hide a leak.
 pub(super) fn lasting_processes(machine: &Machine) -> String {
-    let pids = DAEMONS.map(|daemon| netns::script(&find_daemon(machine, daemon)).unwrap());
+    let pids = netns::script(&find_daemon(machine, "(dns|gateway)")).unwrap();
     let starts = machine.times_ready();
     format!("{}: {starts} starts, daemons {pids:?}", machine.name)
 }
 
-/// A command that prints the PID of a daemon.
+/// A command that prints the PIDs of the daemons that match a pattern.
 fn find_daemon(machine: &Machine, daemon: &str) -> String {
     let id = machine.node_id();
     format!("pgrep -f '^pintle pintle-daemon {daemon} {id}'")
