@@ -143,15 +143,9 @@ impl Enforcer {
             let listed = if self.gate.lock().waives_list {
                 None
             } else {
-                match list_policies(client, &info.namespace).await {
-                    Ok(listed) => Some(listed),
-                    // Servers that do not grant the role do not have the add-on.
-                    Err(error) if error.code() == Some(403) && !self.gate.lock().knows_policies => {
-                        return Ok(());
-                    }
-                    // The node's policies are the best that is known.
-                    Err(_) => Some(Vec::new()),
-                }
+                // After a failure, the node's policies are the best that is known.
+                let listed = list_policies(client, &info.namespace).await;
+                Some(listed.unwrap_or_default())
             };
             let covered = self.gate.lock().enter(info.clone(), listed);
             self.changes.notify();

@@ -30,8 +30,6 @@ pub(super) struct Gate {
     pub(super) waiting: Vec<Waiter>,
     /// Whether pods may come without a list.
     pub(super) waives_list: bool,
-    /// Whether the node has read the policies, so that a refusal cannot mean a cluster without the add-on.
-    pub(super) knows_policies: bool,
 }
 
 pub(super) struct Waiter {
@@ -59,7 +57,6 @@ impl Gate {
 
     /// Takes the waiting pods whose policies are all among `policies`, which is `None` if the add-on is disabled.
     pub(super) fn take_due(&mut self, policies: Option<&Policies>) -> Vec<Waiter> {
-        self.knows_policies = policies.is_some();
         self.waives_list = !matches!(policies, Some(Policies::All(_)));
         self.waiting
             .retain(|it| self.waives_list || it.listed.is_some());

@@ -52,7 +52,7 @@ fn without_assignments_a_pod_needs_a_list_and_waits_for_what_is_on_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_list_lets_a_pod_pass_only_on_a_node_that_knows_no_policies() {
+async fn a_refused_list_admits_no_pod_before_or_after_the_node_has_read_policies() {
     let refusing = tower::service_fn(|_: http::Request<Body>| {
         let status = br#"{"kind":"Status","status":"Failure","reason":"Forbidden","code":403}"#;
         let response = http::Response::builder().status(403);
@@ -62,7 +62,7 @@ async fn a_refused_list_lets_a_pod_pass_only_on_a_node_that_knows_no_policies() 
     let enforcer = Enforcer::new("a".to_owned(), [10, 96, 0, 10].into());
     let mut pod = Pod::default();
     pod.metadata.namespace = Some("default".to_owned());
-    assert_eq!(enforcer.protect(&client, &pod, &[]).await, Ok(()));
+    assert!(enforcer.protect(&client, &pod, &[]).await.is_err());
     let policies = Policies::All(PolicyMap::new());
     enforcer.gate.lock().take_due(Some(&policies));
     // Nothing applies the rules here, so the pod is never admitted.
