@@ -1,6 +1,7 @@
 //! An established gRPC connection to an etcd endpoint, with HTTP/2 keepalive.
 
 use std::io;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -95,8 +96,10 @@ async fn open(
             .ok_or_else(|| io::Error::other("connection lost"));
         async move { stream.map(TokioIo::new) }
     });
-    let channel = endpoint.connect_with_connector(connector).await;
-    let channel = channel.map_err(undialled)?;
+    // Without the box, Rust 1.90 cannot prove that this function's future is `Send`.
+    let connecting: Pin<Box<dyn Future<Output = _> + Send>> =
+        Box::pin(endpoint.connect_with_connector(connector));
+    let channel = connecting.await.map_err(undialled)?;
     let first_frame = first_frame.await.unwrap_or(Err(PrefaceError::Closed));
     first_frame.map_err(|error| format!("error reading server preface: {error}"))?;
     Ok(Connection {
