@@ -49,6 +49,36 @@
   without: dummy
   reason: It creates a `dummy` network device, which the machine's kernel lacks.
 
+- suites: [conformance-others]
+  outcome: skipped
+  test: requests can't be drowned out
+  message: until flakiness is resolved
+  reason: Upstream has turned these two off.
+
+- suites: [conformance-others]
+  outcome: skipped
+  test: SSR in different API groups authentication/v1alpha1
+  message: expected SelfSubjectReview API
+  reason: Kubernetes does not serve this version by default either.
+
+- suites: [conformance-others]
+  outcome: skipped
+  test: SSR in different API groups authentication/v1beta1
+  message: expected SelfSubjectReview API
+  reason: Kubernetes does not serve this version by default either.
+
+- suites: [conformance-others]
+  outcome: skipped
+  test: AppArmor
+  message: Only supported for node OS distro
+  reason: These run only on Ubuntu and Container-Optimized OS.
+
+- suites: [conformance-others]
+  outcome: skipped
+  test: RuntimeClass with scheduling without taints
+  message: runtime class handler preconfigured
+  reason: It looks for its handler in the configuration file of containerd or CRI-O.
+
 - suites: [conformance-netpol]
   outcome: omitted
   test: SCTPConnectivity
@@ -78,7 +108,7 @@
   without: cgroup-v2
   reason: The tests of pod-level resources need cgroup v2.
 
-- suites: [conformance-slow, conformance-network, conformance-storage]
+- suites: [conformance-others, conformance-slow, conformance-network, conformance-storage]
   outcome: skipped
   message: Only supported for providers
   reason: These need a cloud provider.
@@ -99,6 +129,12 @@
   test: '[Testpattern:'
   message: Driver * does*support
   reason: Every storage test is generated for every driver, and skips itself unless the driver declares what it needs.
+
+- suites: [conformance-storage]
+  outcome: skipped
+  test: Set fsGroup for local volume
+  message: fsGroup on block device
+  reason: The test is also generated for raw block devices, which have no files.
 
 - suites: [conformance-gateway]
   outcome: skipped
