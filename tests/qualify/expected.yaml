@@ -132,6 +132,18 @@
 
 - suites: [conformance-storage]
   outcome: skipped
+  test: multiple PV pointing to the same storage
+  message: this driver does not support
+  reason: The built-in provisioner does not declare this capability.
+
+- suites: [conformance-storage]
+  outcome: skipped
+  test: Generic Ephemeral-volume*immediate-binding
+  message: topology
+  reason: With immediate binding, these run only for drivers whose volumes every node can reach.
+
+- suites: [conformance-storage]
+  outcome: skipped
   test: Set fsGroup for local volume
   message: fsGroup on block device
   reason: The test is also generated for raw block devices, which have no files.

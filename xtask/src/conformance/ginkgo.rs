@@ -24,6 +24,8 @@ const CONFORMANCE: &str = "Conformance";
 const DEFAULT: &str =
     "Feature: isEmpty && !Serial && !Slow && !Disruptive && !Flaky && !Conformance";
 const OTHER_AREAS: &str = "(sig-api-machinery || sig-apps || sig-auth || sig-cli || sig-node)";
+/// The tests of the built-in provisioner have only the label of its driver.
+const STORAGE: &str = "(sig-storage || Driver: containsAny pintle-local)";
 const SLOW: &str =
     "(Slow || Serial) && !Conformance && !Alpha && (sig-apps || sig-node || sig-scheduling)";
 /// Without the test that also needs SCTP in the kernel.
@@ -250,7 +252,7 @@ impl Selection {
             Some(Suite::DraBeta) => return vec![parallel(&format!("{DRA} && Beta"))],
             Some(Suite::DualStack) => return vec![parallel(DUAL_STACK)],
             Some(Suite::Network) => return vec![parallel(&format!("{DEFAULT} && sig-network"))],
-            Some(Suite::Storage) => return vec![parallel(&format!("{DEFAULT} && sig-storage"))],
+            Some(Suite::Storage) => return vec![parallel(&format!("{DEFAULT} && {STORAGE}"))],
             Some(_) => return vec![parallel("sig-network")],
             None if self.others => return vec![parallel(&format!("{DEFAULT} && {OTHER_AREAS}"))],
             None => CONFORMANCE.to_owned(),
