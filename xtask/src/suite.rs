@@ -318,8 +318,8 @@ fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
 }
 
 fn clusterdiff(workspace: &Path) -> anyhow::Result<Command> {
-    // The table of streams runs kubectl.
-    peers::build_programs(workspace)?;
+    // The clusters need busybox and the network tools, and the table of streams runs kubectl.
+    peers::run(workspace)?;
     let build = ["build", "--workspace", "--bin=pintle", "--bin=clusterdiff"];
     run_visibly(cargo().args(build).current_dir(workspace))?;
     let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
