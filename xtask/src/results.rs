@@ -178,6 +178,7 @@ impl Results {
             return;
         };
         let name = name.split_once(") ").map_or(name, |(_, name)| name);
+        let status = status.trim_end_matches(" + LEAK");
         match status.rsplit(' ').next().unwrap_or_default() {
             "PASS" | "LEAK" => self.add(State::Passed, name, ""),
             "FAIL" | "TIMEOUT" | "TMT" => self.add(State::Failed, name, ""),

@@ -62,6 +62,12 @@ fn a_test_under_nextest_counts_once_and_a_retry_hides_no_failure() {
 }
 
 #[test]
+fn a_failed_test_that_leaks_has_failed() {
+    let results = read("Starting 1 test\n FAIL + LEAK [   1.000s] (1/1) store wal::a");
+    assert_eq!(lines(&results), ["FAILED: store wal::a\t"]);
+}
+
+#[test]
 fn builds_are_set_up() {
     assert!(!read("   Compiling store\nrunning the linker\nStarting nginx").has_started);
 }
