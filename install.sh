@@ -106,6 +106,9 @@ Downloads the tarball for this machine, verifies it against BASE_URL/SHA256SUMS,
     done
     for program in $programs; do
       mv -f "$staging/$program" "$directory/$program"
+    done
+    # Only now, since a message that cannot be written ends the script.
+    for program in $programs; do
       printf 'installed %s from %s\n' "$directory/$program" "$tarball"
     done
   }
@@ -116,7 +119,7 @@ Downloads the tarball for this machine, verifies it against BASE_URL/SHA256SUMS,
   staging=
   downloads=$(mktemp -d)
   trap 'rm -rf "$downloads" ${staging:+"$staging"}' EXIT
-  trap 'exit 1' HUP INT TERM
+  trap 'exit 1' HUP INT PIPE TERM
   download_and_verify
   install_programs
 }

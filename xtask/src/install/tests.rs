@@ -115,3 +115,19 @@ fn a_script_that_is_cut_short_installs_nothing() {
     assert!(outcome.is_err());
     release.assert_unchanged();
 }
+
+#[test]
+fn the_whole_store_is_installed_even_if_nobody_reads_the_output() {
+    let release = Release::new(
+        "for program in etcd etcdctl etcdutl; do ln $name/pintle $name/$program; done
+        tar -czf pintle-etcd-${name#pintle-}.tar.gz $name
+        sha256sum *.gz >SHA256SUMS",
+    );
+    let (_, closed) = std::io::pipe().unwrap();
+    let mut command = script(&workspace(), &release.serve(), &release.path("store"));
+    command.arg("--store").env("TMPDIR", release.path("tmp"));
+    command.stdout(closed).output().unwrap();
+    assert!(release.path("store/etcdutl").is_file());
+    assert_eq!(fs::read_dir(release.path("store")).unwrap().count(), 3);
+    assert_eq!(fs::read_dir(release.path("tmp")).unwrap().count(), 0);
+}
