@@ -53,6 +53,8 @@ Downloads the tarball for this machine, verifies it against BASE_URL/SHA256SUMS,
     [ -n "$base" ] || fail "the base URL is missing: see --help"
     case $directory in
     "" | -*) fail "--dir needs a directory" ;;
+    # Shells expand no tilde in `--dir=~/bin`.
+    \~*) fail "the shell has not expanded the ~ in $directory: write \$HOME instead" ;;
     esac
   }
 

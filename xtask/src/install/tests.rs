@@ -71,6 +71,12 @@ fn a_program_is_replaced_only_on_request() {
 }
 
 #[test]
+fn a_tilde_is_not_taken_for_the_name_of_a_directory() {
+    let release = Release::new("rm SHA256SUMS");
+    release.assert_refused(&release.serve(), &["--dir=~/bin"], "has not expanded");
+}
+
+#[test]
 fn altered_or_missing_files_install_nothing() {
     for (change, message) in [
         ("pack 'echo other'", "does not match its checksum"),
