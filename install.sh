@@ -53,6 +53,8 @@ Downloads the tarball for this machine, verifies it against BASE_URL/SHA256SUMS,
     [ -n "$base" ] || fail "the base URL is missing: see --help"
     case $directory in
     "" | -*) fail "--dir needs a directory" ;;
+    # Shells expand no tilde in `--dir=~/bin`.
+    \~*) fail "the shell has not expanded the ~ in $directory: write \$HOME instead" ;;
     esac
   }
 
@@ -106,6 +108,9 @@ Downloads the tarball for this machine, verifies it against BASE_URL/SHA256SUMS,
     done
     for program in $programs; do
       mv -f "$staging/$program" "$directory/$program"
+    done
+    # Only now, since a message that cannot be written ends the script.
+    for program in $programs; do
       printf 'installed %s from %s\n' "$directory/$program" "$tarball"
     done
   }
@@ -116,7 +121,7 @@ Downloads the tarball for this machine, verifies it against BASE_URL/SHA256SUMS,
   staging=
   downloads=$(mktemp -d)
   trap 'rm -rf "$downloads" ${staging:+"$staging"}' EXIT
-  trap 'exit 1' HUP INT TERM
+  trap 'exit 1' HUP INT PIPE TERM
   download_and_verify
   install_programs
 }

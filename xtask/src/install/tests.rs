@@ -71,6 +71,12 @@ fn a_program_is_replaced_only_on_request() {
 }
 
 #[test]
+fn a_tilde_is_not_taken_for_the_name_of_a_directory() {
+    let release = Release::new("rm SHA256SUMS");
+    release.assert_refused(&release.serve(), &["--dir=~/bin"], "has not expanded");
+}
+
+#[test]
 fn altered_or_missing_files_install_nothing() {
     for (change, message) in [
         ("pack 'echo other'", "does not match its checksum"),
@@ -114,4 +120,20 @@ fn a_script_that_is_cut_short_installs_nothing() {
     let outcome = release.install(release.0.path(), &release.serve(), &["--replace"]);
     assert!(outcome.is_err());
     release.assert_unchanged();
+}
+
+#[test]
+fn the_whole_store_is_installed_even_if_nobody_reads_the_output() {
+    let release = Release::new(
+        "for program in etcd etcdctl etcdutl; do ln $name/pintle $name/$program; done
+        tar -czf pintle-etcd-${name#pintle-}.tar.gz $name
+        sha256sum *.gz >SHA256SUMS",
+    );
+    let (_, closed) = std::io::pipe().unwrap();
+    let mut command = script(&workspace(), &release.serve(), &release.path("store"));
+    command.arg("--store").env("TMPDIR", release.path("tmp"));
+    command.stdout(closed).output().unwrap();
+    assert!(release.path("store/etcdutl").is_file());
+    assert_eq!(fs::read_dir(release.path("store")).unwrap().count(), 3);
+    assert_eq!(fs::read_dir(release.path("tmp")).unwrap().count(), 0);
 }
