@@ -341,11 +341,10 @@ pub(crate) fn install(packages: &[(&str, &str)]) -> anyhow::Result<()> {
     if !is_root()? {
         bail!("only root can install packages: run `sudo {command}`, then this again");
     }
+    // Some packages recommend much that tests do not need: wireguard-tools would bring a kernel.
+    let install = [&["install", "-y", "--no-install-recommends"][..], &missing].concat();
     // The lists may be older than the packages on the mirror, so a failure to fetch them is fatal.
-    for arguments in [
-        &["update"][..],
-        &[&["install", "-y"][..], &missing].concat(),
-    ] {
+    for arguments in [&["update"][..], &install] {
         let mut apt = Command::new("apt-get");
         apt.env("DEBIAN_FRONTEND", "noninteractive").args(arguments);
         let status = apt.status().with_context(|| format!("start `{command}`"))?;
