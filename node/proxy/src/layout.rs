@@ -4,6 +4,9 @@ use nftables::{Set, Type};
 
 /// The bit of the packet mark that requests masquerading.
 pub(crate) const MASQUERADE: u32 = 0x4000;
+/// `invalid` in `ct state`: the packet has no conntrack entry, and cannot start one. So it gets no NAT and has no mark of
+/// its connection. A closed socket's last segment is such a packet once a full table has evicted its entry.
+pub(crate) const INVALID: u32 = 1;
 /// The chain that rejects packets.
 pub(crate) const REJECT: &str = "reject-chain";
 

@@ -39,6 +39,8 @@ mod service;
 mod source;
 mod sync;
 mod table;
+#[cfg(test)]
+mod testing;
 pub mod uplink;
 pub mod wireguard;
 

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use nftables::{Batch, Chain, Data, Element, Family, Field, Hook, Prefix, Rule, Table, priority};
 
 use self::written::Written;
-use crate::layout::{MASQUERADE, Map, REJECT};
+use crate::layout::{INVALID, MASQUERADE, Map, REJECT};
 use crate::rules::{Datagrams, Entry, ServiceRules, Settings};
 
 /// The name of the tables.
@@ -282,6 +282,11 @@ impl State {
             } else {
                 let unused = new().is_in(&[destination], Map::ClusterIps.name());
                 batch.add_rule(table, name, &unused.goto(REJECT));
+                // Without DNAT it would follow the default route. A reset would end a connection that can go on.
+                let untranslated = Rule::new()
+                    .has(Field::State, INVALID)
+                    .is_in(&[destination], Map::ClusterIps.name());
+                batch.add_rule(table, name, &untranslated.drop());
             }
         }
         let name = "nat-postrouting";

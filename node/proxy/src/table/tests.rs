@@ -161,3 +161,24 @@ fn ipv6_has_the_same_rules() {
             .contains("dnat ip6 to")
     );
 }
+
+#[test]
+fn a_segment_that_conntrack_has_forgotten_does_not_leave_with_a_cluster_ip() {
+    let name =
+        "table::tests::a_segment_that_conntrack_has_forgotten_does_not_leave_with_a_cluster_ip";
+    if !netns::isolate(name).unwrap() {
+        return;
+    }
+    netns::script("ip route add 10.96.0.0/16 dev lo").unwrap();
+    let object = json!({"spec": {"clusterIP": "10.96.0.1", "ports": [{"port": 80}]}});
+    let service = Service::of(serde_json::from_value(object).unwrap());
+    let settings = Settings::default();
+    let slices: [Slice; 0] = [];
+    let rules = crate::rules::service_rules("a", &service, &slices, &settings, false);
+    let mut state = State::new(false, settings.clone());
+    nftables::apply(&state.reset(settings, [("a".to_owned(), rules)])).unwrap();
+
+    let send_to = |address| crate::testing::send_last_segment([127, 0, 0, 1], address);
+    assert_eq!(send_to([10, 96, 0, 1]), Err(rustix::io::Errno::PERM));
+    assert_eq!(send_to([10, 96, 0, 2]), Ok(()));
+}

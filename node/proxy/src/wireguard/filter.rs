@@ -19,6 +19,7 @@ use nftables::{
 use super::departed::Departed;
 use super::nodes::Mesh;
 use super::routing::MARK;
+use crate::layout::INVALID;
 use crate::netlink::blocking;
 
 /// The name of the table of each IP family.
@@ -188,11 +189,19 @@ impl Filter {
             .lacks(Field::State, Field::ESTABLISHED | Field::RELATED)
             .lacks(Field::Status, Field::DNAT)
             .comment("peers get no way into this node's networks");
+        // Only its connection could tell whether it belongs into the tunnel.
+        let forgotten = leaving
+            .clone()
+            .has(Field::State, INVALID)
+            .is(Field::Protocol, TCP)
+            .from(own)
+            .not_to(own);
         vec![
             (
                 "prerouting",
                 unencrypted(arriving.from(cluster).not_from(own)),
             ),
+            ("postrouting", unencrypted(forgotten)),
             ("postrouting", unencrypted(leaving.to(cluster).not_to(own))),
             ("postrouting", unencrypted(marked)),
             ("forward", transit.count().drop()),
@@ -232,11 +241,17 @@ impl Filter {
             .has(Field::ConnectionMark, MARK)
             .is_in(&destination, NODES)
             .mark(MARK);
+        // It may be a proxy's. Any other is as well delivered through the tunnel.
+        let forgotten = Rule::new()
+            .has(Field::State, INVALID)
+            .is(Field::Protocol, TCP)
+            .is_in(&destination, NODES);
         let mut rules = vec![
             ("prerouting", from_node.mark_connection(MARK)),
             ("prerouting", marked.clone()),
             ("output", opened.jump("to-node")),
             ("output", marked),
+            ("output", forgotten.mark(MARK)),
             (
                 "to-node",
                 Rule::new().has(Field::Status, Field::DNAT).mark(MARK),

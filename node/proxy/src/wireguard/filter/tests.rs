@@ -4,8 +4,10 @@ use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 use harness::{eventually, netns};
+use rustix::io::Errno;
 
 use super::*;
+use crate::testing::send_last_segment;
 
 /// VXLAN stands in for the kernel's WireGuard. Unlike wireguard-go, both leave a packet with its socket when they wrap it.
 const NETWORK: &str = "
@@ -94,6 +96,26 @@ fn a_proxy_keeps_its_nodes_address_and_is_answered_through_the_tunnel() {
         let _stream = on_node(1, move || TcpStream::connect((backend, 80)).unwrap());
         assert_eq!(listener.accept().unwrap().1.ip(), proxy);
     }
+}
+
+#[test]
+fn a_segment_that_conntrack_has_forgotten_is_not_sent_in_plain_text() {
+    let name = "wireguard::filter::tests::a_segment_that_conntrack_has_forgotten_is_not_sent_in_plain_text";
+    if !netns::isolate(name).unwrap() {
+        return;
+    }
+    netns::script(NETWORK).unwrap();
+    apply_filter(1, 2);
+    let pod = [10, 244, 1, 0];
+    let host = [10, 1, 0, 1];
+    let node = [10, 1, 0, 2];
+    let stranger = [10, 1, 0, 77];
+    // There is no route for marked packets here, so those are dropped too.
+    for (source, destination) in [(pod, stranger), (pod, node), (host, node)] {
+        let sent = send_last_segment(source, destination);
+        assert_eq!(sent, Err(Errno::PERM), "{source:?} to {destination:?}");
+    }
+    assert_eq!(send_last_segment(host, stranger), Ok(()));
 }
 
 fn on_node<T: Send + 'static>(node: u8, work: impl FnOnce() -> T + Send + 'static) -> T {
