@@ -238,9 +238,10 @@ impl ContainerProber {
         let mut ticks = tokio::time::interval(period);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut counter = ResultCounter::default();
+        let is_stopped = || probe_kind != ProbeKind::Readiness && self.terminating.is_cancelled();
         loop {
             ticks.tick().await;
-            if probe_kind != ProbeKind::Readiness && self.terminating.is_cancelled() {
+            if is_stopped() {
                 return false;
             }
             let warn = |text: String| {
@@ -254,6 +255,10 @@ impl ContainerProber {
             };
             let started = std::time::Instant::now();
             let outcome = self.run_probe(member, probe, probe_kind).await;
+            // The signal that stops the container may have made it fail.
+            if is_stopped() {
+                return false;
+            }
             let has_passed = outcome.as_ref().ok().map(|it| it.good);
             if has_passed != Some(true) && self.hooks.was_paused(self.pod.uid(), started) {
                 continue;

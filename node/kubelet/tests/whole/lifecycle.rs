@@ -72,6 +72,33 @@ async fn a_container_that_is_killed_for_its_probe_turns_unready_and_restarts_aft
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_liveness_probe_that_fails_after_the_deletion_is_not_reported() {
+    let cluster = Cluster::start().await;
+    cluster.runtime.set_result("slow", Ok(1));
+    let probing = cluster.runtime.block_slow_command().await;
+    let mut liveness = probe("slow");
+    liveness["timeoutSeconds"] = 600.into();
+    let container = json!({"name": "a", "image": "nginx:1", "livenessProbe": liveness, "readinessProbe": probe("ready")});
+    cluster
+        .create(&json!({"terminationGracePeriodSeconds": 600, "containers": [container]}))
+        .await;
+    wait_for_calls(&cluster, "slow", 1);
+    let _stopping = cluster.runtime.block_calls().await;
+    cluster.delete(&json!({})).await;
+    wait_for_calls(&cluster, "stop a", 1);
+    drop(probing);
+
+    // Events are sent in order, and two readiness probes take a second.
+    let calls = cluster.runtime.calls();
+    let passed = calls.iter().filter(|it| *it == "ready").count();
+    wait_for_calls(&cluster, "ready", passed + 2);
+    cluster.runtime.set_result("ready", Ok(1));
+    cluster.until_event("Unhealthy", "Readiness").await;
+    let events = cluster.until("/api/v1/events", |_| true).await;
+    assert!(!events.to_string().contains("Liveness"), "{events}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_probe_that_cannot_run_does_not_count() {
     let cluster = Cluster::start().await;
     cluster

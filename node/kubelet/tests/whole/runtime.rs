@@ -22,6 +22,7 @@ pub(crate) struct Runtime {
     endpoint: String,
     /// Held while a sandbox is created or a container is stopped.
     call_lock: Arc<tokio::sync::Mutex<()>>,
+    command_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Default)]
@@ -54,6 +55,7 @@ impl Runtime {
             events: broadcast::Sender::new(100),
             endpoint: format!("unix://{}", socket.display()),
             call_lock: Arc::default(),
+            command_lock: Arc::default(),
         };
         let incoming = UnixListenerStream::new(UnixListener::bind(socket).unwrap());
         let serving = tonic::transport::Server::builder()
@@ -84,6 +86,11 @@ impl Runtime {
     /// Blocks `RunPodSandbox` and `StopContainer` until the guard is dropped.
     pub(crate) async fn block_calls(&self) -> tokio::sync::OwnedMutexGuard<()> {
         self.call_lock.clone().lock_owned().await
+    }
+
+    /// Until the guard is dropped, the command `slow` is recorded and does not end.
+    pub(crate) async fn block_slow_command(&self) -> tokio::sync::OwnedMutexGuard<()> {
+        self.command_lock.clone().lock_owned().await
     }
 
     /// The number of `RunPodSandbox` calls.
@@ -438,9 +445,14 @@ impl RuntimeService for Runtime {
         request: Request<cri::ExecSyncRequest>,
     ) -> RpcResult<cri::ExecSyncResponse> {
         let command = request.into_inner().cmd.join(" ");
-        let mut state = self.state.lock().unwrap();
-        let result = state.results.get(&command).cloned();
-        state.calls.push(command);
+        let result = {
+            let mut state = self.state.lock().unwrap();
+            state.calls.push(command.clone());
+            state.results.get(&command).cloned()
+        };
+        if command == "slow" {
+            drop(self.command_lock.lock().await);
+        }
         ok(cri::ExecSyncResponse {
             exit_code: result.unwrap_or(Ok(0))?,
             ..cri::ExecSyncResponse::default()
