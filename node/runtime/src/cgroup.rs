@@ -178,13 +178,14 @@ fn enable(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Kills all processes in a cgroup.
+/// Kills all processes in a cgroup in the order of their PIDs, so that a script usually dies before its commands.
 pub(crate) async fn kill(groups: &[CgroupDir]) {
     for _ in 0..100 {
-        let processes = processes(groups);
+        let mut processes = Vec::from_iter(processes(groups));
         if processes.is_empty() {
             return;
         }
+        processes.sort_unstable_by_key(|pid| pid.as_raw_pid());
         for pid in processes {
             let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
         }

@@ -83,10 +83,7 @@ async fn handle(
                     .map_err(|error| format!("failed to send signal {signal}: {error}"))
             }
             (Some(live), None) if all => {
-                crate::cgroup::kill(&live.groups).await;
-                if live.groups.is_empty() {
-                    super::signal(live.pid, Signal::KILL);
-                }
+                kill(&live).await;
                 Ok(())
             }
             (Some(live), None) => rustix::process::Pid::from_raw(live.pid)
@@ -154,7 +151,7 @@ pub(super) async fn end(shim: &Shim) {
         Some(gvisor) => gvisor.kill_sandbox().await,
         None => {
             for live in live {
-                crate::cgroup::kill(&live.groups).await;
+                kill(&live).await;
                 super::signal(live.pid, Signal::KILL);
             }
         }
@@ -169,4 +166,14 @@ pub(super) async fn end(shim: &Shim) {
     if let Some(pause) = &shim.pause {
         super::signal(pause.pid, Signal::KILL);
     }
+}
+
+/// Kills a container. Its main process goes first: it could otherwise react to the death of a child, and even exit with 0.
+async fn kill(live: &container::RunningContainer) {
+    // A container that is being cleaned up has no main process, and its PID may be another's.
+    let processes = crate::cgroup::processes(&live.groups);
+    if live.groups.is_empty() || processes.iter().any(|it| it.as_raw_pid() == live.pid) {
+        super::signal(live.pid, Signal::KILL);
+    }
+    crate::cgroup::kill(&live.groups).await;
 }

@@ -111,6 +111,26 @@ async fn stopping_sends_the_stop_signal_and_then_sigkill() {
 }
 
 #[tokio::test]
+async fn a_killed_script_does_not_outlive_its_children() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("killed");
+    let pod = node.pod(config).await;
+    let script = "for i in $(seq 500); do sleep 1000 & done; trap 'exit 0' CHLD; : >/ready; while :; do :; done";
+    for _ in 0..8 {
+        let id = node.run(&pod, shell(script)).await;
+        let found = "until [ -e /ready ]; do sleep 0.01; done";
+        assert_eq!(node.exec(&id, found).await.0, 0);
+        let request = StopContainerRequest {
+            container_id: id.clone(),
+            timeout: 0,
+        };
+        node.cri.stop_container(request).await.unwrap();
+        assert_eq!(node.status(&id).await.exit_code, 137);
+    }
+    node.end().await;
+}
+
+#[tokio::test]
 async fn the_children_of_an_exec_end_with_its_timeout_and_do_not_delay_its_result() {
     let mut node = Node::start().await;
     let config = node.pod_config("probes");
