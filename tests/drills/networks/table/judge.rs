@@ -51,7 +51,7 @@ impl Judge {
             cells: 0,
             members: Vec::new(),
         };
-        judge.capture(WIRE, "tcpdump -i any -Q in");
+        judge.capture(WIRE, "tcpdump -i any -Q in -s 2000");
         judge
     }
 
@@ -65,9 +65,10 @@ impl Judge {
                     ct direction reply accept; tcp dport {{ 80, 6443, {API_PORT} }} accept;
                     udp dport {{ 4789, 51880 }} accept; log group 1; }}; }}'"
             ));
-            "nflog:1"
+            // The kernel sends these packets in batches, and tcpdump loses what exceeds its snapshot length.
+            "nflog:1 -s 65535"
         } else {
-            "eth0 -Q in"
+            "eth0 -Q in -s 2000"
         };
         self.capture(&pod.name, &format!("{inside} tcpdump -i {source}"));
     }
@@ -195,7 +196,7 @@ impl Judge {
         let file = self.directory.join(name).display().to_string();
         router(&format!(
             "touch {file}.log
-            setsid -f {tcpdump} -p -s 2000 -B 16384 --immediate-mode -U -Z root -w - >{file} 2>{file}.log </dev/null"
+            setsid -f {tcpdump} -p -B 16384 --immediate-mode -U -Z root -w - >{file} 2>{file}.log </dev/null"
         ));
         await_text(tcpdump, "listening", || {
             Ok(router(&format!("cat {file}.log")))
