@@ -72,9 +72,30 @@ impl BackOffs {
         self.entries.remove(key);
     }
 
+    /// Removes the backoffs that have reset by `now`, and returns their keys.
+    pub(crate) fn remove_expired(&mut self, now: Timestamp) -> Vec<String> {
+        let entries = self.entries.iter();
+        let expired = entries.filter(|(_, entry)| self.has_expired(entry, now));
+        let keys = Vec::from_iter(expired.map(|(key, _)| key.clone()));
+        for key in &keys {
+            self.entries.remove(key);
+        }
+        keys
+    }
+
     /// The backoff resets after twice the maximum has passed without a failure.
     fn has_expired(&self, entry: &Entry, event: Timestamp) -> bool {
         let max_delay = SignedDuration::try_from(self.max_delay * 2).unwrap_or(SignedDuration::MAX);
         event.duration_since(entry.since) > max_delay
     }
+}
+
+#[test]
+fn only_backoffs_that_have_reset_are_removed() {
+    let at = |seconds| Timestamp::constant(seconds, 0);
+    let mut back_offs = BackOffs::new(Duration::from_secs(300));
+    back_offs.count("old", at(0), at(0));
+    back_offs.count("recent", at(500), at(500));
+    assert_eq!(back_offs.remove_expired(at(601)), ["old"]);
+    assert_eq!(Vec::from_iter(back_offs.entries.keys()), ["recent"]);
 }

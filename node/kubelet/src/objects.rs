@@ -38,6 +38,15 @@ pub struct Watched<K> {
     task: JoinHandle<()>,
 }
 
+impl<K> Watched<K> {
+    /// Also forgets the listeners that are gone, since an object that never changes would keep them for good.
+    fn add_listener(&self, listener: &Arc<Notify>) {
+        let mut listeners = self.listeners.lock();
+        listeners.retain(|it| it.strong_count() > 0);
+        listeners.push(Arc::downgrade(listener));
+    }
+}
+
 impl<K> Drop for Watched<K> {
     fn drop(&mut self) {
         self.task.abort();
@@ -72,7 +81,7 @@ where
             all.insert(key, Arc::downgrade(&watched));
             watched
         });
-        watched.listeners.lock().push(Arc::downgrade(listener));
+        watched.add_listener(listener);
         watched
     }
 
@@ -106,7 +115,7 @@ where
             ))
         });
         *known = Arc::downgrade(&watched);
-        watched.listeners.lock().push(Arc::downgrade(listener));
+        watched.add_listener(listener);
         watched
     }
 }
@@ -165,3 +174,20 @@ impl<K> Watched<K> {
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("failed to sync cache: timed out waiting for the condition")]
 pub struct SyncTimeout;
+
+#[cfg(test)]
+#[tokio::test]
+async fn the_listeners_of_deleted_pods_do_not_pile_up() {
+    let watched = Watched::<k8s_openapi::api::core::v1::Secret> {
+        key: Key::default(),
+        store: Store::default(),
+        listeners: Arc::default(),
+        task: tokio::spawn(async {}),
+    };
+    let lasting = Arc::default();
+    watched.add_listener(&lasting);
+    for _ in 0..10 {
+        watched.add_listener(&Arc::default());
+    }
+    assert_eq!(watched.listeners.lock().len(), 2);
+}

@@ -399,6 +399,10 @@ impl Images {
     fn count(&self, key: &str, cause: &str) {
         let now = Timestamp::now();
         let mut backoffs = self.backoffs.lock();
+        // A pod that is deleted while its pull fails leaves its key.
+        for expired in backoffs.back_offs.remove_expired(now) {
+            backoffs.causes.remove(&expired);
+        }
         backoffs.back_offs.count(key, now, now);
         let cause = format!("ErrImagePull: {cause}");
         backoffs.causes.insert(key.to_owned(), cause);
