@@ -2,7 +2,8 @@
 //!
 //! It drops other nodes' pod traffic on all other interfaces, whatever the routes say. It also marks the connections of
 //! pods, Services and [`Proxies`] to other nodes' own addresses for the device. The host's other connections are left
-//! alone: they include WireGuard's packets, and the API requests that it depends on.
+//! alone: they include WireGuard's packets, and the API requests that it depends on. Only their TCP segments that
+//! conntrack calls invalid take the device, since they could be a proxy's.
 
 #[cfg(test)]
 mod tests;
