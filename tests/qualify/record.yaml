@@ -1,5 +1,5 @@
 # Written by `cargo xtask qualify`; see docs/contribute/releasing.md.
-audit: {"outcome":"passed","key":"","definition":"","commit":"36fc3304","time":1798944773,"seconds":1,"passed":1,"failed":0,"skipped":0}
+audit: {"outcome":"passed","key":"59bb5e278c490420","definition":"e8b54ce9f60caeac","commit":"f6704d5f","time":1798945353,"seconds":0,"passed":1,"failed":0,"skipped":0}
 clusterdiff/cluster: {"outcome":"passed","key":"a8d020c7cf45efc4","definition":"cc17df81931b3a88","commit":"36fc3304","predates":"4237b433","time":1798944667,"seconds":192,"passed":1,"failed":0,"skipped":0,"failed-key":"76e42bc43cc6cba0"}
 clusterdiff/pods: {"outcome":"passed","key":"9f74940c8eb9b5f9","definition":"4634f991fba76e54","commit":"36fc3304","predates":"4237b433","time":1798944472,"seconds":200,"passed":1,"failed":0,"skipped":0,"failed-key":"4c0b05942fd7eab9"}
 clusterdiff/random: {"outcome":"passed","key":"bc89b6e5ae11dce3","definition":"f798ebcc9a6c56e6","commit":"0704e804","predates":"4237b433","time":1798942031,"seconds":41,"passed":1,"failed":0,"skipped":0}
@@ -19,6 +19,7 @@ migration: {"outcome":"passed","key":"97962e73b7fa814f","definition":"4f271b8eaf
 operator/1: {"outcome":"passed","key":"110d583e342e7e3c","definition":"6ba347adac77f09f","commit":"0704e804","predates":"4237b433","time":1798940612,"seconds":222,"passed":1,"failed":0,"skipped":0}
 operator/2: {"outcome":"passed","key":"6092e020a9c11a25","definition":"dc79de3be58cbbe3","commit":"0704e804","predates":"4237b433","time":1798940845,"seconds":224,"passed":1,"failed":0,"skipped":0}
 operator/3: {"outcome":"passed","key":"9949f175d7535216","definition":"7277776637cdb248","commit":"0704e804","predates":"4237b433","time":1798941331,"seconds":478,"passed":1,"failed":0,"skipped":0}
+rust-version: {"outcome":"passed","key":"ab3b1b28d7df85b2","definition":"a336363b57f065ca","commit":"f6704d5f","time":1798945351,"seconds":1,"passed":1,"failed":0,"skipped":0}
 seeded-apiserver/kills: {"outcome":"passed","key":"702cbb067bde004e","definition":"40014571a23c018e","commit":"36fc3304","predates":"4237b433","time":1798944932,"seconds":80,"passed":5,"failed":0,"skipped":0}
 seeded-apiserver/requests: {"outcome":"passed","key":"0b72f60e9b632b99","definition":"6f12d4417a19585c","commit":"36fc3304","predates":"4237b433","time":1798944842,"seconds":61,"passed":1,"failed":0,"skipped":0}
 seeded-store/compat: {"outcome":"passed","key":"6fe55dbf40fe1be6","definition":"80aef4aed5c46261","commit":"36fc3304","predates":"4237b433","time":1798945201,"seconds":424,"passed":2,"failed":0,"skipped":0}
