@@ -1,5 +1,6 @@
 # Written by `cargo xtask qualify`; see docs/contribute/releasing.md.
 audit: {"outcome":"passed","key":"59bb5e278c490420","definition":"e8b54ce9f60caeac","commit":"f6704d5f","time":1798945353,"seconds":0,"passed":1,"failed":0,"skipped":0}
+benches: {"outcome":"passed","key":"d5a5b34c74288274","definition":"a4ce4d2bd07b301d","commit":"41dc1536","time":1798948414,"seconds":70,"passed":4,"failed":0,"skipped":0}
 clusterdiff/cluster: {"outcome":"passed","key":"a8d020c7cf45efc4","definition":"cc17df81931b3a88","commit":"36fc3304","predates":"4237b433","time":1798944667,"seconds":192,"passed":1,"failed":0,"skipped":0,"failed-key":"76e42bc43cc6cba0"}
 clusterdiff/pods: {"outcome":"passed","key":"9f74940c8eb9b5f9","definition":"4634f991fba76e54","commit":"36fc3304","predates":"4237b433","time":1798944472,"seconds":200,"passed":1,"failed":0,"skipped":0,"failed-key":"4c0b05942fd7eab9"}
 clusterdiff/random: {"outcome":"passed","key":"bc89b6e5ae11dce3","definition":"f798ebcc9a6c56e6","commit":"0704e804","predates":"4237b433","time":1798942031,"seconds":41,"passed":1,"failed":0,"skipped":0}
