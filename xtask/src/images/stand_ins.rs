@@ -49,10 +49,10 @@ nobody:x:65534:65534:nobody:/home:/bin/false
 user-defined-in-image:x:1000:1000::/home:/bin/sh
 ";
 
+/// Group 1000 has no name, since the tests of `fsGroup` expect its number from `ls -l`.
 const GROUP: &str = "\
 root:x:0:
 nogroup:x:65534:
-user-defined-in-image:x:1000:
 group-defined-in-image:x:50000:user-defined-in-image
 ";
 
