@@ -19,7 +19,7 @@ pub(super) const SUITE: &str = "trixie";
 
 /// The system itself, then what the tests run.
 const PACKAGES: &str = "linux-image-cloud-amd64,initramfs-tools,zstd,systemd,systemd-sysv,systemd-resolved,dbus,udev,\
-    kmod,apparmor,busybox-static,ca-certificates,containerd,containernetworking-plugins,curl,e2fsprogs,gcc,iproute2,\
+    kmod,apparmor,busybox-static,ca-certificates,containerd,containernetworking-plugins,curl,e2fsprogs,gcc,git,iproute2,\
     iptables,jq,libc6-dev,libcap2-bin,nfs-kernel-server,nftables,openssl,procps,runc,\
     runsc,slirp4netns,strace,sudo,uidmap,xz-utils";
 
