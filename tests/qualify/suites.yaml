@@ -155,14 +155,16 @@ suites:
       - {name: 1, minutes: 6, run: cargo xtask conformance --suite storage --partition 1/2}
       - {name: 2, minutes: 6, run: cargo xtask conformance --suite storage --partition 2/2}
 
+  # One test of the third part waits for 27 minutes of a container's backoff.
   - name: conformance-slow
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
+    extra-minutes: 20
     shards:
       - {name: 1, minutes: 11, run: cargo xtask conformance --suite slow --partition 1/3}
       - {name: 2, minutes: 11, run: cargo xtask conformance --suite slow --partition 2/3}
-      - {name: 3, minutes: 11, run: cargo xtask conformance --suite slow --partition 3/3}
+      - {name: 3, minutes: 31, run: cargo xtask conformance --suite slow --partition 3/3}
 
   - name: conformance-dual-stack
     needs: [root, go]

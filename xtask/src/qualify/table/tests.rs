@@ -71,11 +71,15 @@ fn shards_are_estimated_at_fifteen_minutes_each_and_ten_hours_in_all() {
 }
 
 #[test]
-fn only_the_soak_has_two_more_hours() {
+fn only_the_soak_and_the_slow_tests_have_more_time() {
     let table = table();
     for job in table.jobs() {
         let id = job.id();
-        let extra = if id == "soak" { 120 } else { 0 };
+        let extra = match job.suite.name.as_str() {
+            "soak" => 120,
+            "conformance-slow" => 20,
+            _ => 0,
+        };
         assert_eq!(job.max_minutes(), 15 + extra, "{id}");
         assert_eq!(
             table.timeout(job.suite).as_secs(),
