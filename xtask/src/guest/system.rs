@@ -21,7 +21,7 @@ pub(super) const SUITE: &str = "trixie";
 const PACKAGES: &str = "linux-image-cloud-amd64,initramfs-tools,zstd,systemd,systemd-sysv,systemd-resolved,dbus,udev,\
     kmod,apparmor,busybox-static,ca-certificates,containerd,containernetworking-plugins,curl,e2fsprogs,gcc,git,iproute2,\
     iptables,jq,libc6-dev,libcap2-bin,nfs-kernel-server,nftables,openssl,procps,runc,\
-    runsc,slirp4netns,strace,sudo,uidmap,xz-utils";
+    runsc,slirp4netns,strace,sudo,uidmap,wget,xz-utils";
 
 /// The guest boots into this unit instead of `multi-user.target`, so installed services stay stopped.
 const JOB_SERVICE: &str = "\
