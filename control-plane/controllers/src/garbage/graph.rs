@@ -12,9 +12,8 @@ mod partition;
 mod tests;
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::Arc;
 
-use super::identity::{Identity, Observed, Owner, Uid};
+use super::identity::{Identity, Observed, Owner, References, Uid};
 use partition::{alternate, partition};
 
 /// A work item that a graph update results in.
@@ -36,7 +35,7 @@ pub(crate) enum Effect {
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) identity: Identity,
-    pub(crate) owners: Arc<[Owner]>,
+    pub(crate) owners: References,
     pub(crate) dependents: BTreeSet<Uid>,
     pub(crate) deleting: bool,
     /// It waits for its dependents to be deleted.
@@ -52,7 +51,7 @@ impl Node {
     fn named(identity: Identity) -> Self {
         Self {
             identity,
-            owners: Arc::default(),
+            owners: References::default(),
             dependents: BTreeSet::new(),
             deleting: false,
             deletes_dependents: false,
@@ -84,8 +83,8 @@ impl Graph {
     /// The dependents with `blockOwnerDeletion`.
     pub(crate) fn blocking<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Node> {
         self.dependents(node).filter(|dependent| {
-            let mut owners = dependent.owners.iter();
-            owners.any(|owner| owner.uid == node.identity.uid && owner.blocks)
+            let references = dependent.owners.to(&node.identity.uid);
+            references.iter().any(|reference| reference.blocks)
         })
     }
 
@@ -186,7 +185,7 @@ impl Graph {
     }
 
     /// Returns a sibling's list of owners if it is equal, so that replicas keep one copy.
-    fn shared(&self, owners: &Arc<[Owner]>) -> Arc<[Owner]> {
+    fn shared(&self, owners: &References) -> References {
         let owner = owners.first().and_then(|it| self.node(&it.uid));
         let sibling = owner.and_then(|it| self.dependents(it).next());
         let equal = sibling.map(|it| &it.owners).filter(|it| *it == owners);
@@ -336,7 +335,7 @@ impl Graph {
 }
 
 fn invalid_namespace(dependent: &Node, owner: &str) -> Option<Effect> {
-    let owner = dependent.owners.iter().find(|one| &*one.uid == owner)?;
+    let owner = dependent.owners.to(owner).first()?;
     Some(Effect::InvalidNamespace {
         dependent: dependent.identity.clone(),
         owner: owner.clone(),

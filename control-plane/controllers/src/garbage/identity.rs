@@ -1,6 +1,7 @@
 //! Object identities and ownerReferences, as the garbage collector's graph stores them.
 
 use std::fmt;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -85,11 +86,40 @@ impl Owner {
     }
 }
 
+/// An object's references, sorted by UID. Each of thousands of owners looks up its own, so that must not be a scan.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct References(Arc<[Owner]>);
+
+impl References {
+    /// The references with this UID, in the object's order.
+    pub(crate) fn to(&self, uid: &str) -> &[Owner] {
+        let start = self.0.partition_point(|owner| *owner.uid < *uid);
+        let end = self.0.partition_point(|owner| *owner.uid <= *uid);
+        &self.0[start..end]
+    }
+}
+
+impl FromIterator<Owner> for References {
+    fn from_iter<I: IntoIterator<Item = Owner>>(owners: I) -> Self {
+        let mut owners = Vec::from_iter(owners);
+        owners.sort_by(|a, b| a.uid.cmp(&b.uid));
+        Self(owners.into())
+    }
+}
+
+impl Deref for References {
+    type Target = [Owner];
+
+    fn deref(&self) -> &[Owner] {
+        &self.0
+    }
+}
+
 /// The state of an object as an informer observed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Observed {
     pub(crate) identity: Identity,
-    pub(crate) owners: Arc<[Owner]>,
+    pub(crate) owners: References,
     pub(crate) deleting: bool,
     /// It has the `orphan` finalizer.
     pub(crate) orphan: bool,

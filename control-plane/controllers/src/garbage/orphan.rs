@@ -3,6 +3,8 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashSet;
+
 use futures::StreamExt;
 use serde_json::{Value, json};
 
@@ -117,8 +119,9 @@ fn remove_items(object: &mut Value, pointer: &str, gone: impl Fn(&Value) -> bool
 }
 
 fn without_owners(object: &mut Value, gone: &[Uid]) -> bool {
+    let gone: HashSet<&str> = gone.iter().map(Uid::as_ref).collect();
     remove_items(object, "/metadata/ownerReferences", |owner| {
-        gone.iter().any(|uid| text(owner, "/uid") == &**uid)
+        gone.contains(text(owner, "/uid"))
     })
 }
 

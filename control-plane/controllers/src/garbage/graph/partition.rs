@@ -19,14 +19,11 @@ pub(super) fn partition<'a>(
             others.push(dependent);
             continue;
         }
-        let mut owners = dependent
-            .owners
-            .iter()
-            .filter(|owner| owner.uid == identity.uid);
-        if owners.clone().any(|owner| owner.names(identity)) {
+        let owners = dependent.owners.to(&identity.uid);
+        if owners.iter().any(|owner| owner.names(identity)) {
             matching.push(dependent);
         }
-        if owners.any(|owner| !owner.names(identity)) {
+        if owners.iter().any(|owner| !owner.names(identity)) {
             others.push(dependent);
         }
     }
@@ -42,8 +39,7 @@ pub(super) fn alternate(dependents: &[&Node], absent: &Identity) -> Option<Ident
     let mut following: Option<Identity> = None;
     for dependent in dependents {
         let namespace = &dependent.identity.namespace;
-        let owners = dependent.owners.iter();
-        for owner in owners.filter(|owner| owner.uid == absent.uid) {
+        for owner in dependent.owners.to(&absent.uid) {
             if owner.names(absent) && (of_cluster || absent.namespace == *namespace) {
                 continue;
             }

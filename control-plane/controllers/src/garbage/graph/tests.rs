@@ -23,7 +23,7 @@ fn owner(name: &str, blocks: bool) -> Owner {
 fn observed(name: &str, owners: &[Owner]) -> Observed {
     Observed {
         identity: identity("n", name),
-        owners: owners.into(),
+        owners: owners.iter().cloned().collect(),
         deleting: false,
         orphan: false,
         foreground: false,
@@ -49,6 +49,16 @@ fn an_unobserved_owner_is_examined_and_its_absence_propagated() {
     );
     assert!(graph.node("o").is_none());
     assert_eq!(graph.absent(&absent), []);
+}
+
+#[test]
+fn the_references_to_an_owner_are_found_in_their_order() {
+    let listed = [("c", false), ("b", true), ("a", false), ("b", false)];
+    let references = References::from_iter(listed.map(|(name, blocks)| owner(name, blocks)));
+    assert_eq!(references.to("a"), [owner("a", false)]);
+    assert_eq!(references.to("b"), [owner("b", true), owner("b", false)]);
+    assert_eq!(references.to("c"), [owner("c", false)]);
+    assert_eq!(references.to("bb"), []);
 }
 
 #[test]
@@ -179,7 +189,7 @@ fn the_absence_in_one_namespace_leaves_dependents_of_others() {
     graph.observe(&observed("d", &[owner("o", false)]));
     let elsewhere = Observed {
         identity: identity("other", "e"),
-        owners: [owner("o", false)].into(),
+        owners: References::from_iter([owner("o", false)]),
         ..observed("e", &[])
     };
     assert_eq!(graph.observe(&elsewhere), [examine("e")]);
@@ -287,7 +297,7 @@ mod at_random {
             .prop_map(
                 |(identity, owners, (deleting, orphan, foreground))| Observed {
                     identity,
-                    owners: owners.into(),
+                    owners: References::from_iter(owners),
                     deleting,
                     orphan,
                     foreground,
