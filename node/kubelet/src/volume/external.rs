@@ -17,6 +17,7 @@ use super::nfs::NfsVolume;
 use crate::host::fs_group::FsGroup;
 use crate::pod::PodExt;
 use crate::pods::MountedClaim;
+use crate::state::csi_state;
 use crate::state::shared::Shared;
 use crate::steps::csi::{self, Mounter, Spec};
 
@@ -232,6 +233,11 @@ async fn resolve(
         state.expanders.insert(volume.name.clone(), expander);
     }
     if !sys::fs::is_mount_point(&target).map_err(super::text)? {
+        let mut modes = spec.access_modes.iter().flatten();
+        let is_exclusive = modes.any(|it| it == "ReadWriteOncePod");
+        if is_exclusive && !local::hold(root, pod.uid(), &bound).map_err(super::text)? {
+            return Err(csi_state::Error::InUse.to_string());
+        }
         // Other mount namespaces may have copies of an earlier mount, which keep a device busy. This detaches them.
         _ = std::fs::remove_dir(&target);
         let path = shared.hooks.prepare_volume(pod, &found.0).await?;

@@ -15,6 +15,8 @@ use super::program::{command, output, run};
 
 /// Two pods that start together must not both find a device blank.
 static FORMATTING: Mutex<()> = Mutex::const_new(());
+/// Nor may they both find a `ReadWriteOncePod` volume unused.
+static HOLDING: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
 
 /// Where a pod mounts a PersistentVolume. `root` is the kubelet's directory.
 pub(super) fn target(root: &Path, pod_uid: &str, volume: &str) -> PathBuf {
@@ -28,6 +30,26 @@ pub(super) fn mounts(root: &Path, volume: &str) -> impl Iterator<Item = PathBuf>
     pods.flatten()
         .map(move |pod| target(root, &pod.file_name().to_string_lossy(), volume))
         .filter(|target| sys::fs::is_mount_point(target).unwrap_or(true))
+}
+
+/// Makes a pod the only user of a `ReadWriteOncePod` volume until its volumes are removed, or returns false if another is.
+///
+/// A directory stands for that, since a raw block device has no mount, and no mount outlasts a reboot.
+pub(super) fn hold(root: &Path, pod_uid: &str, volume: &str) -> io::Result<bool> {
+    // Backup agents expect only one match of `volumes/*/NAME`.
+    let marker = |pod: &Path| pod.join("volumes/pintle.io~exclusive/.held").join(volume);
+    let own = marker(&super::pod_folder(root, pod_uid));
+    let _guard = HOLDING.lock();
+    if own.exists() {
+        return Ok(true);
+    }
+    let pods = fs::read_dir(root.join("pods")).into_iter().flatten();
+    let is_held = pods.flatten().any(|pod| marker(&pod.path()).exists());
+    // The pods of earlier releases have only their mounts.
+    if is_held || is_mounted_by_a_pod(root, volume) {
+        return Ok(false);
+    }
+    fs::create_dir_all(own).map(|()| true)
 }
 
 /// Whether a pod of the kubelet with the directory `root` has mounted the `local` PersistentVolume named `volume`.

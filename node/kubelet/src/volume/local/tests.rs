@@ -45,6 +45,26 @@ fn set_up(volume: &LocalVolume<'_>, target: &Path) -> Result<PathBuf, String> {
 }
 
 #[test]
+fn an_exclusive_volume_has_one_pod_until_its_volumes_are_removed() {
+    in_mount_namespace(|root| {
+        assert!(hold(root, "a", "v").unwrap());
+        assert!(hold(root, "a", "v").unwrap());
+        assert!(!hold(root, "b", "v").unwrap());
+        assert!(hold(root, "b", "other").unwrap());
+        remove(&root.join("pods/a/volumes")).unwrap();
+        assert!(hold(root, "b", "v").unwrap());
+        assert!(!hold(root, "a", "v").unwrap());
+
+        let data = root.join("data");
+        fs::create_dir(&data).unwrap();
+        set_up(&volume(&data), &target(root, "old", "mounted")).unwrap();
+        assert!(!hold(root, "a", "mounted").unwrap());
+        remove(&root.join("pods/old")).unwrap();
+        assert!(hold(root, "a", "mounted").unwrap());
+    });
+}
+
+#[test]
 fn a_blank_device_is_formatted_once_and_shared_by_pods() {
     in_mount_namespace(|root| {
         let device = Device::new(&root.join("disk"));
