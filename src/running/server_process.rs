@@ -234,12 +234,6 @@ impl UpFlags {
         handles.stop_feed.cancel();
         let _ = stop.send(true);
         serving.await?;
-        // A signal that arrives during the shutdown cancels a restart.
-        tokio::select! {
-            biased;
-            _ = terminate.recv() => ended.and(Ok(Exit::Stop)),
-            _ = interrupt.recv() => ended.and(Ok(Exit::Stop)),
-            () = std::future::ready(()) => ended,
-        }
+        Ok(ended?.unless_signalled([&mut terminate, &mut interrupt]))
     }
 }

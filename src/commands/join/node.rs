@@ -54,6 +54,7 @@ async fn run_until_signal(
     out: &mut dyn Write,
 ) -> anyhow::Result<Exit> {
     let terminated = shutdown::terminated(Some(node_config))?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let _claim = claim::take(node_config).await?;
     let data_dir = &node_config.data_dir;
@@ -112,7 +113,7 @@ async fn run_until_signal(
     addresses.hand_over().await;
     stop.cancel();
     while components.join_next().await.is_some() {}
-    ended
+    Ok(ended?.unless_signalled([&mut terminate, &mut interrupt]))
 }
 
 /// Lets the node use the API, once no other machine is known to run as this node.

@@ -7,7 +7,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Context;
+use futures::FutureExt as _;
 use rustix::process::{Pid, WaitOptions, waitpid};
+use tokio::signal::unix::Signal;
 
 use super::node_config::NodeConfig;
 use super::offline;
@@ -24,6 +26,15 @@ pub(crate) enum Exit {
 }
 
 impl Exit {
+    /// A signal that has arrived during the shutdown cancels a restart.
+    pub(crate) fn unless_signalled(self, signals: [&mut Signal; 2]) -> Self {
+        let has_arrived = |signal: &mut Signal| signal.recv().now_or_never().is_some();
+        if signals.into_iter().any(has_arrived) {
+            return Self::Stop;
+        }
+        self
+    }
+
     /// Returns for a stop, and replaces the process for a restart.
     pub(crate) fn finish(self) -> anyhow::Result<()> {
         if matches!(self, Self::Stop) {
@@ -110,4 +121,25 @@ fn reap_inherited() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::signal::unix::{SignalKind, signal};
+
+    use super::Exit;
+
+    #[tokio::test]
+    async fn a_signal_cancels_a_restart() {
+        let mut unsent = signal(SignalKind::user_defined1()).unwrap();
+        let mut sent = signal(SignalKind::user_defined2()).unwrap();
+        let mut witness = signal(SignalKind::user_defined2()).unwrap();
+        let exit = Exit::Restart.unless_signalled([&mut unsent, &mut sent]);
+        assert!(matches!(exit, Exit::Restart));
+
+        signal_hook::low_level::raise(signal_hook::consts::SIGUSR2).unwrap();
+        witness.recv().await;
+        let exit = Exit::Restart.unless_signalled([&mut unsent, &mut sent]);
+        assert!(matches!(exit, Exit::Stop));
+    }
 }
