@@ -180,9 +180,12 @@ fn wrong_clocks_harm_nothing_once_they_are_corrected() {
     node.wait_until_ready();
     let names = ["kubelet", "kube-proxy", "kubelet-server"];
     wait_until(|| names.iter().all(|name| is_from_the_future(&node, name)));
+    let server_starts = server.times_ready();
+    let node_starts = node.times_ready();
     set_clock(&mut server, 0);
     set_clock(&mut node, 0);
     wait_until(|| !names.iter().any(|name| is_from_the_future(&node, name)));
+    wait_until(|| server.times_ready() > server_starts && node.times_ready() > node_starts);
     wait_until(|| node.try_pintle(&["status"]).is_ok());
     node.stop();
 
