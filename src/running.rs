@@ -13,6 +13,7 @@ pub(crate) mod own_image;
 pub(crate) mod preflight;
 pub(crate) mod rbac;
 pub(crate) mod report;
+pub(crate) mod restart;
 pub(crate) mod role_label;
 pub(crate) mod roles;
 pub(crate) mod server_process;

@@ -32,10 +32,10 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::host::clock;
-use crate::running::local_node::address::{self, Exit};
 use crate::running::local_node::node_config::NodeConfig;
-use crate::running::local_node::{claim, firewall, floating};
+use crate::running::local_node::{address, claim, firewall, floating};
 use crate::running::node_bootstrap::shared_settings;
+use crate::running::restart::{self, Exit, StopSignals};
 use crate::running::up_flags::UpFlags;
 use crate::running::{greeting, metrics};
 use crate::state::data_dir;
@@ -91,7 +91,7 @@ impl UpFlags {
         lifecycle.begin_cluster()?;
         data_dir::rotation::apply(&self.data_dir)?;
         self.server.network.settle(&self.data_dir, network)?;
-        if !address::is_restart() {
+        if !restart::is_restart() {
             self.server.network.remember(&self.data_dir);
         }
         self.server.addons.replaced().record(&self.data_dir)?;
@@ -113,25 +113,29 @@ impl UpFlags {
         role_args::log(warnings);
         let crashes = CrashCount::begin(&self.data_dir, self.server.safe_mode);
         let counting = runtimes.api.spawn(crashes.end_when_stable());
+        let signals = StopSignals::default();
         let exit = runtimes.api.block_on(async {
-            let exit = self.run_until_signal(node_config, &runtimes).await;
+            let exit = self
+                .run_until_signal(node_config, &runtimes, &signals)
+                .await;
             counting.abort();
             let _ = counting.await;
             exit
         });
-        exit?.finish()
+        exit?.finish(&signals)
     }
 
     async fn run_until_signal(
         &self,
         node_config: Option<NodeConfig>,
         runtimes: &Runtimes,
+        signals: &StopSignals,
     ) -> anyhow::Result<Exit> {
-        let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let node_config = node_config.as_ref();
         let terminated = crate::running::systemd::shutdown::terminated(node_config)?;
         tokio::pin!(terminated);
+        signals.watch()?;
         let _claim = match node_config {
             Some(node_config) => Some(claim::take(node_config).await?),
             None => None,
@@ -234,6 +238,6 @@ impl UpFlags {
         handles.stop_feed.cancel();
         let _ = stop.send(true);
         serving.await?;
-        Ok(ended?.unless_signalled([&mut terminate, &mut interrupt]))
+        ended
     }
 }

@@ -18,16 +18,16 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::host::{clock, memory};
-use crate::running::local_node::address::{self, Exit};
 use crate::running::local_node::node::{self, KubeletTlsConfig, Role};
 use crate::running::local_node::node_config::NodeConfig;
 use crate::running::local_node::readiness::Readiness;
-use crate::running::local_node::{claim, floating, pod_cidr};
+use crate::running::local_node::{address, claim, floating, pod_cidr};
 use crate::running::node_bootstrap::csr::{Identity, Kind};
 use crate::running::node_bootstrap::failover::{Connector, Failover};
 use crate::running::node_bootstrap::rotation::{Rotation, opener};
 use crate::running::node_bootstrap::servers::{self, Known};
 use crate::running::node_bootstrap::{credentials, duplicate, own_node, shared_settings, trust};
+use crate::running::restart::{Exit, StopSignals};
 use crate::running::systemd::{notify, shutdown};
 use crate::running::up_flags::UpFlags;
 use crate::state::settings::service_cidr::ServiceCidr;
@@ -43,19 +43,20 @@ pub(super) fn run(up: &UpFlags, known: Known, out: &mut dyn Write) -> anyhow::Re
         .context("failed to start the async runtime")?;
     crate::running::metrics::export_certificates(&up.data_dir);
     up.node.warn_unused(false);
-    runtime
-        .block_on(run_until_signal(&node_config, known, out))?
-        .finish()
+    let signals = StopSignals::default();
+    let exit = runtime.block_on(run_until_signal(&node_config, known, &signals, out))?;
+    exit.finish(&signals)
 }
 
 async fn run_until_signal(
     node_config: &NodeConfig,
     known: Known,
+    signals: &StopSignals,
     out: &mut dyn Write,
 ) -> anyhow::Result<Exit> {
     let terminated = shutdown::terminated(Some(node_config))?;
-    let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
+    signals.watch()?;
     let _claim = claim::take(node_config).await?;
     let data_dir = &node_config.data_dir;
     let rotation = Arc::new(rotation(node_config, known)?);
@@ -113,7 +114,7 @@ async fn run_until_signal(
     addresses.hand_over().await;
     stop.cancel();
     while components.join_next().await.is_some() {}
-    Ok(ended?.unless_signalled([&mut terminate, &mut interrupt]))
+    ended
 }
 
 /// Lets the node use the API, once no other machine is known to run as this node.

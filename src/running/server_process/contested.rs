@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use super::store::Store;
 use crate::operations::members::register;
-use crate::running::local_node::address::Exit;
+use crate::running::restart::Exit;
 use crate::running::up_flags::UpFlags;
 use crate::state::data_dir::lifecycle;
 use crate::state::data_dir::membership::{Membership, Peer};

@@ -7,9 +7,9 @@ use anyhow::ensure;
 use super::UpFlags;
 use crate::host::ip_family::{Family, HasFamily as _, PerFamily};
 use crate::host::{container, machine};
-use crate::running::local_node::address;
 use crate::running::local_node::node_config::NodeConfig;
 use crate::running::node_bootstrap::shared_settings::OwnUrls;
+use crate::running::restart;
 use crate::state::data_dir::membership::Peer;
 use crate::state::settings::addons::Addon;
 use crate::state::settings::network::NetworkSettings;
@@ -27,7 +27,7 @@ impl UpFlags {
         let host = Host {
             families: self.node.addresses.families(),
             routes: &routes,
-            is_restart: address::is_restart(),
+            is_restart: restart::is_restart(),
         };
         self.server.network.choose(&self.data_dir, &host)
     }
