@@ -4,6 +4,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// In a pod's directory, it has a mount for each `local` PersistentVolume.
+pub(crate) const LOCAL_VOLUMES: &str = "volumes/kubernetes.io~local-volume";
+/// It has a directory for each `ReadWriteOncePod` one. Backup agents expect only one match of `volumes/*/NAME`.
+pub(crate) const HELD_VOLUMES: &str = "volumes/pintle.io~exclusive/.held";
+
 /// The source of a volume mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VolumeLocation {

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use tokio::sync::Mutex;
 
 use super::program::{command, output, run};
+use crate::host::pod_dir::{HELD_VOLUMES, LOCAL_VOLUMES};
 
 /// Two pods that start together must not both find a device blank.
 static FORMATTING: Mutex<()> = Mutex::const_new(());
@@ -20,8 +21,8 @@ static HOLDING: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
 
 /// Where a pod mounts a PersistentVolume. `root` is the kubelet's directory.
 pub(super) fn target(root: &Path, pod_uid: &str, volume: &str) -> PathBuf {
-    let volumes = super::pod_folder(root, pod_uid).join("volumes");
-    volumes.join("kubernetes.io~local-volume").join(volume)
+    let pod = super::pod_folder(root, pod_uid);
+    pod.join(LOCAL_VOLUMES).join(volume)
 }
 
 /// The [targets](target) at which a PersistentVolume is mounted.
@@ -36,8 +37,7 @@ pub(super) fn mounts(root: &Path, volume: &str) -> impl Iterator<Item = PathBuf>
 ///
 /// A directory stands for that, since a raw block device has no mount, and no mount outlasts a reboot.
 pub(super) fn hold(root: &Path, pod_uid: &str, volume: &str) -> io::Result<bool> {
-    // Backup agents expect only one match of `volumes/*/NAME`.
-    let marker = |pod: &Path| pod.join("volumes/pintle.io~exclusive/.held").join(volume);
+    let marker = |pod: &Path| pod.join(HELD_VOLUMES).join(volume);
     let own = marker(&super::pod_folder(root, pod_uid));
     let _guard = HOLDING.lock();
     if own.exists() {

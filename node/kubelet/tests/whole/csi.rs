@@ -37,7 +37,14 @@ async fn start(settings: Value, capabilities: &[Type]) -> (Cluster, Driver) {
 
 /// Binds the PVC `c` to the PV `pv`, whose spec starts from `spec`.
 async fn bind(cluster: &Cluster, mut spec: Value) {
-    let claim = json!({"metadata": {"name": "c"}, "spec": {"volumeName": "pv", "accessModes": ["ReadWriteOnce"],
+    spec["csi"]["driver"] = NAME.into();
+    spec["csi"]["volumeHandle"] = "h".into();
+    bind_with_mode(cluster, spec, "ReadWriteOnce").await;
+}
+
+/// Likewise for a PV of any type.
+async fn bind_with_mode(cluster: &Cluster, mut spec: Value, access_mode: &str) {
+    let claim = json!({"metadata": {"name": "c"}, "spec": {"volumeName": "pv", "accessModes": [access_mode],
         "volumeMode": spec["volumeMode"], "resources": {"requests": {"storage": "1Gi"}}}});
     cluster
         .post(&format!("{DEFAULT}/persistentvolumeclaims"), &claim)
@@ -45,9 +52,7 @@ async fn bind(cluster: &Cluster, mut spec: Value) {
     let uid = cluster.until(CLAIM, |_| true).await["metadata"]["uid"].clone();
     spec["claimRef"] = json!({"namespace": "default", "name": "c", "uid": uid});
     spec["capacity"] = json!({"storage": "1Gi"});
-    spec["accessModes"] = json!(["ReadWriteOnce"]);
-    spec["csi"]["driver"] = NAME.into();
-    spec["csi"]["volumeHandle"] = "h".into();
+    spec["accessModes"] = json!([access_mode]);
     let volume = json!({"metadata": {"name": "pv"}, "spec": spec});
     cluster.post("/api/v1/persistentvolumes", &volume).await;
 }
@@ -362,4 +367,39 @@ async fn a_broken_driver_fails_only_its_own_pods() {
     cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
     wait_until(|| !target.exists());
     assert!(driver.data.join("file").exists());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broken_driver_does_not_keep_an_exclusive_local_volume_from_the_next_pod() {
+    let (cluster, driver) = start(json!({"volumeLifecycleModes": ["Ephemeral"]}), &[]).await;
+    let data = cluster.root_dir().with_file_name("local");
+    fs::create_dir(&data).unwrap();
+    fs::write(data.join("file"), "kept").unwrap();
+    let node = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": ["n1"]});
+    let affinity = json!({"required": {"nodeSelectorTerms": [{"matchExpressions": [node]}]}});
+    let local = json!({"local": {"path": data}, "nodeAffinity": affinity});
+    bind_with_mode(&cluster, local, "ReadWriteOncePod").await;
+
+    let mut both = claiming();
+    let inline = json!({"name": "inline", "csi": {"driver": NAME}});
+    both["volumes"].as_array_mut().unwrap().push(inline);
+    let mounts = both["containers"][0]["volumeMounts"].as_array_mut();
+    mounts
+        .unwrap()
+        .push(json!({"name": "inline", "mountPath": "/inline"}));
+    cluster.create(&both).await;
+    let web = cluster.until_phase("Running").await;
+    let next = create_named(&cluster, "next", claiming()).await;
+    cluster.until_event("FailedMount", "already in use").await;
+
+    driver.state().lies = true;
+    cluster.delete(&json!({})).await;
+    cluster.until(&next, is_running).await;
+
+    driver.state().lies = false;
+    cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
+    delete_named(&cluster, "next").await;
+    let uid = call::text(&web, "/metadata/uid");
+    wait_until(|| !cluster.root_dir().join("pods").join(uid).exists());
+    assert_eq!(fs::read_to_string(data.join("file")).unwrap(), "kept");
 }

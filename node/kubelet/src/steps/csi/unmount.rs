@@ -25,8 +25,15 @@ pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), Error> {
     if directories.is_empty() {
         return Ok(());
     }
-    // These bind mounts would keep the volumes busy.
-    blocking(move || pod_dir::remove(&pod.join("volume-subpaths"))).await?;
+    // Subpaths would keep the volumes busy. Local volumes go first too, or a broken driver would keep them from other pods.
+    for name in [
+        "volume-subpaths",
+        pod_dir::LOCAL_VOLUMES,
+        pod_dir::HELD_VOLUMES,
+    ] {
+        let directory = pod.join(name);
+        blocking(move || pod_dir::remove(&directory)).await?;
+    }
     let all = directories.into_iter().map(|directory| async move {
         let result = tear_down_one(shared, uid, &directory).await;
         let name = directory.file_name().unwrap_or_default();
