@@ -263,9 +263,6 @@ impl Graph {
                 effects.push(Effect::Examine(owner.uid.clone()));
                 continue;
             }
-            if has_invalid_owner {
-                continue;
-            }
             let namespace = &node.identity.namespace;
             let elsewhere = *namespace != dependent.namespace;
             if !namespace.is_empty() && elsewhere {

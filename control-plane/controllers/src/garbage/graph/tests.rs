@@ -161,6 +161,26 @@ fn an_object_first_observed_with_the_orphan_finalizer_is_processed() {
 }
 
 #[test]
+fn an_invalid_reference_does_not_hide_an_owner_in_another_namespace() {
+    let mut graph = Graph::default();
+    graph.observe(&observed("a", &[]));
+    graph.observe(&Observed {
+        identity: identity("other", "z"),
+        ..observed("z", &[])
+    });
+    let misnamed = Owner {
+        name: "wrong".into(),
+        ..owner("a", false)
+    };
+    let effects = graph.observe(&observed("d", &[owner("z", false), misnamed]));
+    let cross_namespace = Effect::InvalidNamespace {
+        dependent: identity("n", "d"),
+        owner: owner("z", false),
+    };
+    assert_eq!(effects, [cross_namespace, examine("d")]);
+}
+
+#[test]
 fn an_owner_in_another_namespace_is_reported() {
     let mut graph = Graph::default();
     graph.observe(&Observed {
