@@ -1,6 +1,8 @@
 //! `OwnerReferencesPermissionEnforcement` admission plugin: changing an object's owners needs the permission to delete
 //! it, and blocking an owner's deletion needs the permission to update the owner's finalizers.
 
+use std::collections::HashSet;
+
 use api::schema::Gvk;
 use api::validate::tree::{items, text};
 use futures::future::BoxFuture;
@@ -68,12 +70,10 @@ async fn check(request: &Attributes<'_>, object: &Value) -> std::result::Result<
         .await?;
     }
     let blocks = |owner: &Value| owner["blockOwnerDeletion"] == true;
+    let blocking = old.iter().filter(|owner| blocks(owner));
+    let already_blocked: HashSet<&str> = blocking.map(|owner| text(&owner["uid"])).collect();
     for owner in new {
-        if !blocks(owner)
-            || old
-                .iter()
-                .any(|before| before["uid"] == owner["uid"] && blocks(before))
-        {
+        if !blocks(owner) || already_blocked.contains(text(&owner["uid"])) {
             continue;
         }
         let (api_version, kind) = (text(&owner["apiVersion"]), text(&owner["kind"]));
