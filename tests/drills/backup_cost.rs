@@ -1,5 +1,5 @@
-//! The benchmark of benches/results/volume-backups.md: what the backup of a large volume with few changes stores, and for how long
-//! it pauses the pod. It prints the pause, and asserts only the bytes.
+//! What the backup of a large volume with few changes stores, and for how long it pauses the pod. It prints the pause,
+//! and asserts only the bytes.
 
 use std::fs;
 use std::path::Path;
