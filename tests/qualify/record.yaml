@@ -1,7 +1,7 @@
 # Written by `cargo xtask qualify`; see docs/contribute/releasing.md.
 apidiff: {"outcome":"passed","key":"2b5a90ada66d4162","definition":"db0690d895003e52","commit":"1f19dac9","predates":"4a915d42","time":1798948797,"seconds":233,"passed":1,"failed":0,"skipped":0}
 apiextensions: {"outcome":"passed","key":"29c5f9e7ec37e571","definition":"4f97aa8dcfd255e1","commit":"8629c6ee","predates":"4a915d42","time":1798950580,"seconds":156,"passed":403,"failed":108,"skipped":0}
-audit: {"outcome":"passed","key":"","definition":"","commit":"f6704d5f","time":1798945353,"seconds":0,"passed":1,"failed":0,"skipped":0}
+audit: {"outcome":"passed","key":"6bf19cac4ddc401c","definition":"e8b54ce9f60caeac","commit":"cd2014d3","time":1798964586,"seconds":1,"passed":1,"failed":0,"skipped":0}
 benches: {"outcome":"passed","key":"957d3ac439098f2a","definition":"a4ce4d2bd07b301d","commit":"41dc1536","predates":"4a915d42","time":1798948414,"seconds":70,"passed":4,"failed":0,"skipped":0}
 clusterdiff/cluster: {"outcome":"passed","key":"","definition":"","commit":"36fc3304","predates":"4237b433","time":1798944667,"seconds":192,"passed":1,"failed":0,"skipped":0,"failed-key":"76e42bc43cc6cba0"}
 clusterdiff/pods: {"outcome":"passed","key":"9aadc8d850d4bb8a","definition":"4634f991fba76e54","commit":"36fc3304","predates":"4a915d42","time":1798944472,"seconds":200,"passed":1,"failed":0,"skipped":0,"failed-key":"4c0b05942fd7eab9"}
@@ -12,6 +12,7 @@ conformance-dra: {"outcome":"passed","key":"0c69dd286a306569","definition":"6b21
 conformance-dra-beta: {"outcome":"passed","key":"49db0a9f46fe8f4d","definition":"69d966a665a055b5","commit":"636f4321","time":1798959149,"seconds":147,"passed":3,"failed":0,"skipped":0}
 conformance-dual-stack: {"outcome":"passed","key":"3e85edda88ed0f59","definition":"dcdadced93a040e7","commit":"636f4321","time":1798959342,"seconds":179,"passed":22,"failed":0,"skipped":0}
 conformance-example: {"outcome":"passed","key":"0e257ab931eeb107","definition":"7c44d843f8852a38","commit":"636f4321","time":1798959425,"seconds":57,"passed":6,"failed":0,"skipped":0}
+conformance-gateway: {"outcome":"passed","key":"0325d74c43b9f0dc","definition":"40040ad974b0744a","commit":"636f4321","time":1798961587,"seconds":127,"passed":63,"failed":0,"skipped":32}
 conformance-ha/1: {"outcome":"passed","key":"d4abed77b6e32527","definition":"35ab82cec4af6477","commit":"636f4321","time":1798958937,"seconds":637,"passed":221,"failed":0,"skipped":0}
 conformance-ha/2: {"outcome":"passed","key":"d0ceb2c5f17492db","definition":"3d99f5510663f50a","commit":"636f4321","time":1798959572,"seconds":617,"passed":212,"failed":0,"skipped":0}
 conformance-ipv6/1: {"outcome":"passed","key":"a8aa74e3945d8db4","definition":"93120f700447ca4e","commit":"636f4321","time":1798960208,"seconds":617,"passed":221,"failed":0,"skipped":0}
@@ -29,7 +30,10 @@ conformance/1: {"outcome":"passed","key":"989b387ad78674ff","definition":"77baf7
 conformance/2: {"outcome":"passed","key":"cbeccc32b5f0d0d7","definition":"1209810d654e8cf9","commit":"636f4321","time":1798959374,"seconds":474,"passed":109,"failed":0,"skipped":0}
 conformance/3: {"outcome":"passed","key":"a67b24a81af9f610","definition":"0c309e1233b83952","commit":"636f4321","time":1798960044,"seconds":653,"passed":117,"failed":0,"skipped":0}
 conformance/4: {"outcome":"passed","key":"b91e59ccc5eb159e","definition":"2d0fd6f47ba66599","commit":"636f4321","time":1798960960,"seconds":902,"passed":120,"failed":0,"skipped":0}
+controller-runtime: {"outcome":"passed","key":"068ea2a608433fc4","definition":"80ac85f869b7e6ef","commit":"636f4321","time":1798963536,"seconds":1243,"passed":693,"failed":0,"skipped":0}
 critest: {"outcome":"passed","key":"d41e61823680fca8","definition":"b685985cf6ff55af","commit":"8629c6ee","predates":"4a915d42","time":1798950107,"seconds":95,"passed":112,"failed":0,"skipped":30}
+csi: {"outcome":"passed","key":"d62fbc4ce95c648f","definition":"576de9fa79ceb144","commit":"cd2014d3","time":1798961992,"seconds":36,"passed":1,"failed":0,"skipped":0}
+device-plugin: {"outcome":"passed","key":"e54011fb6d78ea1d","definition":"7e06ddc91876e71e","commit":"cd2014d3","time":1798961779,"seconds":22,"passed":1,"failed":0,"skipped":0}
 drills/applications: {"outcome":"passed","key":"121213f7f9b7195a","definition":"86ffcc11cd53f9c7","commit":"0704e804","predates":"4a915d42","time":1798940711,"seconds":456,"passed":14,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
 drills/backup-cost: {"outcome":"passed","key":"161d3b1e8a7ebc64","definition":"e9f882f16c51a930","commit":"0704e804","predates":"4a915d42","time":1798940948,"seconds":136,"passed":1,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
 drills/floating: {"outcome":"passed","key":"d0c9359b39584ab2","definition":"f975deb0d75f6c13","commit":"0704e804","predates":"4a915d42","time":1798939774,"seconds":166,"passed":8,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
@@ -38,11 +42,15 @@ drills/networks: {"outcome":"passed","key":"4f8026762d738616","definition":"beca
 drills/nodes: {"outcome":"passed","key":"17e8513302fc77a9","definition":"cfe5949268776119","commit":"0704e804","predates":"4a915d42","time":1798939812,"seconds":127,"passed":8,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
 drills/servers: {"outcome":"passed","key":"","definition":"","commit":"1f19dac9","time":1798949082,"seconds":272,"passed":18,"failed":0,"skipped":1}
 drills/store: {"outcome":"passed","key":"152726c2d01e7414","definition":"5f740e61adc98e33","commit":"0704e804","predates":"4a915d42","time":1798940804,"seconds":42,"passed":1,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
+gate/1: {"outcome":"passed","key":"9eff76cc3f837cb5","definition":"19c4ef874dcf579d","commit":"cd2014d3","time":1798962593,"seconds":735,"passed":1724,"failed":0,"skipped":2,"unmet":["the kernel's NFS server is not available"]}
+gate/2: {"outcome":"passed","key":"4c02c5b05631f6f3","definition":"66a03792aff1e909","commit":"cd2014d3","time":1798963441,"seconds":808,"passed":1723,"failed":0,"skipped":1,"unmet":["PINTLE_RELEASED_BINARY is not set","no cgroup v2 to apply a unified setting to"]}
 guest/1: {"outcome":"failed","key":"4fefb8c0e3a563c7","definition":"8927765b4e2bf6d9","commit":"8629c6ee","time":1798950435,"seconds":1138,"passed":31,"failed":1,"skipped":0,"problems":["failure: leaks::pods_that_are_gone_leave_nothing"],"unmet":["PINTLE_RELEASED_BINARY is not set","no cgroup v1 device controller to take away","not installed: kubectl.1.27"],"failed-key":"4fefb8c0e3a563c7"}
 ha: {"outcome":"passed","key":"dae0e83efc462546","definition":"720615ada82710f8","commit":"0704e804","predates":"4a915d42","time":1798940381,"seconds":533,"passed":1,"failed":0,"skipped":0}
-inflate: {"outcome":"failed","key":"c158f3f0523e3b95","definition":"b7fb76561fa9af73","commit":"8629c6ee","time":1798949540,"seconds":296,"passed":0,"failed":1,"skipped":0,"problems":["failure: no_inflated_object_takes_the_node"],"failed-key":"c158f3f0523e3b95"}
+inflate: {"outcome":"failed","key":"a253451584dc4cf4","definition":"b7fb76561fa9af73","commit":"cd2014d3","time":1798963615,"seconds":1657,"passed":0,"failed":1,"skipped":0,"problems":["failure: no_inflated_object_takes_the_node"],"failed-key":"a253451584dc4cf4"}
 kubeadm: {"outcome":"passed","key":"7596e9991df57fd0","definition":"94ae6fdfe603009f","commit":"0704e804","predates":"4a915d42","time":1798942084,"seconds":40,"passed":1,"failed":0,"skipped":0}
 kubectl: {"outcome":"passed","key":"967e36fda8341849","definition":"efd513ee0d808be2","commit":"0704e804","predates":"4a915d42","time":1798942024,"seconds":391,"passed":2,"failed":0,"skipped":0}
+lint: {"outcome":"passed","key":"25b7ef2ee9ff5ba4","definition":"7ef2f8bca6b45744","commit":"cd2014d3","time":1798964581,"seconds":2809,"passed":1,"failed":0,"skipped":0}
+long/1: {"outcome":"passed","key":"ba48b08db6f2bda4","definition":"2270a5e3a46c94b6","commit":"cd2014d3","time":1798964468,"seconds":792,"passed":50,"failed":0,"skipped":0}
 migration: {"outcome":"passed","key":"544da227e458e858","definition":"4f271b8eaf837eb1","commit":"36fc3304","predates":"4a915d42","time":1798944658,"seconds":81,"passed":1,"failed":0,"skipped":0}
 operator/1: {"outcome":"passed","key":"21d539377470216c","definition":"6ba347adac77f09f","commit":"0704e804","predates":"4a915d42","time":1798940612,"seconds":222,"passed":1,"failed":0,"skipped":0}
 operator/2: {"outcome":"passed","key":"ad97ff502b1c0f04","definition":"dc79de3be58cbbe3","commit":"0704e804","predates":"4a915d42","time":1798940845,"seconds":224,"passed":1,"failed":0,"skipped":0}
@@ -52,5 +60,6 @@ seeded-apiserver/kills: {"outcome":"passed","key":"62c3b0d04f2f6517","definition
 seeded-apiserver/requests: {"outcome":"passed","key":"cbb0de7e0ce67320","definition":"6f12d4417a19585c","commit":"36fc3304","predates":"4a915d42","time":1798944842,"seconds":61,"passed":1,"failed":0,"skipped":0}
 seeded-store/compat: {"outcome":"passed","key":"373a7801aa086a2b","definition":"80aef4aed5c46261","commit":"36fc3304","predates":"4a915d42","time":1798945201,"seconds":424,"passed":2,"failed":0,"skipped":0}
 seeded-store/point-in-time: {"outcome":"passed","key":"5ec4dd318b5ff8ac","definition":"ced91f4eb362f823","commit":"36fc3304","predates":"4a915d42","time":1798945255,"seconds":7,"passed":1,"failed":0,"skipped":0}
+seeded-store/rejoin: {"outcome":"passed","key":"95264c10755c0ffb","definition":"f68bf43306448553","commit":"cd2014d3","time":1798962698,"seconds":659,"passed":1,"failed":0,"skipped":0}
 seeded-store/rolling: {"outcome":"passed","key":"0e81035fa2675993","definition":"af6857348734ecda","commit":"36fc3304","predates":"4a915d42","time":1798945244,"seconds":36,"passed":1,"failed":0,"skipped":0}
 soak: {"outcome":"passed","key":"e6d00acb4cfdd001","definition":"d0dd080f62750d50","commit":"0704e804","predates":"4a915d42","time":1798945335,"seconds":7255,"passed":1,"failed":0,"skipped":0}
