@@ -145,7 +145,8 @@ fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     let is_replace = arguments.first().is_some_and(|it| it == "replace");
     if is_replace && !has_flag(arguments, "--released") {
         let [.., last] = &crate::releases::RELEASES;
-        command.arg("--released").arg(last.binary(workspace)?);
+        let released = last.binary(workspace, crate::releases::Build::Optimized)?;
+        command.arg("--released").arg(released);
     }
     crate::run_visibly(&mut command)
 }

@@ -14,6 +14,15 @@ pub(crate) struct Release {
     pub(crate) commit: &'static str,
 }
 
+/// Which binary of a release will do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Build {
+    /// For benchmarks. It takes several times as long to compile.
+    Optimized,
+    /// For tests.
+    Any,
+}
+
 /// The oldest first.
 pub(crate) const RELEASES: [Release; 3] = [
     Release {
@@ -37,11 +46,10 @@ impl Release {
             .is_some_and(|last| last.commit == self.commit)
     }
 
-    /// Its binary in the user's cache, which is built from its commit if it is missing. Only the last release is then
-    /// optimized, since that takes several times as long.
-    pub(crate) fn binary(&self, workspace: &Path) -> anyhow::Result<PathBuf> {
+    /// Its binary in the user's cache, which is built from its commit if it is missing.
+    pub(crate) fn binary(&self, workspace: &Path, build: Build) -> anyhow::Result<PathBuf> {
         let directory = cache_home()?.join("pintle/releases").join(self.commit);
-        let is_optimized = self.is_last() || directory.join("pintle").is_file();
+        let is_optimized = build == Build::Optimized || directory.join("pintle").is_file();
         let cached = directory.join(if is_optimized {
             "pintle"
         } else {

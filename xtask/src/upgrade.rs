@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use clap::builder::PossibleValuesParser;
 
-use crate::releases::{RELEASES, Release};
+use crate::releases::{Build, RELEASES, Release};
 use crate::{peers, run_quietly, test_target};
 
 /// Names a release's binary to a test. If it is already set, it stands for the last release.
@@ -52,7 +52,7 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         {
             continue;
         }
-        let binary = binary(workspace, release)?;
+        let binary = binary(workspace, release, Build::Any)?;
         let tests = if index == 0 { OF_A_NODE } else { OF_A_CLUSTER };
         let of_last = if release.is_last() {
             OF_THE_LAST_RELEASE
@@ -81,11 +81,11 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
 }
 
 /// The binary of a release, which is built unless it is cached or named by the environment.
-pub(crate) fn binary(workspace: &Path, release: &Release) -> anyhow::Result<PathBuf> {
+pub(crate) fn binary(workspace: &Path, release: &Release, build: Build) -> anyhow::Result<PathBuf> {
     match std::env::var_os(VARIABLE).filter(|_| release.is_last()) {
         Some(binary) => {
             std::fs::canonicalize(binary).with_context(|| format!("failed to find {VARIABLE}"))
         }
-        None => release.binary(workspace),
+        None => release.binary(workspace, build),
     }
 }

@@ -15,7 +15,7 @@ use serde_json::json;
 
 use crate::images::{Image, stand_ins};
 use crate::local_cluster::Host;
-use crate::releases::RELEASES;
+use crate::releases::{Build, RELEASES};
 use crate::{isolation, peers, process, run_quietly, upgrade};
 
 const IMAGE: &str = "localhost/busybox:1";
@@ -55,7 +55,7 @@ pub(super) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
     let options = Options::parse_from(arguments);
     let [.., release] = &RELEASES;
     // Also outside the namespaces, where it can be built.
-    let released = upgrade::binary(workspace, release)?;
+    let released = upgrade::binary(workspace, release, Build::Optimized)?;
     let Some(pintle) = isolation::binary() else {
         return isolation::enter(workspace, options.pintle.as_deref());
     };
