@@ -243,27 +243,52 @@ impl Run<'_> {
         Ok(outcome)
     }
 
-    /// The benchmark. Background work only adds time, so a case that seems too costly gets a second try.
+    /// The benchmark. A case that seems too costly is judged by the median of three rounds, each of which measures
+    /// both sizes, since the speed of a shared machine changes within seconds.
     fn compare(
         &mut self,
         node: &mut Node,
         kind: &Kind,
         case: &Case,
-        mut full: Duration,
+        full: Duration,
     ) -> Result<(), Fault> {
         let mut cost = |fraction| {
             let object = object::inflated(kind, case, fraction);
             trial::measure(node, kind, &object, |_| Ok(())).map(|it| it.cpu)
         };
-        let tenth = cost(10)?;
-        if full.div_duration_f64(tenth) > MAX_RATIO {
-            full = full.min(cost(1)?);
+        let mut round = Round {
+            full,
+            tenth: cost(10)?,
+        };
+        if round.ratio() > MAX_RATIO {
+            let mut rounds = Vec::new();
+            for _ in 0..3 {
+                let full = cost(1)?;
+                let tenth = cost(10)?;
+                rounds.push(Round { full, tenth });
+            }
+            rounds.sort_by(|a, b| a.ratio().total_cmp(&b.ratio()));
+            round = rounds[1];
         }
-        let ratio = full.div_duration_f64(tenth);
         self.stats.compared += 1;
-        self.stats.ratio.record(ratio, case);
-        (ratio <= MAX_RATIO)
-            .then_some(())
-            .ok_or(Fault::Superlinear { full, tenth })
+        self.stats.ratio.record(round.ratio(), case);
+        if round.ratio() > MAX_RATIO {
+            let Round { full, tenth } = round;
+            return Err(Fault::Superlinear { full, tenth });
+        }
+        Ok(())
+    }
+}
+
+/// The CPU time of a case at two sizes.
+#[derive(Clone, Copy)]
+struct Round {
+    full: Duration,
+    tenth: Duration,
+}
+
+impl Round {
+    fn ratio(self) -> f64 {
+        self.full.div_duration_f64(self.tenth)
     }
 }
