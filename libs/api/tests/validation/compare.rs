@@ -186,12 +186,14 @@ fn without(all: &[Finding], others: &[Finding]) -> Vec<Finding> {
 }
 
 /// Returns the fields in the order of their first errors. Go visits maps in random order, so a field ends at its first
-/// map key, and the lists of a LimitRange count as one.
+/// map key, and the lists of a LimitRange count as one. So do the surplus sources of an autoscaler's metric.
 fn order(all: &[Finding]) -> Vec<&str> {
     let mut fields = Vec::new();
     for one in all {
         let field = if one.field.is_empty() {
             one.text.split(':').next().unwrap_or_default()
+        } else if one.text.ends_with("the given metric source only") {
+            one.field.rsplit_once('.').map_or("", |(metric, _)| metric)
         } else {
             &one.field
         };
