@@ -3,6 +3,7 @@ apidiff: {"outcome":"passed","key":"2b5a90ada66d4162","definition":"db0690d89500
 apiextensions: {"outcome":"passed","key":"29c5f9e7ec37e571","definition":"4f97aa8dcfd255e1","commit":"8629c6ee","predates":"fdb08a15","time":1798950580,"seconds":156,"passed":403,"failed":108,"skipped":0}
 audit: {"outcome":"passed","key":"6bf19cac4ddc401c","definition":"e8b54ce9f60caeac","commit":"cd2014d3","time":1798964586,"seconds":1,"passed":1,"failed":0,"skipped":0}
 benches: {"outcome":"passed","key":"957d3ac439098f2a","definition":"a4ce4d2bd07b301d","commit":"41dc1536","predates":"fdb08a15","time":1798948414,"seconds":70,"passed":4,"failed":0,"skipped":0}
+cel: {"outcome":"passed","key":"d96155b509f84f11","definition":"dca6a62e38fcbf7e","commit":"97b57c34","time":1798968951,"seconds":190,"passed":5,"failed":0,"skipped":0}
 clusterdiff/cluster: {"outcome":"passed","key":"","definition":"","commit":"36fc3304","predates":"4237b433","time":1798944667,"seconds":192,"passed":1,"failed":0,"skipped":0,"failed-key":"76e42bc43cc6cba0"}
 clusterdiff/pods: {"outcome":"passed","key":"9aadc8d850d4bb8a","definition":"4634f991fba76e54","commit":"36fc3304","predates":"fdb08a15","time":1798944472,"seconds":200,"passed":1,"failed":0,"skipped":0,"failed-key":"4c0b05942fd7eab9"}
 clusterdiff/random: {"outcome":"passed","key":"ab08a5f6655ba654","definition":"f798ebcc9a6c56e6","commit":"0704e804","predates":"fdb08a15","time":1798942031,"seconds":41,"passed":1,"failed":0,"skipped":0}
@@ -46,7 +47,9 @@ gate/1: {"outcome":"passed","key":"9eff76cc3f837cb5","definition":"19c4ef874dcf5
 gate/2: {"outcome":"passed","key":"4c02c5b05631f6f3","definition":"66a03792aff1e909","commit":"cd2014d3","time":1798963441,"seconds":808,"passed":1723,"failed":0,"skipped":1,"unmet":["PINTLE_RELEASED_BINARY is not set","no cgroup v2 to apply a unified setting to"]}
 guest/1: {"outcome":"failed","key":"4fefb8c0e3a563c7","definition":"8927765b4e2bf6d9","commit":"8629c6ee","time":1798950435,"seconds":1138,"passed":31,"failed":1,"skipped":0,"problems":["failure: leaks::pods_that_are_gone_leave_nothing"],"unmet":["PINTLE_RELEASED_BINARY is not set","no cgroup v1 device controller to take away","not installed: kubectl.1.27"],"failed-key":"4fefb8c0e3a563c7"}
 ha: {"outcome":"passed","key":"dae0e83efc462546","definition":"720615ada82710f8","commit":"0704e804","predates":"fdb08a15","time":1798940381,"seconds":533,"passed":1,"failed":0,"skipped":0}
+imagediff: {"outcome":"passed","key":"9b62681f0f810c44","definition":"ecbdc09088c636a6","commit":"97b57c34","time":1798969666,"seconds":257,"passed":1,"failed":0,"skipped":0}
 inflate: {"outcome":"failed","key":"a253451584dc4cf4","definition":"b7fb76561fa9af73","commit":"cd2014d3","time":1798963615,"seconds":1657,"passed":0,"failed":1,"skipped":0,"problems":["failure: no_inflated_object_takes_the_node"],"failed-key":"a253451584dc4cf4"}
+interop: {"outcome":"passed","key":"bc9d507aa3cfe1d5","definition":"f4d866c582e19493","commit":"97b57c34","time":1798969392,"seconds":274,"passed":8,"failed":0,"skipped":0}
 kubeadm: {"outcome":"passed","key":"7596e9991df57fd0","definition":"94ae6fdfe603009f","commit":"0704e804","predates":"fdb08a15","time":1798942084,"seconds":40,"passed":1,"failed":0,"skipped":0}
 kubectl: {"outcome":"passed","key":"967e36fda8341849","definition":"efd513ee0d808be2","commit":"0704e804","predates":"fdb08a15","time":1798942024,"seconds":391,"passed":2,"failed":0,"skipped":0}
 lint: {"outcome":"passed","key":"25b7ef2ee9ff5ba4","definition":"7ef2f8bca6b45744","commit":"cd2014d3","time":1798964581,"seconds":2809,"passed":1,"failed":0,"skipped":0}
@@ -63,3 +66,4 @@ seeded-store/point-in-time: {"outcome":"passed","key":"5ec4dd318b5ff8ac","defini
 seeded-store/rejoin: {"outcome":"passed","key":"95264c10755c0ffb","definition":"f68bf43306448553","commit":"cd2014d3","time":1798962698,"seconds":659,"passed":1,"failed":0,"skipped":0}
 seeded-store/rolling: {"outcome":"passed","key":"0e81035fa2675993","definition":"af6857348734ecda","commit":"36fc3304","predates":"fdb08a15","time":1798945244,"seconds":36,"passed":1,"failed":0,"skipped":0}
 soak: {"outcome":"passed","key":"8c9ad175fe2be807","definition":"d0dd080f62750d50","commit":"0704e804","predates":"fdb08a15","time":1798945335,"seconds":7255,"passed":1,"failed":0,"skipped":0}
+validation: {"outcome":"failed","key":"427dbc62164520f0","definition":"1b35f670545dcf30","commit":"97b57c34","time":1798968741,"seconds":32,"passed":1,"failed":1,"skipped":0,"problems":["failure: validation_matches_kubernetes"],"failed-key":"427dbc62164520f0"}
