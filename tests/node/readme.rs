@@ -123,7 +123,9 @@ fn the_quick_start_works() {
     }
     let printed = terminals.run(commands);
     assert!(printed.contains("Welcome"), "{printed}");
-    assert!(!terminals.dir.path().join("pintle-data").exists());
+    // The first snapshot is taken after two minutes.
+    let left = terminals.run("[ ! -e pintle-data ] || ls -A pintle-data");
+    assert!(matches!(left.as_str(), "" | "snapshots\n"), "{left}");
 }
 
 #[test]

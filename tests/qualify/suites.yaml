@@ -427,10 +427,14 @@ suites:
     setup: package
     sources: [tasks, harness, node, node/runtime/tests, xtask/src/guest*]
     shards:
-      - {name: 1, minutes: 10, run: cargo xtask guest --partition 1/4}
-      - {name: 2, minutes: 10, run: cargo xtask guest --partition 2/4}
-      - {name: 3, minutes: 10, run: cargo xtask guest --partition 3/4}
-      - {name: 4, minutes: 10, run: cargo xtask guest --partition 4/4}
+      - {name: 1, minutes: 11, run: cargo xtask guest --partition 1/8}
+      - {name: 2, minutes: 11, run: cargo xtask guest --partition 2/8}
+      - {name: 3, minutes: 11, run: cargo xtask guest --partition 3/8}
+      - {name: 4, minutes: 11, run: cargo xtask guest --partition 4/8}
+      - {name: 5, minutes: 11, run: cargo xtask guest --partition 5/8}
+      - {name: 6, minutes: 11, run: cargo xtask guest --partition 6/8}
+      - {name: 7, minutes: 11, run: cargo xtask guest --partition 7/8}
+      - {name: 8, minutes: 11, run: cargo xtask guest --partition 8/8}
 
   - name: guest-sizes
     needs: [root, x86-64, apt-get, go]
