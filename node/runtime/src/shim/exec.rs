@@ -55,7 +55,8 @@ pub(super) async fn exec(
         user,
     };
     let terminal: Vec<_> = terminal.iter().map(AsFd::as_fd).collect();
-    connection.send(&Started::Ok(running), &terminal).await?;
+    // If the start took longer than the timeout, the server has left, and its `Kill` is still to be read.
+    _ = connection.send(&Started::Ok(running), &terminal).await;
     drop(terminal);
     let mut ended = child.ended;
     let code = tokio::select! {

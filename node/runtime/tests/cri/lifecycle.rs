@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use harness::DEADLINE;
 use proto::cri::*;
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::node::{Node, shell, strings};
 
@@ -147,6 +148,32 @@ async fn the_children_of_an_exec_end_with_its_timeout_and_do_not_delay_its_resul
     assert_eq!(node.exec(&id, is_gone).await.0, 0);
     let result = node.exec(&id, "sleep 1000 & echo started").await;
     assert_eq!(result, (0, "started\n".to_owned()));
+    node.end().await;
+}
+
+#[tokio::test]
+async fn an_exec_that_starts_after_its_timeout_is_killed() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("late");
+    let pod = node.pod(config).await;
+    let id = node.run(&pod, shell("exec tail -f /dev/null")).await;
+    let request = ExecSyncRequest {
+        container_id: id.clone(),
+        cmd: strings(&["sleep", "4321"]),
+        timeout: 1,
+    };
+    let shim = Pid::from_raw(node.shims()[0]).unwrap();
+    kill_process(shim, Signal::STOP).unwrap();
+    let result = node.cri.exec_sync(request).await;
+    kill_process(shim, Signal::CONT).unwrap();
+    assert_eq!(result.unwrap_err().code(), tonic::Code::DeadlineExceeded);
+
+    // The shim takes requests in order, so by the end of this one it has started the first.
+    assert_eq!(node.exec(&id, "true").await.0, 0);
+    let is_killed = harness::eventually_async(DEADLINE, async || {
+        node.exec(&id, "pidof sleep").await.0 == 1
+    });
+    assert!(is_killed.await);
     node.end().await;
 }
 
