@@ -88,7 +88,7 @@
 - suites: [conformance-slow]
   outcome: omitted
   test: Kubelet*resource usage tracking
-  reason: The tests' collector never requests `/stats/summary`, and they fail for lack of samples.
+  reason: Upstream starts their collector with the context of `BeforeEach`, which ends before the test, so it takes no samples.
 
 - suites: [conformance-slow]
   outcome: omitted
@@ -106,7 +106,7 @@
   outcome: skipped
   message: not supported on cgroupv1
   without: cgroup-v2
-  reason: The tests of pod-level resources need cgroup v2.
+  reason: The tests of pod-level resources need cgroup v2, which the machine lacks.
 
 - suites: [conformance-others, conformance-slow, conformance-network, conformance-storage]
   outcome: skipped
@@ -117,7 +117,7 @@
   outcome: skipped
   test: Traffic Distribution
   message: nodes
-  reason: Three of these need six nodes, and the cluster has three.
+  reason: Three of these need six nodes. The suite `conformance-zones` runs them.
 
 - suites: [conformance-storage]
   outcome: skipped
@@ -151,7 +151,7 @@
 - suites: [conformance-gateway]
   outcome: skipped
   message: suite does not support
-  reason: The GatewayClass does not declare these optional features.
+  reason: Pintle does not implement these optional features, and its GatewayClass does not declare them.
 
 - suites: [apiextensions]
   outcome: failed

@@ -147,6 +147,13 @@ suites:
     shards:
       - {minutes: 8, run: cargo xtask conformance --suite network}
 
+  - name: conformance-zones
+    needs: [root, go]
+    setup: package
+    sources: [tasks, cluster, conformance]
+    shards:
+      - {minutes: 2, run: cargo xtask conformance --suite zones}
+
   - name: conformance-storage
     needs: [root, go]
     setup: package

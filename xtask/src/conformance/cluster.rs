@@ -67,6 +67,7 @@ impl Topology {
         let mut flags = match suite {
             _ if self.ha => vec!["--servers=3", "--nodes=2"],
             Some(Suite::Network | Suite::Dra | Suite::DraBeta) => vec!["--nodes=2"],
+            Some(Suite::Zones) => vec!["--nodes=5"],
             _ => vec!["--nodes=1"],
         };
         match self.family(suite) {

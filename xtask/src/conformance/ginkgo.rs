@@ -87,6 +87,8 @@ pub(super) enum Suite {
     Netpol,
     /// The e2e suite's default tests of sig-network, on three nodes
     Network,
+    /// Those of traffic distribution, on six nodes in three zones
+    Zones,
     /// The e2e suite's default tests of sig-storage, and those of the built-in provisioner
     Storage,
     /// The e2e suite's slow and serial tests of sig-apps, sig-node and sig-scheduling
@@ -124,9 +126,9 @@ struct Phase {
 impl Ginkgo<'_> {
     /// Runs the tests. Their results go to `report`, also if the run is cut short; a failed test is not an error.
     pub(super) fn run(&self, cluster: &Cluster, report: &mut Report) -> anyhow::Result<()> {
-        if matches!(self.selection.suite, Some(Suite::Network | Suite::Slow)) {
-            for node in cluster.local.nodes()? {
-                let zone = format!("topology.kubernetes.io/zone={}", node.name);
+        if let Some(Suite::Network | Suite::Zones | Suite::Slow) = self.selection.suite {
+            for (index, node) in cluster.local.nodes()?.iter().enumerate() {
+                let zone = format!("topology.kubernetes.io/zone=zone-{}", index % 3);
                 run_quietly(
                     cluster
                         .local
@@ -231,7 +233,11 @@ impl Selection {
                 format!("--procs={procs}"),
                 format!("--label-filter={labels}"),
             ];
-            let own = (self.suite == Some(Suite::Netpol)).then_some("Netpol");
+            let own = match self.suite {
+                Some(Suite::Netpol) => Some("Netpol"),
+                Some(Suite::Zones) => Some("Traffic Distribution"),
+                _ => None,
+            };
             let focus = self.focus.iter().map(String::as_str);
             let focus = focus.chain(own.filter(|_| self.focus.is_empty()));
             flags.extend(focus.map(|regex| format!("--focus={regex}")));
