@@ -31,7 +31,9 @@ jobs:
         with:
           go-version: "1.26"
           cache: false
+      # The runner's kernel has AppArmor, so the runtime's tests load profiles.
       - run: |
           apt-get update
-          apt-get install --yes kmod python3-venv
+          apt-get install --yes apparmor kmod python3-venv
+          mount -t securityfs securityfs /sys/kernel/security
       - run: .ci/run
