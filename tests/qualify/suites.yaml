@@ -88,8 +88,8 @@ suites:
     setup: package
     sources: [code, pages]
     shards:
-      - {name: 1, minutes: 8, run: cargo xtask ci --long --partition 1/2}
-      - {name: 2, minutes: 8, run: cargo xtask ci --long --partition 2/2}
+      - {name: 1, minutes: 13, run: cargo xtask ci --long --partition 1/2}
+      - {name: 2, minutes: 13, run: cargo xtask ci --long --partition 2/2}
 
   - name: quick
     needs: [cc]
@@ -415,7 +415,7 @@ suites:
       - {name: sim, minutes: 3, run: PINTLE_SIM_SEEDS=2000 cargo xtask test seeded seeds no_seed}
       - {name: decoders, minutes: 2, run: PINTLE_FUZZ_SECONDS=10 cargo xtask test seeded lib mutated_}
       - {name: guards, minutes: 6, run: 'PINTLE_GUARD_REQUESTS=100000 PINTLE_TEST_NGINX=/usr/sbin/nginx cargo xtask test seeded lib proxy::tests::ingress'}
-      - {name: patches, minutes: 2, run: PINTLE_PATCH_CASES=10000 cargo xtask test seeded patches}
+      - {name: patches, minutes: 11, run: PINTLE_PATCH_CASES=10000 cargo xtask test seeded patches}
 
   - name: fuzz
     needs: [root, c++, unshare]

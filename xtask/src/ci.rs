@@ -1,8 +1,8 @@
 //! `cargo xtask ci`: the gate.
 //!
 //! ```text
-//! format ─▶ tools ─┬▶ build (Rust) ─┬▶ elections ─▶ tests
-//!                  └▶ peers (Go) ───┴▶ clippy ─▶ doctests ─▶ scripts ─▶ guards, at the lowest priority
+//! format ─┬▶ tools ─▶ build (Rust) ─┬▶ elections ─▶ tests
+//!         └▶ peers (Go) ────────────┴▶ clippy ─▶ doctests ─▶ scripts ─▶ guards, at the lowest priority
 //! ```
 //!
 //! Tests that depend on elections mostly wait, and run before the heavy ones. The linters use the CPU time that they
@@ -56,6 +56,13 @@ enum Step {
 
 const LINTERS: [Step; 4] = [Step::Clippy, Step::Doctests, Step::Scripts, Step::Guards];
 
+/// These trade memory for about a tenth of the compilers' CPU time: huge pages in rustc, and fewer collections in Go.
+/// Tests do not get them, since they would change the programs under test.
+const COMPILER_SETTINGS: [(&str, &str); 2] = [
+    ("MALLOC_CONF", "thp:always,metadata_thp:always"),
+    ("GOGC", "400"),
+];
+
 /// Runs all checks and tests, and prints where the time went.
 pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     if let Some(step) = options.step {
@@ -74,8 +81,8 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
 }
 
 fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
-    side_by_side(workspace, &[Step::Format], &[Step::Tools], 0)?;
-    side_by_side(workspace, &[Step::Build], &[Step::Peers], 0)?;
+    Step::Format.spawn(workspace, 0)?;
+    side_by_side(workspace, &[Step::Tools, Step::Build], &[Step::Peers], 0)?;
     if options.long || options.partition.is_some() {
         let [elections, others] = [true, false].map(|has_elections| {
             let selection = Selection {
@@ -130,12 +137,25 @@ impl Step {
             .args(["nice", "-n", &niceness.to_string()])
             .arg(xtask)
             .args(["ci", "--step", name])
+            .envs(
+                self.runs_compilers()
+                    .then_some(COMPILER_SETTINGS)
+                    .into_iter()
+                    .flatten(),
+            )
             .env("PINTLE_TIMED", name)
             .env("PINTLE_TIMES", workspace.join(times::STEPS))
             .status()
             .with_context(|| format!("failed to start the step {name}"))?;
         ensure!(status.success(), "`cargo xtask ci --step {name}` failed");
         Ok(())
+    }
+
+    fn runs_compilers(self) -> bool {
+        matches!(
+            self,
+            Self::Build | Self::Peers | Self::Clippy | Self::Scripts
+        )
     }
 
     fn run(self, workspace: &Path) -> anyhow::Result<()> {

@@ -26,19 +26,23 @@ const ELECTIONS: &str = "
 /// Expensive tests of what seldom changes, or of what a cheaper test also covers. `cargo xtask qualify` runs them.
 const LONG: &str = "
   binary_id(sim::planted)
+  | (binary_id(apiserver::server) & test(/^(contention::|cache::a_restart_reads)/))
+  | (binary_id(gateway) & test(/^proxy::tests::ingress::judge::each_planted/))
   | (binary_id(controllers::workloads) & test(/^roles::/))
   | (binary_id(scheduler::whole) & test(/^many_pods/))
-  | (binary_id(pintle::compat) & test(/^(limit_cases|oversized_cases|v2::random)/))
+  | (binary_id(pintle::compat) & test(/^(auth::both|limit_cases|oversized_cases|v2::random)/))
   | (binary_id(pintle::crash) & test(/^faults::(slow_watch|other_etcd)::/))
   | (binary_id(pintle::e2e) & test(/^(migration::long::|table::|membership::etcdctl|rolling::upgrade::members_of_this)/))
-  | (binary_id(pintle::etcdctl) & test(/^(v2::|failover::|users_and_roles|etcdctl_manages_users)/))
+  | (binary_id(pintle::e2e) & test(/^(auth::every|rolling::no_request|v2::all)/))
+  | (binary_id(pintle::etcdctl) & test(/^(v2::|failover::|users_and_roles|etcdctl_(manages_users|works_with))/))
   | (binary_id(pintle::kube) & test(/^(envtest|python|fuzz|hostile::(bombs|frames|lists|watches))::/))
   | (binary_id(pintle::kube) & test(/^(kubectl::.*real_etcd|kills::(a_store_that|a_server_that)|lists::unread)/))
   | (binary_id(pintle::node) & test(/^((aslr|daily|leaks|rejoin|runtime_class)::|lesson::.*containerd|heal::pods_of)/))
-  | (binary_id(pintle::node) & test(/^host::(a_hung|an_ordinary|charts|pods_work|the_(built|cluster|command|file))/))
+  | (binary_id(pintle::node) & test(/^host::(a_hung|an_ordinary|charts|down_removes|pods_work|the_(built|cluster|command|file))/))
   | (binary_id(pintle::operate) & test(/^(boot|chaos|containment|hardening|history|node_load|operator|removal|roles|volume_backups)::/))
   | (binary_id(pintle::operate) & test(/^addons::(daemons|directories|entry_points|external_ips|load_balancer|monitoring|replaced)::/))
-  | (binary_id(pintle::operate) & test(/^(addons::ingress::no_request|join::(a_server|machines)|keys::(a_restore_to|a_rotation_shuts))/))
+  | (binary_id(pintle::operate) & test(/^(addons::ingress::no_request|join::(a_server|machines)|keys::(a_restore_to|a_rotation_shuts|pods_and))/))
+  | (binary_id(pintle::operate) & test(/^((addons::(network_policy|volumes)|cluster::service|flags|upgrade)::|service::pods_outlive)/))
 ";
 
 /// A part of the tests. Together the four combinations have each test once.

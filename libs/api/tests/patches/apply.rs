@@ -151,7 +151,7 @@ fn join(group: &str, version: &str) -> String {
 
 #[test]
 fn sequences_of_writes_and_applies() {
-    let steps: Vec<Step> = program::cases("apply", 3000);
+    let steps: Vec<Step> = program::cases("apply", 1000);
     let (things, thing) = thing::thing();
     let (loose, any) = thing::loose();
     let mut different = Vec::new();

@@ -39,7 +39,7 @@ impl Outcome {
 
 #[test]
 fn strategic_merge_patches() {
-    let cases: Vec<Case> = program::cases("strategic", 2000);
+    let cases: Vec<Case> = program::cases("strategic", 500);
     let mut differences = Vec::new();
     let mut other_errors = 0;
     for case in &cases {
