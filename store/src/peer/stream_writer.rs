@@ -361,8 +361,8 @@ impl StreamWriter {
             link.set_client(None);
             link.set_disk(DiskState::Ok);
             link.has_notices.send_replace(false);
-            // A change of URLs is not a failure.
-            if !matches!(lost, Disconnect::Moved) {
+            // Neither a change of URLs nor a restarted attempt is a failure.
+            if !matches!(lost, Disconnect::Moved | Disconnect::PeerConnected) {
                 link.status.deactivate(&self.described(lost));
             }
         }

@@ -531,6 +531,33 @@ async fn a_peer_may_change_its_url() {
 }
 
 #[tokio::test]
+async fn a_restarted_attempt_to_reach_a_new_url_is_no_disconnection() {
+    let (a, b) = pair().await;
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", silent.local_addr().unwrap());
+    a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
+    // One connection is for control messages, and one for log entries.
+    let attempt = async || {
+        [
+            silent.accept().await.unwrap(),
+            silent.accept().await.unwrap(),
+        ]
+    };
+    let _first = attempt().await;
+
+    let moved = Node::start(CLUSTER, 2, 0);
+    moved.set_peers(&[&a]);
+    let _second = attempt().await;
+    assert_eq!(
+        a.metric(r#"etcd_network_disconnected_peers_total{Local="1",Remote="2"}"#),
+        0.0
+    );
+    a.stop().await;
+    b.stop().await;
+    moved.stop().await;
+}
+
+#[tokio::test]
 async fn foreign_misdirected_and_removed_peers_are_rejected() {
     let a = Node::start(CLUSTER, 1, 0);
     let stranger = Node::start(0xc2, 2, 0);
