@@ -27,6 +27,11 @@ pub fn path(root: &Path, uid: &str) -> PathBuf {
     root.join("pods").join(uid)
 }
 
+/// Whether the pod with this directory keeps a `local` volume from other pods.
+pub(crate) fn holds_volumes(directory: &Path) -> bool {
+    directory.join(HELD_VOLUMES).exists()
+}
+
 /// Lazily unmounts everything at or below a directory.
 ///
 /// # Errors

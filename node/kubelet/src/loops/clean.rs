@@ -36,11 +36,11 @@ pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
         if is_known(&uid) {
             continue;
         }
-        if csi::has_volumes(&pods.join(&uid)) {
+        let directory = pods.join(&uid);
+        if csi::has_volumes(&directory) || pod_dir::holds_volumes(&directory) {
             shared.csi.add_orphan(uid);
             continue;
         }
-        let directory = pods.join(&uid);
         if let Err(error) = shared
             .cleanups
             .run(move || pod_dir::remove(&directory))

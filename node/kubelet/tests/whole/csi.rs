@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use csiapi::v1::node_service_capability::rpc::Type;
 use csiapi::v1::volume_capability::access_mode::Mode;
@@ -69,6 +70,18 @@ fn claiming() -> Value {
 }
 
 /// Creates a pod beside `web`, and returns its path.
+/// Binds a `local` PV for one pod, and returns its directory.
+async fn bind_exclusive_local(cluster: &Cluster) -> PathBuf {
+    let data = cluster.root_dir().with_file_name("local");
+    fs::create_dir(&data).unwrap();
+    fs::write(data.join("file"), "kept").unwrap();
+    let node = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": ["n1"]});
+    let affinity = json!({"required": {"nodeSelectorTerms": [{"matchExpressions": [node]}]}});
+    let local = json!({"local": {"path": data}, "nodeAffinity": affinity});
+    bind_with_mode(cluster, local, "ReadWriteOncePod").await;
+    data
+}
+
 async fn create_named(cluster: &Cluster, name: &str, spec: Value) -> String {
     let pod = json!({"metadata": {"name": name}, "spec": spec});
     cluster.post(&format!("{DEFAULT}/pods"), &pod).await;
@@ -372,13 +385,7 @@ async fn a_broken_driver_fails_only_its_own_pods() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broken_driver_does_not_keep_an_exclusive_local_volume_from_the_next_pod() {
     let (cluster, driver) = start(json!({"volumeLifecycleModes": ["Ephemeral"]}), &[]).await;
-    let data = cluster.root_dir().with_file_name("local");
-    fs::create_dir(&data).unwrap();
-    fs::write(data.join("file"), "kept").unwrap();
-    let node = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": ["n1"]});
-    let affinity = json!({"required": {"nodeSelectorTerms": [{"matchExpressions": [node]}]}});
-    let local = json!({"local": {"path": data}, "nodeAffinity": affinity});
-    bind_with_mode(&cluster, local, "ReadWriteOncePod").await;
+    let data = bind_exclusive_local(&cluster).await;
 
     let mut both = claiming();
     let inline = json!({"name": "inline", "csi": {"driver": NAME}});
@@ -402,4 +409,51 @@ async fn a_broken_driver_does_not_keep_an_exclusive_local_volume_from_the_next_p
     let uid = call::text(&web, "/metadata/uid");
     wait_until(|| !cluster.root_dir().join("pods").join(uid).exists());
     assert_eq!(fs::read_to_string(data.join("file")).unwrap(), "kept");
+}
+
+/// A directory whose contents cannot be removed until this is dropped.
+struct Immutable(PathBuf);
+
+impl Immutable {
+    fn create(directory: PathBuf) -> Self {
+        fs::create_dir(&directory).unwrap();
+        let status = Command::new("chattr").arg("+i").arg(&directory).status();
+        assert!(status.unwrap().success());
+        Self(directory)
+    }
+}
+
+impl Drop for Immutable {
+    fn drop(&mut self) {
+        let _ = Command::new("chattr").arg("-i").arg(&self.0).status();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn files_that_cannot_be_removed_do_not_keep_an_exclusive_volume_from_the_next_pod() {
+    for is_orphaned in [false, true] {
+        let mut cluster = Cluster::start().await;
+        bind_exclusive_local(&cluster).await;
+        cluster.create(&claiming()).await;
+        let web = cluster.until_phase("Running").await;
+        let uid = call::text(&web, "/metadata/uid");
+        let directory = cluster.root_dir().join("pods").join(uid);
+        // There are many, since a directory is removed in any order.
+        let create = |index| Immutable::create(directory.join(format!("volumes/other-{index}")));
+        let obstacles: Vec<_> = (0..50).map(create).collect();
+
+        if is_orphaned {
+            cluster.stop_kubelet().await;
+        }
+        cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
+        if is_orphaned {
+            cluster.start_kubelet();
+        }
+        let next = create_named(&cluster, "next", claiming()).await;
+        cluster.until(&next, is_running).await;
+
+        drop(obstacles);
+        delete_named(&cluster, "next").await;
+        wait_until(|| !directory.exists());
+    }
 }

@@ -22,10 +22,10 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), Error> {
     let pod = pod_dir::path(&shared.settings.root_dir, uid);
     let directories = record::directories(&pod)?;
-    if directories.is_empty() {
+    if directories.is_empty() && !pod_dir::holds_volumes(&pod) {
         return Ok(());
     }
-    // Subpaths would keep the volumes busy. Local volumes go first too, or a broken driver would keep them from other pods.
+    // Subpaths would keep the volumes busy. Local volumes go first too, or any later failure would keep them from other pods.
     for name in [
         "volume-subpaths",
         pod_dir::LOCAL_VOLUMES,
