@@ -60,6 +60,8 @@ pub(super) async fn exec(
     drop(terminal);
     let mut ended = child.ended;
     let code = tokio::select! {
+        // The PID of a process that has been reaped may be another's.
+        biased;
         code = &mut ended => code,
         order = connection.receive::<Kill>() => {
             if let Ok(Some(_)) = order {
