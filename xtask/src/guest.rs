@@ -38,8 +38,9 @@ const PACKAGES: [(&str, &str); 4] = [
 
 /// Most of these only save time under emulation. AppArmor is enabled, but Debian's own profiles are not loaded.
 /// /tmp stays on the disk, because tests create device nodes there and Debian mounts its tmpfs with `nodev`.
+/// The kernel's check of its timer panics if a busy host withholds the CPU.
 const KERNEL_ARGUMENTS: &str = "root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off \
-    init_on_alloc=0 systemd.unit=job.service systemd.default_timeout_start_sec=600 systemd.mask=apparmor.service \
+    no_timer_check init_on_alloc=0 systemd.unit=job.service systemd.default_timeout_start_sec=600 systemd.mask=apparmor.service \
     systemd.mask=tmp.mount systemd.mask=ldconfig.service systemd.mask=systemd-journal-catalog-update.service";
 
 /// Without the features that are slow to emulate: copying memory byte by byte, and a fifth level of page tables.
@@ -161,10 +162,11 @@ fn boot(directory: &Path, job: &Job, options: &Options) -> anyhow::Result<()> {
     run_to_end(&mut qemu(directory, job, options), options)?;
     match fs::read_to_string(directory.join("status"))?.trim() {
         "0" => Ok(()),
-        "" => bail!(
-            "the guest stopped before the job ended; see {}",
-            console.display()
-        ),
+        "" => {
+            // The next boot replaces the file.
+            say(&String::from_utf8_lossy(&fs::read(&console)?))?;
+            bail!("the guest stopped before the job ended; its console is above")
+        }
         code => bail!("the job failed in the guest (exit status: {code})"),
     }
 }
