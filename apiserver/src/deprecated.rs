@@ -564,3 +564,9 @@ pub(crate) mod in_verb_delete {
     #[deprecated(note = "renamed to `remove_admitted`")]
     pub use crate::verb::delete::remove_admitted as remove_judged;
 }
+
+// These types were released with auto traits that private fields have since taken away.
+impl std::panic::UnwindSafe for crate::cache::Bucket {}
+impl std::panic::RefUnwindSafe for crate::cache::Event {}
+impl std::panic::UnwindSafe for crate::custom::Custom {}
+impl std::panic::RefUnwindSafe for crate::custom::Custom {}

@@ -389,3 +389,6 @@ impl wal::Wal {
         self.check_space()
     }
 }
+
+// It was released with this auto trait, which a private field has since taken away.
+impl std::panic::UnwindSafe for raft::Link {}

@@ -61,7 +61,7 @@ suites:
 
   - name: api
     needs: [cc]
-    sources: [xtask/src/api_check*, xtask/src/releases.rs]
+    sources: [xtask/src/api_check*, xtask/src/releases.rs, xtask/src/promises*, xtask/promised]
     is-build: true
     shards:
       - {minutes: 4, run: cargo xtask test api}

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::checkout::check_out;
 use crate::releases::RELEASES;
-use crate::{cargo, run_quietly, run_visibly, say};
+use crate::{cargo, promises, run_quietly, run_visibly, say};
 
 const TOOL: &str = "cargo-semver-checks";
 /// It must read the JSON format of the toolchain's rustdoc.
@@ -22,9 +22,16 @@ const TREE: &str = "target/api/tree";
 const BUILD: &str = "target/api/build";
 const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items \
     --document-hidden-items --cap-lints=allow";
+const MISSING_ITEM_LINTS: [&str; 4] = [
+    "enum_missing",
+    "function_missing",
+    "module_missing",
+    "struct_missing",
+];
 
 /// Fails if a program that was written against a release's crates could break.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
+    promises::check_items(workspace)?;
     let tool = install_tool(workspace)?;
     let mut baselines = Vec::new();
     for release in RELEASES {
@@ -46,14 +53,29 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
             check.args(["semver-checks", "--release-type=minor"]);
             check.arg("--baseline-rustdoc").arg(&baseline);
             check.arg("--current-rustdoc").arg(current.join(file));
-            let status = check.status().context("failed to start the tool")?;
-            if !status.success() {
+            let output = check.output().context("failed to start the tool")?;
+            let report = String::from_utf8_lossy(&output.stdout);
+            if !output.status.success() && !names_only_missing_items(&report) {
+                say(&format!(
+                    "{report}{}",
+                    String::from_utf8_lossy(&output.stderr)
+                ))?;
                 broken.push(format!("{name} {version}"));
             }
         }
     }
     ensure!(broken.is_empty(), "broken APIs: {}", broken.join(", "));
     Ok(())
+}
+
+/// The tool takes an item that is re-exported from another crate for missing. [`promises::check_items`] follows such
+/// re-exports, and reports the items that really are gone.
+fn names_only_missing_items(report: &str) -> bool {
+    let failures = report
+        .lines()
+        .filter_map(|it| it.strip_prefix("--- failure "));
+    let lints = Vec::from_iter(failures.filter_map(|it| it.split(':').next()));
+    !lints.is_empty() && lints.iter().all(|lint| MISSING_ITEM_LINTS.contains(lint))
 }
 
 fn install_tool(workspace: &Path) -> anyhow::Result<PathBuf> {
@@ -111,4 +133,13 @@ fn libraries(tree: &Path) -> anyhow::Result<Vec<String>> {
         .filter(has_library)
         .filter_map(|it| Some(it["name"].as_str()?.to_owned()))
         .collect())
+}
+
+#[test]
+fn only_reports_of_missing_items_are_left_to_the_list_of_promises() {
+    let missing = "--- failure enum_missing: pub enum removed or renamed ---\n";
+    let other = "--- failure enum_variant_missing: pub enum variant removed or renamed ---\n";
+    assert!(names_only_missing_items(missing));
+    assert!(!names_only_missing_items(&format!("{missing}{other}")));
+    assert!(!names_only_missing_items("error: failed to parse rustdoc"));
 }

@@ -49,6 +49,14 @@ pub(crate) fn check(workspace: &Path) -> anyhow::Result<()> {
     compare(workspace, &debug_binary()?, false)
 }
 
+/// Like [`check`] for the crates' items alone, which needs no build.
+pub(crate) fn check_items(workspace: &Path) -> anyhow::Result<()> {
+    let file = workspace.join(LISTS).join("items.txt");
+    let problems = Vec::from_iter(list::differences(&file, &read_source(workspace)?.items)?);
+    ensure!(problems.is_empty(), "{}", problems.join("\n"));
+    Ok(())
+}
+
 fn compare(workspace: &Path, pintle: &Path, add: bool) -> anyhow::Result<()> {
     let lists = workspace.join(LISTS);
     let source = read_source(workspace)?;

@@ -34,3 +34,6 @@ pub(crate) mod in_run {
     #[deprecated(note = "renamed to `Controller`")]
     pub use crate::run::Controller as Loop;
 }
+
+// It was released with this auto trait, which a private field has since taken away.
+impl<K> std::panic::UnwindSafe for crate::queue::Queue<K> {}

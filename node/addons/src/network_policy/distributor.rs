@@ -53,6 +53,9 @@ pub struct Distributor {
     newest_version: Option<Box<NewestVersion>>,
 }
 
+// It was released with this auto trait, which `newest_version` takes away.
+impl std::panic::UnwindSafe for Distributor {}
+
 impl Distributor {
     /// A distributor for [`Self::stream_policies`]. `read` is a consistent read of the highest resource version among
     /// the stored NetworkPolicies.
