@@ -35,8 +35,33 @@
 
 - suites: [critest]
   outcome: skipped
-  message: containerd does not pass it either
-  reason: These need real images, or a feature that the machine lacks.
+  test: NRI
+  message: skipped, and containerd does not pass it either
+  reason: Pintle does not implement NRI.
+
+- suites: [critest]
+  outcome: skipped
+  test: AppArmor
+  message: skipped, and containerd does not pass it either
+  reason: The machine has no AppArmor. The suite `guest` runs Pintle's own tests of it.
+
+- suites: [critest]
+  outcome: skipped
+  test: benchmark about
+  message: skipped, and containerd does not pass it either
+  reason: These are benchmarks, which critest runs only on request.
+
+- suites: [critest]
+  outcome: skipped
+  test: public image with digest
+  message: failed, and containerd does not pass it either
+  reason: It needs a real image's digest.
+
+- suites: [critest]
+  outcome: skipped
+  test: should support MaskedPaths
+  message: failed, and containerd does not pass it either
+  reason: It expects the error text of a real image's shell.
 
 - suites: [conformance-others]
   outcome: failed
