@@ -113,6 +113,12 @@ docker() {
   pintle cluster delete dev
 }
 
+describe_failure() {
+  kubectl get pods --output=wide || true
+  kubectl get events || true
+}
+
+trap '(($? == 0)) || describe_failure' EXIT
 echo "== $(uname -srm), pages of $(getconf PAGESIZE) bytes, $(stat --file-system --format=%T /sys/fs/cgroup)"
 dpkg --install --force-depends pintle_*.deb >/dev/null
 pintle --version
