@@ -53,6 +53,12 @@
 
 - suites: [critest]
   outcome: skipped
+  test: should fail when subPath does not exist in the image
+  message: skipped, and containerd does not pass it either
+  reason: Pintle mounts an image volume when the container starts, so it fails then, and not at its creation.
+
+- suites: [critest]
+  outcome: skipped
   test: public image with digest
   message: failed, and containerd does not pass it either
   reason: It needs a real image's digest.
