@@ -29,6 +29,8 @@ pub(crate) struct Runtime {
 struct State {
     created: usize,
     sandbox_requests: usize,
+    /// Whether the next `StartContainer` times out, and its container starts without being reported as running.
+    next_start_times_out: bool,
     /// The results of execs, by command. Others succeed.
     results: BTreeMap<String, Result<i32, Status>>,
     /// The commands of execs, and `stop <name>` for each request to stop a container.
@@ -91,6 +93,10 @@ impl Runtime {
     /// Until the guard is dropped, the command `slow` is recorded and does not end.
     pub(crate) async fn block_slow_command(&self) -> tokio::sync::OwnedMutexGuard<()> {
         self.command_lock.clone().lock_owned().await
+    }
+
+    pub(crate) fn time_out_next_start(&self) {
+        self.state.lock().unwrap().next_start_times_out = true;
     }
 
     /// The number of `RunPodSandbox` calls.
@@ -354,10 +360,14 @@ impl RuntimeService for Runtime {
     ) -> RpcResult<cri::StartContainerResponse> {
         let id = request.into_inner().container_id;
         let mut state = self.state.lock().unwrap();
+        let times_out = std::mem::take(&mut state.next_start_times_out);
         let container = state.containers.get_mut(&id);
         let status = &mut container.ok_or_else(|| Status::not_found(id))?.status;
-        status.set_state(cri::ContainerState::ContainerRunning);
         status.started_at = now();
+        if times_out {
+            return Err(Status::deadline_exceeded("the start goes on"));
+        }
+        status.set_state(cri::ContainerState::ContainerRunning);
         ok(cri::StartContainerResponse {})
     }
 

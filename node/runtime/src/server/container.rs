@@ -21,6 +21,19 @@ use crate::{cdi, mode};
 /// The exit code of a container whose program could not be started.
 const START_ERROR: i32 = 128;
 
+impl Container {
+    /// Records a start. A program that exited immediately may already be recorded as exited, and stays so.
+    pub(super) fn set_running(&self, running: Running) {
+        self.state.send_if_modified(|state| {
+            let is_created = matches!(state, State::Created);
+            if is_created {
+                *state = State::Running(running);
+            }
+            is_created
+        });
+    }
+}
+
 impl Runtime {
     /// Resolves CDI devices and host paths before a container is created: a failed start would count as a run.
     pub(super) async fn check_host_files(
@@ -137,14 +150,7 @@ impl Runtime {
         let pod = self.pod(&record.pod)?.record.lock().clone();
         match self.launch(&container, &record, &pod).await {
             Ok(running) => {
-                // A program that exited immediately may already be recorded as exited.
-                container.state.send_if_modified(|state| {
-                    let created = matches!(state, State::Created);
-                    if created {
-                        *state = State::Running(running);
-                    }
-                    created
-                });
+                container.set_running(running);
                 let started = ContainerEventType::ContainerStartedEvent;
                 self.emit_event(&record.id, &pod.id, started);
                 Ok(())

@@ -148,7 +148,10 @@ impl Runtime {
         if channel.receive::<Done>().await?.is_none() {
             return Err(Error::failed("shim is not responding"));
         }
-        // Catch up on the exits from before the subscription.
+        // Catch up on the starts and exits from before the subscription.
+        for container in self.containers_of(pod) {
+            self.sync_start(&container);
+        }
         self.sync_exits(pod);
         self.sync_unrecorded_exits(pod, "").await;
         let (runtime, pod) = (self.clone(), pod.to_owned());
@@ -160,6 +163,14 @@ impl Runtime {
             runtime.handle_shim_exit(&pod).await;
         });
         Ok(())
+    }
+
+    /// Records a start that an earlier server has requested.
+    pub(super) fn sync_start(&self, container: &Container) {
+        let directory = self.paths.container(&container.record.lock().id);
+        if let (Some(running), None) = files::read(&directory) {
+            container.set_running(running);
+        }
     }
 
     /// Records which containers of a pod have exited.
@@ -178,7 +189,7 @@ impl Runtime {
 
     /// Fetches the state that the shim could not write to disk. `exited` is the container whose exit the
     /// shim has just reported, or empty if reports may have been missed.
-    async fn sync_unrecorded_exits(&self, pod: &str, exited: &str) {
+    pub(super) async fn sync_unrecorded_exits(&self, pod: &str, exited: &str) {
         let is_open =
             |container: &Container| !matches!(*container.state.borrow(), State::Ended(..));
         let mut open = self.containers_of(pod);
@@ -226,6 +237,7 @@ impl Runtime {
         let record = found.record.lock().clone();
         self.remove_sandbox(&record).await;
         for container in self.containers_of(pod) {
+            self.sync_start(&container);
             let State::Running(running) = container.state.borrow().clone() else {
                 continue;
             };

@@ -127,6 +127,7 @@ impl RuntimeService for Service {
         request: Request<StopContainerRequest>,
     ) -> RpcResult<StopContainerResponse> {
         let request = request.into_inner();
+        self.0.end_start(&request.container_id).await;
         let stopped = self
             .0
             .stop_container(&request.container_id, request.timeout);

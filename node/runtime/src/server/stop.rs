@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,10 @@ use proto::cri::{ContainerEventType, NamespaceMode};
 use super::{Container, Error, Runtime, State, pod, shim, store};
 use crate::message::Request;
 use crate::plan::mounts::namespaces;
+use crate::spec::CgroupDir;
+
+/// How long a stop waits for a start before it kills its processes.
+const START_GRACE: Duration = Duration::from_secs(2);
 
 impl Runtime {
     /// Sends the stop signal to a container, and kills it after `seconds`.
@@ -19,6 +24,53 @@ impl Runtime {
             container => container?,
         };
         self.stop_one(&container, seconds).await
+    }
+
+    /// Ends a start that is under way, which its client may have given up or an earlier server may have requested.
+    /// A stop that follows then leaves nothing running.
+    pub(super) async fn end_start(&self, id: &str) {
+        let Ok(container) = self.container(id) else {
+            return;
+        };
+        let mut ended = pin!(self.await_start(&container));
+        while tokio::time::timeout(START_GRACE, &mut ended).await.is_err() {
+            // It may hang on a mount that does not respond.
+            crate::cgroup::kill(&self.unstarted_groups(&container)).await;
+        }
+    }
+
+    async fn await_start(&self, container: &Container) {
+        let _busy = container.busy.lock().await;
+        if !matches!(*container.state.borrow(), State::Created) {
+            return;
+        }
+        let record = container.record.lock().clone();
+        let probe = Request::Signal {
+            container: record.id,
+            signal: 0,
+            all: false,
+        };
+        // The shim responds when the start has ended, and with an error if the container does not run.
+        let response = shim::call::<()>(&self.paths.state(&record.pod), &probe).await;
+        if !matches!(response, Err(shim::Error::Gone(_))) {
+            self.sync_start(container);
+            self.sync_unrecorded_exits(&record.pod, "").await;
+        }
+        // The shims of releases up to 0.1.2 respond at once. With the built-in runtime, their start fails without its cgroup.
+        let groups = self.unstarted_groups(container);
+        crate::cgroup::kill(&groups).await;
+        crate::cgroup::remove(&groups).await;
+    }
+
+    /// The cgroups of a container, or none if it has started.
+    fn unstarted_groups(&self, container: &Container) -> Vec<CgroupDir> {
+        let record = container.record.lock().clone();
+        let is_created = matches!(*container.state.borrow(), State::Created);
+        if is_created && let Ok(pod) = self.pod(&record.pod) {
+            let path = super::container::group(&pod.record.lock(), &record.id);
+            return self.tree.group(&path);
+        }
+        Vec::new()
     }
 
     async fn stop_one(&self, container: &Container, seconds: i64) -> Result<(), Error> {
@@ -69,6 +121,7 @@ impl Runtime {
             Err(error) if error.is_not_found() => return Ok(()),
             container => container?,
         };
+        self.end_start(id).await;
         self.stop_one(&container, 0).await?;
         let _busy = container.busy.lock().await;
         let record = container.record.lock().clone();

@@ -1,7 +1,7 @@
 //! Shim startup and main loop: creates the pod's namespaces, then serves requests.
 
 use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -11,7 +11,7 @@ use rustix::mount::{MountFlags, MountPropagationFlags};
 use rustix::thread::UnshareFlags;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::{Notify, broadcast};
+use tokio::sync::{Notify, broadcast, watch};
 
 use super::children::{Child, Children};
 use super::container::RunningContainer;
@@ -37,6 +37,8 @@ pub(super) struct Shim {
     /// The external runtime, if the pod has one.
     pub(super) oci: Option<Driver>,
     pub(super) containers: RefCell<HashMap<String, Rc<RunningContainer>>>,
+    /// The IDs of the containers that are being started.
+    pub(super) starting: watch::Sender<HashSet<String>>,
     /// By container ID: state that could not be written to disk.
     pub(super) unrecorded: RefCell<HashMap<String, Unrecorded>>,
     /// Broadcasts the IDs of exited containers.
@@ -153,6 +155,7 @@ async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result
         pause,
         oci,
         containers: RefCell::default(),
+        starting: watch::Sender::default(),
         unrecorded: RefCell::default(),
         ends: broadcast::channel(ENDS_MAX).0,
         stop: Notify::new(),

@@ -31,6 +31,11 @@ async fn handle(
     request: Request,
     descriptors: Vec<OwnedFd>,
 ) -> io::Result<()> {
+    if let Request::Signal { container, .. } = &request {
+        let mut starting = shim.starting.subscribe();
+        // It cannot fail, since the shim has the sender.
+        let _ = starting.wait_for(|all| !all.contains(container)).await;
+    }
     let live = |id: &str| shim.containers.borrow().get(id).cloned();
     let gone = || Done::Err(NOT_RUNNING.to_owned());
     let done = match request {
@@ -49,10 +54,13 @@ async fn handle(
             return connection.send(&started, &[]).await;
         }
         Request::Run(wanted) => {
+            let id = wanted.id.clone();
+            shim.starting.send_if_modified(|all| all.insert(id.clone()));
             let started = match shim.stopping.get() {
                 false => container::run(shim, *wanted, descriptors.first()).await,
                 true => Err("the pod is being stopped".to_owned()),
             };
+            shim.starting.send_if_modified(|all| all.remove(&id));
             return connection.send(&started, &[]).await;
         }
         Request::Exec {

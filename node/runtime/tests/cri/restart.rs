@@ -1,10 +1,18 @@
 //! Tests that pods survive a crash of the server.
 
+use std::fs::File;
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+use std::time::Duration;
 
-use proto::cri::{ContainerState, ListPodSandboxRequest, PodSandboxState, StopPodSandboxRequest};
+use proto::cri::{
+    ContainerState, ListPodSandboxRequest, Mount, PodSandboxState, RemoveContainerRequest,
+    StopContainerRequest, StopPodSandboxRequest,
+};
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::time::timeout;
 
-use crate::node::{Node, messages, shell};
+use crate::node::{Node, messages, shell, strings};
 
 #[tokio::test]
 async fn containers_outlive_the_server_and_are_recovered() {
@@ -38,6 +46,94 @@ async fn containers_outlive_the_server_and_are_recovered() {
     // An exit while the server was down is recovered too.
     node.restart().await;
     assert_eq!(node.status(&ends).await.exit_code, 5);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_container_whose_start_was_abandoned_does_not_run_after_it_is_stopped() {
+    const PAUSE: Duration = Duration::from_millis(500);
+    let mut node = Node::start().await;
+    let config = node.pod_config("late");
+    let pod = node.pod(config).await;
+    let shim = Pid::from_raw(node.shims()[0]).unwrap();
+    let resume = async || {
+        tokio::time::sleep(PAUSE).await;
+        kill_process(shim, Signal::CONT).unwrap();
+    };
+    let program = format!("sleep 1000.{}", std::process::id());
+    for (restarts, removes) in [(false, false), (false, true), (true, false), (true, true)] {
+        let container_id = node.create(&pod, shell(&format!("exec {program}"))).await;
+        kill_process(shim, Signal::STOP).unwrap();
+        let started = timeout(PAUSE, node.start_container(&container_id)).await;
+        assert!(started.is_err());
+        let stop = async {
+            if restarts {
+                node.restart().await;
+            }
+            if removes {
+                let request = RemoveContainerRequest { container_id };
+                node.cri.remove_container(request).await.unwrap();
+            } else {
+                let request = StopContainerRequest {
+                    container_id,
+                    timeout: 0,
+                };
+                node.cri.stop_container(request).await.unwrap();
+            }
+        };
+        tokio::join!(stop, resume());
+
+        // By the end of another container, the shim has also started the first.
+        assert_eq!(node.script(&pod, "true").await.0, 0);
+        let found = Command::new("pgrep").args(["-f", &program]).output();
+        let pids = String::from_utf8(found.unwrap().stdout).unwrap();
+        assert_eq!(pids, "", "restarts: {restarts}, removes: {removes}");
+    }
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_start_that_hangs_can_be_stopped() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("hung");
+    let pod = node.pod(config).await;
+    // A FUSE mount without a daemon never responds.
+    let fuse = File::options().read(true).write(true).open("/dev/fuse");
+    let fuse = fuse.unwrap();
+    std::fs::create_dir_all(node.path("data/hung")).unwrap();
+    let mounted = Command::new("nsenter")
+        .args(["--mount", "--target", &node.pid().to_string()])
+        .args(["mount", "-i", "-n", "-t", "fuse", "-o"])
+        .args(["fd=0,rootmode=40000,user_id=0,group_id=0", "hung"])
+        .arg(node.path("data/hung"))
+        .stdin(fuse.try_clone().unwrap())
+        .status();
+    assert!(mounted.unwrap().success());
+    for restarts in [false, true] {
+        let mut config = shell("");
+        config.command = strings(&["/data/hung/program"]);
+        config.mounts = vec![Mount {
+            host_path: node.path("data").display().to_string(),
+            container_path: "/data".to_owned(),
+            ..Mount::default()
+        }];
+        let id = node.create(&pod, config).await;
+        let started = timeout(Duration::from_secs(2), node.start_container(&id)).await;
+        assert!(started.is_err(), "{started:?}");
+        if restarts {
+            node.restart().await;
+        }
+        let request = StopContainerRequest {
+            container_id: id.clone(),
+            timeout: 0,
+        };
+        let stopped = timeout(Duration::from_secs(60), node.cri.stop_container(request)).await;
+        stopped.unwrap().unwrap();
+        let state = node.status(&id).await.state();
+        assert_ne!(state, ContainerState::ContainerRunning);
+    }
+    drop(fuse);
+    node.on_host("umount -l data/hung");
     node.end().await;
 }
 

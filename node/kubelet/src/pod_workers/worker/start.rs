@@ -143,6 +143,7 @@ impl Worker {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
+        self.kill_unstarted(pod, observed, name).await?;
         // This has work to do only if the checkpoint was lost.
         self.prepare_claims(pod).await?;
         self.prepare_network(pod, observed).await?;

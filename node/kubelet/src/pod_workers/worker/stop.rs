@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
+use proto::cri::ContainerState;
 use reconcile::events::EventType;
 use tokio::sync::watch;
 use tonic::Status;
@@ -115,6 +116,38 @@ impl Worker {
             self.killed.insert(id.to_owned());
         }
         self.kill(pod, id, name, message, cause).await
+    }
+
+    /// Kills the newest instance of a container if it has not been seen to start. After a timeout or a restart, the
+    /// runtime may still be starting it, and it would then run beside its successor. The error is the time to retry.
+    pub(super) async fn kill_unstarted(
+        &mut self,
+        pod: &Arc<Pod>,
+        observed: &RuntimePodStatus,
+        name: &str,
+    ) -> Result<(), Timestamp> {
+        let is_created =
+            |it: &RuntimeContainer| it.status.state() == ContainerState::ContainerCreated;
+        let Some(instance) = observed.latest(name).filter(|it| is_created(it)) else {
+            return Ok(());
+        };
+        let retry = |_| after(RETRY_INTERVAL);
+        // It may have started during the earlier steps of the plan.
+        let before = self.observe(pod).await.map_err(retry)?;
+        if !before.latest(name).is_some_and(is_created) {
+            return Err(Timestamp::now());
+        }
+        // With a grace period it could exit with 0, and pass for completed.
+        let stopped = self.shared.cri.stop_container(&instance.status.id, 0).await;
+        stopped.map_err(|error| retry_time(pod, name, &error))?;
+        let stopped = self.observe(pod).await.map_err(retry)?;
+        let has_started =
+            |it: &RuntimeContainer| it.is_running() || it.has_exited() && it.status.started_at != 0;
+        if stopped.latest(name).is_some_and(has_started) {
+            // The next plan applies the restart policy.
+            return Err(Timestamp::now());
+        }
+        Ok(())
     }
 
     /// Stops one container while its pod keeps running. The error is the time to retry.
