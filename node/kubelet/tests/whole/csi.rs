@@ -69,7 +69,6 @@ fn claiming() -> Value {
     pod(json!({"persistentVolumeClaim": {"claimName": "c"}}))
 }
 
-/// Creates a pod beside `web`, and returns its path.
 /// Binds a `local` PV for one pod, and returns its directory.
 async fn bind_exclusive_local(cluster: &Cluster) -> PathBuf {
     let data = cluster.root_dir().with_file_name("local");
@@ -82,6 +81,7 @@ async fn bind_exclusive_local(cluster: &Cluster) -> PathBuf {
     data
 }
 
+/// Creates a pod beside `web`, and returns its path.
 async fn create_named(cluster: &Cluster, name: &str, spec: Value) -> String {
     let pod = json!({"metadata": {"name": name}, "spec": spec});
     cluster.post(&format!("{DEFAULT}/pods"), &pod).await;
@@ -409,6 +409,38 @@ async fn a_broken_driver_does_not_keep_an_exclusive_local_volume_from_the_next_p
     let uid = call::text(&web, "/metadata/uid");
     wait_until(|| !cluster.root_dir().join("pods").join(uid).exists());
     assert_eq!(fs::read_to_string(data.join("file")).unwrap(), "kept");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_driver_that_hangs_does_not_delay_the_removal_of_other_orphans() {
+    let (mut cluster, driver) = start(json!({"volumeLifecycleModes": ["Ephemeral"]}), &[]).await;
+    cluster.create(&pod(json!({"csi": {"driver": NAME}}))).await;
+    let web = cluster.until_phase("Running").await;
+    cluster.stop_kubelet().await;
+    cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
+
+    // There are many, since they are found in any order. Every second one holds an exclusive volume.
+    let pods = cluster.root_dir().join("pods");
+    let others = Vec::from_iter((0..100).map(|index| pods.join(format!("orphan-{index}"))));
+    for (other, content) in others.iter().zip(
+        ["volumes/pintle.io~exclusive/.held", "containers"]
+            .iter()
+            .cycle(),
+    ) {
+        fs::create_dir_all(other.join(content)).unwrap();
+    }
+    let call_lock = driver.call_lock.lock().await;
+    driver.state().hangs_in_unpublish = true;
+    cluster.start_kubelet();
+    driver.until(|state| state.calls.contains(&"unpublish"));
+    wait_until(|| !others.iter().any(|other| other.exists()));
+
+    let hanging = pods.join(call::text(&web, "/metadata/uid"));
+    assert!(hanging.exists());
+    drop(call_lock);
+    wait_until(|| !hanging.exists());
+    // The others did not go only because this call had timed out.
+    assert_eq!(driver.state().calls, ["publish", "unpublish"]);
 }
 
 /// A directory whose contents cannot be removed until this is dropped.

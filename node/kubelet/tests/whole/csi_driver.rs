@@ -37,6 +37,8 @@ pub(crate) struct State {
     pub(crate) capabilities: Vec<Type>,
     /// Whether `NodeUnpublishVolume` reports success without unmounting.
     pub(crate) lies: bool,
+    /// Whether `NodeUnpublishVolume` waits for `call_lock`.
+    pub(crate) hangs_in_unpublish: bool,
     /// The calls that change something.
     pub(crate) calls: Vec<&'static str>,
     pub(crate) statuses: Vec<RegistrationStatus>,
@@ -181,7 +183,10 @@ impl Node for Driver {
         &self,
         request: Request<csi::NodeUnpublishVolumeRequest>,
     ) -> Reply<csi::NodeUnpublishVolumeResponse> {
-        if !self.record("unpublish").lies {
+        if self.record("unpublish").hangs_in_unpublish {
+            drop(self.call_lock.lock().await);
+        }
+        if !self.state().lies {
             sys::mount::detach(Path::new(&request.get_ref().target_path)).unwrap();
         }
         done()

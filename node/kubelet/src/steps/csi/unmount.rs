@@ -1,12 +1,15 @@
 //! Teardown of a pod's CSI volumes, from their records alone.
 
+use std::collections::HashSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use csiapi::v1::{NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest};
+use futures::StreamExt as _;
 use futures::future::join_all;
+use futures::stream::FuturesUnordered;
 
 use crate::host::plugin_socket;
 use crate::host::{cgroup, pod_dir};
@@ -42,40 +45,45 @@ pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), Error> {
     join_all(all).await.into_iter().collect()
 }
 
-/// Tears down and removes orphaned pods, for as long as it is polled.
+/// Tears down and removes orphaned pods, for as long as it is polled. None waits for another, whose driver may hang.
 pub(super) async fn remove_orphans(shared: &Shared) {
     let mut orphans = shared.csi.orphans.subscribe();
+    let mut started = HashSet::new();
+    let mut removals = FuturesUnordered::new();
     loop {
-        let uids = orphans.borrow_and_update().clone();
-        if uids.is_empty() {
-            let _ = orphans.changed().await;
-            continue;
+        for uid in orphans.borrow_and_update().iter() {
+            if started.insert(uid.clone()) {
+                removals.push(remove_orphan(shared, uid.clone()));
+            }
         }
-        let removals = uids.into_iter().map(|uid| remove_orphan(shared, uid));
-        if join_all(removals).await.contains(&false) {
-            tokio::time::sleep(RETRY_INTERVAL).await;
+        tokio::select! {
+            Some(uid) = removals.next() => {
+                started.remove(&uid);
+                shared.csi.orphans.send_if_modified(|all| all.remove(&uid));
+            }
+            _ = orphans.changed() => {}
         }
     }
 }
 
-/// Returns whether the pod is done with.
-async fn remove_orphan(shared: &Shared, uid: String) -> bool {
+/// Returns the UID when the pod is done with.
+async fn remove_orphan(shared: &Shared, uid: String) -> String {
     // A static pod can come back with the same UID.
-    if shared.table.newest(&uid).is_none() {
+    while shared.table.newest(&uid).is_none() {
         let pod = pod_dir::path(&shared.settings.root_dir, &uid);
         let removed = match tear_down(shared, &uid).await {
             Ok(()) => blocking(move || pod_dir::remove(&pod)).await,
             failed => failed,
         };
-        if let Err(error) = removed {
-            let action = "remove the volumes of the orphaned pod";
-            shared.failures.warn(action, &uid, error);
-            return false;
-        }
-        cgroup::remove(&shared.settings, &uid);
+        let Err(error) = removed else {
+            cgroup::remove(&shared.settings, &uid);
+            break;
+        };
+        let action = "remove the volumes of the orphaned pod";
+        shared.failures.warn(action, &uid, error);
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
-    shared.csi.orphans.send_if_modified(|all| all.remove(&uid));
-    true
+    uid
 }
 
 async fn tear_down_one(shared: &Shared, uid: &str, directory: &Path) -> Result<(), Error> {
