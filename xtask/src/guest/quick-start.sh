@@ -116,6 +116,10 @@ docker() {
 describe_failure() {
   kubectl get pods --output=wide || true
   kubectl get events || true
+  kubectl describe nodes,pods || true
+  for node in $(kubectl get nodes --output=jsonpath='{.items[*].metadata.name}'); do
+    pintle cluster logs dev "$node" || true
+  done
 }
 
 trap '(($? == 0)) || describe_failure' EXIT
