@@ -109,6 +109,12 @@ async fn a_start_that_hangs_can_be_stopped() {
         .stdin(fuse.try_clone().unwrap())
         .status();
     assert!(mounted.unwrap().success());
+    let shim = node.shims()[0].to_string();
+    let children = || {
+        let found = Command::new("pgrep").args(["-P", &shim]).output();
+        String::from_utf8(found.unwrap().stdout).unwrap()
+    };
+    let children_before = children();
     for restarts in [false, true] {
         let mut config = shell("");
         config.command = strings(&["/data/hung/program"]);
@@ -129,11 +135,8 @@ async fn a_start_that_hangs_can_be_stopped() {
         };
         let stopped = timeout(Duration::from_secs(60), node.cri.stop_container(request)).await;
         stopped.unwrap().unwrap();
-        let state = node.status(&id).await.state();
-        assert_ne!(state, ContainerState::ContainerRunning);
+        assert_eq!(children(), children_before, "restarts: {restarts}");
     }
-    drop(fuse);
-    node.on_host("umount -l data/hung");
     node.end().await;
 }
 
