@@ -78,7 +78,7 @@ migration: {"outcome":"passed","key":"6775a33372909a74","definition":"4f271b8eaf
 operator/1: {"outcome":"passed","key":"46b9ecbb36444061","definition":"6ba347adac77f09f","commit":"0704e804","predates":"61770161","time":1798940612,"seconds":222,"passed":1,"failed":0,"skipped":0}
 operator/2: {"outcome":"passed","key":"510603703f0451c2","definition":"dc79de3be58cbbe3","commit":"0704e804","predates":"61770161","time":1798940845,"seconds":224,"passed":1,"failed":0,"skipped":0}
 operator/3: {"outcome":"passed","key":"e9a5ad0a983a71d6","definition":"7277776637cdb248","commit":"0704e804","predates":"61770161","time":1798941331,"seconds":478,"passed":1,"failed":0,"skipped":0}
-quick-start: {"outcome":"failed","key":"95ee2a2bb41f4c4d","definition":"27beefbaaca0426a","commit":"70954e9d+","time":1798991589,"seconds":834,"passed":0,"failed":0,"skipped":0,"problems":["its command failed"],"failed-key":"95ee2a2bb41f4c4d"}
+quick-start: {"outcome":"passed","key":"2189ed6ba5fc1ee6","definition":"27beefbaaca0426a","commit":"7981b789","time":1799029329,"seconds":1050,"passed":1,"failed":0,"skipped":0,"failed-key":"95ee2a2bb41f4c4d"}
 rust-version: {"outcome":"passed","key":"41a8f52f584b3e65","definition":"a336363b57f065ca","commit":"f6704d5f","predates":"61770161","time":1798945351,"seconds":1,"passed":1,"failed":0,"skipped":0}
 seeded-apiserver/kills: {"outcome":"passed","key":"60cddace016f2ff2","definition":"40014571a23c018e","commit":"36fc3304","predates":"61770161","time":1798944932,"seconds":80,"passed":5,"failed":0,"skipped":0}
 seeded-apiserver/requests: {"outcome":"passed","key":"2edbea31b3088602","definition":"6f12d4417a19585c","commit":"36fc3304","predates":"61770161","time":1798944842,"seconds":61,"passed":1,"failed":0,"skipped":0}
