@@ -37,6 +37,11 @@ fn cases(text: &str) -> Vec<Case> {
     let mut cases = read_with(text, "--output", &FORMATS);
     for case in &mut cases {
         case.env.push(("ETCDCTL_API".to_owned(), "2".to_owned()));
+        // On a busy machine, etcd can take longer than the default second to hash a password.
+        if case.shown.to_lowercase().contains("user") {
+            let timeouts = ["--timeout=30s", "--total-timeout=30s"];
+            case.args.splice(..0, timeouts.map(Vec::from));
+        }
     }
     cases
 }
