@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! format ─┬▶ tools ─▶ build (Rust) ─┬▶ elections ─▶ tests
-//!         └▶ peers (Go) ────────────┴▶ clippy ─▶ doctests ─▶ scripts ─▶ guards, at the lowest priority
+//!         └▶ peers (Go) ────────────┼▶ clippy ─▶ doctests, at the lowest priority
+//!                                   └▶ scripts ─▶ guards, likewise
 //! ```
 //!
 //! Tests that depend on elections mostly wait, and run before the heavy ones. The linters use the CPU time that they
@@ -14,7 +15,7 @@ mod times;
 use std::panic::resume_unwind;
 use std::path::Path;
 use std::process::Command;
-use std::thread;
+use std::thread::{self, ScopedJoinHandle};
 use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
@@ -54,7 +55,17 @@ enum Step {
     Guards,
 }
 
-const LINTERS: [Step; 4] = [Step::Clippy, Step::Doctests, Step::Scripts, Step::Guards];
+/// Steps that run in this order, with a niceness.
+type Sequence = (&'static [Step], u8);
+
+const BUILDS: [Sequence; 2] = [(&[Step::Tools, Step::Build], 0), (&[Step::Peers], 0)];
+
+/// The linters are two sequences, since each has long stretches that use only one core.
+const CHECKS: [Sequence; 3] = [
+    (&[Step::Elections, Step::Tests], 0),
+    (&[Step::Clippy, Step::Doctests], 19),
+    (&[Step::Scripts, Step::Guards], 19),
+];
 
 /// These trade memory for about a tenth of the compilers' CPU time: huge pages in rustc, and fewer collections in Go.
 /// Tests do not get them, since they would change the programs under test.
@@ -82,7 +93,7 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
 
 fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     Step::Format.spawn(workspace, 0)?;
-    side_by_side(workspace, &[Step::Tools, Step::Build], &[Step::Peers], 0)?;
+    side_by_side(workspace, &BUILDS)?;
     if options.long || options.partition.is_some() {
         let [elections, others] = [true, false].map(|has_elections| {
             let selection = Selection {
@@ -98,27 +109,23 @@ fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         };
         return elections.and(others).and(guards);
     }
-    side_by_side(workspace, &[Step::Elections, Step::Tests], &LINTERS, 19)
+    side_by_side(workspace, &CHECKS)
 }
 
-/// Runs two sequences of steps, the second with a niceness. Steps run also after one has failed.
-fn side_by_side(
-    workspace: &Path,
-    first: &[Step],
-    second: &[Step],
-    niceness: u8,
-) -> anyhow::Result<()> {
-    let failures = |steps: &[Step], niceness| -> Vec<String> {
+/// Steps run also after one has failed.
+fn side_by_side(workspace: &Path, sequences: &[Sequence]) -> anyhow::Result<()> {
+    let failures = |&(steps, niceness): &Sequence| -> Vec<String> {
         let errors = steps
             .iter()
             .filter_map(|step| step.spawn(workspace, niceness).err());
         errors.map(|error| format!("{error:#}")).collect()
     };
-    let all = thread::scope(|scope| {
-        let beside = scope.spawn(|| failures(second, niceness));
-        let mut all = failures(first, 0);
-        all.extend(beside.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        all
+    let all: Vec<String> = thread::scope(|scope| {
+        let threads = Vec::from_iter(sequences.iter().map(|it| scope.spawn(|| failures(it))));
+        let joined = threads.into_iter().map(ScopedJoinHandle::join);
+        joined
+            .flat_map(|result| result.unwrap_or_else(|panic| resume_unwind(panic)))
+            .collect()
     });
     ensure!(all.is_empty(), "{}", all.join("\n"));
     Ok(())
