@@ -3,7 +3,7 @@ api: {"outcome":"passed","key":"b8a08a94d8f184be","definition":"e295cd5a0b251c8c
 apidiff: {"outcome":"passed","key":"20c3f8639856bd9b","definition":"db0690d895003e52","commit":"1f19dac9","predates":"61770161","time":1798948797,"seconds":233,"passed":1,"failed":0,"skipped":0}
 apiextensions: {"outcome":"passed","key":"2677ece765abc79f","definition":"4f97aa8dcfd255e1","commit":"8629c6ee","predates":"61770161","time":1798950580,"seconds":156,"passed":403,"failed":108,"skipped":0}
 apps: {"outcome":"passed","key":"5bfea7d47b2b3d50","definition":"5506afed7f255410","commit":"aa019719","predates":"61770161","time":1798975409,"seconds":502,"passed":16,"failed":0,"skipped":0}
-audit: {"outcome":"passed","key":"","definition":"","commit":"cd2014d3","time":1798964586,"seconds":1,"passed":1,"failed":0,"skipped":0}
+audit: {"outcome":"passed","key":"d90be1666feb9013","definition":"e8b54ce9f60caeac","commit":"de8e5013","time":1799032856,"seconds":2,"passed":1,"failed":0,"skipped":0}
 benches: {"outcome":"passed","key":"24a4f432ca00e720","definition":"a4ce4d2bd07b301d","commit":"41dc1536","predates":"61770161","time":1798948414,"seconds":70,"passed":4,"failed":0,"skipped":0}
 cel: {"outcome":"passed","key":"7b08f804ed3c03af","definition":"dca6a62e38fcbf7e","commit":"97b57c34","predates":"61770161","time":1798968951,"seconds":190,"passed":5,"failed":0,"skipped":0}
 clusterdiff/cluster: {"outcome":"passed","key":"982b938a81fc2edb","definition":"cc17df81931b3a88","commit":"aa019719","predates":"61770161","time":1798974374,"seconds":197,"passed":1,"failed":0,"skipped":0,"failed-key":"76e42bc43cc6cba0"}
@@ -27,15 +27,15 @@ conformance-others/2: {"outcome":"passed","key":"164d1a638d20726c","definition":
 conformance-slow/1: {"outcome":"passed","key":"b5a9c802e3bb6edb","definition":"a6184e03ec0c8e95","commit":"41dc1536","predates":"61770161","time":1798949140,"seconds":770,"passed":46,"failed":0,"skipped":9}
 conformance-slow/2: {"outcome":"passed","key":"33786dc1b741ce62","definition":"bfeaa7d04a21f6ae","commit":"0d037862","predates":"61770161","time":1798949835,"seconds":620,"passed":42,"failed":0,"skipped":8}
 conformance-slow/3: {"outcome":"passed","key":"1be2bf257fd2f4e0","definition":"3c8d59a58df8dbd3","commit":"636f4321","predates":"61770161","time":1798960565,"seconds":2366,"passed":47,"failed":0,"skipped":8}
-conformance-storage/1: {"outcome":"passed","key":"","definition":"","commit":"636f4321","predates":"575107c2","time":1798959685,"seconds":242,"passed":103,"failed":0,"skipped":95,"unmet":["multiple PV pointing to the same storage: this driver does not support"],"failed-key":"a86b6ef6b14d548c"}
-conformance-storage/2: {"outcome":"passed","key":"","definition":"","commit":"636f4321","predates":"575107c2","time":1798958471,"seconds":252,"passed":92,"failed":0,"skipped":100,"unmet":["Set fsGroup for local volume: fsGroup on block device"]}
+conformance-storage/1: {"outcome":"passed","key":"fae176154d232f7a","definition":"ad7c6c71bb663d2c","commit":"7981b789","time":1799029978,"seconds":204,"passed":103,"failed":0,"skipped":95,"unmet":["multiple PV pointing to the same storage: this driver does not support"],"failed-key":"a86b6ef6b14d548c"}
+conformance-storage/2: {"outcome":"passed","key":"75a645974ae8e2bb","definition":"8bb36dbb3861d137","commit":"7981b789","time":1799029761,"seconds":184,"passed":92,"failed":0,"skipped":100,"unmet":["Set fsGroup for local volume: fsGroup on block device"]}
 conformance-zones: {"outcome":"passed","key":"3518db3ed9e00de8","definition":"69ba3535ccced12b","commit":"8bfa8946","predates":"61770161","time":1798990985,"seconds":167,"passed":6,"failed":0,"skipped":0}
 conformance/1: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798958884,"seconds":602,"passed":116,"failed":0,"skipped":0}
 conformance/2: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798959374,"seconds":474,"passed":109,"failed":0,"skipped":0}
 conformance/3: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960044,"seconds":653,"passed":117,"failed":0,"skipped":0}
 conformance/4: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960960,"seconds":902,"passed":120,"failed":0,"skipped":0}
 controller-runtime: {"outcome":"passed","key":"105c08abb4787276","definition":"80ac85f869b7e6ef","commit":"636f4321","predates":"61770161","time":1798963536,"seconds":1243,"passed":693,"failed":0,"skipped":0}
-critest: {"outcome":"failed","key":"f43402072bfb6550","definition":"8ad967867703072b","commit":"8bfa8946+","time":1798991384,"seconds":143,"passed":112,"failed":0,"skipped":30,"problems":["unexpected skip: [k8s.io] Image Volume [Feature:ImageVolume] subPath should fail when subPath does not exist in the image: skipped, and containerd does not pass it either"],"failed-key":"f43402072bfb6550"}
+critest: {"outcome":"passed","key":"f0affba2720408ab","definition":"e28609804d660f99","commit":"7981b789","time":1799030257,"seconds":127,"passed":112,"failed":0,"skipped":30,"failed-key":"f43402072bfb6550"}
 csi: {"outcome":"passed","key":"","definition":"","commit":"8bfa8946","predates":"2863ebd5","time":1798990398,"seconds":32,"passed":1,"failed":0,"skipped":0}
 device-plugin: {"outcome":"passed","key":"8fe85370f1ace965","definition":"7e06ddc91876e71e","commit":"8bfa8946","predates":"61770161","time":1798990444,"seconds":25,"passed":1,"failed":0,"skipped":0}
 drills/applications: {"outcome":"passed","key":"5051fef03c9a0b8f","definition":"86ffcc11cd53f9c7","commit":"0704e804","predates":"61770161","time":1798940711,"seconds":456,"passed":14,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
@@ -69,11 +69,13 @@ hosts/apparmor: {"outcome":"passed","key":"084c35420462597a","definition":"65d52
 hosts/selinux: {"outcome":"passed","key":"76e076634a721801","definition":"21f7598d5e5f23dd","commit":"70954e9d+","predates":"61770161","time":1798989936,"seconds":355,"passed":22,"failed":0,"skipped":0}
 imagediff: {"outcome":"passed","key":"ed290117f7cba060","definition":"ecbdc09088c636a6","commit":"97b57c34","predates":"61770161","time":1798969666,"seconds":257,"passed":1,"failed":0,"skipped":0}
 inflate: {"outcome":"passed","key":"2ed37c22fd6285ee","definition":"b7fb76561fa9af73","commit":"aa019719","predates":"61770161","time":1798976356,"seconds":512,"passed":1,"failed":0,"skipped":0,"failed-key":"a253451584dc4cf4"}
+install: {"outcome":"passed","key":"5c7899c2b4339ac7","definition":"418e7063e1414a0f","commit":"772b2916","time":1799032388,"seconds":16,"passed":7,"failed":0,"skipped":0}
 interop: {"outcome":"passed","key":"d431084c195694cb","definition":"f4d866c582e19493","commit":"97b57c34","predates":"61770161","time":1798969392,"seconds":274,"passed":8,"failed":0,"skipped":0}
 kubeadm: {"outcome":"passed","key":"dd600468eee59709","definition":"94ae6fdfe603009f","commit":"0704e804","predates":"61770161","time":1798942084,"seconds":40,"passed":1,"failed":0,"skipped":0}
 kubectl: {"outcome":"passed","key":"18fe85d280c6b73c","definition":"efd513ee0d808be2","commit":"0704e804","predates":"61770161","time":1798942024,"seconds":391,"passed":2,"failed":0,"skipped":0}
 lint: {"outcome":"passed","key":"","definition":"","commit":"cd2014d3","predates":"575107c2","time":1798964581,"seconds":2809,"passed":1,"failed":0,"skipped":0}
 long/1: {"outcome":"passed","key":"","definition":"","commit":"cd2014d3","time":1798964468,"seconds":792,"passed":50,"failed":0,"skipped":0}
+long/2: {"outcome":"failed","key":"3e54cb56cf7b48ed","definition":"83a8f5ff1f1cc409","commit":"772b2916","time":1799029915,"seconds":459,"passed":58,"failed":1,"skipped":0,"problems":["failure: pintle::etcdctl v2::every_v2_command_line_matches_etcdctl","its command failed"],"failed-key":"3e54cb56cf7b48ed"}
 migration: {"outcome":"passed","key":"6775a33372909a74","definition":"4f271b8eaf837eb1","commit":"36fc3304","predates":"61770161","time":1798944658,"seconds":81,"passed":1,"failed":0,"skipped":0}
 operator/1: {"outcome":"passed","key":"46b9ecbb36444061","definition":"6ba347adac77f09f","commit":"0704e804","predates":"61770161","time":1798940612,"seconds":222,"passed":1,"failed":0,"skipped":0}
 operator/2: {"outcome":"passed","key":"510603703f0451c2","definition":"dc79de3be58cbbe3","commit":"0704e804","predates":"61770161","time":1798940845,"seconds":224,"passed":1,"failed":0,"skipped":0}
