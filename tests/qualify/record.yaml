@@ -36,7 +36,7 @@ conformance/3: {"outcome":"passed","key":"","definition":"","commit":"636f4321",
 conformance/4: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960960,"seconds":902,"passed":120,"failed":0,"skipped":0}
 controller-runtime: {"outcome":"passed","key":"105c08abb4787276","definition":"80ac85f869b7e6ef","commit":"636f4321","predates":"61770161","time":1798963536,"seconds":1243,"passed":693,"failed":0,"skipped":0}
 critest: {"outcome":"passed","key":"f0affba2720408ab","definition":"e28609804d660f99","commit":"7981b789","time":1799030257,"seconds":127,"passed":112,"failed":0,"skipped":30,"failed-key":"f43402072bfb6550"}
-csi: {"outcome":"passed","key":"","definition":"","commit":"8bfa8946","predates":"2863ebd5","time":1798990398,"seconds":32,"passed":1,"failed":0,"skipped":0}
+csi: {"outcome":"passed","key":"1ba62f62210e30de","definition":"576de9fa79ceb144","commit":"772b2916","time":1799033046,"seconds":23,"passed":1,"failed":0,"skipped":0}
 device-plugin: {"outcome":"passed","key":"8fe85370f1ace965","definition":"7e06ddc91876e71e","commit":"8bfa8946","predates":"61770161","time":1798990444,"seconds":25,"passed":1,"failed":0,"skipped":0}
 drills/applications: {"outcome":"passed","key":"5051fef03c9a0b8f","definition":"86ffcc11cd53f9c7","commit":"0704e804","predates":"61770161","time":1798940711,"seconds":456,"passed":14,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
 drills/backup-cost: {"outcome":"passed","key":"57700dde9ff4af07","definition":"e9f882f16c51a930","commit":"0704e804","predates":"61770161","time":1798940948,"seconds":136,"passed":1,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
@@ -44,7 +44,7 @@ drills/floating: {"outcome":"passed","key":"06e3e9dc08f4b1db","definition":"f975
 drills/local-clusters: {"outcome":"passed","key":"1b754c299d0e4a6d","definition":"6b99bb3cb759f09a","commit":"0704e804","predates":"61770161","time":1798940245,"seconds":399,"passed":66,"failed":0,"skipped":1}
 drills/networks: {"outcome":"passed","key":"44a788fb5f8f08f4","definition":"beca22c72ca67484","commit":"36fc3304","predates":"61770161","time":1798944564,"seconds":294,"passed":17,"failed":0,"skipped":1,"failed-key":"6a0d8db1dcafde32"}
 drills/nodes: {"outcome":"passed","key":"54fb2e779e4c195f","definition":"cfe5949268776119","commit":"0704e804","predates":"61770161","time":1798939812,"seconds":127,"passed":8,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
-drills/servers: {"outcome":"passed","key":"","definition":"","commit":"1f19dac9","time":1798949082,"seconds":272,"passed":18,"failed":0,"skipped":1}
+drills/servers: {"outcome":"passed","key":"227fdecd37a2af7d","definition":"d82a9a0d79a1bd24","commit":"772b2916","time":1799032982,"seconds":296,"passed":18,"failed":0,"skipped":1}
 drills/store: {"outcome":"passed","key":"eb83b6351cd276c5","definition":"5f740e61adc98e33","commit":"0704e804","predates":"61770161","time":1798940804,"seconds":42,"passed":1,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
 fuzz/cel: {"outcome":"passed","key":"4ee346c0de8dcf13","definition":"bc37a7c55b1d5ee0","commit":"70954e9d","predates":"61770161","time":1798986920,"seconds":111,"passed":1,"failed":0,"skipped":0}
 fuzz/layer: {"outcome":"passed","key":"7db3fbf6af54be39","definition":"a39d94c2220ac215","commit":"70954e9d","predates":"61770161","time":1798986534,"seconds":111,"passed":1,"failed":0,"skipped":0}
@@ -84,6 +84,8 @@ quick-start: {"outcome":"passed","key":"2189ed6ba5fc1ee6","definition":"27beefba
 rust-version: {"outcome":"passed","key":"41a8f52f584b3e65","definition":"a336363b57f065ca","commit":"f6704d5f","predates":"61770161","time":1798945351,"seconds":1,"passed":1,"failed":0,"skipped":0}
 seeded-apiserver/kills: {"outcome":"passed","key":"60cddace016f2ff2","definition":"40014571a23c018e","commit":"36fc3304","predates":"61770161","time":1798944932,"seconds":80,"passed":5,"failed":0,"skipped":0}
 seeded-apiserver/requests: {"outcome":"passed","key":"2edbea31b3088602","definition":"6f12d4417a19585c","commit":"36fc3304","predates":"61770161","time":1798944842,"seconds":61,"passed":1,"failed":0,"skipped":0}
+seeded-libraries/decoders: {"outcome":"passed","key":"72dfe454bee0c229","definition":"42ebbba845159354","commit":"fd36cb38","time":1799033109,"seconds":120,"passed":12,"failed":0,"skipped":0}
+seeded-libraries/sim: {"outcome":"passed","key":"cfbfec75cbfa92d7","definition":"5601ae165d3d9f4d","commit":"fd36cb38","time":1799032967,"seconds":310,"passed":1,"failed":0,"skipped":0}
 seeded-store/chaos: {"outcome":"passed","key":"297fbc166d459491","definition":"4fd3ac9b79013c79","commit":"aa019719","predates":"61770161","time":1798972784,"seconds":187,"passed":1,"failed":0,"skipped":0}
 seeded-store/compat: {"outcome":"passed","key":"024fcea1c331563d","definition":"80aef4aed5c46261","commit":"36fc3304","predates":"61770161","time":1798945201,"seconds":424,"passed":2,"failed":0,"skipped":0}
 seeded-store/crash: {"outcome":"passed","key":"9ab42ac0904a8b59","definition":"0ff94014b2a7faae","commit":"d3cd2bc6","predates":"61770161","time":1798970072,"seconds":327,"passed":1,"failed":0,"skipped":0}
