@@ -74,7 +74,7 @@ interop: {"outcome":"passed","key":"d431084c195694cb","definition":"f4d866c582e1
 kubeadm: {"outcome":"passed","key":"dd600468eee59709","definition":"94ae6fdfe603009f","commit":"0704e804","predates":"61770161","time":1798942084,"seconds":40,"passed":1,"failed":0,"skipped":0}
 kubectl: {"outcome":"passed","key":"18fe85d280c6b73c","definition":"efd513ee0d808be2","commit":"0704e804","predates":"61770161","time":1798942024,"seconds":391,"passed":2,"failed":0,"skipped":0}
 lint: {"outcome":"passed","key":"","definition":"","commit":"cd2014d3","predates":"575107c2","time":1798964581,"seconds":2809,"passed":1,"failed":0,"skipped":0}
-long/1: {"outcome":"passed","key":"","definition":"","commit":"cd2014d3","time":1798964468,"seconds":792,"passed":50,"failed":0,"skipped":0}
+long/1: {"outcome":"failed","key":"340d409e9a4c9866","definition":"2270a5e3a46c94b6","commit":"772b2916","time":1799033634,"seconds":564,"passed":59,"failed":1,"skipped":0,"problems":["failure: pintle::kube kills::a_store_that_loses_its_leaders_loses_no_write","its command failed"],"failed-key":"340d409e9a4c9866"}
 long/2: {"outcome":"failed","key":"3e54cb56cf7b48ed","definition":"83a8f5ff1f1cc409","commit":"772b2916","time":1799029915,"seconds":459,"passed":58,"failed":1,"skipped":0,"problems":["failure: pintle::etcdctl v2::every_v2_command_line_matches_etcdctl","its command failed"],"failed-key":"3e54cb56cf7b48ed"}
 migration: {"outcome":"passed","key":"6775a33372909a74","definition":"4f271b8eaf837eb1","commit":"36fc3304","predates":"61770161","time":1798944658,"seconds":81,"passed":1,"failed":0,"skipped":0}
 operator/1: {"outcome":"passed","key":"46b9ecbb36444061","definition":"6ba347adac77f09f","commit":"0704e804","predates":"61770161","time":1798940612,"seconds":222,"passed":1,"failed":0,"skipped":0}
@@ -85,6 +85,7 @@ rust-version: {"outcome":"passed","key":"41a8f52f584b3e65","definition":"a336363
 seeded-apiserver/kills: {"outcome":"passed","key":"60cddace016f2ff2","definition":"40014571a23c018e","commit":"36fc3304","predates":"61770161","time":1798944932,"seconds":80,"passed":5,"failed":0,"skipped":0}
 seeded-apiserver/requests: {"outcome":"passed","key":"2edbea31b3088602","definition":"6f12d4417a19585c","commit":"36fc3304","predates":"61770161","time":1798944842,"seconds":61,"passed":1,"failed":0,"skipped":0}
 seeded-libraries/decoders: {"outcome":"passed","key":"72dfe454bee0c229","definition":"42ebbba845159354","commit":"fd36cb38","time":1799033109,"seconds":120,"passed":12,"failed":0,"skipped":0}
+seeded-libraries/guards: {"outcome":"passed","key":"0c105aa0cdb32027","definition":"1d3eb41beafc731f","commit":"fd36cb38","time":1799033434,"seconds":315,"passed":20,"failed":0,"skipped":0}
 seeded-libraries/sim: {"outcome":"passed","key":"cfbfec75cbfa92d7","definition":"5601ae165d3d9f4d","commit":"fd36cb38","time":1799032967,"seconds":310,"passed":1,"failed":0,"skipped":0}
 seeded-store/chaos: {"outcome":"passed","key":"297fbc166d459491","definition":"4fd3ac9b79013c79","commit":"aa019719","predates":"61770161","time":1798972784,"seconds":187,"passed":1,"failed":0,"skipped":0}
 seeded-store/compat: {"outcome":"passed","key":"024fcea1c331563d","definition":"80aef4aed5c46261","commit":"36fc3304","predates":"61770161","time":1798945201,"seconds":424,"passed":2,"failed":0,"skipped":0}
