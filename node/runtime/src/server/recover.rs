@@ -154,6 +154,15 @@ impl Runtime {
         }
         self.sync_exits(pod);
         self.sync_unrecorded_exits(pod, "").await;
+        for container in self.containers_of(pod) {
+            if matches!(*container.state.borrow(), State::Created) {
+                let runtime = self.clone();
+                tokio::spawn(async move {
+                    let _busy = container.busy.lock().await;
+                    runtime.follow_start(&container).await;
+                });
+            }
+        }
         let (runtime, pod) = (self.clone(), pod.to_owned());
         tokio::spawn(async move {
             while let Ok(Some((id, _))) = channel.receive::<String>().await {
@@ -165,8 +174,24 @@ impl Runtime {
         Ok(())
     }
 
+    /// Waits for a start that the shim is still performing, and records it. The shim itself reports only exits.
+    pub(super) async fn follow_start(&self, container: &Container) {
+        let record = container.record.lock().clone();
+        let probe = Request::Signal {
+            container: record.id,
+            signal: 0,
+            all: false,
+        };
+        // The shim responds when the start has ended, and with an error if the container does not run.
+        let response = shim::call::<()>(&self.paths.state(&record.pod), &probe).await;
+        if !matches!(response, Err(shim::Error::Gone(_))) {
+            self.sync_start(container);
+            self.sync_unrecorded_exits(&record.pod, "").await;
+        }
+    }
+
     /// Records a start that an earlier server has requested.
-    pub(super) fn sync_start(&self, container: &Container) {
+    fn sync_start(&self, container: &Container) {
         let directory = self.paths.container(&container.record.lock().id);
         if let (Some(running), None) = files::read(&directory) {
             container.set_running(running);
@@ -238,6 +263,7 @@ impl Runtime {
         self.remove_sandbox(&record).await;
         for container in self.containers_of(pod) {
             self.sync_start(&container);
+            self.remove_unstarted(&container).await;
             let State::Running(running) = container.state.borrow().clone() else {
                 continue;
             };

@@ -44,19 +44,13 @@ impl Runtime {
         if !matches!(*container.state.borrow(), State::Created) {
             return;
         }
-        let record = container.record.lock().clone();
-        let probe = Request::Signal {
-            container: record.id,
-            signal: 0,
-            all: false,
-        };
-        // The shim responds when the start has ended, and with an error if the container does not run.
-        let response = shim::call::<()>(&self.paths.state(&record.pod), &probe).await;
-        if !matches!(response, Err(shim::Error::Gone(_))) {
-            self.sync_start(container);
-            self.sync_unrecorded_exits(&record.pod, "").await;
-        }
-        // The shims of releases up to 0.1.2 respond at once. With the built-in runtime, their start fails without its cgroup.
+        self.follow_start(container).await;
+        // The shims of releases up to 0.1.2 do not wait. With the built-in runtime, their start fails without its cgroup.
+        self.remove_unstarted(container).await;
+    }
+
+    /// Kills the processes of a container that has not started, and removes its cgroups.
+    pub(super) async fn remove_unstarted(&self, container: &Container) {
         let groups = self.unstarted_groups(container);
         crate::cgroup::kill(&groups).await;
         crate::cgroup::remove(&groups).await;

@@ -5,14 +5,15 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::time::Duration;
 
+use harness::{wait_for, wait_for_async};
 use proto::cri::{
-    ContainerState, ListPodSandboxRequest, Mount, PodSandboxState, RemoveContainerRequest,
-    StopContainerRequest, StopPodSandboxRequest,
+    ContainerState, KeyValue, ListPodSandboxRequest, Mount, PodSandboxState,
+    RemoveContainerRequest, StopContainerRequest, StopPodSandboxRequest,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::timeout;
 
-use crate::node::{Node, messages, shell, strings};
+use crate::node::{Node, messages, shell};
 
 #[tokio::test]
 async fn containers_outlive_the_server_and_are_recovered() {
@@ -92,12 +93,8 @@ async fn a_container_whose_start_was_abandoned_does_not_run_after_it_is_stopped(
     node.end().await;
 }
 
-#[tokio::test]
-async fn a_start_that_hangs_can_be_stopped() {
-    let mut node = Node::start().await;
-    let config = node.pod_config("hung");
-    let pod = node.pod(config).await;
-    // A FUSE mount without a daemon never responds.
+/// Mounts a FUSE file system without a daemon. It does not respond until the returned file is closed.
+fn mount_hung(node: &Node) -> File {
     let fuse = File::options().read(true).write(true).open("/dev/fuse");
     let fuse = fuse.unwrap();
     std::fs::create_dir_all(node.path("data/hung")).unwrap();
@@ -109,34 +106,98 @@ async fn a_start_that_hangs_can_be_stopped() {
         .stdin(fuse.try_clone().unwrap())
         .status();
     assert!(mounted.unwrap().success());
-    let shim = node.shims()[0].to_string();
-    let children = || {
-        let found = Command::new("pgrep").args(["-P", &shim]).output();
-        String::from_utf8(found.unwrap().stdout).unwrap()
-    };
-    let children_before = children();
+    fuse
+}
+
+/// Starts a container that looks for its program on that file system first, and gives up waiting for it.
+async fn start_hung(node: &mut Node, pod: &str) -> String {
+    let mut config = shell("exec /bin/sleep 1000");
+    config.envs = vec![KeyValue {
+        key: "PATH".to_owned(),
+        value: "/data/hung:/bin".into(),
+    }];
+    config.mounts = vec![Mount {
+        host_path: node.path("data").display().to_string(),
+        container_path: "/data".to_owned(),
+        ..Mount::default()
+    }];
+    let id = node.create(pod, config).await;
+    let started = timeout(Duration::from_secs(2), node.start_container(&id)).await;
+    assert!(started.is_err(), "{started:?}");
+    id
+}
+
+fn children(pid: i32) -> Vec<String> {
+    let found = Command::new("pgrep")
+        .arg("-P")
+        .arg(pid.to_string())
+        .output();
+    let found = String::from_utf8(found.unwrap().stdout).unwrap();
+    found.lines().map(str::to_owned).collect()
+}
+
+#[tokio::test]
+async fn a_start_that_hangs_can_be_stopped() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("hung");
+    let pod = node.pod(config).await;
+    let _fuse = mount_hung(&node);
+    let shim = node.shims()[0];
+    let children_before = children(shim);
     for restarts in [false, true] {
-        let mut config = shell("");
-        config.command = strings(&["/data/hung/program"]);
-        config.mounts = vec![Mount {
-            host_path: node.path("data").display().to_string(),
-            container_path: "/data".to_owned(),
-            ..Mount::default()
-        }];
-        let id = node.create(&pod, config).await;
-        let started = timeout(Duration::from_secs(2), node.start_container(&id)).await;
-        assert!(started.is_err(), "{started:?}");
+        let container_id = start_hung(&mut node, &pod).await;
         if restarts {
             node.restart().await;
         }
         let request = StopContainerRequest {
-            container_id: id.clone(),
+            container_id,
             timeout: 0,
         };
         let stopped = timeout(Duration::from_secs(60), node.cri.stop_container(request)).await;
         stopped.unwrap().unwrap();
-        assert_eq!(children(), children_before, "restarts: {restarts}");
+        assert_eq!(children(shim), children_before, "restarts: {restarts}");
     }
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_start_that_hangs_since_before_a_restart_ends_with_its_sandbox() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("hung");
+    let pod_sandbox_id = node.pod(config).await;
+    let _fuse = mount_hung(&node);
+    let shim = node.shims()[0];
+    let before = children(shim);
+    start_hung(&mut node, &pod_sandbox_id).await;
+    let new_child = || children(shim).into_iter().find(|it| !before.contains(it));
+    let hung = wait_for("the container's process", new_child, Option::is_some).unwrap();
+    node.restart().await;
+
+    let request = StopPodSandboxRequest { pod_sandbox_id };
+    node.cri.stop_pod_sandbox(request).await.unwrap();
+    // A process that has exited has no command line, even before it is reaped.
+    let command_line = || std::fs::read(format!("/proc/{hung}/cmdline")).unwrap_or_default();
+    wait_for("the end of the process", command_line, Vec::is_empty);
+    node.end().await;
+}
+
+#[tokio::test]
+async fn a_container_that_starts_after_a_restart_is_reported_as_running() {
+    let mut node = Node::start().await;
+    let config = node.pod_config("slow");
+    let pod = node.pod(config).await;
+    let fuse = mount_hung(&node);
+    let id = start_hung(&mut node, &pod).await;
+    node.restart().await;
+    assert_eq!(
+        node.status(&id).await.state(),
+        ContainerState::ContainerCreated
+    );
+
+    drop(fuse);
+    let state = async || node.status(&id).await.state();
+    let is_running = |it: &ContainerState| *it == ContainerState::ContainerRunning;
+    wait_for_async("the start", state, is_running).await;
     node.end().await;
 }
 
