@@ -161,6 +161,8 @@ fn an_image_grows_and_a_missing_volume_is_not_replaced(server: &Machine, node: &
         &format!("get pv {db} -o jsonpath={{.spec.capacity.storage}}"),
         "64Mi",
     );
+    let allocated = "get pvc db -o jsonpath={.status.allocatedResources.storage}";
+    server.await_kubectl(allocated, "64Mi");
     // Some kernels do not let it grow while it is mounted.
     node.stop();
     node.pintle(&["down"]);

@@ -3,7 +3,7 @@ StorageClass:
   FromExistingClassName: local
 DriverInfo:
   Name: pintle-local
-  SupportedSizeRange: {Min: 16Mi, Max: 1Gi}
+  SupportedSizeRange: {Min: 16Mi, Max: 4Gi}
   TopologyKeys: [kubernetes.io/hostname]
   Capabilities:
     persistence: true
@@ -12,3 +12,8 @@ DriverInfo:
     multipods: true
     singleNodeVolume: true
     readWriteOncePod: true
+    topology: true
+    controllerExpansion: true
+    nodeExpansion: true
+    offlineExpansion: true
+    onlineExpansion: true

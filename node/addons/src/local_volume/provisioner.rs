@@ -315,7 +315,7 @@ impl Pass<'_> {
             self.warnings
                 .add(&claim.reference, "VolumeResizeFailed", message)
         };
-        let (path, target, field, size) = match report.volumes.get(name) {
+        let (changed, target, field, size) = match report.volumes.get(name) {
             _ if volume.record.size < size && size > report.capacity => {
                 warn(too_large(&volume.node, &report));
                 return Ok(());
@@ -337,7 +337,23 @@ impl Pass<'_> {
             *storage = quantity(size).into();
             Ok(is_smaller)
         };
-        call::edit_at(self.client, &path, &format!("{path}{target}"), resize)
+        self.record_allocation(path, claim).await?;
+        call::edit_at(self.client, &changed, &format!("{changed}{target}"), resize)
+            .await
+            .map(drop)
+    }
+
+    /// Raises the claim's `allocatedResources`, so that quota still counts an expansion after its request is lowered.
+    async fn record_allocation(&self, path: &str, claim: &Claim) -> Result<(), Error> {
+        let allocate = |object: &mut Value| {
+            let is_same = object["metadata"]["uid"].as_str() == claim.reference.uid.as_deref();
+            let storage = &mut object["status"]["allocatedResources"]["storage"];
+            let current = Quantity::parse(storage.as_str().unwrap_or_default());
+            let is_enough = current.is_ok_and(|it| it.value().unsigned_abs() >= claim.request);
+            *storage = quantity(claim.request).into();
+            Ok(is_same && !is_enough)
+        };
+        call::edit_at(self.client, path, &format!("{path}/status"), allocate)
             .await
             .map(drop)
     }
