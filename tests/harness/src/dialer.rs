@@ -1,33 +1,57 @@
-//! Finds the process that opened a local TCP connection, through procfs.
+//! Finds the process that opened a local TCP connection.
 //!
-//! A local connection appears twice in `/proc/net/tcp`, once for each end, with that end's socket inode; and
-//! `/proc/<pid>/fd` lists the sockets of a process. So a proxy that all members dial can identify them without their
-//! cooperation.
+//! The kernel reports the inode of a connection's socket through sock_diag(7), and `/proc/<pid>/fd` lists the sockets of
+//! a process. So a proxy that all members dial can identify them without their cooperation. `/proc/net/tcp` has the
+//! inodes too, but reading it takes time for every connection of the machine, including those in TIME_WAIT.
 
 #[cfg(test)]
 mod tests;
 
-use std::fs;
 use std::net::SocketAddrV4;
-use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
+use std::{fs, io};
 
-/// A listing can skip a row while other connections come and go.
-const LISTING_ATTEMPTS: usize = 3;
+use rustix::io::Errno;
+use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink};
+
+const SOCK_DIAG_BY_FAMILY: u16 = 20;
+const NLMSG_ERROR: u16 = 2;
+const NLM_F_REQUEST: u16 = 1;
+const AF_INET: u8 = 2;
+const IPPROTO_TCP: u8 = 6;
+const TCP_LISTEN: u8 = 10;
+
+/// The sizes of `nlmsghdr`, and of it together with `inet_diag_req_v2`.
+const HEADER_BYTES: usize = 16;
+const REQUEST_BYTES: u32 = 72;
+/// Offsets in a reply: of `nlmsg_type`, and of `idiag_state` and `idiag_inode` in `inet_diag_msg`.
+const TYPE_OFFSET: usize = 4;
+const STATE_OFFSET: usize = HEADER_BYTES + 1;
+const INODE_OFFSET: usize = HEADER_BYTES + 68;
 
 /// The socket whose own address is `local` and whose other end is `remote`; None if it is closed.
-pub(crate) fn socket(local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
-    // A listing takes tens of milliseconds, so concurrent lookups share one that began after them.
-    static LISTING: Mutex<(Option<Instant>, String)> = Mutex::new((None, String::new()));
-    (0..LISTING_ATTEMPTS).find_map(|_| {
-        let requested_at = Some(Instant::now());
-        let mut listing = LISTING.lock().unwrap_or_else(PoisonError::into_inner);
-        if listing.0 < requested_at {
-            let began = Some(Instant::now());
-            *listing = (began, fs::read_to_string("/proc/net/tcp").ok()?);
-        }
-        socket_of(&listing.1, local, remote)
-    })
+pub(crate) fn socket(local: SocketAddrV4, remote: SocketAddrV4) -> io::Result<Option<u64>> {
+    let kernel = rustix::net::socket_with(
+        AddressFamily::NETLINK,
+        SocketType::DGRAM,
+        SocketFlags::CLOEXEC,
+        Some(netlink::SOCK_DIAG),
+    )?;
+    rustix::net::send(&kernel, &request(local, remote), SendFlags::empty())?;
+    let mut reply = [0; 256];
+    rustix::net::recv(&kernel, &mut reply, RecvFlags::empty())?;
+
+    if u16::from_ne_bytes(field(&reply, TYPE_OFFSET)) == NLMSG_ERROR {
+        let code = i32::from_ne_bytes(field(&reply, HEADER_BYTES));
+        return match Errno::from_raw_os_error(-code) {
+            Errno::NOENT => Ok(None),
+            other => Err(other.into()),
+        };
+    }
+    // Without such a connection, the kernel reports a socket that listens on `local`.
+    let is_listener = reply[STATE_OFFSET] == TCP_LISTEN;
+    let inode = u32::from_ne_bytes(field(&reply, INODE_OFFSET));
+    // Closed connections have inode 0.
+    Ok((!is_listener && inode != 0).then_some(inode.into()))
 }
 
 /// Which of `processes` owns a socket.
@@ -44,25 +68,29 @@ pub(crate) fn owner(socket: u64, processes: &[u32]) -> Option<u32> {
     processes.iter().find(owns).copied()
 }
 
-/// Finds the socket's inode in a table like `/proc/net/tcp`:
-///
-/// ```text
-///   sl  local_address rem_address   st tx_queue:rx_queue tr:when retrnsmt uid timeout inode ...
-///    0: 0100007F:1F90 0100007F:C350 01 00000000:00000000 00:00000000 00000000 0 0 123456 ...
-/// ```
-fn socket_of(table: &str, local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
-    let (local, remote) = (in_table(local), in_table(remote));
-    let mut candidates = table.lines().filter(|line| line.contains(&local));
-    let row = candidates.find_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        (fields.len() > 9 && fields[1] == local && fields[2] == remote).then(|| fields[9].parse())
-    });
-    // Closed connections have inode 0.
-    row?.ok().filter(|socket| *socket != 0)
+/// The netlink message that asks for one connection.
+fn request(local: SocketAddrV4, remote: SocketAddrV4) -> Vec<u8> {
+    let mut message = Vec::new();
+    message.extend(REQUEST_BYTES.to_ne_bytes());
+    message.extend(SOCK_DIAG_BY_FAMILY.to_ne_bytes());
+    message.extend(NLM_F_REQUEST.to_ne_bytes());
+    message.resize(HEADER_BYTES, 0);
+    // No extensions, and all states.
+    message.extend([AF_INET, IPPROTO_TCP, 0, 0]);
+    message.extend(u32::MAX.to_ne_bytes());
+    message.extend(local.port().to_be_bytes());
+    message.extend(remote.port().to_be_bytes());
+    for address in [local, remote] {
+        // Each has room for an IPv6 address.
+        message.extend(address.ip().octets());
+        message.extend([0; 12]);
+    }
+    // Any interface, and any cookie.
+    message.extend(0_u32.to_ne_bytes());
+    message.extend(u64::MAX.to_ne_bytes());
+    message
 }
 
-/// Formats an address as the table does, in host byte order.
-fn in_table(address: SocketAddrV4) -> String {
-    let ip = u32::from_ne_bytes(address.ip().octets());
-    format!("{ip:08X}:{:04X}", address.port())
+fn field<const BYTES: usize>(reply: &[u8], offset: usize) -> [u8; BYTES] {
+    std::array::from_fn(|index| reply[offset + index])
 }

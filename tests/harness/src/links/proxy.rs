@@ -67,8 +67,7 @@ pub(crate) fn listen(
 
 /// The member whose process dialed `proxy` from `dialer`. `None` for any other process, and for a closed connection.
 async fn member_at(shared: &Shared, dialer: SocketAddrV4, proxy: SocketAddrV4) -> Option<usize> {
-    let socket = tokio::task::spawn_blocking(move || dialer::socket(dialer, proxy));
-    let socket = socket.await.ok()??;
+    let socket = dialer::socket(dialer, proxy).expect("failed to ask the kernel for a socket")?;
     for _ in 0..LOOKUP_ATTEMPTS {
         let processes = shared.processes();
         let running: Vec<u32> = processes.iter().copied().flatten().collect();
