@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! format ─┬▶ tools ─▶ build (Rust) ─┬▶ elections ─▶ tests
-//!         └▶ peers (Go) ────────────┼▶ clippy ─▶ doctests, at the lowest priority
+//!         └▶ peers (Go) ────────────┼▶ clippy, at the lowest priority
 //!                                   └▶ scripts ─▶ guards, likewise
 //! ```
 //!
@@ -50,7 +50,6 @@ enum Step {
     Elections,
     Tests,
     Clippy,
-    Doctests,
     Scripts,
     Guards,
 }
@@ -63,7 +62,7 @@ const BUILDS: [Sequence; 2] = [(&[Step::Tools, Step::Build], 0), (&[Step::Peers]
 /// The linters are two sequences, since each has long stretches that use only one core.
 const CHECKS: [Sequence; 3] = [
     (&[Step::Elections, Step::Tests], 0),
-    (&[Step::Clippy, Step::Doctests], 19),
+    (&[Step::Clippy], 19),
     (&[Step::Scripts, Step::Guards], 19),
 ];
 
@@ -94,6 +93,9 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
 fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     Step::Format.spawn(workspace, 0)?;
     side_by_side(workspace, &BUILDS)?;
+    if options.long {
+        peers::compile_clients(workspace)?;
+    }
     if options.long || options.partition.is_some() {
         let [elections, others] = [true, false].map(|has_elections| {
             let selection = Selection {
@@ -179,7 +181,7 @@ impl Step {
                 run_visibly(build.current_dir(workspace))?;
                 nextest::list_binaries(workspace)
             }
-            Self::Peers => peers::build_for_gate(workspace),
+            Self::Peers => peers::build_programs(workspace),
             Self::Elections | Self::Tests => {
                 let selection = Selection {
                     is_long: false,
@@ -188,7 +190,6 @@ impl Step {
                 nextest::run(workspace, selection, None)
             }
             Self::Clippy => lint::clippy(workspace),
-            Self::Doctests => lint::doctests(workspace),
             Self::Scripts => lint::changed_scripts(workspace),
             Self::Guards => {
                 structure::check(workspace)?;

@@ -42,7 +42,7 @@ pub(crate) fn clippy(workspace: &Path) -> anyhow::Result<()> {
     run_quietly(clippy.current_dir(workspace)).map(drop)
 }
 
-pub(crate) fn doctests(workspace: &Path) -> anyhow::Result<()> {
+fn doctests(workspace: &Path) -> anyhow::Result<()> {
     // `--doc` ignores `doctest = false`, and would build the fuzz targets.
     let arguments = ["test", "--workspace", "--doc", "--exclude", "fuzz"];
     run_quietly(cargo().args(arguments).current_dir(workspace)).map(drop)

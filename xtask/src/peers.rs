@@ -26,7 +26,7 @@ const BINARIES: [(&str, &str); 3] = [
 /// Likewise for Kubernetes. kubectl's module has no main package, so `tests/peers` supplies one.
 const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 
-/// The Go modules of the clients that the gate's tests use.
+/// The Go modules of the clients that the long tests use.
 const CLIENTS: [&str; 3] = [
     "tests/e2e/chaos",
     "tests/interop/go/patches",
@@ -239,9 +239,8 @@ pub(crate) fn build_programs(workspace: &Path) -> anyhow::Result<()> {
     build(&modules.join("kube"), &out, &KUBERNETES, &UNMEASURED)
 }
 
-/// Builds the peers, and compiles what the gate's tests build themselves, so that no test runs beside the Go compiler.
-pub(crate) fn build_for_gate(workspace: &Path) -> anyhow::Result<()> {
-    build_programs(workspace)?;
+/// Compiles what the long tests build themselves, so that no test runs beside the Go compiler.
+pub(crate) fn compile_clients(workspace: &Path) -> anyhow::Result<()> {
     for module in CLIENTS {
         let mut go = Command::new("go");
         // This fills the build cache, and links nothing.
