@@ -5,7 +5,7 @@
   message: PINTLE_RELEASED_BINARY is not set
   reason: The suite `upgrade` runs these tests, with each release's binary.
 
-- suites: [gate]
+- suites: [long]
   outcome: skipped
   message: the kernel's NFS server is not available
   without: nfs-server
@@ -37,7 +37,7 @@
   outcome: skipped
   test: NRI
   message: skipped, and containerd does not pass it either
-  reason: Pintle does not implement NRI.
+  reason: Pintle deliberately lacks NRI.
 
 - suites: [critest]
   outcome: skipped
@@ -55,7 +55,7 @@
   outcome: skipped
   test: should fail when subPath does not exist in the image
   message: skipped, and containerd does not pass it either
-  reason: Pintle mounts an image volume when the container starts, so it fails then, and not at its creation.
+  reason: Pintle deliberately mounts an image volume when the container starts, so it fails then, and not at its creation.
 
 - suites: [critest]
   outcome: skipped
@@ -72,6 +72,7 @@
 - suites: [conformance-others]
   outcome: failed
   test: Mount propagation should propagate mounts within defined scopes
+  message: kubelet pid
   reason: It looks for a process named `kubelet`, and `pintle up` has none.
 
 - suites: [conformance-others]
@@ -102,7 +103,7 @@
   outcome: skipped
   test: AppArmor
   message: Only supported for node OS distro
-  reason: These run only on Ubuntu and Container-Optimized OS.
+  reason: The machine has no AppArmor, and upstream runs these only on Ubuntu and Container-Optimized OS. The suite `guest` runs Pintle's own tests of it.
 
 - suites: [conformance-others]
   outcome: skipped
@@ -142,7 +143,7 @@
 - suites: [conformance-others, conformance-slow, conformance-network, conformance-storage]
   outcome: skipped
   message: Only supported for providers
-  reason: These need a cloud provider.
+  reason: These need a cloud provider or SSH to the nodes. One also needs FlexVolume, which Pintle deliberately lacks.
 
 - suites: [conformance-network]
   outcome: skipped
@@ -162,10 +163,15 @@
   reason: Every storage test is generated for every driver, and skips itself unless the driver declares what it needs.
 
 - suites: [conformance-storage]
+  outcome: omitted
+  test: pintle-local*Dynamic PV (immediate binding)*topology
+  reason: The built-in provisioner deliberately lacks `Immediate` binding. A volume is created on the node of its first pod.
+
+- suites: [conformance-storage]
   outcome: skipped
   test: multiple PV pointing to the same storage
   message: this driver does not support
-  reason: The built-in provisioner does not declare this capability.
+  reason: Each volume of the built-in provisioner deliberately belongs to one PersistentVolume.
 
 - suites: [conformance-storage]
   outcome: skipped
@@ -182,25 +188,25 @@
 - suites: [conformance-gateway]
   outcome: skipped
   message: suite does not support
-  reason: Pintle does not implement these optional features, and its GatewayClass does not declare them.
+  reason: Pintle deliberately lacks these optional features, and its GatewayClass does not declare them.
 
 - suites: [apiextensions]
   outcome: failed
   test: TestCBORServingEnablement/enabled
   message: unexpected error on status write
-  reason: &gate It switches a feature gate in its own process, where it expects the Go server.
+  reason: &cbor Pintle deliberately does not serve CBOR, which Kubernetes has off by default.
 
 - suites: [apiextensions]
   outcome: failed
   test: TestCBORStorageEnablement
   message: self-described CBOR
-  reason: *gate
+  reason: *cbor
 
 - suites: [apiextensions]
   outcome: failed
   test: TestRatchetingDropFields
   message: is invalid
-  reason: *gate
+  reason: It switches a feature gate in its own process, where it expects the Go server.
 
 - suites: [apiextensions]
   outcome: failed
