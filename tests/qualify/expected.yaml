@@ -78,6 +78,7 @@
 - suites: [conformance-others]
   outcome: failed
   test: PrivilegedPod*should enable privileged commands
+  message: Operation not supported
   without: dummy
   reason: It creates a `dummy` network device, which the machine's kernel lacks.
 

@@ -36,7 +36,7 @@ conformance/3: {"outcome":"passed","key":"","definition":"","commit":"636f4321",
 conformance/4: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960960,"seconds":902,"passed":120,"failed":0,"skipped":0}
 controller-runtime: {"outcome":"passed","key":"105c08abb4787276","definition":"80ac85f869b7e6ef","commit":"636f4321","predates":"61770161","time":1798963536,"seconds":1243,"passed":693,"failed":0,"skipped":0}
 critest: {"outcome":"passed","key":"f0affba2720408ab","definition":"e28609804d660f99","commit":"7981b789","time":1799030257,"seconds":127,"passed":112,"failed":0,"skipped":30,"failed-key":"f43402072bfb6550"}
-csi: {"outcome":"passed","key":"1ba62f62210e30de","definition":"576de9fa79ceb144","commit":"772b2916","time":1799033046,"seconds":23,"passed":1,"failed":0,"skipped":0}
+csi: {"outcome":"passed","key":"c5297d81b07df78d","definition":"576de9fa79ceb144","commit":"2e621848","time":1799040325,"seconds":26,"passed":1,"failed":0,"skipped":0}
 device-plugin: {"outcome":"passed","key":"8fe85370f1ace965","definition":"7e06ddc91876e71e","commit":"8bfa8946","predates":"61770161","time":1798990444,"seconds":25,"passed":1,"failed":0,"skipped":0}
 drills/applications: {"outcome":"passed","key":"5051fef03c9a0b8f","definition":"86ffcc11cd53f9c7","commit":"0704e804","predates":"61770161","time":1798940711,"seconds":456,"passed":14,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
 drills/backup-cost: {"outcome":"passed","key":"57700dde9ff4af07","definition":"e9f882f16c51a930","commit":"0704e804","predates":"61770161","time":1798940948,"seconds":136,"passed":1,"failed":0,"skipped":0,"unmet":["PINTLE_RELEASED_BINARY is not set"]}
