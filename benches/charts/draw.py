@@ -31,7 +31,7 @@ STYLE = {
 SIZE_PANELS = {
     "Peak RSS, MiB": "peak RSS, before / after the kill, MiB",
     "CPU to start a pod, ms": "CPU to start a pod, ms",
-    "Idle CPU per node with pods, millicores": "idle CPU per node, without / with",
+    "Idle CPU per node, millicores": "idle CPU per node, without / with",
     "From a kill until a Deployment runs, s": "from the kill until",
 }
 
@@ -60,9 +60,12 @@ def store_chart(rows: list[Row]) -> Spec:
     for row in rows:
         workload = row["workload"] or workload
         figure = row["figure"].partition(",")[0]
+        ratio = number(row["ratio"])
         bar = {
             "name": f"{workload}: {figure}",
-            "ratio": number(row["ratio"]),
+            "ratio": ratio,
+            # The dashed line would cross the label of a bar that ends just before it.
+            "label_at": 1 if 0.7 < ratio < 1 else ratio,
             "label": row["ratio"],
         }
         if figure.endswith("/s"):
@@ -80,7 +83,7 @@ def store_chart(rows: list[Row]) -> Spec:
 
 
 def ratio_panel(title: str, bars: list[Spec], worse_if: str) -> Spec:
-    position = {
+    position: dict[str, Spec] = {
         "x": {"field": "ratio", "type": "quantitative", "axis": None},
         "y": {"field": "name", "sort": None},
     }
@@ -98,7 +101,11 @@ def ratio_panel(title: str, bars: list[Spec], worse_if: str) -> Spec:
             },
             {
                 "mark": {"type": "text", "color": "black", "align": "left", "dx": 4},
-                "encoding": {**position, "text": {"field": "label"}},
+                "encoding": {
+                    "x": {**position["x"], "field": "label_at"},
+                    "y": position["y"],
+                    "text": {"field": "label"},
+                },
             },
         ],
     }
