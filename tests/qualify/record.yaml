@@ -3,7 +3,7 @@ api: {"outcome":"passed","key":"cb5d391ec58cf21a","definition":"e295cd5a0b251c8c
 apidiff: {"outcome":"passed","key":"249d8deb6e1ae37c","definition":"db0690d895003e52","commit":"1f19dac9","predates":"0dd5650a","time":1798948797,"seconds":233,"passed":1,"failed":0,"skipped":0}
 apiextensions: {"outcome":"passed","key":"1563dd51c9a9fb26","definition":"4f97aa8dcfd255e1","commit":"8629c6ee","predates":"0dd5650a","time":1798950580,"seconds":156,"passed":403,"failed":108,"skipped":0}
 apps: {"outcome":"passed","key":"90cd1d827536f41b","definition":"5506afed7f255410","commit":"aa019719","predates":"0dd5650a","time":1798975409,"seconds":502,"passed":16,"failed":0,"skipped":0}
-audit: {"outcome":"passed","key":"","definition":"","commit":"de8e5013","time":1799032856,"seconds":2,"passed":1,"failed":0,"skipped":0}
+audit: {"outcome":"passed","key":"a8bb7721adaaa664","definition":"e8b54ce9f60caeac","commit":"1574fca7","time":1799045650,"seconds":5,"passed":1,"failed":0,"skipped":0}
 benches: {"outcome":"passed","key":"9350add3b86e5364","definition":"a4ce4d2bd07b301d","commit":"41dc1536","predates":"0dd5650a","time":1798948414,"seconds":70,"passed":4,"failed":0,"skipped":0}
 cel: {"outcome":"passed","key":"ffb46a6ca911cf3b","definition":"dca6a62e38fcbf7e","commit":"97b57c34","predates":"0dd5650a","time":1798968951,"seconds":190,"passed":5,"failed":0,"skipped":0}
 clusterdiff/cluster: {"outcome":"passed","key":"66ab512174e4e790","definition":"cc17df81931b3a88","commit":"aa019719","predates":"0dd5650a","time":1798974374,"seconds":197,"passed":1,"failed":0,"skipped":0,"failed-key":"76e42bc43cc6cba0"}
@@ -27,11 +27,11 @@ conformance-others/2: {"outcome":"passed","key":"","definition":"","commit":"862
 conformance-slow/1: {"outcome":"passed","key":"ec17c2cf9634d4f5","definition":"a6184e03ec0c8e95","commit":"41dc1536","predates":"0dd5650a","time":1798949140,"seconds":770,"passed":46,"failed":0,"skipped":9}
 conformance-slow/2: {"outcome":"passed","key":"c8a1a7b1818836ba","definition":"bfeaa7d04a21f6ae","commit":"0d037862","predates":"0dd5650a","time":1798949835,"seconds":620,"passed":42,"failed":0,"skipped":8}
 conformance-slow/3: {"outcome":"passed","key":"a03b8ef0903e1b87","definition":"3c8d59a58df8dbd3","commit":"636f4321","predates":"0dd5650a","time":1798960565,"seconds":2366,"passed":47,"failed":0,"skipped":8}
-conformance-storage/1: {"outcome":"passed","key":"","definition":"","commit":"7981b789","time":1799029978,"seconds":204,"passed":103,"failed":0,"skipped":95,"unmet":["multiple PV pointing to the same storage: this driver does not support"],"failed-key":"a86b6ef6b14d548c"}
-conformance-storage/2: {"outcome":"passed","key":"","definition":"","commit":"7981b789","time":1799029761,"seconds":184,"passed":92,"failed":0,"skipped":100,"unmet":["Set fsGroup for local volume: fsGroup on block device"]}
+conformance-storage/1: {"outcome":"passed","key":"3efbcba53c2b62d1","definition":"a65f30e7eb23f12c","commit":"3cbc6008","time":1799044983,"seconds":235,"passed":106,"failed":0,"skipped":94,"unmet":["multiple PV pointing to the same storage: this driver does not support"],"failed-key":"a86b6ef6b14d548c"}
+conformance-storage/2: {"outcome":"passed","key":"c87d284219e38ccc","definition":"49983849f4128c45","commit":"3cbc6008","time":1799044738,"seconds":192,"passed":96,"failed":0,"skipped":100,"unmet":["Set fsGroup for local volume: fsGroup on block device"]}
 conformance-zones: {"outcome":"passed","key":"756f8e95c810d407","definition":"69ba3535ccced12b","commit":"8bfa8946","predates":"0dd5650a","time":1798990985,"seconds":167,"passed":6,"failed":0,"skipped":0}
-conformance/1: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798958884,"seconds":602,"passed":116,"failed":0,"skipped":0}
-conformance/2: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798959374,"seconds":474,"passed":109,"failed":0,"skipped":0}
+conformance/1: {"outcome":"passed","key":"3454d068693e6f0e","definition":"77baf7d53707948a","commit":"3cbc6008","time":1799045070,"seconds":606,"passed":116,"failed":0,"skipped":0}
+conformance/2: {"outcome":"passed","key":"998c081481138ba4","definition":"1209810d654e8cf9","commit":"3cbc6008","time":1799045467,"seconds":387,"passed":109,"failed":0,"skipped":0}
 conformance/3: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960044,"seconds":653,"passed":117,"failed":0,"skipped":0}
 conformance/4: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960960,"seconds":902,"passed":120,"failed":0,"skipped":0}
 controller-runtime: {"outcome":"passed","key":"b7ff5802ff2ee6f9","definition":"80ac85f869b7e6ef","commit":"636f4321","predates":"0dd5650a","time":1798963536,"seconds":1243,"passed":693,"failed":0,"skipped":0}
