@@ -32,8 +32,8 @@ conformance-storage/2: {"outcome":"passed","key":"c87d284219e38ccc","definition"
 conformance-zones: {"outcome":"passed","key":"756f8e95c810d407","definition":"69ba3535ccced12b","commit":"8bfa8946","predates":"0dd5650a","time":1798990985,"seconds":167,"passed":6,"failed":0,"skipped":0}
 conformance/1: {"outcome":"passed","key":"3454d068693e6f0e","definition":"77baf7d53707948a","commit":"3cbc6008","time":1799045070,"seconds":606,"passed":116,"failed":0,"skipped":0}
 conformance/2: {"outcome":"passed","key":"998c081481138ba4","definition":"1209810d654e8cf9","commit":"3cbc6008","time":1799045467,"seconds":387,"passed":109,"failed":0,"skipped":0}
-conformance/3: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960044,"seconds":653,"passed":117,"failed":0,"skipped":0}
-conformance/4: {"outcome":"passed","key":"","definition":"","commit":"636f4321","time":1798960960,"seconds":902,"passed":120,"failed":0,"skipped":0}
+conformance/3: {"outcome":"passed","key":"5438db172b1129e0","definition":"0c309e1233b83952","commit":"0c7cba57","time":1799059382,"seconds":653,"passed":117,"failed":0,"skipped":0}
+conformance/4: {"outcome":"passed","key":"d7de796799ce16a9","definition":"2d0fd6f47ba66599","commit":"0c7cba57","time":1799060257,"seconds":870,"passed":120,"failed":0,"skipped":0}
 controller-runtime: {"outcome":"passed","key":"b7ff5802ff2ee6f9","definition":"80ac85f869b7e6ef","commit":"636f4321","predates":"0dd5650a","time":1798963536,"seconds":1243,"passed":693,"failed":0,"skipped":0}
 critest: {"outcome":"passed","key":"","definition":"","commit":"7981b789","time":1799030257,"seconds":127,"passed":112,"failed":0,"skipped":30,"failed-key":"f43402072bfb6550"}
 csi: {"outcome":"passed","key":"c5297d81b07df78d","definition":"576de9fa79ceb144","commit":"2e621848","time":1799040325,"seconds":26,"passed":1,"failed":0,"skipped":0}
