@@ -1,5 +1,8 @@
 //! Informers for Services, EndpointSlices and Nodes, indexed by Service, with change tracking.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -200,20 +203,27 @@ impl Source {
         self.changed.notify_one();
     }
 
-    /// Tracks this node's DNS server for as long as it is polled.
-    pub(crate) async fn follow_local_dns(&self, mut server: watch::Receiver<Option<LocalDns>>) {
-        loop {
-            {
-                let mut state = self.state.lock();
-                state.local_dns = *server.borrow_and_update();
-                state.dirty.insert(key_of(local_dns::SERVICE));
-                self.update_checks(&state);
+    /// Records this node's DNS server, and tracks it for as long as the result is polled. The first sync may be polled
+    /// earlier, and its rules would reject the queries to a server that it does not know.
+    pub(crate) fn follow_local_dns(
+        &self,
+        mut server: watch::Receiver<Option<LocalDns>>,
+    ) -> impl Future<Output = ()> {
+        self.set_local_dns(*server.borrow_and_update());
+        async move {
+            while server.changed().await.is_ok() {
+                self.set_local_dns(*server.borrow_and_update());
             }
-            self.changed.notify_one();
-            if server.changed().await.is_err() {
-                return std::future::pending().await;
-            }
+            std::future::pending().await
         }
+    }
+
+    fn set_local_dns(&self, server: Option<LocalDns>) {
+        let mut state = self.state.lock();
+        state.local_dns = server;
+        state.dirty.insert(key_of(local_dns::SERVICE));
+        self.update_checks(&state);
+        self.changed.notify_one();
     }
 
     /// Updates the targets of the probes and of the heartbeat.
