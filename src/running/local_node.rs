@@ -21,6 +21,7 @@ pub(crate) mod node_config;
 pub(crate) mod node_name;
 mod node_network;
 pub(crate) mod offline;
+mod other_nodes;
 pub(crate) mod pod_cidr;
 pub(crate) mod pods;
 pub(crate) mod readiness;

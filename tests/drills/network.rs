@@ -110,6 +110,29 @@ fn servers_find_each_other_behind_firewalls_after_a_reboot() {
 }
 
 #[test]
+fn a_node_without_routes_keeps_its_peers_in_the_firewall_through_a_restart() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
+    two.shell(FIREWALL);
+    one.start(&["up", "--disable=pod-network"]);
+    two.spawn(&["join", "--token", &token(&one, "node")]);
+    let exceptions = |two: &Machine| two.shell("nft list chain inet filter PINTLE-INPUT || true");
+    let peer = format!("ip saddr {} accept", one.address);
+    wait_until(|| exceptions(&two).contains(&peer));
+
+    // Without a server, nothing lists the nodes.
+    one.kill();
+    two.kill();
+    two.shell("nft flush chain inet filter PINTLE-INPUT");
+    two.respawn();
+    wait_until(|| exceptions(&two).contains("accept"));
+    let rewritten = exceptions(&two);
+    assert!(rewritten.contains(&peer), "{rewritten}");
+}
+
+#[test]
 fn a_node_of_a_server_without_a_node_has_dns() {
     let Some(network) = Network::isolated() else {
         return;

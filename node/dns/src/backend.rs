@@ -65,7 +65,7 @@ async fn supervise(
 ) -> io::Result<()> {
     daemon.sockets.retain(|address, _| fits(*address, listen));
     match ports(&daemon.sockets, listen) {
-        // A successor must resolve all that its predecessor does.
+        // A successor must resolve all that its predecessor does, and for the same clients.
         Some(_) => source.configured().await,
         None => daemon.sockets = bind(listen)?,
     }

@@ -77,7 +77,10 @@ impl Controller for NodeDns {
     /// and to get Nodes. With a publisher and [`Self::only_for`], it must also list and watch them.
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let (dns, reader) = (&self.dns, &client);
-        let source = Source::new(dns, self.pods.clone())?;
+        let mut source = Source::new(dns, self.pods.clone())?;
+        if self.publisher.is_some() {
+            source.admit_nodes();
+        }
         let mut daemon = match &self.daemon {
             Some(daemon) => Some(daemon.lock().await),
             None => None,

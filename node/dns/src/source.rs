@@ -1,5 +1,8 @@
 //! The informers, and `resolv.conf`, from which the updates of a server are made.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -20,7 +23,7 @@ use crate::update::{Settings, Update, ZoneChange};
 use crate::zone::Zone;
 use crate::{Dns, config, model};
 
-/// How long a handover waits for the ConfigMap, which a node may not be allowed to read.
+/// How long a handover waits for the ConfigMap and the Nodes, which a node may not be allowed to read.
 const CONFIG_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) struct Source {
@@ -38,6 +41,8 @@ pub(crate) struct Source {
     slices: Store<Slice>,
     namespaces: Store<()>,
     config_maps: Store<ConfigMap>,
+    /// Only a server that other nodes fall back to needs their addresses.
+    nodes: Option<Store<Vec<IpAddr>>>,
     state: Mutex<State>,
 }
 
@@ -72,10 +77,16 @@ impl Source {
             slices: Store::default(),
             namespaces: Store::default(),
             config_maps: Store::default(),
+            nodes: None,
             state: Mutex::default(),
         };
         source.read_resolvers();
         Ok(source)
+    }
+
+    /// For a server that other nodes fall back to. One that refuses no client needs no addresses.
+    pub(crate) fn admit_nodes(&mut self) {
+        self.nodes = self.settings.pods.is_some().then(Store::default);
     }
 
     /// Follows the zone and the host's resolvers for as long as it is polled.
@@ -121,11 +132,11 @@ impl Source {
         config::follow(client, node, &self.config_maps, apply).await;
     }
 
-    /// Follows the nodes' addresses. Only a server that other nodes fall back to needs them.
+    /// Follows the nodes' addresses, after [`Self::admit_nodes`].
     pub(crate) async fn follow_nodes(&self, client: &Client) {
-        if self.settings.pods.is_none() {
+        let Some(store) = &self.nodes else {
             return;
-        }
+        };
         let addresses = |node: Node| -> Vec<IpAddr> {
             let all = node
                 .status
@@ -134,7 +145,6 @@ impl Source {
                 .flatten();
             all.filter_map(|it| it.address.parse().ok()).collect()
         };
-        let store: Store<Vec<IpAddr>> = Store::default();
         let apply = |change: Change<Vec<IpAddr>>| {
             let mut state = self.state.lock();
             let is_new = match (change, &mut state.nodes) {
@@ -165,9 +175,15 @@ impl Source {
         self.namespaces.synced().await;
     }
 
-    /// Waits for the ConfigMap, for a limited time.
+    /// Waits for the ConfigMap and the nodes' addresses, for a limited time.
     pub(crate) async fn configured(&self) {
-        _ = tokio::time::timeout(CONFIG_TIMEOUT, self.config_maps.synced()).await;
+        let listing = async {
+            self.config_maps.synced().await;
+            if let Some(nodes) = &self.nodes {
+                nodes.synced().await;
+            }
+        };
+        _ = tokio::time::timeout(CONFIG_TIMEOUT, listing).await;
     }
 
     /// What has changed since the last call, or all there is. The zone must be [`Self::synced`].

@@ -25,7 +25,7 @@ pub(crate) fn start(node_config: Option<&NodeConfig>, peer: Option<&Peer>) -> Op
         tokio::spawn(firewall.run_for(node_config.pod_networks(), nodes, stop.clone()));
         return Some(stop.drop_guard());
     };
-    let (sender, machines) = watch::channel(servers.clone());
+    let (sender, machines) = watch::channel(&servers | &nodes.borrow());
     tokio::spawn(firewall.run_for(node_config.pod_networks(), machines, stop.clone()));
     let data_dir = node_config.data_dir.clone();
     tokio::spawn(stop.clone().run_until_cancelled_owned(async move {

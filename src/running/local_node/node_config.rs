@@ -1,6 +1,5 @@
 //! Node configuration: the node flags of `pintle up` and `pintle join`, and the settings resolved from them.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,6 +12,7 @@ use super::address_flags::AddressFlags;
 use super::cni::{self, PodNetwork};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
+use super::other_nodes::OtherNodes;
 use super::volume_flags::VolumeFlags;
 use super::{node_name, storage};
 use crate::host::ip_family::{Family, PerFamily};
@@ -57,8 +57,8 @@ pub(crate) struct NodeConfig {
     pub(super) network: PodNetwork,
     /// The essential add-ons that do not run.
     pub(crate) replaced: Replaced,
-    /// The other nodes' addresses for the host's firewall, while no route of Pintle's names them.
-    pub(super) other_nodes: watch::Sender<BTreeSet<IpAddr>>,
+    /// For the host's firewall.
+    pub(super) other_nodes: OtherNodes,
     /// The embedded runtime's handlers.
     pub(crate) handlers: runtime::Handlers,
     /// The directory of static pod manifests.
@@ -319,7 +319,7 @@ impl NodeFlags {
             registries: absolute(&self.registry_config_dir)?,
             network,
             replaced,
-            other_nodes: watch::Sender::default(),
+            other_nodes: OtherNodes::read(&id.state_dir()),
             handlers: self.handlers.clone(),
             trash_retention,
             roles: self.roles.clone(),

@@ -95,7 +95,7 @@ async fn route(node: NodeConfig, client: Client, stop: CancellationToken) {
                 node: node.name.clone(),
             }
             .with_limits(node.pod_networks(), node.tunnel_mtu);
-            node.other_nodes.send_replace([].into());
+            node.other_nodes.set([].into());
             tokio::join!(
                 polling,
                 supervise(vec![Arc::new(routes)], client.clone(), phase.clone())
@@ -171,7 +171,7 @@ async fn follow_other_nodes(node: &NodeConfig, client: &Client) {
         let pause = proxy::pause_for_nodes(all.len());
         let others = all.into_iter().filter(|it| it.0.name != node.name);
         node.other_nodes
-            .send_replace(others.flat_map(|it| it.1.to_vec()).collect());
+            .set(others.flat_map(|it| it.1.to_vec()).collect());
         tokio::time::sleep(pause).await;
         changes.wait(None).await;
     }

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Node;
+use kube::client::Body;
 use kube::{Api, Client};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
@@ -51,6 +52,21 @@ where
             .build();
         runtime.expect("a runtime").block_on(run(seed, &start));
     }
+}
+
+/// A client of a cluster without objects.
+#[doc(hidden)]
+#[must_use]
+pub fn empty_cluster() -> Client {
+    const LIST: &str = r#"{"metadata": {"resourceVersion": "1"}, "items": []}"#;
+    let respond = |request: http::Request<Body>| async move {
+        let query = request.uri().query().unwrap_or_default();
+        if query.contains("watch=true") {
+            return std::future::pending().await;
+        }
+        http::Response::builder().body(Body::from(LIST.as_bytes().to_vec()))
+    };
+    Client::new(tower::service_fn(respond), "default")
 }
 
 /// Starts an informer of all Nodes.
