@@ -121,6 +121,15 @@ fn a_node_without_routes_keeps_its_peers_in_the_firewall_through_a_restart() {
     let exceptions = |two: &Machine| two.shell("nft list chain inet filter PINTLE-INPUT || true");
     let peer = format!("ip saddr {} accept", one.address);
     wait_until(|| exceptions(&two).contains(&peer));
+    let removed = "192.0.2.7";
+    let node = json!({
+        "apiVersion": "v1", "kind": "Node", "metadata": {"name": "removed"},
+        "status": {"addresses": [{"type": "InternalIP", "address": removed}]},
+    });
+    one.apply(&node.to_string());
+    wait_until(|| exceptions(&two).contains(removed));
+    one.kubectl("delete node removed");
+    wait_until(|| !exceptions(&two).contains(removed));
 
     // Without a server, nothing lists the nodes.
     one.kill();
@@ -130,6 +139,7 @@ fn a_node_without_routes_keeps_its_peers_in_the_firewall_through_a_restart() {
     wait_until(|| exceptions(&two).contains("accept"));
     let rewritten = exceptions(&two);
     assert!(rewritten.contains(&peer), "{rewritten}");
+    assert!(!rewritten.contains(removed), "{rewritten}");
 }
 
 #[test]

@@ -3,7 +3,7 @@ api: {"outcome":"passed","key":"bbd597b956c6bc92","definition":"e295cd5a0b251c8c
 apidiff: {"outcome":"passed","key":"c561fedf1b3161d8","definition":"db0690d895003e52","commit":"1f19dac9","predates":"15e74518","time":1798948797,"seconds":233,"passed":1,"failed":0,"skipped":0}
 apiextensions: {"outcome":"passed","key":"9d01b5cb609afe01","definition":"4f97aa8dcfd255e1","commit":"8629c6ee","predates":"15e74518","time":1798950580,"seconds":156,"passed":403,"failed":108,"skipped":0}
 apps: {"outcome":"passed","key":"6ecc659b59105862","definition":"5506afed7f255410","commit":"aa019719","predates":"15e74518","time":1798975409,"seconds":502,"passed":16,"failed":0,"skipped":0}
-audit: {"outcome":"passed","key":"","definition":"","commit":"1574fca7","time":1799045650,"seconds":5,"passed":1,"failed":0,"skipped":0}
+audit: {"outcome":"passed","key":"a0784367e7a90caf","definition":"e8b54ce9f60caeac","commit":"c9e4cad8","time":1799063416,"seconds":0,"passed":1,"failed":0,"skipped":0}
 benches: {"outcome":"passed","key":"b03913cb10dee614","definition":"a4ce4d2bd07b301d","commit":"41dc1536","predates":"15e74518","time":1798948414,"seconds":70,"passed":4,"failed":0,"skipped":0}
 cel: {"outcome":"passed","key":"f0f2002d2776ebf2","definition":"dca6a62e38fcbf7e","commit":"97b57c34","predates":"15e74518","time":1798968951,"seconds":190,"passed":5,"failed":0,"skipped":0}
 clusterdiff/cluster: {"outcome":"passed","key":"64f469a468980d65","definition":"cc17df81931b3a88","commit":"aa019719","predates":"15e74518","time":1798974374,"seconds":197,"passed":1,"failed":0,"skipped":0,"failed-key":"76e42bc43cc6cba0"}
