@@ -30,9 +30,9 @@ conformance-slow/3: {"outcome":"passed","key":"7eba453f465251f1","definition":"3
 conformance-storage/1: {"outcome":"passed","key":"e32b6e14435fdd7d","definition":"a65f30e7eb23f12c","commit":"3cbc6008","predates":"15e74518","time":1799044983,"seconds":235,"passed":106,"failed":0,"skipped":94,"unmet":["multiple PV pointing to the same storage: this driver does not support"],"failed-key":"a86b6ef6b14d548c"}
 conformance-storage/2: {"outcome":"passed","key":"eb24e9962dc0f1e8","definition":"49983849f4128c45","commit":"3cbc6008","predates":"15e74518","time":1799044738,"seconds":192,"passed":96,"failed":0,"skipped":100,"unmet":["Set fsGroup for local volume: fsGroup on block device"]}
 conformance-zones: {"outcome":"passed","key":"d833f6373fa5098c","definition":"69ba3535ccced12b","commit":"8bfa8946","predates":"15e74518","time":1798990985,"seconds":167,"passed":6,"failed":0,"skipped":0}
-conformance/1: {"outcome":"passed","key":"","definition":"","commit":"3cbc6008","time":1799045070,"seconds":606,"passed":116,"failed":0,"skipped":0}
-conformance/2: {"outcome":"passed","key":"","definition":"","commit":"3cbc6008","time":1799045467,"seconds":387,"passed":109,"failed":0,"skipped":0}
-conformance/3: {"outcome":"passed","key":"","definition":"","commit":"0c7cba57","time":1799059382,"seconds":653,"passed":117,"failed":0,"skipped":0}
+conformance/1: {"outcome":"passed","key":"08924ae1242404b6","definition":"77baf7d53707948a","commit":"b6d2d639","time":1799063988,"seconds":524,"passed":116,"failed":0,"skipped":0}
+conformance/2: {"outcome":"passed","key":"622836fe6ec43ef8","definition":"1209810d654e8cf9","commit":"b6d2d639","time":1799064380,"seconds":386,"passed":109,"failed":0,"skipped":0}
+conformance/3: {"outcome":"passed","key":"063ee638e52218fc","definition":"0c309e1233b83952","commit":"b6d2d639","time":1799065037,"seconds":649,"passed":117,"failed":0,"skipped":0}
 conformance/4: {"outcome":"passed","key":"","definition":"","commit":"0c7cba57","time":1799060257,"seconds":870,"passed":120,"failed":0,"skipped":0}
 controller-runtime: {"outcome":"passed","key":"09b57450d3e90339","definition":"80ac85f869b7e6ef","commit":"636f4321","predates":"15e74518","time":1798963536,"seconds":1243,"passed":693,"failed":0,"skipped":0}
 critest: {"outcome":"passed","key":"29f3c4f9604aee4f","definition":"e28609804d660f99","commit":"2736c262","predates":"15e74518","time":1799061559,"seconds":123,"passed":112,"failed":0,"skipped":30,"failed-key":"f43402072bfb6550"}
