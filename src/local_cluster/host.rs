@@ -256,7 +256,7 @@ async fn clear_shared() -> anyhow::Result<()> {
 fn add_table(batch: &mut Batch, home: &Home, spec: &Spec, gateway: IpAddr, dns: [SocketAddr; 2]) {
     let (table, nodes) = (table(home, gateway.is_ipv6()), subnet_of(gateway));
     let bridge = || Value::interface(BRIDGE);
-    batch.replace_table(&table);
+    batch.rewrite_table(&table);
     for chain in [
         Chain::nat("prerouting", Hook::Prerouting, priority::DSTNAT),
         Chain::filter("forward", Hook::Forward, priority::FILTER),

@@ -58,7 +58,7 @@ impl Filter {
             batch.remove_table(&table);
             return nftables::apply(&batch);
         }
-        batch.replace_table(&table);
+        batch.rewrite_table(&table);
         add_chains(&mut batch, &table);
         for (address, claim) in &self.open {
             add_claim(&mut batch, &table, *address, claim);

@@ -23,10 +23,16 @@ pub(crate) const BRIDGE: u8 = 7;
 const MAX_LIST_BYTES: usize = 32 << 10;
 /// The maximum comment length, including the null byte.
 const MAX_COMMENT_BYTES: usize = 128;
+/// The size of a message's two headers.
+const HEADERS: usize = 20;
+// From `enum nft_set_flags`.
+pub(crate) const SET_ANONYMOUS: u32 = 0x1;
+pub(crate) const SET_MAP: u32 = 0x8;
+pub(crate) const SET_DYNAMIC: u32 = 0x20;
 
 /// Message types (`enum nf_tables_msg_types`).
 #[derive(Clone, Copy)]
-enum Kind {
+pub(crate) enum Kind {
     NewTable = 0,
     DeleteTable = 2,
     NewChain = 3,
@@ -48,6 +54,23 @@ pub struct Batch {
     sets: u32,
     /// Overrides the family of the tables.
     family: Option<u8>,
+    /// The indexes of the messages that delete a table for [`Self::rewrite_table`].
+    rewrites: Vec<usize>,
+}
+
+/// An encoded message of a batch.
+pub(crate) struct Message<'a> {
+    object: &'a str,
+    kind: u16,
+    flags: u16,
+    pub(crate) family: u8,
+    pub(crate) attributes: &'a [u8],
+}
+
+impl Message<'_> {
+    pub(crate) fn is(&self, kind: Kind) -> bool {
+        self.kind == SUBSYSTEM << 8 | kind as u16
+    }
 }
 
 impl Batch {
@@ -71,8 +94,14 @@ impl Batch {
     /// Adds changes to a table of the `bridge` family, for which [`crate::Family`] has no variant.
     #[doc(hidden)]
     pub fn in_bridge_table(&mut self, name: &str, write: impl FnOnce(&mut Self, &Table)) {
-        self.family = Some(BRIDGE);
-        write(self, &Table::new(crate::Family::Inet, name));
+        let table = Table::new(crate::Family::Inet, name);
+        self.in_family(BRIDGE, |batch| write(batch, &table));
+    }
+
+    /// Adds changes to tables of this family, whichever they name.
+    pub(crate) fn in_family(&mut self, family: u8, write: impl FnOnce(&mut Self)) {
+        self.family = Some(family);
+        write(self);
         self.family = None;
     }
 
@@ -86,10 +115,26 @@ impl Batch {
         self.message(Kind::DeleteTable, table, 0, "table".into(), |_| {});
     }
 
-    /// Creates an empty table, replacing any existing one.
+    /// Creates an empty table, replacing any existing one. A packet in flight may miss the rules of both.
     pub fn replace_table(&mut self, table: &Table) {
         self.remove_table(table);
         self.add_table(table);
+    }
+
+    /// Makes a table hold what the rest of the batch adds to it, without a gap for packets in flight.
+    ///
+    /// Dynamic sets that are added again keep their elements. If the kernel refuses to reuse what the table has, the
+    /// table is replaced.
+    #[doc(hidden)]
+    pub fn rewrite_table(&mut self, table: &Table) {
+        self.remove_table(table);
+        self.rewrites.push(self.len() - 1);
+        self.add_table(table);
+    }
+
+    /// Removes the rules of all chains.
+    pub(crate) fn flush_table(&mut self, table: &Table) {
+        self.message(Kind::DeleteRule, table, 0, "rules".into(), |_| {});
     }
 
     /// Deletes a table if it exists.
@@ -172,6 +217,14 @@ impl Batch {
     pub fn delete_set(&mut self, table: &Table, name: &str) {
         let object = format!("set {name}");
         self.message(Kind::DeleteSet, table, 0, object, |out| out.text(2, name));
+    }
+
+    /// Removes the elements of a set.
+    pub(crate) fn flush_set(&mut self, table: &Table, name: &str) {
+        let object = format!("elements of set {name}");
+        self.message(Kind::DeleteElement, table, 0, object, |out| {
+            out.text(2, name);
+        });
     }
 
     /// Adds elements. An existing element is an error only if its data differs: delete it first.
@@ -280,26 +333,53 @@ impl Batch {
         let mut out = Writer::default();
         out.text(1, &table.name);
         attributes(&mut out);
-        let start = self.messages.len();
-        self.objects
-            .push((format!("{object} of table {}", table.name), start));
-        let sequence = to_u32(self.objects.len());
         let flags = if matches!(kind, Kind::DeleteElement) {
             0
         } else {
             flags
         };
-        let kind = SUBSYSTEM << 8 | kind as u16;
+        self.push(&Message {
+            object: &format!("{object} of table {}", table.name),
+            kind: SUBSYSTEM << 8 | kind as u16,
+            flags,
+            family: self.family.unwrap_or(table.family as u8),
+            attributes: &out.0,
+        });
+    }
+
+    /// Appends an encoded message, with the next sequence number.
+    pub(crate) fn push(&mut self, message: &Message<'_>) {
+        self.objects
+            .push((message.object.to_owned(), self.messages.len()));
         header(
             &mut self.messages,
-            kind,
-            flags,
-            sequence,
-            self.family.unwrap_or(table.family as u8),
+            message.kind,
+            message.flags,
+            to_u32(self.objects.len()),
+            message.family,
             0,
-            out.0.len(),
+            message.attributes.len(),
         );
-        self.messages.append(&mut out.0);
+        self.messages.extend_from_slice(message.attributes);
+    }
+
+    /// The message at an index below [`Self::len`].
+    pub(crate) fn message_at(&self, index: usize) -> Message<'_> {
+        let (object, start) = &self.objects[index];
+        let next = self.objects.get(index + 1);
+        let end = next.map_or(self.messages.len(), |(_, start)| *start);
+        let bytes = &self.messages[*start..end];
+        Message {
+            object,
+            kind: u16::from_ne_bytes([bytes[4], bytes[5]]),
+            flags: u16::from_ne_bytes([bytes[6], bytes[7]]),
+            family: bytes[16],
+            attributes: &bytes[HEADERS..],
+        }
+    }
+
+    pub(crate) fn rewrites(&self) -> &[usize] {
+        &self.rewrites
     }
 
     /// Encodes the batch, requesting an ACK for the last message.
@@ -362,7 +442,7 @@ pub(crate) fn header(
     id: u16,
     content: usize,
 ) {
-    out.extend_from_slice(&to_u32(20 + content).to_ne_bytes());
+    out.extend_from_slice(&to_u32(HEADERS + content).to_ne_bytes());
     out.extend_from_slice(&kind.to_ne_bytes());
     out.extend_from_slice(&(flags | REQUEST).to_ne_bytes());
     out.extend_from_slice(&sequence.to_ne_bytes());
@@ -403,11 +483,11 @@ fn write_element(out: &mut Writer, set: &Set, element: &Element) {
 fn flags(set: &Set, inline: bool) -> u32 {
     let mut flags = 0;
     for (bit, is_set) in [
-        (0x1 | 0x2, inline),
+        (SET_ANONYMOUS | 0x2, inline),
         (0x4, set.intervals),
-        (0x8, set.data.is_some()),
+        (SET_MAP, set.data.is_some()),
         (0x10, set.timeout.is_some()),
-        (0x20, set.dynamic),
+        (SET_DYNAMIC, set.dynamic),
         (0x80, set.intervals && set.is_concatenated()),
     ] {
         if is_set {

@@ -1,6 +1,6 @@
 //! An nftables client over netlink: manages tables, chains, sets, maps and rules without the `nft` binary.
 //!
-//! A [`Batch`] is one transaction: the kernel applies it atomically, and no packet sees half of it.
+//! A [`Batch`] is one transaction: the kernel applies all of it or none.
 //! Its contents are plain, comparable data, so the desired ruleset can be computed without a kernel.
 //! `nft list ruleset` shows the same result as if `nft -f` had created it.
 //!
@@ -44,6 +44,7 @@ mod deprecated;
 mod batch;
 pub mod conntrack;
 mod list;
+mod rewrite;
 mod socket;
 
 // Rules and the objects that hold them.
@@ -64,8 +65,9 @@ pub use list::{FilterChain, filter_chains, generation};
 #[doc(hidden)]
 pub use list::{addresses_in, bridge_table_exists};
 pub use prefix::{InvalidPrefix, Prefix};
+pub use rewrite::apply;
 pub use rule::Rule;
-pub use socket::{Error, apply, exists};
+pub use socket::{Error, exists};
 pub use table::{Chain, Element, Family, Hook, Set, Table, priority};
 pub use value::{Data, Type, Value, Verdict};
 

@@ -9,11 +9,12 @@ use crate::batch::{BRIDGE, header};
 use crate::socket::{Error, Socket};
 use crate::{Family, Hook, Table};
 
-const GET_TABLE: u16 = 10 << 8 | 1;
-const GET_CHAIN: u16 = 10 << 8 | 4;
+pub(crate) const GET_TABLE: u16 = 10 << 8 | 1;
+pub(crate) const GET_CHAIN: u16 = 10 << 8 | 4;
+pub(crate) const GET_SET: u16 = 10 << 8 | 10;
 const GET_ELEMENTS: u16 = 10 << 8 | 13;
 const GET_GENERATION: u16 = 10 << 8 | 16;
-const DUMP: u16 = 0x300;
+pub(crate) const DUMP: u16 = 0x300;
 
 /// A base chain of type `filter`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,7 +101,7 @@ pub fn bridge_table_exists(name: &str) -> Result<bool, Error> {
     }
 }
 
-fn query<T>(
+pub(crate) fn query<T>(
     kind: u16,
     flags: u16,
     family: u8,
@@ -124,10 +125,10 @@ fn query<T>(
     Ok(found)
 }
 
-fn number(bytes: &[u8]) -> Option<u32> {
+pub(crate) fn number(bytes: &[u8]) -> Option<u32> {
     bytes.try_into().ok().map(u32::from_be_bytes)
 }
 
-fn text(bytes: &[u8]) -> Option<&str> {
+pub(crate) fn text(bytes: &[u8]) -> Option<&str> {
     std::str::from_utf8(bytes.strip_suffix(&[0])?).ok()
 }

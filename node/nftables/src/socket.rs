@@ -50,12 +50,8 @@ impl Error {
     }
 }
 
-/// Applies a batch atomically, in the calling thread's network namespace.
-///
-/// # Errors
-///
-/// If the kernel rejects a change, or the process lacks `CAP_NET_ADMIN`.
-pub fn apply(batch: &Batch) -> Result<(), Error> {
+/// Sends a batch as it is, and waits for the kernel's answer.
+pub(crate) fn commit(batch: &Batch) -> Result<(), Error> {
     if batch.is_empty() {
         return Ok(());
     }

@@ -242,14 +242,14 @@ impl OnePort<'_> {
                 time,
                 self.ipv6,
             ),
-            None => vec![spread(Rule::new(), protocol, targets, self.ipv6)],
+            None => spread(Rule::new(), protocol, targets, self.ipv6),
         };
         if !self.standby.is_empty()
             && let Some((server, cluster_ip)) = self.local_server()
         {
             let failover =
                 heartbeat::failover(service_rules, server, cluster_ip, protocol, &self.standby);
-            rules.insert(0, failover);
+            rules.splice(..0, failover);
         }
         service_rules.chains.insert(chain.clone(), rules);
         chain
@@ -361,14 +361,16 @@ fn count(targets: usize) -> u32 {
 }
 
 /// Sends the connections that match `rule` to a random endpoint.
-fn spread(rule: Rule, protocol: u8, targets: &[SocketAddr], ipv6: bool) -> Rule {
+///
+/// The kernel empties a replaced rule's map while packets may still be in that rule. The last rule has no map, and
+/// sends those packets to the first endpoint.
+fn spread(rule: Rule, protocol: u8, targets: &[SocketAddr], ipv6: bool) -> Vec<Rule> {
     let rule = rule.is(Field::Protocol, protocol);
-    if let [only] = targets {
-        return rule.dnat(*only);
+    let mut rules = Vec::new();
+    if targets.len() > 1 {
+        let random = [Field::Random(count(targets.len()))];
+        rules.push(rule.clone().dnat_by(&random, numbered(targets, ipv6), ipv6));
     }
-    rule.dnat_by(
-        &[Field::Random(count(targets.len()))],
-        numbered(targets, ipv6),
-        ipv6,
-    )
+    rules.extend(targets.first().map(|first| rule.dnat(*first)));
+    rules
 }

@@ -2,7 +2,7 @@
 //! per IP family and change.
 //!
 //! The kernel's state is inferred from the transactions that it has acknowledged. If it rejects one, or another program
-//! has deleted a table, a full resync rebuilds the table, also in one transaction, so that no packet sees half of it.
+//! has deleted a table, a full resync rewrites the table in place, also in one transaction.
 
 #[cfg(test)]
 mod feed_tests;
@@ -125,7 +125,7 @@ fn for_own_node(configured: &Settings, source: &Source) -> Settings {
     settings
 }
 
-/// Writes changed Services to one table, or replaces the table in a full sync.
+/// Writes changed Services to one table, or rewrites the table in a full sync.
 async fn write(
     state: &mut State,
     inputs: &BTreeMap<Key, ServiceInputs>,

@@ -11,6 +11,8 @@
 //! ```
 
 #[cfg(test)]
+mod sync_tests;
+#[cfg(test)]
 mod tests;
 mod written;
 
@@ -67,7 +69,7 @@ impl State {
         &self.table
     }
 
-    /// The batch that replaces the whole table with these Services.
+    /// The batch that rewrites the whole table with these Services. Clients keep their session affinity.
     pub(crate) fn reset(
         &mut self,
         settings: Settings,
@@ -75,7 +77,7 @@ impl State {
     ) -> Batch {
         *self = Self::new(self.ipv6, settings);
         let mut batch = Batch::default();
-        batch.replace_table(&self.table);
+        batch.rewrite_table(&self.table);
         self.base(&mut batch);
         self.write(&mut batch, rules_by_service);
         batch

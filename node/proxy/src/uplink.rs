@@ -299,7 +299,7 @@ fn table(ipv6: bool) -> Table {
 /// Packets that leave by the same interface pass: with `br_netfilter`, those of a bridged uplink look like that.
 fn guard_batch(interfaces: &BTreeSet<String>, pods: &Prefix) -> Batch {
     let (table, mut batch) = (table(pods.is_ipv6()), Batch::default());
-    batch.replace_table(&table);
+    batch.rewrite_table(&table);
     batch.add_chain(
         &table,
         &Chain::filter("forward", Hook::Forward, priority::FILTER),

@@ -50,7 +50,7 @@ pub(super) fn write(batch: &mut Batch, ruleset: &Ruleset, ipv6: bool) {
     };
     let isolation = ruleset.isolation();
     batch.in_bridge_table(name(ipv6), |batch, bridge| {
-        batch.replace_table(bridge);
+        batch.rewrite_table(bridge);
         check_sources(batch, bridge, &ports_of(&isolation.egress), ipv6);
     });
     sort_copies(

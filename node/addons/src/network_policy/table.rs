@@ -36,14 +36,14 @@ pub(super) fn table(ipv6: bool) -> Table {
     Table::new(if ipv6 { Family::Ip6 } else { Family::Ip }, NAME)
 }
 
-/// Replaces the table, or removes it if there is nothing to enforce.
+/// Rewrites the table, or removes it if there is nothing to enforce.
 pub(super) fn batch(ruleset: &Ruleset, ipv6: bool) -> Batch {
     let mut writer = Writer::new(ipv6);
-    writer.batch.remove_table(&writer.table);
     if ruleset.is_empty() {
+        writer.batch.remove_table(&writer.table);
         return writer.batch;
     }
-    writer.batch.add_table(&writer.table);
+    writer.batch.rewrite_table(&writer.table);
     let (source, destination) = (writer.source, writer.destination);
     writer.direction("egress", &ruleset.egress, destination);
     writer.direction("ingress", &ruleset.ingress, source);

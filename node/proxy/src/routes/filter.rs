@@ -83,7 +83,7 @@ impl Filter {
             Family::Ip6 => (Type::Ip6, Field::Ip6Source, Field::Ip6Destination, 60),
             _ => (Type::Ip4, Field::Ip4Source, Field::Ip4Destination, 40),
         };
-        batch.replace_table(table);
+        batch.rewrite_table(table);
         let nodes = Set::new(NODES, &[address]);
         let elements: Vec<Element> = self.nodes.iter().copied().map(Element::new).collect();
         batch.add_set(table, &nodes);

@@ -30,6 +30,7 @@ pub(super) fn rules(
     };
     let mut rules = Vec::new();
     let mut verdicts = Vec::new();
+    let mut first_chain = None;
     for (number, target) in (0_u32..).zip(targets) {
         // nft takes no colons in names.
         let ip = target.ip().to_string().replace(':', ".");
@@ -40,6 +41,7 @@ pub(super) fn rules(
         rules.push(Rule::new().is_in(&[client], &*clients).goto(&chain));
         let chosen = Element::new(number).to(Verdict::Goto(chain.clone()));
         verdicts.push(chosen);
+        first_chain.get_or_insert_with(|| chain.clone());
         let steps = vec![
             Rule::new().update_set(&[client], &clients, None),
             Rule::new().is(Field::Protocol, protocol).dnat(*target),
@@ -51,5 +53,7 @@ pub(super) fn rules(
     let drawn = Set::verdicts("", &[Type::Number]);
     let drawn = SetUse::Inline(Box::new(drawn), verdicts);
     rules.push(Rule::new().verdict_by(&[Field::Random(count(targets.len()))], drawn));
+    // For packets that find the map empty; see `super::spread`.
+    rules.extend(first_chain.map(|chain| Rule::new().goto(chain)));
     rules
 }

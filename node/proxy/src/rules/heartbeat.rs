@@ -8,14 +8,14 @@ use super::{Entry, ServiceRules, spread};
 use crate::heartbeat;
 use crate::layout::Map;
 
-/// Writes the set and the chain of the heartbeat, and returns the rule that applies while it is missing.
+/// Writes the set and the chain of the heartbeat, and returns the rules that apply while it is missing.
 pub(super) fn failover(
     service_rules: &mut ServiceRules,
     server: &str,
     cluster_ip: IpAddr,
     protocol: u8,
     others: &[SocketAddr],
-) -> Rule {
+) -> Vec<Rule> {
     let set = format!("local-{server}-alive");
     let chain = format!("local-{server}-heartbeat");
     let ipv6 = cluster_ip.is_ipv6();

@@ -84,11 +84,8 @@ fn all_addresses_lead_to_the_endpoints() {
         rules.chains[EXTERNAL],
         [Rule::new().mark(MASQUERADE).goto(CLUSTER)]
     );
-    let [rule] = &rules.chains[CLUSTER][..] else {
-        panic!("{rules:?}");
-    };
     let both = ["10.244.0.2:8080", "10.244.1.2:8080"].map(|one| one.parse().unwrap());
-    assert_eq!(*rule, spread(Rule::new(), 6, &both, false));
+    assert_eq!(rules.chains[CLUSTER], spread(Rule::new(), 6, &both, false));
     // Only the local endpoint needs hairpin masquerading.
     let pair = |ip: &str| {
         let ip: IpAddr = ip.parse().unwrap();
@@ -121,7 +118,7 @@ fn local_traffic_from_outside_stays_on_the_node() {
     let target = "10.244.0.2:8080".parse().unwrap();
     assert_eq!(
         rules.chains[LOCAL],
-        [spread(Rule::new(), 6, &[target], false)]
+        spread(Rule::new(), 6, &[target], false)
     );
     let chain = &rules.chains[EXTERNAL];
     assert_eq!(chain.len(), 3);
@@ -170,7 +167,7 @@ fn session_affinity_keeps_a_clients_endpoint() {
     let endpoint = "default/web/tcp/http/10.244.0.2/8080";
     let clients = format!("affinity-60-{endpoint}");
     let chain = &rules.chains[CLUSTER];
-    assert_eq!(chain.len(), 3);
+    assert_eq!(chain.len(), 4);
     let known = Rule::new().is_in(&[Field::Ip4Source], &*clients);
     assert_eq!(chain[0], known.goto(format!("endpoint-{endpoint}")));
     assert_eq!(rules.chains.len(), 4);
@@ -190,7 +187,7 @@ fn each_ip_family_has_its_own_rules() {
     let target = "[fd00:1::2]:8080".parse().unwrap();
     assert_eq!(
         rules.chains[CLUSTER],
-        [spread(Rule::new(), 6, &[target], true)]
+        spread(Rule::new(), 6, &[target], true)
     );
     let headless = self::service(&json!({"clusterIP": "None"}));
     assert_eq!(

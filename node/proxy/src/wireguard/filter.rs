@@ -135,7 +135,7 @@ impl Filter {
             return;
         };
         let address = if ipv6 { Type::Ip6 } else { Type::Ip4 };
-        batch.replace_table(table);
+        batch.rewrite_table(table);
         for (name, addresses) in [(NODES, &self.nodes), (TRUSTED, &self.trusted)] {
             let set = Set::new(name, &[address]);
             let elements: Vec<_> = addresses

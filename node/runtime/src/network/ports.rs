@@ -111,7 +111,7 @@ impl Rules {
                 None => batch.remove_table(&table),
                 Some(pods) => {
                     let cluster = self.cluster.iter().find(of_family).unwrap_or(pods);
-                    batch.replace_table(&table);
+                    batch.rewrite_table(&table);
                     self.add_masquerade_rules(&mut batch, &table, pods, cluster);
                     self.add_host_port_rules(&mut batch, &table, pods);
                     if ipv6 {
