@@ -128,7 +128,7 @@ pub(super) fn control_socket(home: &Home) -> PathBuf {
     claim_of(home).with_extension("sock")
 }
 
-/// Replaces the cluster's tables. `dns` has the relay's UDP and TCP sockets.
+/// Rewrites the cluster's tables. `dns` has the relay's UDP and TCP sockets.
 pub(crate) fn apply_rules(home: &Home, spec: &Spec, dns: [SocketAddr; 2]) -> anyhow::Result<()> {
     let mut batch = Batch::default();
     for gateway in spec.gateways() {

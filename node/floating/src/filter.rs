@@ -47,7 +47,7 @@ impl Filter {
         self.open.is_empty() && self.closed.is_empty()
     }
 
-    /// Replaces the table in one transaction. An empty filter removes it.
+    /// Rewrites the table in one transaction. An empty filter removes it.
     pub(crate) fn apply(&self, owner: Owner) -> Result<(), nftables::Error> {
         let table = table(owner);
         let mut batch = Batch::default();

@@ -12,7 +12,7 @@
 //! let pods = "10.244.0.0/24".parse()?;
 //! let table = Table::new(Family::Ip, "pods");
 //! let mut batch = Batch::default();
-//! batch.replace_table(&table); // Also removes the rules of a previous run.
+//! batch.rewrite_table(&table); // Also removes the rules of a previous run.
 //! batch.add_chain(&table, &Chain::nat("postrouting", Hook::Postrouting, priority::SRCNAT));
 //! batch.add_rule(&table, "postrouting", &Rule::new().from(&pods).not_to(&pods).masquerade());
 //! batch.add_chain(&table, &Chain::nat("prerouting", Hook::Prerouting, priority::DSTNAT));

@@ -57,14 +57,19 @@ struct Contents {
 ///
 /// If the kernel rejects a change, or the process lacks `CAP_NET_ADMIN`.
 pub fn apply(batch: &Batch) -> Result<(), Error> {
+    let error = match in_place(batch) {
+        Ok(None) => return commit(batch),
+        Ok(Some(in_place)) => match commit(&in_place) {
+            Ok(()) => return Ok(()),
+            Err(error) => error,
+        },
+        Err(error) => error,
+    };
     // Another program's table may have objects that cannot be deleted one by one, and old kernels count a chain as used
     // after its last reference is gone. The batch as it is replaces the table, and reports any error of its own.
-    if let Ok(Some(in_place)) = in_place(batch)
-        && commit(&in_place).is_ok()
-    {
-        return Ok(());
-    }
-    commit(batch)
+    commit(batch)?;
+    tracing::info!(%error, "failed to rewrite an nftables table in place, replaced it instead");
+    Ok(())
 }
 
 /// Returns a batch with the same result that deletes none of the rewritten tables, or `None` if there is none to keep.

@@ -179,7 +179,7 @@ async fn sweep_and_check(state: &mut State) -> bool {
     match apply(state.sweep()).await {
         Ok(()) => true,
         Err(error) => {
-            // An old kernel may need longer; the new table has no such chains.
+            // An old kernel may need longer; the full sync removes them.
             tracing::debug!(%error, "failed to delete empty chains");
             false
         }

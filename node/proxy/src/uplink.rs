@@ -151,7 +151,7 @@ impl Uplink {
         Ok(())
     }
 
-    /// `first` replaces the table of an earlier run, which may have had another interface or other flags.
+    /// `first` rewrites the table of an earlier run, which may have had another interface or other flags.
     ///
     /// # Errors
     ///

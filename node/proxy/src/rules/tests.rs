@@ -86,6 +86,8 @@ fn all_addresses_lead_to_the_endpoints() {
     );
     let both = ["10.244.0.2:8080", "10.244.1.2:8080"].map(|one| one.parse().unwrap());
     assert_eq!(rules.chains[CLUSTER], spread(Rule::new(), 6, &both, false));
+    let first = Rule::new().is(Field::Protocol, 6_u8).dnat(both[0]);
+    assert_eq!(rules.chains[CLUSTER][1..], [first]);
     // Only the local endpoint needs hairpin masquerading.
     let pair = |ip: &str| {
         let ip: IpAddr = ip.parse().unwrap();
@@ -170,6 +172,7 @@ fn session_affinity_keeps_a_clients_endpoint() {
     assert_eq!(chain.len(), 4);
     let known = Rule::new().is_in(&[Field::Ip4Source], &*clients);
     assert_eq!(chain[0], known.goto(format!("endpoint-{endpoint}")));
+    assert_eq!(chain[3], Rule::new().goto(format!("endpoint-{endpoint}")));
     assert_eq!(rules.chains.len(), 4);
     let set = Set::new(&clients, &[Type::Ip4]).dynamic(Duration::from_secs(60));
     assert_eq!(rules.dynamic_sets[&clients], set);

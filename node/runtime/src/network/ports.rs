@@ -6,7 +6,7 @@
 //! prerouting ─ -300 ─▶ block pod traffic to the node's loopback addresses, and pods' router advertisements
 //! ```
 //!
-//! There is one table per IP family, named after the bridge. A table is replaced atomically whenever its rules change.
+//! There is one table per IP family, named after the bridge. A table is rewritten in one transaction whenever its rules change.
 
 #[cfg(test)]
 mod tests;
@@ -101,7 +101,7 @@ impl Rules {
         Ok(true)
     }
 
-    /// A transaction that replaces the tables with these rules.
+    /// A transaction that rewrites the tables with these rules.
     pub(super) fn batch(&self) -> Batch {
         let mut batch = Batch::default();
         for (family, ipv6) in [(Family::Ip, false), (Family::Ip6, true)] {
