@@ -186,8 +186,9 @@ impl Ginkgo<'_> {
             // With the kubeconfig's loopback address, the test of HTTP proxies would skip itself.
             .arg(format!("--host=https://{server}"))
             .arg(format!("--kubectl-path={}", self.kubectl.display()))
-            // Dumps use SSH. And no system pods are to be waited for, since Pintle's roles are not pods.
-            .args(["--disable-log-dump", "--dump-logs-on-failure=false"])
+            // The dump of the nodes' logs uses SSH. A failed test still logs the events and pods of its namespace.
+            .arg("--disable-log-dump")
+            // Pintle's roles are not pods.
             .arg("--minStartupPods=-1");
         if self.selection.suite.is_some() {
             command.arg(format!("--num-nodes={}", cluster.nodes()?.len()));
