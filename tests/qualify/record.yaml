@@ -16,8 +16,8 @@ conformance-dra-beta: {"outcome":"passed","key":"e409391cf1dc33cd","definition":
 conformance-dual-stack: {"outcome":"passed","key":"674c33111c636603","definition":"dcdadced93a040e7","commit":"7f9f4b62","time":1799073417,"seconds":144,"passed":22,"failed":0,"skipped":0}
 conformance-example: {"outcome":"passed","key":"c86a1181fb99b9ea","definition":"7c44d843f8852a38","commit":"636f4321","predates":"5408374d","time":1798959425,"seconds":57,"passed":6,"failed":0,"skipped":0}
 conformance-gateway: {"outcome":"passed","key":"9e1d7ebf90a74478","definition":"40040ad974b0744a","commit":"7f9f4b62","time":1799073670,"seconds":119,"passed":63,"failed":0,"skipped":32}
-conformance-ha/1: {"outcome":"passed","key":"","definition":"","commit":"636f4321","predates":"f42b62c1","time":1798958937,"seconds":637,"passed":221,"failed":0,"skipped":0}
-conformance-ha/2: {"outcome":"passed","key":"","definition":"","commit":"636f4321","predates":"f42b62c1","time":1798959572,"seconds":617,"passed":212,"failed":0,"skipped":0}
+conformance-ha/1: {"outcome":"passed","key":"fcb1999c3b95e406","definition":"35ab82cec4af6477","commit":"7f9f4b62","time":1799074785,"seconds":616,"passed":221,"failed":0,"skipped":0}
+conformance-ha/2: {"outcome":"passed","key":"75145ca4f395ace9","definition":"3d99f5510663f50a","commit":"7f9f4b62","time":1799075128,"seconds":338,"passed":212,"failed":0,"skipped":0}
 conformance-ipv6/1: {"outcome":"passed","key":"17b63eadbe1a7086","definition":"93120f700447ca4e","commit":"7f9f4b62","time":1799073693,"seconds":613,"passed":221,"failed":0,"skipped":0}
 conformance-ipv6/2: {"outcome":"passed","key":"4468650b6a93cf70","definition":"9beff43946960b97","commit":"87450f81","time":1799076399,"seconds":403,"passed":212,"failed":0,"skipped":0,"failed-key":"b71535b20e3f524d"}
 conformance-netpol: {"outcome":"passed","key":"93027144f48cfe5f","definition":"2021f0449bcffa19","commit":"7f9f4b62","time":1799070214,"seconds":238,"passed":48,"failed":0,"skipped":0}
