@@ -18,7 +18,7 @@ conformance-example: {"outcome":"passed","key":"c86a1181fb99b9ea","definition":"
 conformance-gateway: {"outcome":"passed","key":"9e1d7ebf90a74478","definition":"40040ad974b0744a","commit":"7f9f4b62","time":1799073670,"seconds":119,"passed":63,"failed":0,"skipped":32}
 conformance-ha/1: {"outcome":"passed","key":"fcb1999c3b95e406","definition":"35ab82cec4af6477","commit":"7f9f4b62","time":1799074785,"seconds":616,"passed":221,"failed":0,"skipped":0}
 conformance-ha/2: {"outcome":"passed","key":"75145ca4f395ace9","definition":"3d99f5510663f50a","commit":"7f9f4b62","time":1799075128,"seconds":338,"passed":212,"failed":0,"skipped":0}
-conformance-ipv6/1: {"outcome":"passed","key":"17b63eadbe1a7086","definition":"93120f700447ca4e","commit":"7f9f4b62","time":1799073693,"seconds":613,"passed":221,"failed":0,"skipped":0}
+conformance-ipv6/1: {"outcome":"passed","key":"79c8e345aa1a9043","definition":"93120f700447ca4e","commit":"87450f81","time":1799076841,"seconds":621,"passed":221,"failed":0,"skipped":0}
 conformance-ipv6/2: {"outcome":"passed","key":"4468650b6a93cf70","definition":"9beff43946960b97","commit":"87450f81","time":1799076399,"seconds":403,"passed":212,"failed":0,"skipped":0,"failed-key":"b71535b20e3f524d"}
 conformance-netpol: {"outcome":"passed","key":"93027144f48cfe5f","definition":"2021f0449bcffa19","commit":"7f9f4b62","time":1799070214,"seconds":238,"passed":48,"failed":0,"skipped":0}
 conformance-network: {"outcome":"passed","key":"cc2cb8552cccf52d","definition":"127a9265ac49b985","commit":"7f9f4b62","time":1799070620,"seconds":392,"passed":81,"failed":0,"skipped":4}
@@ -99,6 +99,6 @@ seeded-store/rejoin: {"outcome":"passed","key":"012d6c1655d4674e","definition":"
 seeded-store/rolling: {"outcome":"passed","key":"22348c0e085bf604","definition":"af6857348734ecda","commit":"36fc3304","predates":"5408374d","time":1798945244,"seconds":36,"passed":1,"failed":0,"skipped":0}
 soak: {"outcome":"passed","key":"582dfab6b6ceb265","definition":"d0dd080f62750d50","commit":"0704e804","predates":"5408374d","time":1798945335,"seconds":7255,"passed":1,"failed":0,"skipped":0}
 upgrade/0.1.0: {"outcome":"passed","key":"3d1cd79e7a277457","definition":"e6335ba24fed0833","commit":"aa019719","predates":"5408374d","time":1798977494,"seconds":10,"passed":1,"failed":0,"skipped":0}
-upgrade/0.1.1: {"outcome":"passed","key":"","definition":"","commit":"aa019719","predates":"f42b62c1","time":1798976822,"seconds":94,"passed":3,"failed":0,"skipped":0}
-upgrade/0.1.2: {"outcome":"passed","key":"","definition":"","commit":"aa019719","predates":"f42b62c1","time":1798975824,"seconds":378,"passed":5,"failed":0,"skipped":0}
+upgrade/0.1.1: {"outcome":"passed","key":"0a949e3f91a17adb","definition":"eb79a182cf448fd7","commit":"7f9f4b62","time":1799077396,"seconds":29,"passed":3,"failed":0,"skipped":0}
+upgrade/0.1.2: {"outcome":"passed","key":"cf1c4820db51cd21","definition":"a9bc6e9a28bd785d","commit":"7f9f4b62","time":1799076723,"seconds":366,"passed":5,"failed":0,"skipped":0}
 validation: {"outcome":"passed","key":"aefdaa78cf7f7b6c","definition":"1b35f670545dcf30","commit":"d3cd2bc6","predates":"5408374d","time":1798969732,"seconds":19,"passed":2,"failed":0,"skipped":0,"failed-key":"427dbc62164520f0"}
