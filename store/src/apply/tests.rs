@@ -754,6 +754,22 @@ fn a_change_of_the_membership_reaches_raft_when_it_is_accepted() {
 }
 
 #[test]
+fn the_membership_in_a_snapshot_mark_keeps_its_encoding() {
+    const STORED: &[u8] = b"\x1a\x08\x01\0\0\0\0\0\0\0\
+        \x22\x19\x08\x01\x1a\x15http://127.0.0.1:2380\
+        \x22\x18\x08\x07\x1a\x12http://127.0.0.1:7\x28\x01\
+        \x3a\x08\x07\0\0\0\0\0\0\0";
+    let mut fixture = Fixture::new();
+    fixture.ok(membership(&[learner(7)]));
+    let mark = Meta::mark(&fixture.state);
+    assert_eq!(mark.conf, STORED);
+
+    let read = Meta::of_mark(&mark, &Identity::default());
+    assert_eq!(read.conf(), fixture.state.conf);
+    assert_eq!(read.members, Meta::of(&fixture.state).members);
+}
+
+#[test]
 fn a_joint_configuration_is_left_by_an_entry_of_its_own() {
     let mut fixture = Fixture::new();
     let changes = [learner(7), MemberChange::Promote(7), learner(8)];

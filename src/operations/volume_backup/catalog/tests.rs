@@ -1,3 +1,5 @@
+mod formats;
+
 use super::*;
 
 fn name(day: u8, kind: &str) -> Name {
