@@ -73,7 +73,7 @@
   outcome: failed
   test: Mount propagation should propagate mounts within defined scopes
   message: kubelet pid
-  reason: It looks for a process named `kubelet`, and `pintle up` has none.
+  reason: It looks for a process named `kubelet`, and `pintle up` is deliberately one process.
 
 - suites: [conformance-others]
   outcome: failed
@@ -110,7 +110,7 @@
   outcome: skipped
   test: RuntimeClass with scheduling without taints
   message: runtime class handler preconfigured
-  reason: It looks for its handler in the configuration file of containerd or CRI-O.
+  reason: It looks for its handler in the configuration file of containerd or CRI-O. The built-in runtime deliberately has no such file.
 
 - suites: [conformance-netpol]
   outcome: omitted
@@ -127,7 +127,7 @@
   outcome: omitted
   test: guaranteed qos - 1 container with resize policy*mem restart
   without: cap-sys-resource
-  reason: &oom Most of these check for a negative OOM score, which needs `CAP_SYS_RESOURCE`. The machine lacks it.
+  reason: &oom Most tests of this group check for a negative OOM score, which needs `CAP_SYS_RESOURCE`. The machine lacks it, so the whole group is left out.
 
 - suites: [conformance-slow]
   outcome: omitted
@@ -139,7 +139,7 @@
   outcome: skipped
   message: not supported on cgroupv1
   without: cgroup-v2
-  reason: The tests of pod-level resources need cgroup v2, which the machine lacks.
+  reason: The tests of pod-level resources need cgroup v2, which the machine lacks. The emulated guest has it, but does not run Kubernetes' e2e suite.
 
 - suites: [conformance-others, conformance-slow, conformance-network, conformance-storage]
   outcome: skipped
@@ -155,7 +155,7 @@
 - suites: [conformance-storage]
   outcome: skipped
   message: does not support getting controller-manager metrics
-  reason: These look for a pod of the controller manager, which runs within `pintle up`.
+  reason: These look for a pod of the controller manager, which deliberately runs within `pintle up`.
 
 - suites: [conformance-storage]
   outcome: skipped
@@ -225,25 +225,25 @@
   outcome: failed
   test: TestChangeCRD
   message: unexpected watch event
-  reason: Watches end with 410 when their CRD changes, so that every client lists again.
+  reason: Watches deliberately end with 410 when their CRD changes, so that every client lists again.
 
 - suites: [apiextensions]
   outcome: failed
   test: TestFieldSelectorOpenAPI/OpenAPIv2
   message: Expected [{"fieldPath":"spec.color"}
-  reason: It compares YAML as text. Pintle writes the same value in flow style.
+  reason: It compares YAML as text. Pintle deliberately writes the same value in flow style.
 
 - suites: [apiextensions]
   outcome: failed
   test: TestEtcdStorage
   message: apiextensions.k8s.io/v1beta1
-  reason: Pintle stores CRDs as `v1`, which Kubernetes also reads.
+  reason: Pintle deliberately stores CRDs as `v1`, which Kubernetes also reads.
 
 - suites: [apiextensions]
   outcome: failed
   test: TestLimits/create_JSON_doc_under_limit
   message: status code 413
-  reason: &items A million nested lists get 413 for their number of items, before they can get 400 for their depth.
+  reason: &items Pintle deliberately limits a request's number of items. A million nested lists get 413 for that, before they can get 400 for their depth.
 
 - suites: [apiextensions]
   outcome: failed
@@ -261,7 +261,7 @@
   outcome: failed
   test: TestWebhookConverter*/check-0/delete
   message: but got no error
-  reason: Objects can be deleted while their conversion webhook fails, so that namespaces and CRDs can be too.
+  reason: Pintle deliberately deletes objects while their conversion webhook fails, so that namespaces and CRDs can be deleted too.
 
 - suites: [apiextensions]
   outcome: failed

@@ -1,5 +1,5 @@
 # Written by `cargo xtask qualify`; see docs/contribute/releasing.md.
-api: {"outcome":"passed","key":"","definition":"","commit":"d0175cb3","predates":"f42b62c1","time":1798991525,"seconds":414,"passed":1,"failed":0,"skipped":0}
+api: {"outcome":"passed","key":"6f63d236378a4636","definition":"e295cd5a0b251c8c","commit":"1af9a22f+","time":1799079913,"seconds":479,"passed":1,"failed":0,"skipped":0}
 apidiff: {"outcome":"passed","key":"9a0a0fadd3f17dae","definition":"db0690d895003e52","commit":"1f19dac9","predates":"c8306cfb","time":1798948797,"seconds":233,"passed":1,"failed":0,"skipped":0}
 apiextensions: {"outcome":"passed","key":"c52964f1dd027457","definition":"4f97aa8dcfd255e1","commit":"8629c6ee","predates":"c8306cfb","time":1798950580,"seconds":156,"passed":403,"failed":108,"skipped":0}
 apps: {"outcome":"passed","key":"ec2059c172f20a4d","definition":"5506afed7f255410","commit":"aa019719","predates":"c8306cfb","time":1798975409,"seconds":502,"passed":16,"failed":0,"skipped":0}
@@ -83,7 +83,7 @@ operator/3: {"outcome":"passed","key":"920ae31911e73d4b","definition":"727777663
 quick: {"outcome":"passed","key":"118a77ea4b186985","definition":"aafb3bfc86d6f021","commit":"87450f81","time":1799076717,"seconds":130,"passed":1877,"failed":0,"skipped":0}
 quick-start: {"outcome":"passed","key":"6b34d3ae6a297df2","definition":"27beefbaaca0426a","commit":"7981b789","predates":"c8306cfb","time":1799029329,"seconds":1050,"passed":1,"failed":0,"skipped":0,"failed-key":"95ee2a2bb41f4c4d"}
 quick-start-arm64: {"outcome":"passed","key":"bb0330209d940132","definition":"27beefbaaca0426a","commit":"0c7cba57","predates":"c8306cfb","time":1799063372,"seconds":294,"passed":1,"failed":0,"skipped":0}
-rust-version: {"outcome":"passed","key":"","definition":"","commit":"f6704d5f","predates":"f42b62c1","time":1798945351,"seconds":1,"passed":1,"failed":0,"skipped":0}
+rust-version: {"outcome":"passed","key":"ca41b9ae9e9da58f","definition":"a336363b57f065ca","commit":"1af9a22f+","time":1799080411,"seconds":414,"passed":1,"failed":0,"skipped":0}
 seeded-apiserver/kills: {"outcome":"passed","key":"87d51097edd9d3a6","definition":"40014571a23c018e","commit":"36fc3304","predates":"c8306cfb","time":1798944932,"seconds":80,"passed":5,"failed":0,"skipped":0}
 seeded-apiserver/requests: {"outcome":"passed","key":"7dce8f4ff9e10c97","definition":"6f12d4417a19585c","commit":"36fc3304","predates":"c8306cfb","time":1798944842,"seconds":61,"passed":1,"failed":0,"skipped":0}
 seeded-libraries/decoders: {"outcome":"passed","key":"13238f1606f76e17","definition":"42ebbba845159354","commit":"fd36cb38","predates":"c8306cfb","time":1799033109,"seconds":120,"passed":12,"failed":0,"skipped":0}
