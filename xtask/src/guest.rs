@@ -46,6 +46,10 @@ const KERNEL_ARGUMENTS: &str = "root=/dev/vda rw console=ttyS0 quiet panic=-1 mi
 /// Without the features that are slow to emulate: copying memory byte by byte, and a fifth level of page tables.
 const CPU: &str = "max,erms=off,fsrm=off,la57=off";
 
+/// All CPUs take turns on one thread. With a thread each, a CPU can go on running a breakpoint that the kernel has
+/// removed from its own code, as it does when the first cgroup gets a CPU quota. The kernel then panics with `Oops: int3`.
+const EMULATION: &str = "tcg,thread=single";
+
 /// The options of `cargo xtask guest`.
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -183,7 +187,7 @@ fn run_to_end(qemu: &mut Command, options: &Options) -> anyhow::Result<()> {
 }
 
 fn qemu(directory: &Path, job: &Job, options: &Options) -> Command {
-    let accelerator = if options.kvm { "kvm" } else { "tcg" };
+    let accelerator = if options.kvm { "kvm" } else { EMULATION };
     let drive = |file: &str| format!("file={file},format=raw,if=virtio,snapshot=on");
     let kernel_arguments = format!("{KERNEL_ARGUMENTS} {}", job.kernel_arguments);
     let mut qemu = Command::new("qemu-system-x86_64");
