@@ -69,6 +69,10 @@ fn create() -> io::Result<bool> {
     if level.trim() != "0" {
         return Ok(false);
     }
+    // Two concurrent `mkdir`s of one namespace cause a kernel oops, after which every later one hangs. The lock is on
+    // this file because all nodes of a machine share it, and only root can open it.
+    let lock = fs::File::open(beneath::path_of(&mount).join("apparmor/policy/.load"))?;
+    lock.lock()?;
     let path = format!("apparmor/policy/namespaces/{NAME}");
     match rustix::fs::mkdirat(&mount, path, Mode::from_raw_mode(0o755)) {
         Ok(()) | Err(Errno::EXIST) => Ok(true),
