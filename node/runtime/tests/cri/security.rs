@@ -1,5 +1,9 @@
 //! Tests of users, capabilities, seccomp and masked paths.
 
+use std::os::unix::fs::MetadataExt as _;
+use std::pin::pin;
+use std::time::Duration;
+
 use proto::cri::security_profile::ProfileType;
 use proto::cri::*;
 
@@ -142,6 +146,27 @@ async fn privileged_containers_may_do_everything() {
     node.end().await;
 }
 
+/// The kernel crashes if two starts create the AppArmor namespace at once, so this holds the lock as another node would.
+async fn assert_a_start_takes_the_namespace_lock(node: &mut Node, pod: &str) {
+    let config = secured("exec sleep 1000", LinuxContainerSecurityContext::default());
+    let id = node.create(pod, config).await;
+    let lock = std::fs::File::open("/sys/kernel/security/apparmor/policy/.load").unwrap();
+    lock.lock().unwrap();
+    let inode = format!(":{} ", lock.metadata().unwrap().ino());
+    let has_waiter = || {
+        let locks = std::fs::read_to_string("/proc/locks").unwrap();
+        let mut lines = locks.lines();
+        lines.any(|line| line.contains("-> FLOCK") && line.contains(&inode))
+    };
+    let mut start = pin!(node.start_container(&id));
+    while !has_waiter() {
+        let started = tokio::time::timeout(Duration::from_millis(20), &mut start).await;
+        assert!(started.is_err(), "the start did not wait: {started:?}");
+    }
+    drop(lock);
+    start.await.unwrap();
+}
+
 #[tokio::test]
 async fn an_apparmor_profile_is_enforced_or_refused() {
     let mut node = Node::start().await;
@@ -177,6 +202,7 @@ async fn an_apparmor_profile_is_enforced_or_refused() {
             let id = node.run(&pod, config).await;
             assert_eq!(node.exec(&id, script).await.1, expected);
         }
+        assert_a_start_takes_the_namespace_lock(&mut node, &pod).await;
     } else {
         refused.push(default);
     }
