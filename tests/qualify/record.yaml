@@ -69,7 +69,7 @@ hosts/apparmor: {"outcome":"passed","key":"85083c75f2833dcb","definition":"65d52
 hosts/selinux: {"outcome":"passed","key":"90dbb78b52e29171","definition":"21f7598d5e5f23dd","commit":"1abd0f52","predates":"cc20ada0","time":1799084342,"seconds":250,"passed":22,"failed":0,"skipped":0}
 imagediff: {"outcome":"passed","key":"df3648b2f9aa37a2","definition":"ecbdc09088c636a6","commit":"97b57c34","predates":"cc20ada0","time":1798969666,"seconds":257,"passed":1,"failed":0,"skipped":0}
 inflate: {"outcome":"passed","key":"0bbd16d4b29df51b","definition":"b7fb76561fa9af73","commit":"aa019719","predates":"cc20ada0","time":1798976356,"seconds":512,"passed":1,"failed":0,"skipped":0,"failed-key":"a253451584dc4cf4"}
-install: {"outcome":"passed","key":"fd4fd6b53100d625","definition":"418e7063e1414a0f","commit":"7f9f4b62","predates":"cc20ada0","time":1799071134,"seconds":11,"passed":7,"failed":0,"skipped":0}
+install: {"outcome":"passed","key":"fd4fd6b53100d625","definition":"418e7063e1414a0f","commit":"c39e080f","time":1799089700,"seconds":9,"passed":7,"failed":0,"skipped":0}
 interop: {"outcome":"passed","key":"d76b3e0e50cf8eb0","definition":"f4d866c582e19493","commit":"97b57c34","predates":"cc20ada0","time":1798969392,"seconds":274,"passed":8,"failed":0,"skipped":0}
 kubeadm: {"outcome":"passed","key":"da6608ae5c27a27a","definition":"94ae6fdfe603009f","commit":"7f9f4b62","predates":"cc20ada0","time":1799073268,"seconds":33,"passed":1,"failed":0,"skipped":0}
 kubectl: {"outcome":"passed","key":"0a93f0e9907ff09d","definition":"efd513ee0d808be2","commit":"0704e804","predates":"cc20ada0","time":1798942024,"seconds":391,"passed":2,"failed":0,"skipped":0}
