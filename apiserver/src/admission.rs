@@ -50,9 +50,3 @@ mod upstream;
 pub use chain::{Chain, ChainError};
 pub use plugin::{Lookup, Plugin};
 pub use request::{Notes, Operation, PermissionCheck, Request};
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_admission_resources::*;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_admission::*;

@@ -32,9 +32,6 @@ use crate::extension_api::{GROUP, available, registration, remote};
 use crate::registry::ServedResource;
 use crate::server::{Gvr, Server};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_aggregate::*;
-
 /// The storage key prefix of APIServices.
 const STORAGE_PREFIX: &str = "apiregistration.k8s.io/apiservices";
 /// The resource of APIServices.

@@ -31,9 +31,6 @@ pub(crate) use authenticate::UsedSecret;
 use authorize::Authorizers;
 use follow::follow_kind;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_auth_chain::*;
-
 /// Why the chain cannot be set up.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 

@@ -40,9 +40,6 @@ pub use front_proxy::{FrontProxy, set_identity_headers};
 pub use token_file::TokenFile;
 pub use x509::{ClientRoots, user_of};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_authn::*;
-
 /// Percent-decodes the key of a user extra from a header name. An invalid encoding is kept as it is.
 pub(crate) fn extra_key(encoded: &str) -> String {
     decoded(encoded).unwrap_or_else(|| encoded.to_owned())

@@ -18,7 +18,6 @@ mod consistent;
 mod corrupt;
 pub(crate) mod custom_shapes;
 mod delta;
-mod deprecated;
 pub(crate) mod encodings;
 mod entry;
 mod fresh;
@@ -54,11 +53,6 @@ pub use reflector::run;
 pub use shape::ObjectShape;
 
 use crate::storage::{Leases, Queues, QuotaBatches, Store, StoreError};
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_cache::*;
-#[allow(deprecated, reason = "alias of a released name")]
-pub use deprecated::TAKEN_BYTES;
 
 /// The resource prefix of Events.
 const EVENTS: &str = "events";

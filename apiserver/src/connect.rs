@@ -9,7 +9,6 @@
 //! `pkg/registry/core/{pod,service,node}`.
 
 mod container;
-mod deprecated;
 pub(crate) mod dial;
 pub(crate) mod forward;
 pub(crate) mod headers;
@@ -34,8 +33,6 @@ use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
-#[allow(deprecated, reason = "alias of a released name")]
-pub use deprecated::*;
 
 /// A request for a connect subresource.
 pub struct Request<'a> {

@@ -24,9 +24,6 @@ pub(crate) use conversion::Converter;
 pub use scale::{scale_of, set_scale};
 pub use version::Custom;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_custom::*;
-
 /// The API group of CRDs.
 pub const GROUP: &str = "apiextensions.k8s.io";
 /// The resource name of CRDs.

@@ -17,9 +17,6 @@ use crate::fault::{Result, Status};
 use crate::registry::Served;
 use crate::serve::Body;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_documents::*;
-
 /// The Kubernetes version that the server implements.
 pub const VERSION: &str = "v1.37.2";
 

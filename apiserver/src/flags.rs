@@ -46,11 +46,9 @@ pub struct Options {
     #[arg(skip)]
     pub revocations: Option<std::sync::Arc<dyn crate::revocation::Revocations>>,
     /// Serves several collections to nodes in one stream.
-    #[doc(hidden)]
     #[arg(skip)]
     pub node_feed: Option<std::sync::Arc<dyn crate::node_feed::NodeFeed>>,
     /// Leaves Events out of the watch cache, so that their bucket stays empty.
-    #[doc(hidden)]
     #[arg(skip)]
     pub reads_events_from_store: bool,
     /// Whether nodes may open tunnels to their kubelets.

@@ -3,11 +3,7 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_health::*;
-
 /// In the response to a node's health probe: how many nodes the cluster has.
-#[doc(hidden)]
 pub const NODE_COUNT_HEADER: &str = "pintle-nodes";
 
 /// Which of the bootstrap objects have been created.

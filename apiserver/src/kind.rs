@@ -28,9 +28,6 @@ mod workload;
 use self::strategy::Strategy;
 use crate::registry::ServedResource;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_kind::*;
-
 /// Returns the strategy of a served resource.
 pub(crate) fn of(resource: &ServedResource) -> &'static Strategy {
     match &resource.custom {

@@ -21,9 +21,7 @@ mod config_file;
 pub mod connect;
 pub mod controllers;
 pub mod custom;
-mod deprecated;
 pub mod documents;
-#[doc(hidden)]
 pub mod endpoint_socket;
 mod excerpt;
 mod extension_api;
@@ -37,7 +35,6 @@ pub mod issuer;
 pub mod kind;
 pub mod local;
 pub mod metrics;
-#[doc(hidden)]
 pub mod node_feed;
 pub mod object;
 pub mod openapi;
@@ -62,6 +59,3 @@ pub mod verb;
 mod wait_time;
 mod webhook;
 mod webhook_endpoint;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_root::*;

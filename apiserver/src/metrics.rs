@@ -22,9 +22,6 @@ use crate::cache::Cache;
 use crate::documents::VERSION;
 use crate::registry::Served;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_metrics::*;
-
 /// The content type of `/metrics`.
 pub const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 

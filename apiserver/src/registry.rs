@@ -23,9 +23,6 @@ use crate::extension_api::Route;
 use crate::object::set_kind;
 use crate::storage::keys;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_registry::*;
-
 /// One version of a served resource (a GVR), with its storage prefix, schema and printer.
 #[derive(Debug)]
 pub struct ServedResource {

@@ -19,9 +19,6 @@ use crate::registry::ServedResource;
 use crate::shared::Shared;
 use crate::storage::Store;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_request_context::*;
-
 /// Everything that a verb needs to know about one request.
 #[derive(Debug)]
 pub struct RequestContext {

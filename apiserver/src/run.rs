@@ -24,13 +24,13 @@ use crate::connect::Kubelets;
 use crate::controllers::policy_status;
 use crate::documents::VERSION;
 use crate::flags::{Flags, Options, ignored};
-use crate::kind::service::{self, Ranges};
+use crate::kind::service::Ranges;
 use crate::metrics::Metrics;
 use crate::serve;
 use crate::server::Server;
 use crate::shared::Shared;
 use crate::storage::{Route, Store, route};
-use crate::{aggregate, compaction, custom, go, start};
+use crate::{aggregate, compaction, go, start};
 
 /// A running server whose bootstrap objects exist.
 pub struct Ready {
@@ -268,11 +268,11 @@ async fn serve_until_stopped(
         controllers,
         crate::controllers::legacy_token_usage::run,
     );
-    let crd_controller = spawn_controller("CRDs", controllers, custom::run);
+    let crd_controller = spawn_controller("CRDs", controllers, crate::controllers::crd::run);
     let aggregating = spawn_controller("APIServices", controllers, move |server, stop| {
         aggregate::run(server, trust.clone(), stop)
     });
-    let publishing = service::run_with(
+    let publishing = crate::controllers::kubernetes_service::run_with(
         server.clone(),
         address,
         flags.advertise_address,

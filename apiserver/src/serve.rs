@@ -32,8 +32,6 @@ use tokio::task::JoinSet;
 use self::truncation::Checked;
 pub(crate) use self::truncation::Truncation;
 pub(crate) use self::tunnel::Tunnel;
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_serve::*;
 
 /// The type of response bodies.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;

@@ -20,7 +20,6 @@ mod streams;
 pub(crate) mod timings;
 
 pub(crate) use encryption::Encryption;
-#[doc(hidden)]
 pub use encryption::decrypt_all;
 pub use leases::Leases;
 pub(crate) use queues::{Queues, Turn};
@@ -29,6 +28,3 @@ pub(crate) use store::is_store_full;
 pub use store::{Current, Lost, Outcome, Page, Route, Store, StoreError, Stored};
 pub use streams::{Change, ProgressRequester, WatchBatch, Watching};
 pub(crate) use streams::{Transition, Transitions};
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_storage::*;

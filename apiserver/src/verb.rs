@@ -34,6 +34,3 @@ mod unsafe_delete;
 pub mod update;
 pub mod watch;
 pub(crate) mod write_options;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb::*;

@@ -66,7 +66,6 @@ pub(crate) const API_VERSION: &str = "3.7";
 
 /// Like [`run`], as the whole of this process. The program must call it whenever it is executed as `etcdctl`, because
 /// `lock` executes it again to supervise a job.
-#[doc(hidden)]
 pub fn run_program(args: impl IntoIterator<Item = OsString>) -> u8 {
     let args = Vec::from_iter(args);
     let io = &mut Io::process();

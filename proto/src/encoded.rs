@@ -25,13 +25,11 @@ impl Event {
     }
 
     /// Appends the encoding of `event` to those of other events.
-    #[doc(hidden)]
     pub fn pack(event: &mvccpb::Event, packed: &mut Vec<u8>) {
         encoding::message::encode(EVENTS, event, packed);
     }
 
     /// Splits what [`Event::pack`] has written into events, which share its bytes.
-    #[doc(hidden)]
     pub fn unpack(mut packed: Bytes) -> impl Iterator<Item = Self> {
         std::iter::from_fn(move || {
             let mut message = packed.get(encoding::key_len(EVENTS)..)?;

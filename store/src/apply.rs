@@ -37,9 +37,6 @@ use crate::command::Command;
 pub use crate::outcome::{Error, Outcome, Reply};
 pub use crate::state::{Alarms, Identity, Shared, State};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_apply::*;
-
 /// A side effect of a command. Effects run in order.
 #[derive(Debug, PartialEq)]
 pub enum Effect {

@@ -149,12 +149,10 @@ pub trait Backend: Send + Sync {
     /// Bytes the engine occupies on its disk.
     fn bytes_on_disk(&self) -> u64;
     /// Free bytes on its disk.
-    #[doc(hidden)]
     fn free_bytes(&self) -> u64 {
         u64::MAX
     }
     /// Reads a slot's values from the disk itself, past the page cache, as far as the engine can.
-    #[doc(hidden)]
     fn values_on_disk(&self, slot: u32) -> Result<Option<Bytes>, Error> {
         self.get_blob(Blob::Values, slot)
     }

@@ -32,7 +32,6 @@ pub trait Consumer: Send {
     fn work(&mut self) -> bool;
 
     /// As [`Self::work`], on a producer's thread. A consumer that leaves a dequeued task to its own thread must wake it.
-    #[doc(hidden)]
     fn work_inline(&mut self) -> bool {
         self.work()
     }

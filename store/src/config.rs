@@ -38,9 +38,6 @@ pub use typed::{
 };
 pub use url::Url;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_config::*;
-
 /// A reason to exit instead of starting a server. Each has its own output and exit code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {

@@ -9,9 +9,6 @@ use std::collections::BTreeMap;
 
 use crate::mvcc::HashKv;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_corrupt::*;
-
 /// A peer's HashKV response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerHash {

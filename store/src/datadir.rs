@@ -25,9 +25,6 @@ use std::path::{Path, PathBuf};
 
 use crate::disk::inventory::{Conflict, Inventory};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_datadir::*;
-
 /// The name of the lock file.
 const LOCK: &str = "lock";
 /// The file that records a separate WAL directory, so that a member whose WAL is missing is not mistaken for a new one.
@@ -211,7 +208,6 @@ pub fn wal_of(path: &Path) -> Option<PathBuf> {
 }
 
 /// Fails if the directories hold what a member would refuse. Changes nothing.
-#[doc(hidden)]
 pub fn check(path: &Path, wal: Option<&Path>) -> Result<(), Error> {
     inspect(path, wal).map(drop)
 }

@@ -9,8 +9,5 @@ pub use lessor::{Lessor, RenewError};
 
 pub use crate::state::leases::{Error, Lease, TTL_MAX, Table};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_lease::*;
-
 #[cfg(test)]
 mod tests;

@@ -60,7 +60,6 @@ pub mod watch;
 
 // Snapshots and the data directory.
 pub mod datadir;
-#[doc(hidden)]
 pub mod salvage;
 pub mod snapshot;
 pub mod snapshot_transfer;
@@ -76,7 +75,3 @@ pub mod serve;
 // The process.
 pub mod etcd;
 pub mod member;
-
-mod deprecated;
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_root::*;

@@ -26,16 +26,12 @@ mod versions;
 
 pub use bootstrap::QueryPeer;
 pub use copy::{Copy, CopyError, data_dir_of, restore_from};
-#[doc(hidden)]
 pub use defrag::defragment;
 pub use open::{Opened, open};
 pub use run::{Running, start};
 pub use serve::{serve, serve_embedded};
 
 use std::path::PathBuf;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_member::*;
 
 /// Why a member does not start, or had to stop.
 #[derive(Debug, thiserror::Error)]

@@ -40,9 +40,6 @@ pub use watch::Watch;
 use prometheus::{Registry, TextEncoder};
 use register::Register;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_metrics::*;
-
 /// The content type of [`Metrics::render`], as Go's exporter writes it.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 

@@ -67,16 +67,12 @@ pub use self::range::{RangeQuery, RangeResult, Slice};
 pub use self::recent::{LogRef, ValueCursor, ValueSource};
 pub(crate) use self::reclaim::Rewrite;
 pub use self::revision::Revision;
-#[doc(hidden)]
 pub use self::scrub::StoredChunk;
 pub use self::state::{KeyMeta, Options, Store};
 pub use self::transfer::{ExportJob, Import};
 pub(crate) use self::txn::omitted;
 pub use self::txn::{Committed, Deleted, PutOptions, WriteTxn};
 pub use self::values::Unread;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_mvcc::*;
 
 #[cfg(test)]
 mod tests;

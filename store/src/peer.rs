@@ -46,8 +46,5 @@ pub use local::{Frames, Local};
 pub use peers::{Peers, Settings};
 pub use remote_cluster::{RemoteClusterError, members};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_peer::*;
-
 #[cfg(test)]
 mod tests;

@@ -22,7 +22,6 @@ mod thread;
 pub use driver::{Committed, Driver, Event, Kind, Progress, Received, Settings};
 pub use engine::{GATHER, QUIET};
 pub use entry::{change_entry, read_entry};
-#[doc(hidden)]
 pub use error::LostLog;
 pub use handle::Handle;
 pub use link::Link;

@@ -64,9 +64,6 @@ use crate::{quota, raft, read};
 use self::credentials::Credentials;
 use self::metadata::Learners;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_rpc::*;
-
 /// A ReadIndex that takes longer counts as slow. This is etcd's retry interval.
 const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
 
@@ -141,7 +138,6 @@ pub struct LocalKv(pub(crate) Arc<Member>);
 
 impl LocalKv {
     /// [`Self::txn`], compiled in this crate and so with its optimization level, rather than the caller's.
-    #[doc(hidden)]
     #[inline(never)]
     #[must_use]
     pub fn into_txn(self, request: pb::TxnRequest) -> BoxFuture<pb::TxnResponse, Status> {
@@ -179,7 +175,6 @@ impl LocalKv {
     }
 
     /// Whether clients should use other members, because of a full disk or damaged data.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_unfit(&self) -> bool {
         let link = self.0.raft.link();

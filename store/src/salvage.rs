@@ -36,32 +36,50 @@ use crate::{command, datadir, mvcc, snapshot_transfer, wal};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
+    /// The directory has nothing to salvage.
     #[error("{} holds no readable WAL or checkpoint of a Pintle member", .0.display())]
     Nothing(PathBuf),
+    /// A member runs on the directory.
     #[error("data directory {} is in use; stop its member first", .0.display())]
     InUse(PathBuf),
+    /// The output would be inside the input.
     #[error("{} is inside the damaged directory; choose another place", .0.display())]
     Inside(PathBuf),
+    /// The separate WAL directory does not exist.
     #[error("the member's WAL directory {} is missing; mount it, or create it empty if it is lost", .0.display())]
     NoLog(PathBuf),
+    /// Nobody could log in to the result.
     #[error(
         "authentication was probably enabled, but the user root is lost; pass --allow-auth-off to salvage the keys without it"
     )]
     RootLost,
+    /// A file cannot be read or written.
     #[error("failed to access {}: {source}", path.display())]
-    Io { path: PathBuf, source: io::Error },
+    Io {
+        /// The file.
+        path: PathBuf,
+        /// The system's error.
+        source: io::Error,
+    },
+    /// The system has no randomness.
     #[error("failed to get random bytes: {0}")]
     Random(getrandom::Error),
+    /// The entry at this index has an unknown format.
     #[error("failed to decode the intact log entry {0}, use the release that wrote it: {1}")]
     Command(u64, command::DecodeError),
+    /// The WAL cannot be read.
     #[error(transparent)]
     Log(#[from] wal::Error),
+    /// The keys cannot be read or written.
     #[error(transparent)]
     Store(#[from] mvcc::Error),
+    /// The member's metadata cannot be read.
     #[error(transparent)]
     Meta(#[from] MetaError),
+    /// A checkpoint cannot be read.
     #[error(transparent)]
     Checkpoints(#[from] snapshot_transfer::Error),
+    /// The new member cannot be built.
     #[error(transparent)]
     Restore(#[from] snapshot::Error),
 }

@@ -31,9 +31,6 @@ pub use stats::Stats;
 pub use store::Store;
 pub use watchers::Watching;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_v2::*;
-
 /// The directory of clients' keys.
 pub const KEYS: &str = "/1";
 /// The directory of users, roles and the flag that enables authentication.

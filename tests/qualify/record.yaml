@@ -1,5 +1,4 @@
 # Written by `cargo xtask qualify`; see docs/contribute/releasing.md.
-api: {"outcome":"passed","key":"5c2d589c9c2f5905","definition":"e295cd5a0b251c8c","commit":"1af9a22f+","predates":"cc20ada0","time":1799079913,"seconds":479,"passed":1,"failed":0,"skipped":0}
 apidiff: {"outcome":"passed","key":"cabf56ee041327a5","definition":"db0690d895003e52","commit":"1f19dac9","predates":"cc20ada0","time":1798948797,"seconds":233,"passed":1,"failed":0,"skipped":0}
 apiextensions: {"outcome":"passed","key":"7822937033399a07","definition":"4f97aa8dcfd255e1","commit":"8629c6ee","predates":"cc20ada0","time":1798950580,"seconds":156,"passed":403,"failed":108,"skipped":0}
 apps: {"outcome":"passed","key":"4e9479a65477dad4","definition":"5506afed7f255410","commit":"aa019719","predates":"cc20ada0","time":1798975409,"seconds":502,"passed":16,"failed":0,"skipped":0}

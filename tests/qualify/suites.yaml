@@ -59,13 +59,6 @@ suites:
     shards:
       - {minutes: 5, run: cargo xtask lint}
 
-  - name: api
-    needs: [cc]
-    sources: [xtask/src/api_check*, xtask/src/releases.rs, xtask/src/promises*, xtask/promised]
-    is-build: true
-    shards:
-      - {minutes: 4, run: cargo xtask test api}
-
   - name: rust-version
     needs: [cc, make, micromamba]
     sources: [xtask/src/rust_version.rs]

@@ -1,6 +1,5 @@
 //! Development tasks, run as `cargo xtask <task>`.
 
-mod api_check;
 mod apps;
 mod audit;
 mod bench;
@@ -84,7 +83,7 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
-    /// Check that the public items and the command line match the lists in xtask/promised
+    /// Check that the commands, flags and variables match the lists in xtask/promised
     Promises(promises::Options),
     /// Check for import cycles, files that no target compiles, and tests that no target runs
     Structure,

@@ -4,7 +4,6 @@
 pub(crate) mod fixture;
 pub(crate) mod tokens;
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,7 +18,6 @@ use crate::{cargo, run_quietly};
 #[derive(Deserialize)]
 pub(crate) struct Package {
     pub(crate) targets: Vec<Target>,
-    pub(crate) features: BTreeMap<String, Vec<String>>,
     manifest_path: PathBuf,
 }
 

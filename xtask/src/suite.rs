@@ -7,8 +7,7 @@ use anyhow::ensure;
 
 use crate::test_target::{build_programs, cargo_test};
 use crate::{
-    api_check, apps, cargo, conda, critest, install, operators, peers, results, run_visibly,
-    rust_version,
+    apps, cargo, conda, critest, install, operators, peers, results, run_visibly, rust_version,
 };
 
 /// The conda-forge package that has kubeadm and the kubelet.
@@ -96,8 +95,6 @@ pub(crate) enum Suite {
     Benches,
     /// The README's commands with Pintle installed from a git URL, from the .deb and by install.sh (as root)
     Install,
-    /// The crates' public API, compared with that of every release by cargo-semver-checks
-    Api,
     /// `cargo check` of the product with the oldest supported Rust, from conda-forge
     RustVersion,
     /// Tests of the gate, one at a time and without its timeouts, for the variables that make them longer
@@ -120,7 +117,6 @@ impl Suite {
                 | Self::Cel
                 | Self::Kubectl
                 | Self::Benches
-                | Self::Api
                 | Self::RustVersion
                 | Self::Seeded { .. }
         )
@@ -137,7 +133,6 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
     match suite {
         Suite::Critest => return critest::run(workspace),
         Suite::Apps(options) => return apps::run(workspace, options),
-        Suite::Api => return api_check::run(workspace),
         Suite::RustVersion => return rust_version::run(workspace),
         Suite::Apiextensions { pattern } => {
             return operators::run(workspace, &operators::APIEXTENSIONS, pattern);
@@ -168,7 +163,6 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
         }
         Suite::Critest
         | Suite::Apps(_)
-        | Suite::Api
         | Suite::RustVersion
         | Suite::Apiextensions { .. }
         | Suite::ControllerRuntime { .. }

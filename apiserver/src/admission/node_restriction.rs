@@ -18,7 +18,6 @@ mod node;
 mod pod;
 mod token;
 
-#[doc(hidden)]
 pub use node::is_forbidden as is_forbidden_label;
 
 /// The plugin's name.

@@ -39,7 +39,6 @@ pub trait Lookup {
     }
 
     /// Returns at least the name, UID, node and volumes of a pod.
-    #[doc(hidden)]
     fn pod_excerpt(&self, namespace: &str, name: &str) -> Option<Value> {
         self.get("", "pods", namespace, name)
     }
@@ -61,7 +60,6 @@ pub trait Plugin: fmt::Debug + Send + Sync {
 
     /// Whether the plugin of an embedding program can decide on the excerpts in `verb/sections/outlines.rs`, without
     /// reading other objects or changing `managedFields`. It is not asked again about the replicas of a pod.
-    #[doc(hidden)]
     fn accepts_excerpts(&self) -> bool {
         false
     }

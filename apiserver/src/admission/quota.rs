@@ -15,9 +15,6 @@ use crate::fault::Result;
 
 pub use charge::{Charge, charge, charge_with_lookup};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_admission_quota::*;
-
 /// The plugin's name.
 pub const NAME: &str = "ResourceQuota";
 

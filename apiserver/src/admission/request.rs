@@ -11,9 +11,6 @@ use crate::authn::User;
 use crate::fault::Status;
 use crate::object;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_admission_request::*;
-
 /// The operation that a request performs on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs, reason = "the names are those of the API")]

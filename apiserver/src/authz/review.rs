@@ -17,9 +17,6 @@ use super::Authorizer;
 use access::{AccessReview, Subject};
 pub(crate) use selectors::validate as validate_selectors;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_authz_review::*;
-
 /// An invalid review.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReviewError {

@@ -2,9 +2,6 @@
 
 use http::Method;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_chain_info::*;
-
 /// The verb, resource, namespace and name of a request (Kubernetes' `RequestInfo`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Info {

@@ -29,9 +29,6 @@ use super::deletion::Deletion;
 use super::strategy::{Allocator, Strategy, Subresource};
 use crate::registry::ServedResource;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_kind_service::*;
-
 pub(super) const SERVICE: Strategy = Strategy {
     create_on_update: true,
     allocator: Some(Allocator {

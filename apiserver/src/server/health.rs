@@ -16,9 +16,6 @@ use crate::health::{NODE_COUNT_HEADER, Step};
 use crate::serve::Body;
 use crate::user::User;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_server_health::*;
-
 /// The timeout of the etcd health check.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -16,7 +16,6 @@ use crate::storage::StoreError;
 impl Server {
     /// Returns a function that reads the highest resource version in a folder of the store, such as `networkpolicies`,
     /// consistently. It is 0 if the folder is empty.
-    #[doc(hidden)]
     pub fn newest_version(
         &self,
         folder: &'static str,

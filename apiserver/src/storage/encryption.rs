@@ -147,7 +147,6 @@ impl Encryption {
 
 /// Decrypts stored values, given by their keys below `prefix`, with the text of a configuration file. Those that it cannot
 /// decrypt still look encrypted.
-#[doc(hidden)]
 pub async fn decrypt_all(config: &str, prefix: &str, values: &mut BTreeMap<String, Bytes>) {
     let path = Path::new("");
     let keys_changed = Arc::new(Notify::new());

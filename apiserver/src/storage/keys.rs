@@ -4,9 +4,6 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_storage_keys::*;
-
 /// The default of `--etcd-prefix`.
 pub const PREFIX: &str = "/registry";
 

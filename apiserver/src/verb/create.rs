@@ -25,9 +25,6 @@ use crate::response;
 use crate::serve::Body;
 use crate::{kind, object};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb_create::*;
-
 /// How many names are tried for an object with `generateName`.
 const NAME_TRIES: usize = 8;
 const TEMPLATE_LABELS: &str = "/spec/template/metadata/labels";

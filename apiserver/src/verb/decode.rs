@@ -17,9 +17,6 @@ use crate::registry::ServedResource;
 use crate::request_context::{FieldValidation, RequestContext};
 use crate::response::MEDIA;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb_decode::*;
-
 /// The kind and schema that a request body must have.
 #[derive(Debug, Clone)]
 pub struct Expected<'a> {

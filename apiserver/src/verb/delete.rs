@@ -22,9 +22,6 @@ use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{kind, object, response};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb_delete::*;
-
 /// The object to delete.
 #[derive(Clone, Copy)]
 struct Target<'a> {

@@ -10,9 +10,6 @@ pub use crate::kind::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
 use crate::object;
 pub use crate::object::time;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb_deletion::*;
-
 /// How objects of a kind are deleted: with a grace period, and with garbage collection of dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DeleteStrategy {

@@ -24,9 +24,6 @@ use crate::response;
 use crate::serve::Body;
 use crate::tokens::RequestError;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb_review::*;
-
 /// The audit annotation that identifies an issued token.
 const ISSUED_CREDENTIAL: &str = "authentication.kubernetes.io/issued-credential-id";
 

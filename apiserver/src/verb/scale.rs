@@ -23,9 +23,6 @@ use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{custom, kind, object, response};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb_scale::*;
-
 /// Handles get, update and patch of the `scale` subresource.
 ///
 /// # Errors

@@ -31,9 +31,6 @@ use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{kind, response};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_verb_update::*;
-
 /// What a request does to an object.
 pub(super) enum Edit<'a> {
     Replace(Replacement<'a>),

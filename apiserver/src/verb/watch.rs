@@ -105,13 +105,11 @@ pub trait Framer: Send + 'static {
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes;
 
     /// Returns the frame of an event's object that watchers share. After `None`, [`Framer::frame`] is called instead.
-    #[doc(hidden)]
     fn shared_frame(&mut self, _kind: Kind, _event: &Event) -> Option<Bytes> {
         None
     }
 
     /// Encodes an event from its object's protobuf message. After `None`, [`Framer::frame`] is called instead.
-    #[doc(hidden)]
     fn frame_message(&mut self, _kind: Kind, _message: &[u8]) -> Option<Bytes> {
         None
     }

@@ -2,7 +2,6 @@
 //! with the same flags. With a distance between the members, it also measures their throughput.
 
 mod outage;
-#[doc(hidden)]
 pub mod oversized;
 mod side;
 mod summary;

@@ -15,9 +15,6 @@ use crate::reply::Outline;
 
 pub use self::quota::{Budget, Quota};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_drive::*;
-
 /// Requests before the window get numbers from here on, so that the measured ones start at 0.
 const WARMUP_NUMBERS: u64 = 1 << 40;
 /// The maximum backoff after a rejection.

@@ -15,9 +15,6 @@ use crate::metric::Metric;
 use crate::plan::Goal;
 use crate::report::show_ratio;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_last::*;
-
 /// The fields that are read from an earlier report.
 #[derive(Debug, Deserialize)]
 struct Earlier {

@@ -12,7 +12,6 @@ pub mod cli;
 pub mod client;
 pub mod cluster;
 pub mod compare;
-mod deprecated;
 pub mod drive;
 pub mod earlier;
 pub mod growth;

@@ -14,9 +14,6 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use self::usage::Usage;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_server::*;
-
 /// How long a server may take until it is ready; a restart with a million keys takes seconds.
 const READY_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long a server may take to exit after SIGTERM.
@@ -119,7 +116,6 @@ impl Ports {
     }
 
     /// Where the other members connect.
-    #[doc(hidden)]
     pub fn peer_url(self) -> String {
         format!("http://127.0.0.1:{}", self.peer)
     }

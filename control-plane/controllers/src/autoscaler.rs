@@ -36,9 +36,6 @@ use metrics::Workload;
 use selectors::Selectors;
 use status::{is_true, reason, set};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_autoscaler::*;
-
 const NAME: &str = "horizontal-pod-autoscaler-controller";
 /// The interval between reconciles of each HPA.
 const PERIOD: Duration = Duration::from_secs(15);

@@ -27,9 +27,6 @@ use crate::shared_informer::{Change, Grace};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_cron_job_schedule::*;
-
 const NAME: &str = "cronjob-controller";
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 /// Added to the requeue delay, so that a coarser clock has also reached the scheduled time.

@@ -28,9 +28,6 @@ use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{history, template};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_endpoints::*;
-
 const NAME: &str = "endpoints-controller";
 const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";

@@ -37,9 +37,6 @@ use crate::{adoption, owner, pods};
 use failures::Failures;
 use state::{JobView, PodActions};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_job::*;
-
 const NAME: &str = "job-controller";
 /// The `spec.managedBy` value of this controller.
 const MANAGER: &str = "kubernetes.io/job-controller";

@@ -52,7 +52,6 @@ pub mod cluster_role_aggregation;
 pub mod cron_job;
 pub mod daemon_set;
 pub mod deployment;
-mod deprecated;
 mod device_summary;
 mod device_taint_eviction;
 pub mod disruption;
@@ -104,6 +103,3 @@ mod work;
 mod workload;
 
 pub use all::{Settings, all};
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::moved_modules::*;

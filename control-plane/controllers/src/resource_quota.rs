@@ -33,9 +33,6 @@ use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
 use reconcile::{Controller, Error, FailureLog, call};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_resource_quota_evaluation::*;
-
 /// Upstream's default of `--concurrent-resource-quota-syncs`.
 const WORKERS: usize = 5;
 /// Resources that wait to be watched; if the channel is full, the quota is requeued.

@@ -22,9 +22,6 @@ use crate::profile::Profile;
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_cycle::*;
-
 /// State carried from one scheduling cycle to the next.
 #[derive(Clone, Debug)]
 pub struct SearchState {

@@ -15,7 +15,6 @@ mod act;
 pub mod cluster_event;
 pub mod config;
 pub mod cycle;
-mod deprecated;
 mod dra;
 mod events;
 #[cfg(test)]
@@ -35,6 +34,3 @@ pub mod state;
 pub mod view;
 
 pub use scheduler::Scheduler;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_root::*;

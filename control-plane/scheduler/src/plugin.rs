@@ -38,9 +38,6 @@ use crate::cluster_event::ClusterEvent;
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_plugin::*;
-
 /// The maximum node score.
 pub const MAX_SCORE: i64 = 100;
 

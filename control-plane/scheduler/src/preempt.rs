@@ -19,9 +19,6 @@ use crate::profile::Profile;
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_preempt::*;
-
 /// The minimum number of candidate nodes.
 const MIN_CANDIDATES: usize = 100;
 /// The percentage of nodes that are candidates in large clusters.

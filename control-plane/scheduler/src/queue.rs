@@ -26,9 +26,6 @@ use tokio::time::Instant;
 
 use crate::view::Pod;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_queue::*;
-
 /// An unschedulable pod is retried after this long even without a cluster event, in case one was missed.
 const MAX_UNSCHEDULABLE_TIME: Duration = Duration::from_secs(5 * 60);
 

@@ -34,9 +34,6 @@ pub use topology::Column;
 use topology::Columns;
 pub use workloads::{Owner, Workloads};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_snapshot::*;
-
 /// The scheduler's cache of nodes, pods and related objects.
 #[derive(Debug, Default)]
 pub struct Snapshot {

@@ -7,7 +7,6 @@
 //! Kubelets are scraped on demand, at most every 15 s; without requests nothing runs.
 //! `sample`, `storage` and `objects` are pure. Their rules are those of metrics-server (`pkg/storage`).
 
-mod deprecated;
 mod objects;
 mod sample;
 mod source;
@@ -28,8 +27,6 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use deprecated::Asked;
 use storage::Storage;
 
 const GROUP: &str = "metrics.k8s.io";

@@ -2,15 +2,10 @@
 //!
 //! Without the feature `jemalloc`, programs keep the system's allocator, and build faster and without `make`.
 
-mod deprecated;
-
 // Links the options into every program that uses this crate.
 use sys as _;
 #[cfg(feature = "jemalloc")]
 pub use tikv_jemallocator::Jemalloc;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use self::deprecated::*;
 
 /// Starts jemalloc's background thread, which returns free memory to the kernel while the process is idle.
 /// For servers; it has no effect in a program that uses another allocator.

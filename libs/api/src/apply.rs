@@ -16,7 +16,6 @@ mod value;
 pub use self::configuration::merge_configuration;
 pub use self::element::{Path, PathElement, show};
 pub use self::fields::{FieldSet, FieldsError};
-#[doc(hidden)]
 pub use self::manager::create_with_encoded_spec;
 pub use self::manager::{
     ApplyError, Conflict, Conflicts, Replicas, Request, SameSchema, Versions, apply, empty,

@@ -37,15 +37,12 @@ pub mod toleration;
 
 // Foundations.
 pub mod ingress;
-#[doc(hidden)]
 pub mod pem;
 pub mod quantity;
 pub mod regexp;
 pub mod schema;
 pub mod status;
-#[doc(hidden)]
 pub mod sysctls;
 mod unstructured;
 
 // Aliases of released names, outside the layers.
-mod deprecated;

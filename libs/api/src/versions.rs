@@ -13,8 +13,6 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_versions::*;
 use crate::schema::{Gvk, TypeId, builtin};
 use crate::wire::{self, DecodeError};
 

@@ -31,8 +31,6 @@ pub mod yaml;
 
 use serde_json::Value;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_wire::*;
 pub use error::{DecodeError, EncodeError};
 pub use gocompat::duration::{format as print_duration, parse as parse_duration};
 pub use normal::{normalize, normalize_strictly};
@@ -51,7 +49,6 @@ pub fn check_time(text: &str) -> Result<(), String> {
 }
 
 /// Decodes the text of a `MicroTime` to its canonical value, or `None` if it is malformed.
-#[doc(hidden)]
 #[must_use]
 pub fn read_micro_time(text: &str) -> Option<Value> {
     Some(leaf::print_moment(time::parse_micro(text).ok()?, true))

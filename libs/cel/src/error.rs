@@ -51,14 +51,12 @@ impl Error {
     }
 
     /// Whether a function or an operator does not take the types of its operands.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_no_such_overload(&self) -> bool {
         matches!(self.0, Cause::NoSuchOverload | Cause::NoOverloadFor(_))
     }
 
     /// Whether a map lacks the selected key.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_no_such_key(&self) -> bool {
         matches!(self.0, Cause::NoSuchKey(_))

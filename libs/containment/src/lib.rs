@@ -77,7 +77,6 @@ pub async fn catch_async<T>(
 }
 
 /// Runs a call into a library that panics on bad input. The caller reports the error.
-#[doc(hidden)]
 pub fn as_error<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
     let _scope = Scope::enter(true);
     catch_unwind(AssertUnwindSafe(work)).map_err(|payload| Panic {
@@ -86,7 +85,6 @@ pub fn as_error<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
 }
 
 /// Whether a panic on this thread will be caught. For a program with a panic hook of its own.
-#[doc(hidden)]
 #[must_use]
 pub fn is_contained() -> bool {
     IS_CONTAINED.get()

@@ -3,15 +3,12 @@
 //! The build script extracts the texts from the `k8s-openapi` crate, so they are not checked into this repository. They
 //! stay compressed in memory until an OpenAPI document is requested.
 
-mod deprecated;
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
 
 use api::openapi::Descriptions;
-#[allow(deprecated, reason = "alias of a released name")]
-pub use deprecated::in_root::*;
 use flate2::read::DeflateDecoder;
 
 const TABLE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptions"));

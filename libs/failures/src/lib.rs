@@ -15,7 +15,6 @@ use lru::LruCache;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-#[doc(hidden)]
 pub use backoff::Backoff;
 
 /// The shortest time between two warnings about the same action and object.

@@ -20,17 +20,10 @@ mod subscription;
 mod tests;
 mod wire;
 
-#[doc(hidden)]
 pub use kind::Kind;
-#[doc(hidden)]
 pub use mirrors::Mirrors;
-#[doc(hidden)]
 pub use position::InvalidPosition;
-#[doc(hidden)]
 pub use publisher::Publisher;
-#[doc(hidden)]
 pub use replica::Mode;
-#[doc(hidden)]
 pub use subscription::{Progress, Refused, follow};
-#[doc(hidden)]
 pub use wire::PATH;

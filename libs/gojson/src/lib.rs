@@ -21,11 +21,9 @@ use serde_json::value::RawValue;
 use lossy::{Members, Text};
 
 /// A document with valid syntax.
-#[doc(hidden)]
 pub struct Document(Box<RawValue>);
 
 /// A value that has not been decoded yet. It may be missing.
-#[doc(hidden)]
 pub struct Value<'a> {
     /// Such as `layers[2].digest`; empty for the whole document.
     path: String,
@@ -34,21 +32,23 @@ pub struct Value<'a> {
 }
 
 /// An object that is read as a struct.
-#[doc(hidden)]
 pub struct Object<'a> {
     path: String,
     members: Vec<(String, &'a RawValue)>,
 }
 
 /// Why a document cannot be read.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// It is not JSON.
     #[error("invalid JSON: {0}")]
     Syntax(#[from] serde_json::Error),
+    /// A field has the wrong type.
     #[error("{field} must be {expected}")]
     Field {
+        /// The field's name.
         field: String,
+        /// The type that it must have.
         expected: &'static str,
     },
 }

@@ -11,7 +11,6 @@ mod finding;
 mod reader;
 mod response;
 mod routing;
-#[doc(hidden)]
 pub mod snippet;
 mod template;
 #[cfg(test)]
@@ -30,7 +29,6 @@ use reader::Reader;
 pub use response::{Cors, ResponseChanges};
 pub use routing::Routing;
 use snippet::Snippets;
-#[doc(hidden)]
 pub use template::Variables;
 pub use template::{Template, cookies};
 pub use upstream::{Upstream, UpstreamTls};
@@ -59,7 +57,6 @@ pub struct Options {
     /// `enable-access-log`.
     pub access_log: Option<bool>,
     /// The snippet annotations.
-    #[doc(hidden)]
     pub snippets: Snippets,
     /// The namespace, and the annotations that were read.
     source: (String, BTreeMap<String, String>),
@@ -97,21 +94,18 @@ impl Options {
     }
 
     /// Whether an annotation or a snippet keeps any request from the backend.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_restricted(&self) -> bool {
         self.access.is_restricted() || self.snippets.is_restricted()
     }
 
     /// The namespace of the Ingress.
-    #[doc(hidden)]
     #[must_use]
     pub fn namespace(&self) -> &str {
         &self.source.0
     }
 
     /// The text of `server-snippet`, whether it is valid or not.
-    #[doc(hidden)]
     #[must_use]
     pub fn server_snippet_text(&self) -> Option<&str> {
         let key = [PREFIX, snippet::SERVER].concat();
@@ -119,7 +113,6 @@ impl Options {
     }
 
     /// Whether a request needs [`Variables`].
-    #[doc(hidden)]
     #[must_use]
     pub fn needs_variables(&self) -> bool {
         self.access.external.is_some() || self.source.1.values().any(|it| it.contains('$'))

@@ -31,7 +31,6 @@ pub struct Routing {
     /// `server-alias`.
     pub aliases: Vec<String>,
     /// `ssl-passthrough`, unless another annotation needs the decrypted request.
-    #[doc(hidden)]
     pub is_passthrough: bool,
 }
 

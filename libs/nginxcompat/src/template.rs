@@ -47,7 +47,6 @@ pub struct Template {
 }
 
 /// The variables that a request does not show. Templates find them among its extensions.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Variables {
     /// `$request_uri`, which no rewrite changes.
@@ -135,7 +134,6 @@ impl Template {
     }
 
     /// The same with the `captures` of a decoded path. They are encoded again, since they may have line breaks.
-    #[doc(hidden)]
     #[must_use]
     pub fn text_with(&self, request: &Parts, captures: Option<&Captures<'_>>) -> Vec<u8> {
         let mut text = Vec::new();

@@ -32,7 +32,6 @@ pub struct Upstream {
     /// `x-forwarded-prefix`, if it has no variables.
     pub prefix: Option<HeaderValue>,
     /// `upstream-vhost` and `x-forwarded-prefix`, with their variables.
-    #[doc(hidden)]
     pub headers: Vec<Header>,
     /// `service-upstream`.
     pub uses_cluster_ip: bool,
@@ -49,7 +48,6 @@ pub struct Upstream {
     /// `proxy-body-size`.
     pub max_body: Option<u64>,
     /// `proxy-body-size` as it is written, where 0 lifts the limit of a `server-snippet`.
-    #[doc(hidden)]
     pub body_size: Option<u64>,
     /// The Service of `default-backend`.
     pub default_backend: Option<String>,

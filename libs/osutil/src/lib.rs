@@ -6,7 +6,6 @@
 //! - [`process`]: CPU, memory and file descriptor usage of the current process.
 //! - [`systemd`]: readiness notification.
 
-#[doc(hidden)]
 pub mod address;
 pub mod fs;
 pub mod net;

@@ -98,7 +98,6 @@ pub(crate) fn ensure(
 ///
 /// # Errors
 /// The key is malformed, or the name cannot stand in a certificate.
-#[doc(hidden)]
 pub fn reissue_ca(key: &str, name: &str, now: SystemTime) -> Result<String, PkiError> {
     let key = crate::key::parse(key).map_err(PkiError::make(name))?;
     make(&key, name, now)

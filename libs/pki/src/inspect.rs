@@ -99,7 +99,6 @@ impl CertificateInfo {
 }
 
 /// Encodes a DER certificate as PEM.
-#[doc(hidden)]
 #[must_use]
 pub fn certificate_pem(der: &[u8]) -> String {
     let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);

@@ -26,11 +26,9 @@ mod request;
 mod stub;
 mod successor;
 
-#[doc(hidden)]
 pub use authority::reissue_ca;
 pub use ensure::{Pki, SigningKey, ensure, ensure_with_lifetime};
 pub use error::PkiError;
-#[doc(hidden)]
 pub use inspect::certificate_pem;
 pub use inspect::{CertificateInfo, certificates, is_signed};
 pub use key::{generate_key, public_key, to_pkcs8};

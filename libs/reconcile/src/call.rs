@@ -191,7 +191,6 @@ pub async fn list_metadata(client: &Client, path: &str) -> Result<Vec<Value>, Er
 /// # Errors
 ///
 /// As [`get`].
-#[doc(hidden)]
 pub async fn list_metadata_members(
     client: &Client,
     path: &str,

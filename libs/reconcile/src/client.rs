@@ -26,9 +26,7 @@ use tower::{BoxError, Service, ServiceExt as _};
 use tracing::instrument::WithSubscriber as _;
 
 use crate::error::timed_out;
-#[doc(hidden)]
 pub use bundle::bundle_watches;
-#[doc(hidden)]
 pub use watch::DetectsDeadPeer;
 
 /// The longest time of a request, or until the headers of a watch: the server's own limit of 60 s and a margin.
@@ -59,7 +57,6 @@ pub fn connect_multiplexed(config: Config) -> Result<Client, kube::Error> {
 }
 
 /// A client of a server in this process.
-#[doc(hidden)]
 pub fn in_process<S, B>(server: S) -> Client
 where
     S: Service<Request<Body>, Response = Response<B>> + Send + 'static,

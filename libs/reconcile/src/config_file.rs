@@ -8,7 +8,9 @@ use serde_json::Value;
 
 /// A file, with and without its type.
 pub struct Parsed<T> {
+    /// The decoded settings.
     pub file: T,
+    /// The document as it was written, with the fields that `T` lacks.
     pub tree: Value,
 }
 

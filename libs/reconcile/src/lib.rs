@@ -15,10 +15,8 @@
 
 pub mod call;
 pub mod client;
-#[doc(hidden)]
 pub mod config_file;
 pub mod decode;
-mod deprecated;
 pub mod discovery;
 pub mod election;
 mod error;
@@ -26,7 +24,6 @@ pub mod events;
 pub mod informer;
 mod key;
 mod key_map;
-#[doc(hidden)]
 pub mod labels;
 pub mod limiter;
 pub mod list_watch;
@@ -44,11 +41,7 @@ pub mod taints;
 pub mod time;
 
 pub use error::Error;
-#[doc(hidden)]
 pub use failures::Backoff;
 pub use failures::FailureLog;
 pub use key_map::KeyMap;
 pub use run::{Controller, supervise};
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_run::*;

@@ -126,7 +126,6 @@ impl<K: Clone + Eq + Hash> Queue<K> {
 
     /// Lets keys that are added from here on overtake the waiting ones, except those that are urgent. A controller calls
     /// this before its initial pass. `is_urgent` must not use the queue.
-    #[doc(hidden)]
     pub fn move_to_backlog(&self, is_urgent: impl Fn(&K) -> bool) {
         self.state.lock().ready.move_to_backlog(is_urgent);
     }

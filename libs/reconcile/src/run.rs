@@ -17,9 +17,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Error;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_run::*;
-
 /// The backoff before the first restart of a controller.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 /// The maximum backoff between restarts.

@@ -35,7 +35,6 @@ use crate::informer;
 use crate::list_watch::ManagedFields;
 use mirror::{Mirror, Object};
 use query::{Filter, Query, Scope, Verb};
-#[doc(hidden)]
 pub use writer::Writer;
 
 const EXPIRED: &str = concat!(
@@ -94,7 +93,6 @@ impl Collection {
     }
 
     /// Leaves it to the caller to fill the collection. Lists wait until that has happened.
-    #[doc(hidden)]
     #[must_use]
     pub fn take_writer(&self) -> Writer {
         self.start.call_once(|| {});

@@ -42,7 +42,6 @@
 //! [`server::Forward`] per connection: copy its `data` both ways, and write failures to its `errors`.
 
 pub mod client;
-mod deprecated;
 mod pipe;
 mod relay;
 pub mod server;

@@ -220,7 +220,6 @@ impl Writer {
     }
 
     /// Cancelled when the peer resets the stream or disconnects.
-    #[doc(hidden)]
     #[must_use]
     pub fn abandoned(&self) -> CancellationToken {
         self.reset.child_token()

@@ -25,7 +25,6 @@ const TOKEN_BYTES_MIN: usize = 16;
 
 /// What a migration asks of a gateway.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Request {
     /// Identifies the migration. A gateway that one has closed obeys no other.
     pub migration: u64,
@@ -37,7 +36,6 @@ pub struct Request {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Step {
     /// Confirm that these endpoints accept connections.
     Check(Vec<String>),
@@ -52,14 +50,12 @@ pub enum Step {
 }
 
 /// A gateway's answer, with the reason if it refuses.
-#[doc(hidden)]
 pub type Reply = Result<(), Refusal>;
 
 /// Why a gateway refuses a step. Causes travel as text.
 #[derive(Debug, thiserror::Error, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Refusal {
     /// It obeys another migration.
     #[error("another migration has closed it, and must be resumed or aborted")]
@@ -81,7 +77,6 @@ pub enum Refusal {
 /// Why a token or a link cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Error {
     /// The token's file cannot be read.
     #[error("failed to read the token file {}: {}", .0.display(), .1)]
@@ -105,7 +100,6 @@ pub enum Error {
 
 /// The secret that a migration shares with its gateways.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Token(hmac::Key);
 
 impl Token {
@@ -122,7 +116,6 @@ impl Token {
 
 /// Either end of a connection between a migration and a gateway.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Link {
     stream: BufReader<TcpStream>,
     token: Token,

@@ -9,9 +9,7 @@ pub mod memory;
 pub mod mount;
 pub mod process;
 pub mod seccomp;
-#[doc(hidden)]
 pub mod tcp;
-#[doc(hidden)]
 pub mod xfs;
 pub mod yaml;
 

@@ -90,7 +90,6 @@ pub fn kill(process: rustix::process::Pid, signal: i32) -> io::Result<()> {
 /// # Errors
 ///
 /// As [`Command::spawn`].
-#[doc(hidden)]
 pub fn spawn_dependent(program: &OsStr, arguments: &[OsString]) -> io::Result<Child> {
     let mut words = vec![CString::new(program.as_encoded_bytes())?];
     for argument in arguments {

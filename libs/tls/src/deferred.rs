@@ -74,7 +74,6 @@ pub fn any_client(provider: Arc<CryptoProvider>) -> Arc<dyn ClientCertVerifier> 
 }
 
 /// As [`any_client`]. The request names `issuers`, by which a client chooses among its certificates.
-#[doc(hidden)]
 #[must_use]
 pub fn any_client_naming(
     provider: Arc<CryptoProvider>,
@@ -84,7 +83,6 @@ pub fn any_client_naming(
 }
 
 /// The provider of *ring*, with the keys and signatures that Go has beyond it, such as those of P-521.
-#[doc(hidden)]
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
     crate::provider::provider(&Settings::default())

@@ -18,7 +18,6 @@ mod chain;
 mod client;
 mod curves;
 pub mod deferred;
-mod deprecated;
 mod error;
 mod files;
 mod first_request;
@@ -38,8 +37,6 @@ mod verify;
 
 pub use chain::is_client_of;
 pub use client::{Client, ClientStream, Trust};
-#[allow(deprecated, reason = "alias of a released name")]
-pub use deprecated::in_root::*;
 pub use error::{Error, Rejected, go_error_text};
 pub use first_request::FirstRequest;
 pub use https::HttpsOptions;

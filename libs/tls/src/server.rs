@@ -83,7 +83,6 @@ impl Server {
     ///
     /// # Errors
     /// A file is unreadable or malformed, or rustls rejects the settings.
-    #[doc(hidden)]
     pub fn naming_client_cas(settings: &Settings, bundles: &[&Path]) -> Result<Self, Error> {
         settings.check()?;
         let mut issuers = Vec::new();

@@ -2,12 +2,8 @@
 
 mod error;
 
-#[doc(hidden)]
 pub mod files;
-#[doc(hidden)]
 pub mod syntax;
-#[doc(hidden)]
 pub mod systemctl;
 
-#[doc(hidden)]
 pub use error::Error;

@@ -87,6 +87,7 @@ impl Agent {
         }));
     }
 
+    /// Follows what this machine holds.
     #[must_use]
     pub fn reports(&self) -> watch::Receiver<Option<Report>> {
         self.shared.report.subscribe()

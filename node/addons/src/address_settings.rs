@@ -32,21 +32,26 @@ pub const REPORT_ANNOTATION: &str = "pintle.io/floating-addresses";
 pub struct Settings {
     /// Those of the API, at most one per IP family.
     pub api: Vec<IpAddr>,
+    /// Those that Services and Gateways get.
     pub pool: Pool,
 }
 
 /// What every node knows.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeSettings {
+    /// The cluster's floating addresses.
     pub addresses: Settings,
     /// The key for the addresses of Services. Those of the API and the gateway have another, which only servers know.
     pub key: Option<Key>,
 }
 
+/// Why a text is no setting for floating addresses.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidSetting {
+    /// The pool is invalid.
     #[error(transparent)]
     Pool(#[from] InvalidPool),
+    /// The API's addresses are invalid.
     #[error(
         "expected one IP address for the API, or one per IP family, without a port or a prefix length"
     )]
@@ -76,6 +81,7 @@ impl Settings {
         ])
     }
 
+    /// Whether the cluster has no floating address.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.api.is_empty() && self.pool.is_empty()

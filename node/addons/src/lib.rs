@@ -13,9 +13,7 @@
 //! The layers below those four: `address_settings`; [`annotations`], [`host_ports`] and [`switches`]; then [`class`], [`directory`],
 //! [`ext4`], [`informer`], [`nodes`] and [`warnings`].
 
-#[doc(hidden)]
 pub mod address_agent;
-#[doc(hidden)]
 pub mod address_settings;
 pub mod annotations;
 pub mod class;

@@ -43,13 +43,10 @@ use crate::class::Class;
 pub use agent::VolumeAgent;
 pub use disk::{Disk, Locked};
 pub use error::VolumeError;
-#[doc(hidden)]
 pub use objects::{GENERATION, NEWEST_COPY, QUOTA, asks_for_quota};
 pub use objects::{Placement, SELECTED_NODE, Volume, manifest};
-#[doc(hidden)]
 pub use oversize::Oversized;
 pub use provisioner::Provisioner;
-#[doc(hidden)]
 pub use quota::has_project_quotas;
 pub use record::{ReclaimPolicy, Record, VolumeType};
 pub use trash::{Trash, Trashed};
@@ -111,7 +108,6 @@ impl Report {
 }
 
 /// Whether release 0.1.1 wrote the report of a Node. `annotation` looks up one of its annotations.
-#[doc(hidden)]
 #[must_use]
 pub fn has_legacy_report(annotation: impl Fn(&str) -> Option<String>) -> bool {
     let report = annotation(ANNOTATION).and_then(|it| serde_json::from_str::<Report>(&it).ok());
@@ -127,7 +123,6 @@ pub fn reported_problems(node: &Value) -> Vec<String> {
 }
 
 /// Why no pod can mount a PV with a quota on a Node, if that is so. Both are given as JSON.
-#[doc(hidden)]
 #[must_use]
 pub fn missing_quotas(volume: &Value, node: &Value) -> Option<VolumeError> {
     let report = Report::of(node);
@@ -139,7 +134,6 @@ pub fn missing_quotas(volume: &Value, node: &Value) -> Option<VolumeError> {
 }
 
 /// The generation that a Node, given as JSON, reports for its copy of a volume's directory.
-#[doc(hidden)]
 #[must_use]
 pub fn reported_generation(node: &Value, directory: &str) -> u64 {
     Report::of(node).generations.remove(directory).unwrap_or(0)

@@ -23,7 +23,6 @@ mod kernel;
 mod model;
 mod received;
 mod ruleset;
-#[doc(hidden)]
 pub mod sandboxes;
 mod selection;
 mod source;
@@ -53,7 +52,6 @@ use crate::informer::{Changes, Informer};
 use crate::switches::Switches;
 use crate::warnings::Warnings;
 pub use connection::STREAM_PATH;
-#[doc(hidden)]
 pub use connection::{Connection, POLICIES_PATH};
 pub use distributor::Distributor;
 use gate::{Gate, Listed, Waiter};
@@ -124,7 +122,6 @@ impl Enforcer {
     }
 
     /// Keeps pods isolated for as long as this runtime has their sandboxes.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_runtime(mut self, runtime: impl Runtime + 'static) -> Self {
         self.runtime = Some(Box::new(runtime));

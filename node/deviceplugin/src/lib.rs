@@ -14,7 +14,6 @@ pub mod dra {
 }
 
 /// The kubelet's service that tells which containers have which devices.
-#[doc(hidden)]
 pub mod pod_resources {
     tonic::include_proto!("v1");
 }

@@ -38,8 +38,11 @@ pub struct Owner(u32);
 /// A subnet on an Ethernet interface that is up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Link {
+    /// The interface's name.
     pub name: String,
+    /// The subnet's first address.
     pub network: IpAddr,
+    /// The length of the subnet's prefix.
     pub prefix_length: u8,
 }
 
@@ -60,6 +63,7 @@ pub(crate) struct Survey {
 }
 
 impl Owner {
+    /// Derives the owner from a name.
     #[must_use]
     pub fn named(name: &[u8]) -> Self {
         let [first, second, third, ..] = SipHasher13::new().hash(name).to_be_bytes();

@@ -29,7 +29,9 @@ pub struct Keeper {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
+    /// The subnets on which it can hold one.
     pub links: Vec<Link>,
+    /// The addresses that it holds.
     pub held: BTreeSet<IpAddr>,
     /// The addresses that are known to lead to this cluster. Only the machine itself needs them.
     #[serde(skip)]
@@ -38,17 +40,22 @@ pub struct Report {
     pub conflicts: BTreeMap<IpAddr, Mac>,
 }
 
+/// Why the addresses cannot be kept.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// Netlink has failed.
     #[error("failed to access the machine's addresses: {0}")]
     Addresses(io::Error),
+    /// nftables has refused the rules.
     #[error("failed to limit the ports of floating addresses: {0}")]
     Filter(#[from] nftables::Error),
+    /// The system has no room for a thread.
     #[error("failed to start the thread for heartbeats: {0}")]
     Thread(io::Error),
 }
 
 impl Keeper {
+    /// A keeper that holds nothing yet, and remembers its plan in `plan_file`.
     #[must_use]
     pub fn new(owner: Owner, plan_file: Option<PathBuf>) -> Self {
         Self {

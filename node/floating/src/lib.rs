@@ -11,9 +11,7 @@
 
 // Modules by layer, from the top.
 
-#[doc(hidden)]
 pub mod keeper;
-#[doc(hidden)]
 pub mod probe;
 
 mod filter;
@@ -23,11 +21,7 @@ mod election;
 mod sockets;
 
 mod heartbeat;
-#[doc(hidden)]
 pub mod host;
-#[doc(hidden)]
 pub mod neighbor;
-#[doc(hidden)]
 pub mod plan;
-#[doc(hidden)]
 pub mod pool;

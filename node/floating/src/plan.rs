@@ -12,7 +12,9 @@ pub type Plan = BTreeMap<IpAddr, Claim>;
 /// A machine's candidacy for one address.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
+    /// What would serve the address.
     pub purpose: Purpose,
+    /// How well it would be served.
     pub fitness: Fitness,
     /// Only machines with the same key take part in the same election.
     pub key: Key,
@@ -39,17 +41,22 @@ pub enum Purpose {
 pub enum Fitness {
     /// It would reject every connection.
     Unable = 10,
+    /// It is shutting down.
     Stopping = 20,
     /// It serves an outdated state, or only some ports. That often passes, so others wait before they take over.
     Impaired = 30,
+    /// Its node is unschedulable.
     Cordoned = 40,
+    /// It would serve everything.
     Ready = 50,
 }
 
+/// A port that an address admits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Port {
     /// The IP protocol number.
     pub protocol: u8,
+    /// The port number.
     pub number: u16,
 }
 

@@ -19,32 +19,40 @@ pub struct Pool(Vec<RangeInclusive<IpAddr>>);
 /// Why a text is not a pool.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidPool {
+    /// An item has none of the accepted forms.
     #[error("{0:?} is not an IP address, a CIDR, or a range such as 192.0.2.10-192.0.2.19")]
     Syntax(String),
+    /// A range descends, or mixes families.
     #[error("the range {0} must ascend within one IP family")]
     Order(String),
+    /// A CIDR does not start at its first address.
     #[error("the CIDR {0} has host bits: write the address alone, or {network}", network = .0.trunc())]
     HostBits(IpNet),
+    /// An address is multicast, loopback or the like.
     #[error("{0} is not a unicast address that other machines can reach")]
     NotUnicast(IpAddr),
 }
 
 impl Pool {
+    /// Whether it has no address.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
+    /// Whether one of its ranges has the address.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.iter().any(|range| range.contains(&address))
     }
 
+    /// Whether it has an address of that IP family.
     #[must_use]
     pub fn has_family(&self, is_ipv6: bool) -> bool {
         self.0.iter().any(|it| it.start().is_ipv6() == is_ipv6)
     }
 
+    /// Its ranges.
     #[must_use]
     pub fn ranges(&self) -> &[RangeInclusive<IpAddr>] {
         &self.0

@@ -15,6 +15,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// A machine that has an address.
 #[derive(Clone, Copy, Debug)]
 pub struct Occupant {
+    /// Its Ethernet address.
     pub mac: Mac,
     /// Whether it has the address as a floating one, of this cluster or another.
     pub is_floating: bool,

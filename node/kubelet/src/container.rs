@@ -14,9 +14,6 @@ use crate::rules::stop_annotations;
 use crate::security::{self, ImageUser};
 use crate::{resources, sandbox};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_container::*;
-
 /// The CRI label with the container's name.
 pub const NAME: &str = "io.kubernetes.container.name";
 /// The annotation with the path of the termination message.

@@ -6,9 +6,6 @@ use reconcile::events::{self, EventType};
 
 use crate::pod::{Member, PodExt};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_events::*;
-
 /// Records the kubelet's events. Clones share one writer.
 #[derive(Clone, Debug)]
 pub struct Recorder(events::Recorder);

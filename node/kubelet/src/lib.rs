@@ -14,14 +14,12 @@
 // Below the wiring, each layer keeps its private modules in one folder. Public modules stay at their released paths.
 
 // The command and its wiring.
-mod deprecated;
 pub mod flags;
 pub mod run;
 mod serve;
 
 // The node's loops and its HTTPS server.
 mod loops;
-#[doc(hidden)]
 pub mod offline_stop;
 pub mod server;
 
@@ -72,15 +70,10 @@ pub mod thresholds;
 pub mod worker_state;
 
 pub use base::hooks::Hooks;
-#[doc(hidden)]
 pub use base::hooks::OversizedVolume;
 pub use loops::clean::{clear, clear_own};
 pub use serve::{Error, serve, serve_with_hooks, serve_with_shutdown};
 pub use settings::Settings;
 pub use state::config::Config;
 pub use state::image::docker_config;
-#[doc(hidden)]
 pub use state::tokens::TokenRequest;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_root::*;

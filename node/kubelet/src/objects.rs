@@ -16,9 +16,6 @@ use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_objects::*;
-
 /// How long a pod waits for an object's watch to sync.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 

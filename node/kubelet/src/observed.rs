@@ -5,9 +5,6 @@ use proto::cri::{
     ContainerState, ContainerStatus, NamespaceMode, PodSandboxState, PodSandboxStatus,
 };
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_observed::*;
-
 /// A pod's sandboxes and containers, as reported by the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RuntimePodStatus {

@@ -19,9 +19,6 @@ use crate::pod::{Kind, PodExt, is_terminal_phase};
 use crate::resources;
 use crate::worker_state::{Failure, PodWorkerState};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_status::*;
-
 /// The inputs of a pod's status.
 #[derive(Clone, Copy, Debug)]
 pub struct StatusInputs<'a> {

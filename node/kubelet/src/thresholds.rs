@@ -6,9 +6,6 @@ use std::collections::BTreeMap;
 
 use policy::{Amount, Policy, Signal};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_thresholds::*;
-
 /// An eviction threshold: the minimum amount of a resource that must stay available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ThresholdValue {

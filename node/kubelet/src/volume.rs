@@ -34,7 +34,6 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Volume};
 pub use local::is_mounted_by_a_pod;
-#[doc(hidden)]
 pub use local::pods_with_mount;
 #[cfg(test)]
 pub(crate) use mount::tests::in_mount_namespace;
@@ -49,9 +48,6 @@ use crate::resources;
 pub use crate::state::pod_files::disk_usage::disk_usage;
 use crate::steps::pod_certificates::PodCertificates;
 use payload::{Certificates, Payload, Sources};
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_volume::*;
 
 /// A volume that failed to mount.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,9 +8,6 @@ use k8s_openapi::api::core::v1::Container;
 
 use crate::back_off::BackOffs;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_worker_state::*;
-
 /// The state that a pod worker keeps between syncs.
 #[derive(Clone, Debug)]
 pub struct PodWorkerState {

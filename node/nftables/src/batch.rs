@@ -92,7 +92,6 @@ impl Batch {
     }
 
     /// Adds changes to a table of the `bridge` family, for which [`crate::Family`] has no variant.
-    #[doc(hidden)]
     pub fn in_bridge_table(&mut self, name: &str, write: impl FnOnce(&mut Self, &Table)) {
         let table = Table::new(crate::Family::Inet, name);
         self.in_family(BRIDGE, |batch| write(batch, &table));
@@ -125,7 +124,6 @@ impl Batch {
     ///
     /// Dynamic sets that are added again keep their elements. If the kernel refuses to reuse what the table has, the
     /// table is replaced.
-    #[doc(hidden)]
     pub fn rewrite_table(&mut self, table: &Table) {
         self.remove_table(table);
         self.rewrites.push(self.len() - 1);

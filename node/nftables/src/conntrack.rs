@@ -11,9 +11,6 @@ use crate::attribute::{Writer, address, find};
 use crate::batch::header;
 use crate::socket::{Error, Socket};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_conntrack::*;
-
 const SUBSYSTEM: u16 = 1;
 const GET: u16 = 1;
 const DELETE: u16 = 2;
@@ -73,7 +70,6 @@ pub fn list(protocol: u8, ipv6: bool) -> Result<Vec<Flow>, Error> {
 /// # Errors
 ///
 /// If a netlink request fails.
-#[doc(hidden)]
 pub fn delete_of(address: IpAddr) -> Result<(), Error> {
     let is_party = |flow: &Flow| flow.client.ip() == address || flow.server.ip() == address;
     delete(&dump(address.is_ipv6(), is_party)?)

@@ -6,9 +6,6 @@ use crate::attribute::Writer;
 pub use crate::value::Verdict;
 use crate::{Element, Family, Set, Value};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_expression::*;
-
 /// One of the sixteen 4-byte registers, 0 to 15. Longer values continue in the following registers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Register(pub u8);

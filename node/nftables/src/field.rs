@@ -52,7 +52,6 @@ pub enum Field {
 
 impl Field {
     /// The source address in the given IP family.
-    #[doc(hidden)]
     #[must_use]
     pub fn source(ipv6: bool) -> Self {
         if ipv6 {
@@ -63,7 +62,6 @@ impl Field {
     }
 
     /// The destination address in the given IP family.
-    #[doc(hidden)]
     #[must_use]
     pub fn destination(ipv6: bool) -> Self {
         if ipv6 {

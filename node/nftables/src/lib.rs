@@ -38,7 +38,6 @@
 // Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
 
 // Aliases of released names.
-mod deprecated;
 
 // Requests to the kernel.
 mod batch;
@@ -62,7 +61,6 @@ pub use batch::Batch;
 pub use expression::{Expression, Register, SetUse};
 pub use field::Field;
 pub use list::{FilterChain, filter_chains, generation};
-#[doc(hidden)]
 pub use list::{addresses_in, bridge_table_exists};
 pub use prefix::{InvalidPrefix, Prefix};
 pub use rewrite::apply;
@@ -70,9 +68,6 @@ pub use rule::Rule;
 pub use socket::{Error, exists};
 pub use table::{Chain, Element, Family, Hook, Set, Table, priority};
 pub use value::{Data, Type, Value, Verdict};
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_root::*;
 
 /// The number of TCP in [`Field::Protocol`].
 pub const TCP: u8 = 6;

@@ -70,7 +70,6 @@ pub fn filter_chains(family: Family) -> Result<Vec<FilterChain>, Error> {
 /// # Errors
 ///
 /// As [`generation`].
-#[doc(hidden)]
 pub fn addresses_in(table: &Table, set: &str) -> Result<Vec<IpAddr>, Error> {
     let mut names = Writer::default();
     names.text(1, &table.name);
@@ -91,7 +90,6 @@ pub fn addresses_in(table: &Table, set: &str) -> Result<Vec<IpAddr>, Error> {
 /// # Errors
 ///
 /// As [`generation`].
-#[doc(hidden)]
 pub fn bridge_table_exists(name: &str) -> Result<bool, Error> {
     let mut names = Writer::default();
     names.text(1, name);

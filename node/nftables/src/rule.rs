@@ -36,14 +36,12 @@ impl Rule {
     }
 
     /// A rule that matches the packets of a user's open sockets.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_user(uid: u32) -> Self {
         Self::starting_with(Prologue::SocketUser, uid.into())
     }
 
     /// A rule for a `bridge` table that matches the frames of one IP family.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_frames(ipv6: bool) -> Self {
         let ether_type: u16 = if ipv6 { 0x86dd } else { 0x0800 };
@@ -252,7 +250,6 @@ impl Rule {
     }
 
     /// As [`Self::clamp_mss`], to what the MTUs of the packet's routes allow. It requires a hook after routing.
-    #[doc(hidden)]
     #[must_use]
     pub fn clamp_mss_to_route(self) -> Self {
         let mut rule = self.match_syn();
@@ -281,7 +278,6 @@ impl Rule {
     }
 
     /// Sets bits of the connection's mark. It must be the last step of its rule.
-    #[doc(hidden)]
     #[must_use]
     pub fn mark_connection(mut self, bits: u32) -> Self {
         self.epilogue = Some(Epilogue::ConnectionMark);
@@ -294,7 +290,6 @@ impl Rule {
     }
 
     /// Replaces the packet's mark.
-    #[doc(hidden)]
     #[must_use]
     pub fn set_mark(self, mark: u32) -> Self {
         self.step(Expression::Constant {

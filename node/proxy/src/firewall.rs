@@ -25,7 +25,6 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use iptables::Iptables;
-#[doc(hidden)]
 pub use policy::LOCAL_CLUSTERS_BRIDGE;
 use policy::{Direction, Owner, Policy};
 pub use survey::{HostFirewall, survey};

@@ -56,7 +56,6 @@ use crate::guard::Guard;
 pub use crate::guard::Reserved;
 use crate::health::Health;
 pub use crate::local_dns::LocalDns;
-#[doc(hidden)]
 pub use crate::node_watch::pause_for_nodes;
 use crate::rules::Settings;
 use crate::source::Source;

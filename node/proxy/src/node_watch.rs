@@ -14,7 +14,6 @@ const PAUSE_PER_NODE: Duration = Duration::from_millis(1);
 
 /// The pause after a pass over this many nodes, in which changes gather. It keeps the loop's share of the CPU constant
 /// while thousands of nodes join.
-#[doc(hidden)]
 #[must_use]
 pub fn pause_for_nodes(count: usize) -> Duration {
     PAUSE_PER_NODE * u32::try_from(count).unwrap_or(u32::MAX)

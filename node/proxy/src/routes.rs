@@ -35,7 +35,6 @@ use vxlan::Endpoint;
 pub(crate) use vxlan::{DEVICE as VXLAN_DEVICE, DEVICES as VXLAN_DEVICES, PORT as VXLAN_PORT};
 
 /// The smallest MTU that a tunnel can be given: IPv6 needs this much.
-#[doc(hidden)]
 pub const MIN_TUNNEL_MTU: u16 = 1280;
 /// How often the kernel's state is repaired while there are other nodes: a link that goes down loses its routes.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
@@ -137,7 +136,6 @@ impl PodRoutes {
     }
 
     /// As [`Self::within`], with a limit for the MTU of the VXLAN devices.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_limits(self, cluster: Vec<Prefix>, max_mtu: Option<u16>) -> impl Controller {
         Within {

@@ -90,7 +90,6 @@ impl Uplink {
     /// # Errors
     ///
     /// If a record cannot be copied.
-    #[doc(hidden)]
     pub fn share_records(from: &Path, to: &Path) -> io::Result<()> {
         for name in RECORDS.into_iter().chain([ACCEPT_RA_RECORD]) {
             let record = match fs::read(from.join(name)) {
@@ -156,7 +155,6 @@ impl Uplink {
     /// # Errors
     ///
     /// If the kernel refuses.
-    #[doc(hidden)]
     pub async fn repair(&self, first: bool) -> io::Result<()> {
         self.repair_among(first, &mut BTreeSet::new()).await
     }
@@ -167,7 +165,6 @@ impl Uplink {
     /// # Errors
     ///
     /// If the kernel refuses.
-    #[doc(hidden)]
     pub async fn repair_among(
         &self,
         first: bool,

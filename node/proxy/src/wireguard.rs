@@ -35,7 +35,6 @@ use crate::netlink::{blocking, connect};
 use crate::node_watch::{self, pause_for_nodes};
 pub use annotations::{KEY_ANNOTATION, PORT_ANNOTATION, TRUSTED_ANNOTATION};
 use device::Device;
-#[doc(hidden)]
 pub use filter::Proxies;
 pub(crate) use filter::TABLE;
 use filter::{Filter, History};
@@ -145,7 +144,6 @@ impl WireGuard {
     }
 
     /// Limits the device's MTU, which otherwise follows the node's link.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_max_mtu(mut self, mtu: Option<u16>) -> Self {
         self.max_mtu = mtu;
@@ -153,7 +151,6 @@ impl WireGuard {
     }
 
     /// Also encrypts the connections of these programs to other nodes.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_proxies(mut self, proxies: Proxies) -> Self {
         self.proxies = Some(proxies);

@@ -8,15 +8,12 @@
 //! An image exists once the image table lists it, which happens only after all of it is verified and on disk.
 
 mod archive;
-#[doc(hidden)]
 pub mod backup;
 mod digest;
 mod error;
 mod import;
 mod layer;
-#[doc(hidden)]
 pub mod layer_cache;
-#[doc(hidden)]
 pub mod local_host;
 mod manifest;
 mod progress;

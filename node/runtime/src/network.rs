@@ -47,11 +47,9 @@ pub const NO_CNI: &str = "cni plugin not initialized";
 
 /// The gRPC metadata of an `UpdateRuntimeConfig` whose pod CIDR is the Node's, so that pods outside of it are stopped.
 /// A kubelet also passes on that of its flags, which must stop none.
-#[doc(hidden)]
 pub const ASSIGNED_RANGE: &str = "pintle-assigned-range";
 
 /// The name of a sandbox's port on the built-in bridge.
-#[doc(hidden)]
 #[must_use]
 pub fn bridge_port(sandbox: &str) -> String {
     bridge::interface(sandbox)

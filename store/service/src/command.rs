@@ -25,7 +25,6 @@ enum Command {
 }
 
 /// Runs the command; the first argument is `service`.
-#[doc(hidden)]
 pub fn run(arguments: &[String]) -> ExitCode {
     let outcome = match Command::parse_from(arguments) {
         Command::Install { no_start, flags } => install(&flags, !no_start, &[]),

@@ -19,7 +19,6 @@ const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Installs a member with etcd's `flags` and this process's `ETCD_*` variables. Without flags, installed settings are
 /// kept. The `reserved` ports are those of another service, which need not be running.
-#[doc(hidden)]
 pub fn install(flags: &[String], starts: bool, reserved: &[u16]) -> Result<String, Error> {
     if matches!(config::parse(flags, &[]).result, Err(config::Error::Help)) {
         return Ok(config::help_text());
@@ -61,7 +60,6 @@ pub fn install(flags: &[String], starts: bool, reserved: &[u16]) -> Result<Strin
 }
 
 /// Stops the member, and removes its unit. Its data and settings stay.
-#[doc(hidden)]
 pub fn uninstall() -> Result<String, Error> {
     check_host()?;
     if !unit::is_installed()? {

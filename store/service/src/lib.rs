@@ -14,7 +14,5 @@ mod install;
 
 mod command;
 
-#[doc(hidden)]
 pub use command::run;
-#[doc(hidden)]
 pub use install::{install, uninstall};

@@ -213,7 +213,6 @@ impl Meta {
 
     /// What stands in for the damaged checkpoint of `mark`. The marks of releases up to 0.1.2 lack the membership, and
     /// get the cluster's first.
-    #[doc(hidden)]
     pub fn of_mark(mark: &SnapshotMark, identity: &Identity) -> Self {
         let membership = Self::decode(mark.conf.clone()).ok();
         let membership = membership.filter(|meta| !meta.members.is_empty());

@@ -18,9 +18,6 @@ use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::raft::{Committed, Kind};
 use crate::wal::SnapshotMark;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_apply_machine::*;
-
 /// WAL bytes between checkpoints. A larger value amortizes their cost and keeps more short-lived revisions out of them,
 /// but a restart replays about this much.
 const CHECKPOINT_LOG_BYTES: usize = 64 * 1024 * 1024;
@@ -66,7 +63,6 @@ pub struct Machine {
 }
 
 /// An entry needs stored data that cannot be read. The state is as it was before that entry.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error("cannot apply log entry {index}: {cause}")]
 pub struct Halted {
@@ -205,7 +201,6 @@ impl Machine {
     }
 
     /// Why nothing is applied any more.
-    #[doc(hidden)]
     pub fn halted(&self) -> Option<&Halted> {
         self.halted.as_ref()
     }

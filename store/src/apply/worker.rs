@@ -51,7 +51,6 @@ pub trait Snapshots: Send {
     fn installed(&self, received: &Received);
 
     /// As [`Snapshots::installed`], if the old checkpoint is damaged.
-    #[doc(hidden)]
     fn repaired(&self, received: &Received) {
         self.installed(received);
     }

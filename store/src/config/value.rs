@@ -8,9 +8,6 @@ use gocompat::{flag, strconv};
 use super::gates::Gates;
 use super::url::Url;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_config_value::*;
-
 /// The type of a setting, which determines its syntax.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {

@@ -45,7 +45,6 @@ pub trait ValueSource: Send + Sync {
     fn cursor(&self) -> Box<dyn ValueCursor>;
 
     /// Returns a source that keeps the present values readable after the log is truncated; `None` if this one does.
-    #[doc(hidden)]
     fn pinned(&self) -> Option<Arc<dyn ValueSource>> {
         None
     }

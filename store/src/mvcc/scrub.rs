@@ -17,7 +17,6 @@ pub struct StoredChunk {
 
 impl Store {
     /// The first chunk in use that has records after `position`.
-    #[doc(hidden)]
     pub fn chunk_after(&self, position: Revision) -> Option<StoredChunk> {
         let directory = &self.chunks.directory;
         let done = directory.partition_point(|chunk| chunk.last <= position);

@@ -50,7 +50,6 @@ pub trait Local: Send + Sync + 'static {
     fn removed(&self);
 
     /// As [`Local::removed`], with the ID of the peer.
-    #[doc(hidden)]
     fn removed_by(&self, _peer: u64) {
         self.removed();
     }

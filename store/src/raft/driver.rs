@@ -55,9 +55,6 @@ use crate::cluster::Conf;
 use crate::command;
 use crate::wal::{self, Position};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_raft_driver::*;
-
 /// The maximum bytes of entries per append message.
 const MESSAGE_BYTES_MAX: u64 = 512 * 1024;
 /// The maximum number of in-flight appends per follower.

@@ -1,7 +1,6 @@
 //! The error of a member that has lost its Raft log.
 
 /// The leader has this member's acknowledgement of entries that its log does not hold.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the Raft log of member {member:x} was lost: it ends at entry {last}, but the member has acknowledged entry \

@@ -13,9 +13,13 @@ pub struct Report {
     pub revision: i64,
     /// The number of saved keys, including the stale ones.
     pub keys: usize,
+    /// The number of saved leases.
     pub leases: usize,
+    /// The number of saved users.
     pub users: usize,
+    /// The number of saved roles.
     pub roles: usize,
+    /// Whether clients of the result must log in.
     pub authentication: Authentication,
     /// Keys that were left out because their value is damaged.
     pub lost: BTreeSet<Bytes>,
@@ -27,7 +31,9 @@ pub struct Report {
     pub lost_versions: usize,
     /// Leases that keys name, and that were granted anew.
     pub replaced_leases: BTreeSet<i64>,
+    /// The losses that name no keys.
     pub gaps: Vec<Gap>,
+    /// The number of flipped bits that were put right.
     pub corrected_bits: usize,
 }
 
@@ -54,9 +60,13 @@ impl Report {
 /// A loss of writes whose keys cannot be known. Both bounds of a range are included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Gap {
+    /// The writes of these revisions.
     Revisions(i64, i64),
+    /// These log entries.
     Entries(u64, u64),
+    /// The checkpoint.
     Checkpoint,
+    /// The end of the log.
     End,
 }
 
@@ -83,10 +93,14 @@ impl fmt::Display for Gap {
 /// The state of authentication in the result.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Authentication {
+    /// It was off.
     #[default]
     Off,
+    /// It was on.
     On,
+    /// Its state is lost, and it was turned on as a precaution.
     TurnedOn,
+    /// Its state is lost, and it is off.
     OffButUnknown,
 }
 

@@ -13,9 +13,6 @@ use super::{Error, Staging, frame};
 use crate::apply::{META_KEY, Meta};
 use crate::mvcc::{LiveRevisions, Piece, PieceImportError, PieceImporter, Revision};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_snapshot_transfer_incoming::*;
-
 /// A received snapshot. It is durable, and takes effect once the WAL records its index.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Received {

@@ -23,7 +23,6 @@ use rand::{Rng as _, SeedableRng as _};
 use reconcile::{informer, shared_watches};
 use tokio::time::sleep;
 
-#[doc(hidden)]
 pub use objects::{NAMESPACES, NODES, SERVICES};
 use servers::{Fault, Servers};
 use store::Store;
@@ -39,7 +38,6 @@ const SETTLING_TIME: Duration = Duration::from_secs(70);
 /// # Panics
 ///
 /// If the outputs differ once the faults are over, or hardly depend on the history.
-#[doc(hidden)]
 pub fn compare<Output, Read>(start: impl Fn(Client) -> Read)
 where
     Output: Debug + PartialEq,
@@ -55,7 +53,6 @@ where
 }
 
 /// A client of a cluster without objects.
-#[doc(hidden)]
 #[must_use]
 pub fn empty_cluster() -> Client {
     const LIST: &str = r#"{"metadata": {"resourceVersion": "1"}, "items": []}"#;
@@ -70,7 +67,6 @@ pub fn empty_cluster() -> Client {
 }
 
 /// Starts an informer of all Nodes.
-#[doc(hidden)]
 pub fn follow_nodes<T: Send + Sync + 'static>(
     client: Client,
     extract: fn(Node) -> T,

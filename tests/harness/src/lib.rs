@@ -25,23 +25,19 @@
 //! Invariants: traffic stays on 127.0.0.1 or in private namespaces; a process is killed by its PID and never by name;
 //! a dropped [`Server`] leaves neither a process nor a file behind.
 
-#[doc(hidden)]
 pub mod build;
 mod cluster;
 mod command;
 mod containerd;
 mod control_plane;
-mod deprecated;
 mod dialer;
 mod error;
 mod fuzz;
-#[doc(hidden)]
 pub mod growth;
 mod http;
 pub mod image;
 mod kubernetes;
 mod links;
-#[doc(hidden)]
 pub mod machines;
 pub mod netns;
 pub mod peers;
@@ -74,7 +70,6 @@ pub use rustix::process::Signal;
 pub use server::{Options, Server};
 pub use wait::{eventually, eventually_async, uninterrupted};
 
-#[doc(hidden)]
 pub use crate::{
     command::succeed,
     control_plane::{ApiServer, ControlPlane},
@@ -82,9 +77,6 @@ pub use crate::{
     skip::{released_binary, skipped},
     wait::{DEADLINE, wait_for, wait_for_async, wait_for_ok, wait_until},
 };
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_root::*;
 
 /// Finds one of our own built binaries, such as `etcd` or `etcdctl`.
 ///
@@ -113,7 +105,6 @@ pub fn binary(name: &str) -> Result<PathBuf, Error> {
 ///
 /// # Errors
 /// As [`binary`].
-#[doc(hidden)]
 pub fn runtime_command() -> Result<std::process::Command, Error> {
     let program = binary("pintle-runtime")?;
     let mut command = std::process::Command::new(&program);

@@ -99,7 +99,9 @@ impl Network {
 
 /// A machine. Dropping it removes its pods and data, and prints the end of its log if the test has failed.
 pub struct Machine {
+    /// Its host name, and that of its Node.
     pub name: String,
+    /// Its address on the test's network.
     pub address: Ipv4Addr,
     /// The binary that it runs.
     pub program: PathBuf,
@@ -118,6 +120,7 @@ impl Machine {
         &self.directory
     }
 
+    /// The directory that it runs on.
     pub fn data_dir(&self) -> PathBuf {
         self.directory.join("pintle-data")
     }
@@ -159,6 +162,7 @@ impl Machine {
         self.process.as_mut().unwrap().wait_for_line(&READY);
     }
 
+    /// Whether its process is alive.
     pub fn is_running(&mut self) -> bool {
         self.process.as_mut().is_some_and(Process::is_running)
     }

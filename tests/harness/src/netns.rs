@@ -12,9 +12,6 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::{Error, command, termination};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_netns::*;
-
 /// Set in the re-executed, isolated process.
 const INSIDE: &str = "PINTLE_TEST_NETWORK";
 /// The timeout for the isolated test.
@@ -81,7 +78,6 @@ pub fn reexec() -> Result<Command, Error> {
 ///
 /// # Panics
 /// If the program cannot be found, or this is not a test's thread.
-#[doc(hidden)]
 #[must_use]
 pub fn reexec_test() -> Command {
     let thread = std::thread::current();

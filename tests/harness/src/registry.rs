@@ -87,7 +87,6 @@ impl Registry {
     ///
     /// # Errors
     /// [`Error::Script`] if there is no such image.
-    #[doc(hidden)]
     pub fn publish(&self, repository: &str, tag: &str) -> Result<(), Error> {
         image::run(SCRIPT, &self.files.join(".."), &[repository, tag])
     }

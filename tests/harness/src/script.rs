@@ -141,7 +141,6 @@ pub fn run(
 }
 
 /// The step at which a script has stopped, with what it printed.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Mismatch(String);
@@ -150,7 +149,6 @@ pub struct Mismatch(String);
 ///
 /// # Errors
 /// The first step that times out or whose result does not match.
-#[doc(hidden)]
 pub fn run_in(
     script: &str,
     dir: &Path,

@@ -15,9 +15,6 @@ use crate::history::History;
 use crate::log::Log;
 use crate::timeline::Time;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_check::*;
-
 /// Runs all checkers.
 ///
 /// # Errors

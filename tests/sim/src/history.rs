@@ -5,9 +5,6 @@ use store::apply::Reply;
 
 use crate::timeline::Time;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_history::*;
-
 /// A client request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request {

@@ -14,7 +14,6 @@
 
 pub mod check;
 pub mod client;
-mod deprecated;
 pub mod environment;
 pub mod fault;
 pub mod history;
@@ -39,9 +38,6 @@ use store::metrics::Metrics;
 pub use environment::Trace;
 pub use plant::Plant;
 pub use world::Report;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_root::*;
 
 /// A broken guarantee.
 #[derive(Clone, Debug)]

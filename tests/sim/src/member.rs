@@ -49,9 +49,6 @@ use crate::random::{Random, mix};
 use crate::timeline::{MS, Time};
 use crate::wire;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_member::*;
-
 /// A simulated member.
 pub struct Member {
     /// Its id.

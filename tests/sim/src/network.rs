@@ -5,9 +5,6 @@ use std::collections::BTreeSet;
 use crate::random::Random;
 use crate::timeline::{MS, Time};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_network::*;
-
 /// The network conditions of a run.
 #[derive(Clone, Debug)]
 pub struct Conditions {

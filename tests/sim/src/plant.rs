@@ -39,7 +39,6 @@ pub enum Plant {
     /// The last voter campaigns before its log is persisted.
     CampaignBeforeSync,
     /// A member that starts to be repaired has forgotten its vote.
-    #[doc(hidden)]
     RepairForgetsVote,
 }
 

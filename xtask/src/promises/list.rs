@@ -9,42 +9,34 @@ use std::path::Path;
 
 use anyhow::Context as _;
 
-const GONE: &str = "are gone; restore them, if need be as deprecated aliases";
-const NEW: &str =
-    "are new; make them private or hidden, or promise them with `cargo xtask promises --add`";
+const GONE: &str =
+    "are gone; restore them, or unlist them and give the upgrade step in CHANGELOG.md";
+const NEW: &str = "are new; list them with `cargo xtask promises --add`";
 
 /// Pairs of an owner and a member. The empty member stands for the owner itself.
 type Entries = BTreeSet<(String, String)>;
 
 /// The entries that exist now.
 #[derive(Default)]
-pub(super) struct Offered {
-    visible: Entries,
-    hidden: Entries,
-}
+pub(super) struct Offered(Entries);
 
 impl Offered {
     /// Adds an entry that must be listed.
     pub(super) fn add(&mut self, owner: &str, member: &str) {
-        insert(&mut self.visible, owner, member);
-    }
-
-    /// Adds an entry that keeps a promise if it is listed, but need not be listed.
-    pub(super) fn add_hidden(&mut self, owner: &str, member: &str) {
-        insert(&mut self.hidden, owner, member);
+        insert(&mut self.0, owner, member);
     }
 
     #[cfg(test)]
     pub(super) fn lines(&self) -> Vec<String> {
-        render(&self.visible).lines().map(str::to_owned).collect()
+        render(&self.0).lines().map(str::to_owned).collect()
     }
 }
 
 /// Describes the listed entries that are gone, and the offered ones that are not listed.
 pub(super) fn differences(file: &Path, offered: &Offered) -> anyhow::Result<Vec<String>> {
     let listed = parse(&read(file)?);
-    let gone = &(&listed - &offered.visible) - &offered.hidden;
-    let new = &offered.visible - &listed;
+    let gone = &listed - &offered.0;
+    let new = &offered.0 - &listed;
     let mut problems = Vec::new();
     for (entries, verdict) in [(gone, GONE), (new, NEW)] {
         if !entries.is_empty() {
@@ -60,7 +52,7 @@ pub(super) fn differences(file: &Path, offered: &Offered) -> anyhow::Result<Vec<
 
 /// Adds the new entries to a list. The file must exist, so that deleting it is no way to drop entries.
 pub(super) fn extend(file: &Path, offered: &Offered) -> anyhow::Result<()> {
-    let entries = &parse(&read(file)?) | &offered.visible;
+    let entries = &parse(&read(file)?) | &offered.0;
     fs::write(file, render(&entries)).with_context(|| format!("failed to write {}", file.display()))
 }
 

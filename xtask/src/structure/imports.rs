@@ -7,9 +7,6 @@ use proc_macro2::{Delimiter, TokenTree};
 use crate::source::Module;
 use crate::source::tokens::{self, is_punct, is_word};
 
-/// Every module re-exports its own old names from this one.
-const ALIASES: &str = "deprecated";
-
 /// A path below the crate's root.
 type ModulePath = Vec<String>;
 
@@ -35,7 +32,7 @@ impl Import {
 pub(super) fn find(modules: &[Module]) -> Vec<Import> {
     let names = Names::of(modules);
     let mut imports = BTreeSet::new();
-    let is_checked = |it: &&Module| !it.is_test && it.path.first().is_some_and(|it| it != ALIASES);
+    let is_checked = |it: &&Module| !it.is_test && !it.path.is_empty();
     for module in modules.iter().filter(is_checked) {
         for item in module.items.iter().filter(|it| !tokens::is_for_tests(it)) {
             tokens::walk(item, &mut |level| {

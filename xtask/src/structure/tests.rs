@@ -6,8 +6,7 @@ fn problems(settings: &str, files: &[(&str, &str)]) -> Vec<String> {
 
 /// The problems of a crate in which `a` imports `b`, `b` imports `c`, and `c` has the given code.
 fn with_last_module(code: &str) -> Vec<String> {
-    let root = "mod a { use crate::b; } mod b { use crate::c; } mod c; pub use a::Thing;
-        mod deprecated { use crate::a; }";
+    let root = "mod a { use crate::b; } mod b { use crate::c; } mod c; pub use a::Thing;";
     problems("", &[("src/lib.rs", root), ("src/c.rs", code)])
 }
 
@@ -27,13 +26,12 @@ fn a_cycle_is_found_however_the_import_is_written() {
 }
 
 #[test]
-fn tests_comments_and_aliases_make_no_cycle() {
+fn tests_and_comments_make_no_cycle() {
     for code in [
         "#[cfg(test)] mod tests { use crate::a; }",
         "#[cfg(test)] use crate::a;",
         "/// See [`crate::a`].\nconst X: &str = \"crate::a\";",
         "mod a {} mod inner { use super::a; }",
-        "pub use crate::deprecated::*;",
     ] {
         assert_eq!(with_last_module(code), [""; 0], "{code}");
     }

@@ -5,9 +5,6 @@ use std::collections::{HashMap, HashSet};
 use super::Rule;
 use super::rule::has_url;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_authz_rbac_covers::*;
-
 /// Returns the permissions in `wanted` that `held` does not cover, as subrules of one verb on one resource or URL.
 ///
 /// Each subrule is checked by itself, so several held rules can cover one rule together.

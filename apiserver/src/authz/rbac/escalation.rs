@@ -12,9 +12,6 @@ use crate::authz::{Attributes, Authorizer};
 use super::covers::{compacted, subrule_count, uncovered};
 use super::{GROUP, RoleRef, Rule, Rules};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_authz_rbac_escalation::*;
-
 /// The maximum number of combinations of verb, group, resource and name to compare. Kubernetes has no limit, so a
 /// client controls its memory use.
 const MAX_COMBINATIONS: usize = 100_000;

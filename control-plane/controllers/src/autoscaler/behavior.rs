@@ -9,9 +9,6 @@ use k8s_openapi::api::autoscaling::v2::{
     HPAScalingPolicy, HPAScalingRules, HorizontalPodAutoscalerBehavior,
 };
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_autoscaler_behavior::*;
-
 /// The default scale-down stabilization window, in seconds.
 const SCALE_DOWN_WINDOW: i32 = 300;
 

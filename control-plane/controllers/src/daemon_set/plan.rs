@@ -18,11 +18,6 @@ use crate::amount::{Round, amount};
 use crate::pod_summary::PodSummary;
 use crate::{history, pods};
 
-pub use crate::deprecated::whole_pods::in_daemon_set_plan::*;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_daemon_set_plan::*;
-
 /// The pods that a reconcile creates and deletes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct PodActions {

@@ -18,8 +18,6 @@ use crate::amount::{Round, amount};
 use crate::pod_summary::PodSummary;
 use crate::pods;
 
-pub use crate::deprecated::whole_pods::in_disruption_budget::*;
-
 /// How long an evicted pod may take until it is being deleted.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
 

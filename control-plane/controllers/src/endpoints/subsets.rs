@@ -13,8 +13,6 @@ use crate::endpoint_slice::endpoint::{hostname, is_listed, port_of, publishes_al
 use crate::pod_summary::PodSummary;
 use crate::pods;
 
-pub use crate::deprecated::whole_pods::in_endpoints_subsets::*;
-
 /// The most addresses in one object. Beyond that, ready ones are preferred.
 const MAX_ADDRESSES: usize = 1000;
 

@@ -8,8 +8,6 @@ use kube::ResourceExt;
 use crate::pod_summary::PodSummary;
 use crate::pods;
 
-pub use crate::deprecated::whole_pods::in_job_pod::*;
-
 /// The tracking finalizer, which keeps a pod until it has been counted.
 pub const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";

@@ -11,11 +11,6 @@ use super::indexes::Indexes;
 use crate::object::Object as _;
 use crate::pod_summary::PodSummary;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::functions::in_job_policy::*;
-
-pub use crate::deprecated::whole_pods::in_job_policy::*;
-
 /// The `podFailurePolicy` action for a failed pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {

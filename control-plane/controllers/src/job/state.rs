@@ -22,8 +22,6 @@ use super::policy::{self, Failure};
 use crate::pod_summary::PodSummary;
 use crate::pods;
 
-pub use crate::deprecated::whole_pods::in_job_state::*;
-
 pub(crate) use actions::PodActions;
 pub(super) use actions::backoff;
 pub use verdict::Verdict;

@@ -11,9 +11,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::functions::in_node_lifecycle_taints::*;
-
 pub(super) const NOT_READY: &str = "node.kubernetes.io/not-ready";
 pub(super) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";

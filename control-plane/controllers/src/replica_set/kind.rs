@@ -22,16 +22,8 @@ pub trait Replicated: Kind {
     /// Whether the status has `terminatingReplicas`.
     const TELLS_TERMINATING: bool;
 
-    /// The informer of the objects. Implement this or [`Self::feed`]: each defaults to the other.
-    fn informer(informers: &SharedInformers) -> SharedInformer<Self> {
-        #[allow(deprecated, reason = "released implementations have only this")]
-        Self::feed(informers)
-    }
-    /// Renamed to [`Self::informer`].
-    #[deprecated(note = "renamed to `informer`")]
-    fn feed(informers: &SharedInformers) -> SharedInformer<Self> {
-        Self::informer(informers)
-    }
+    /// The informer of the objects.
+    fn informer(informers: &SharedInformers) -> SharedInformer<Self>;
     /// The object as a `ReplicaSet`.
     fn as_set(&self) -> ReplicaSet;
     /// The selector of its pods.

@@ -12,8 +12,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use crate::pod_summary::PodSummary;
 use crate::pods;
 
-pub use crate::deprecated::whole_pods::in_replica_set_status::*;
-
 const FAILURE: &str = "ReplicaFailure";
 
 /// The status with these pods; `failure` is the error of creating or deleting some. Zero counts are omitted where the

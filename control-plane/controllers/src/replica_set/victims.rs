@@ -12,8 +12,6 @@ use jiff::Timestamp;
 use crate::pod_summary::PodSummary;
 use crate::pods;
 
-pub use crate::deprecated::whole_pods::in_replica_set_victims::*;
-
 /// The first `count` pods to delete. `related` are all active pods of the same workload.
 pub(crate) fn select(
     pods: &[Arc<PodSummary>],

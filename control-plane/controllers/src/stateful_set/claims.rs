@@ -12,8 +12,6 @@ use super::pod;
 use crate::object::Metadata;
 use crate::owner;
 
-pub use crate::deprecated::whole_pods::in_stateful_set_claims::*;
-
 /// The name of a template's PVC for this ordinal.
 #[must_use]
 pub fn name(set: &StatefulSet, template: &PersistentVolumeClaim, ordinal: i32) -> String {

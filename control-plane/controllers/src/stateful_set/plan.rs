@@ -18,11 +18,6 @@ use crate::object::Object as _;
 use crate::pod_summary::PodSummary;
 use crate::{history, pods};
 
-pub use crate::deprecated::whole_pods::in_stateful_set_plan::*;
-
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_stateful_set_plan::*;
-
 /// The most pods that one reconcile of a `Parallel` set creates.
 const BURST: usize = 500;
 /// The most claims that the pods of one reconcile have. Each is a volume of a pod, which is large in memory.

@@ -10,8 +10,6 @@ use crate::object::Object as _;
 use crate::pod_summary::PodSummary;
 use crate::{history, pods};
 
-pub use crate::deprecated::whole_pods::in_stateful_set_pod::*;
-
 /// The label with the name of a pod, so that a service can choose one.
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 const INDEX: &str = "apps.kubernetes.io/pod-index";

@@ -11,9 +11,6 @@ use reconcile::pod_resources::TypedPod;
 
 use super::resources::Resources;
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_view_requests::*;
-
 /// The CPU that scoring assumes for a container without a CPU request, in millicores.
 const DEFAULT_MILLI_CPU: i64 = 100;
 /// The memory that scoring assumes for a container without a memory request, in bytes.

@@ -40,15 +40,18 @@ pub fn apply(doc: &Value, patch: &[u8]) -> Result<Value, PatchError> {
 }
 
 /// How a valid patch has ended.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Outcome {
+    /// The patched document.
     Patched(Value),
-    TestFailed { path: String },
+    /// A `test` operation did not hold.
+    TestFailed {
+        /// The pointer that it tested.
+        path: String,
+    },
 }
 
 /// As [`apply`], but a `test` that does not hold is no error.
-#[doc(hidden)]
 pub fn apply_conditionally(doc: &Value, patch: &[u8]) -> Result<Outcome, PatchError> {
     let operations = operation::parse(patch)?;
     if operations.len() > MAX_OPERATIONS {

@@ -8,8 +8,6 @@ use super::bound::is_full;
 use super::name::{self, Rule};
 use super::shown::shown;
 use super::tree::{int, items, map, text};
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_meta::*;
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 

@@ -18,7 +18,6 @@ use serde_json::Value;
 use crate::resources::Registry;
 use crate::schema::{Gvk, Schema, TypeId, builtin, builtin_with};
 use crate::wire::{self, DecodeError};
-#[doc(hidden)]
 pub use series::Series;
 
 /// Changes an object of an old version into one of the current version.

@@ -22,7 +22,6 @@ pub trait Handler: Send + Sync {
     fn notify(&self, event: Event<Infallible>);
 
     /// Whether the handler reads `metadata.managedFields`. If not, they may be `null`.
-    #[doc(hidden)]
     fn managed_fields(&self) -> ManagedFields {
         ManagedFields::Keep
     }

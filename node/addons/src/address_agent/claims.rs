@@ -18,6 +18,7 @@ use crate::nodes::NodeInfo;
 pub struct ServerSettings {
     /// The floating addresses that its API server listens on and has in its certificate.
     pub api: Vec<IpAddr>,
+    /// The port of its API server.
     pub api_port: u16,
     /// There is none while the cluster has no floating addresses.
     pub key: Option<Key>,

@@ -23,7 +23,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Where a machine learns what to hold.
 pub struct Sources {
+    /// The client for the cluster's API.
     pub client: Client,
+    /// `None` for a server without a node.
     pub node: Option<OwnNode>,
     /// Only a server has it. Its value is missing until the server has read the settings.
     pub server: Option<watch::Receiver<Option<ServerSettings>>>,
@@ -31,7 +33,9 @@ pub struct Sources {
 
 /// The node of this machine.
 pub struct OwnNode {
+    /// The Node's name.
     pub name: String,
+    /// Where the agent reports.
     pub annotations: NodeAnnotations,
 }
 

@@ -153,7 +153,6 @@ impl VolumeAgent {
 
     /// The volumes that hold more than their size, if their disk is short of space. `pressure` is a path on the disk that
     /// the kubelet finds short, if it does.
-    #[doc(hidden)]
     pub async fn oversized(&self, pressure: Option<&Path>) -> Vec<Oversized> {
         self.guard.find(pressure).await
     }

@@ -26,7 +26,6 @@ impl Volumes {
     ///
     /// # Errors
     /// If the PV is on this node, that its copy is outdated or was deleted; otherwise, that the newest copy is here.
-    #[doc(hidden)]
     pub fn check_copy(&self, volume: &Volume, node: &str) -> Result<(), VolumeError> {
         let name = &volume.directory;
         let copy = self.copy_of(name)?;
@@ -62,7 +61,6 @@ impl Volumes {
     ///
     /// # Errors
     /// If one cannot be read.
-    #[doc(hidden)]
     pub fn highest_generation(&self, directory: &str) -> Result<u64, VolumeError> {
         let mut highest = self.disk(directory).lineage()?.highest();
         for trashed in self.trash().list()? {
@@ -77,7 +75,6 @@ impl Volumes {
     ///
     /// # Errors
     /// If it cannot be read or moved.
-    #[doc(hidden)]
     pub fn take_back(&self, name: &str) -> Result<(), VolumeError> {
         let Some(copy) = self.copy_of(name)?.filter(|it| it.name() != name) else {
             return Ok(());

@@ -15,7 +15,6 @@ pub enum VolumeError {
     )]
     Missing(PathBuf),
     /// Its PV is on this node, and its newest copy on another.
-    #[doc(hidden)]
     #[error(
         "the volume's newest copy is on node {node}: stop the pods that wait for it, and run `pintle volume restore \
          {volume} --move --kubeconfig ADMIN-KUBECONFIG` there; if that node is lost, use `pintle snapshot \
@@ -31,7 +30,6 @@ pub enum VolumeError {
         copy: Option<String>,
     },
     /// This node had a newer copy than the one that it has.
-    #[doc(hidden)]
     #[error(
         "the volume's newest copy is no longer on its node: mount its disk, or put a backup there with `pintle snapshot \
          restore-volume --replace` or `pintle volume import --replace`{}",
@@ -42,7 +40,6 @@ pub enum VolumeError {
         copy: String,
     },
     /// Its newest copy is on this node, and its PV on another.
-    #[doc(hidden)]
     #[error(
         "this node has the volume's newest copy, but its PersistentVolume is on node {node}: stop its pods, and run \
          `pintle volume restore {copy} --move --kubeconfig ADMIN-KUBECONFIG` on this node; to give up the newest data, \
@@ -55,7 +52,6 @@ pub enum VolumeError {
         node: String,
     },
     /// This node and that of its PV have copies of one generation, as when a restore did not know of a move.
-    #[doc(hidden)]
     #[error(
         "this node has a copy of the volume that may be newer than the one in use on node {node}: to use it, stop the \
          volume's pods, and run `pintle volume restore {copy} --move --kubeconfig ADMIN-KUBECONFIG` on this node; to \
@@ -68,7 +64,6 @@ pub enum VolumeError {
         node: String,
     },
     /// Its copy was deleted on request.
-    #[doc(hidden)]
     #[error(
         "the volume's data was deleted with `pintle volume delete`: to get it back, run `pintle volume restore {copy}` \
          on its node"
@@ -78,7 +73,6 @@ pub enum VolumeError {
         copy: String,
     },
     /// It holds more than its size, and its disk is short of space.
-    #[doc(hidden)]
     #[error(
         "the volume of the claim {claim} holds more than its size of {size}, and no pod can use it while its disk is \
          short of space: delete files in {} on its node, or free other space on that disk",
@@ -93,7 +87,6 @@ pub enum VolumeError {
         path: PathBuf,
     },
     /// It needs a quota, and its disk enforces none.
-    #[doc(hidden)]
     #[error(
         "{} is not on XFS with project quotas: mount its disk with the option prjquota; to use the volume without a \
          hard limit, remove the annotation pintle.io/project-quota from its PersistentVolume",
@@ -101,11 +94,9 @@ pub enum VolumeError {
     )]
     NoQuotas(PathBuf),
     /// Its files are not in its project.
-    #[doc(hidden)]
     #[error("the quota of {} is not in effect, and is set once no pod uses the volume", .0.display())]
     QuotaPending(PathBuf),
     /// `xfs_quota` is missing or has failed.
-    #[doc(hidden)]
     #[error("failed to set the volume's quota, which needs xfsprogs: {0:#}")]
     Quota(anyhow::Error),
     /// Its PV is still pending.

@@ -59,7 +59,6 @@ impl Disk {
     ///
     /// # Errors
     /// If it cannot be read, or has a newer format.
-    #[doc(hidden)]
     pub fn generation(&self) -> Result<u64, VolumeError> {
         Ok(self.lineage()?.generation)
     }
@@ -84,7 +83,6 @@ impl Locked {
     ///
     /// # Errors
     /// If that cannot be written.
-    #[doc(hidden)]
     pub fn set_generation(&self, generation: u64) -> Result<(), VolumeError> {
         self.edit_lineage(|_| Lineage {
             generation,

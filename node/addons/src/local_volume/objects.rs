@@ -16,13 +16,10 @@ use super::{LABEL, PROVISIONER};
 /// The annotation of a PVC with the node for which it is provisioned.
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// The annotation of a PV with the generation of its newest copy. Without it, that is 0.
-#[doc(hidden)]
 pub const GENERATION: &str = "pintle.io/volume-generation";
 /// The annotation of a restored PV with the name of the node that has the copy of its [`GENERATION`].
-#[doc(hidden)]
 pub const NEWEST_COPY: &str = "pintle.io/newest-copy-on";
 /// The annotation of a PV that is `true` if a project quota limits its directory.
-#[doc(hidden)]
 pub const QUOTA: &str = "pintle.io/project-quota";
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 const CLAIM_PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
@@ -51,10 +48,8 @@ pub struct Volume {
     /// Its storage may not exist yet.
     pub is_pending: bool,
     /// Its [`GENERATION`].
-    #[doc(hidden)]
     pub generation: u64,
     /// Its [`NEWEST_COPY`].
-    #[doc(hidden)]
     pub newest_copy: Option<String>,
     /// Its [`QUOTA`].
     pub(super) has_quota: bool,
@@ -162,7 +157,6 @@ pub fn manifest(record: &Record, placement: &Placement<'_>, claim: &ObjectRefere
 }
 
 /// Whether the volumes of a StorageClass get a [`QUOTA`].
-#[doc(hidden)]
 #[must_use]
 pub fn asks_for_quota(class: &Value) -> bool {
     class["provisioner"] == PROVISIONER && class["parameters"]["type"] == "quota"

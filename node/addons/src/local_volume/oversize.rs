@@ -20,7 +20,6 @@ const BACKOFF: u32 = 10;
 const ABANDONED_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// A directory volume that holds more than its size, on a disk that is short of space.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Oversized {

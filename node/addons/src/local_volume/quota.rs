@@ -19,7 +19,6 @@ const PROJECTS: u64 = 1_073_741_789;
 const UNIT: u64 = 1 << 20;
 
 /// Whether a directory, which need not exist yet, is on XFS that enforces project quotas.
-#[doc(hidden)]
 #[must_use]
 pub fn has_project_quotas(path: &Path) -> bool {
     let Some(found) = path.ancestors().find_map(|it| it.metadata().ok()) else {

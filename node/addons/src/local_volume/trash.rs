@@ -81,7 +81,6 @@ impl Trash {
     ///
     /// # Errors
     /// If it cannot be unmounted or moved.
-    #[doc(hidden)]
     pub fn discard(&self, volume: &mut Locked) -> Result<String, VolumeError> {
         // The suffix has the same effect, and needs no space.
         let suffix = volume.set_deleted(true).map_or(REPLACED, |()| "");

@@ -11,7 +11,6 @@ use tokio::time::{Instant, sleep};
 /// The collection whose watch is a node's stream of address groups.
 pub const STREAM_PATH: &str = "/apis/internal.pintle.io/v1/policypeers";
 /// The collection whose watch is a node's stream of policies and address groups.
-#[doc(hidden)]
 pub const POLICIES_PATH: &str = "/apis/internal.pintle.io/v1/nodepolicies";
 const MIN_BACKOFF: Duration = Duration::from_millis(200);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
@@ -20,7 +19,6 @@ const MAX_POLICIES_BACKOFF: Duration = Duration::from_secs(300);
 const ACTION: &str = "open the NetworkPolicy stream of";
 
 /// Opens a node's stream again and again.
-#[doc(hidden)]
 pub struct Connection {
     client: Client,
     node: String,

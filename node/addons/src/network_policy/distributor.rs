@@ -59,7 +59,6 @@ impl std::panic::UnwindSafe for Distributor {}
 impl Distributor {
     /// A distributor for [`Self::stream_policies`]. `read` is a consistent read of the highest resource version among
     /// the stored NetworkPolicies.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_newest_version<F, E>(read: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
@@ -78,7 +77,6 @@ impl Distributor {
     }
 
     /// As [`Self::stream`], with the policies of the node's pods.
-    #[doc(hidden)]
     pub fn stream_policies(&self, node: &str) -> BoxStream<'static, Bytes> {
         self.open(node, Content::PoliciesAndGroups)
     }

@@ -27,19 +27,16 @@ pub trait Hooks: Send + Sync + 'static {
     }
 
     /// Whether the pod with this UID has been paused at any time `since`. A probe that failed then does not count.
-    #[doc(hidden)]
     fn was_paused(&self, _uid: &str, _since: Instant) -> bool {
         false
     }
 
     /// Whether an authorized POST to this path is upgraded and passed to [`Hooks::serve`].
-    #[doc(hidden)]
     fn serves(&self, _path: &str) -> bool {
         false
     }
 
     /// Takes over an upgraded connection.
-    #[doc(hidden)]
     async fn serve(&self, _connection: hyper::upgrade::Upgraded, _pods: Arc<dyn Pods>) {}
 
     /// The usage of the `local` PersistentVolume of this name, if that of its file system would be misleading.
@@ -49,7 +46,6 @@ pub trait Hooks: Send + Sync + 'static {
 
     /// The `local` PersistentVolumes that hold more than their size, on a disk that is short of space. Runs at each check
     /// for node pressure. Their pods are evicted before [`reclaim_disk`](Self::reclaim_disk) runs.
-    #[doc(hidden)]
     async fn oversized_volumes(&self, _has_disk_pressure: bool) -> Vec<OversizedVolume> {
         Vec::new()
     }
@@ -62,7 +58,6 @@ pub trait Hooks: Send + Sync + 'static {
 }
 
 /// A `local` PersistentVolume that holds more than its size.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct OversizedVolume {
     /// The name of the PersistentVolume.

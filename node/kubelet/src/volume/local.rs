@@ -59,7 +59,6 @@ pub fn is_mounted_by_a_pod(root: &Path, volume: &str) -> bool {
 }
 
 /// The UIDs of the pods that have mounted it.
-#[doc(hidden)]
 #[must_use]
 pub fn pods_with_mount(root: &Path, volume: &str) -> Vec<String> {
     let pods = root.join("pods");

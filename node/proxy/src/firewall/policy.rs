@@ -14,7 +14,6 @@ use nftables::{Family, Hook, Prefix};
 use crate::routes::VXLAN_DEVICES;
 
 /// The bridge that connects local clusters to their host.
-#[doc(hidden)]
 pub const LOCAL_CLUSTERS_BRIDGE: &str = crate::uplink::LOCAL_CLUSTERS_BRIDGE;
 
 /// Who makes exceptions. Each has its own chains, because they start and stop independently on one host.

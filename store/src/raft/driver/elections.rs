@@ -30,7 +30,6 @@ impl Driver {
 
     /// Plants a bug for the simulation to find: the last voter campaigns before its log is persisted.
     #[cfg(feature = "planted-bugs")]
-    #[doc(hidden)]
     pub fn plant_campaign_before_sync(&mut self) {
         self.campaigns_before_sync = true;
     }

@@ -27,7 +27,6 @@ pub(super) struct Repair {
 
 impl Driver {
     /// Tells the driver whether the state machine has halted, and whether it is to be replaced.
-    #[doc(hidden)]
     pub fn set_damage(&mut self, is_halted: bool, wants_snapshot: bool) {
         self.repair.is_halted = is_halted;
         self.repair.wants_snapshot = wants_snapshot;

@@ -23,17 +23,6 @@ fn extending_announces_new_entries_and_keeps_reporting_lost_ones() {
 }
 
 #[test]
-fn hidden_entries_keep_promises_but_make_none() {
-    let file = list("a: old()\n");
-    let mut offered = Offered::default();
-    offered.add_hidden("a", "old()");
-    offered.add_hidden("a", "new()");
-    assert_eq!(differences(file.path(), &offered).unwrap(), [""; 0]);
-    extend(file.path(), &offered).unwrap();
-    assert_eq!(read(file.path()).unwrap(), "a: old()\n");
-}
-
-#[test]
 fn a_deleted_list_is_not_regenerated() {
     let directory = tempfile::tempdir().unwrap();
     assert!(extend(&directory.path().join("list"), &Offered::default()).is_err());

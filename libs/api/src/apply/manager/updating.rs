@@ -36,7 +36,6 @@ pub fn update(request: &Request<'_>, live: &Value, mut new: Value) -> Value {
 
 /// As [`update`] for the create of a canonical object, but leaves `f:spec` of the only entry empty, and returns its
 /// JSON. No part of the spec may be a reset field. If the result is `None`, the object is unchanged.
-#[doc(hidden)]
 #[must_use]
 pub fn create_with_encoded_spec(request: &Request<'_>, new: &mut Value) -> Option<String> {
     if entries(new).is_some() || is_deep(new, MAX_DEPTH) {

@@ -5,8 +5,6 @@ use serde_json::{Map, Value, json};
 
 use super::annotations::APPARMOR_OF;
 use super::{apparmor, containers, gates};
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_prepare::*;
 use crate::pod_resources::{self, Field, JsonPod, Options, is_pod_level_resource};
 use crate::quantity::Quantity;
 use crate::status::field::Path;

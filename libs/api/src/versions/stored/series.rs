@@ -7,7 +7,6 @@ use crate::schema::builtin;
 use crate::wire::{MAX_NESTING, envelope, nesting, protobuf};
 
 /// A decoded object whose stored bytes are exactly its encoding: they have all defaults, and no unknown fields.
-#[doc(hidden)]
 pub struct Series<'a> {
     stored: envelope::Envelope<'a>,
     version: Version,

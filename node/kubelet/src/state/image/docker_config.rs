@@ -21,7 +21,6 @@ use super::keyring::{self, Keyring};
 use super::name::registry;
 
 /// Tells a credential helper the image, of which Docker's protocol passes only the registry.
-#[doc(hidden)]
 pub const IMAGE_VARIABLE: &str = "PINTLE_PULLED_IMAGE";
 const CONFIG: &str = "config.json";
 /// The older format: the content of `auths` alone.
@@ -108,7 +107,6 @@ impl DockerConfig {
     }
 
     /// The files of another user, whose helpers get that user's environment.
-    #[doc(hidden)]
     #[must_use]
     pub fn of_other_user(files: Vec<PathBuf>, environment: BTreeMap<String, String>) -> Self {
         Self {

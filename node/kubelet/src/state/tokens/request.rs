@@ -20,7 +20,6 @@ const MAX_AGE: SignedDuration = SignedDuration::from_hours(24);
 pub(super) type Key = (String, i64);
 
 /// A request that can be sent again without its pod.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TokenRequest {
     path: String,
