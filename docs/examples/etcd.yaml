@@ -63,7 +63,7 @@ spec:
           labelSelector: {matchLabels: {app: etcd}}
       containers:
         - name: etcd
-          image: localhost/pintle-etcd:0.1.3
+          image: localhost/pintle-etcd:0.1.4
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
