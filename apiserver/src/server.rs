@@ -99,6 +99,13 @@ pub struct Server {
 
 type RequestBody = UnsyncBoxBody<Bytes, io::Error>;
 
+/// What the filters learn of a request, for its response and its metrics.
+struct Findings {
+    /// They name a resource only once the request is authorized, so that a refused client adds hardly any series.
+    labels: metrics::RequestLabels,
+    schema: Option<Arc<Schema>>,
+}
+
 impl Server {
     /// Creates a server for the built-in resources.
     #[must_use]
@@ -181,7 +188,10 @@ impl Server {
         let mut warnings = Vec::new();
         let query = Query::read(parts.uri.query().unwrap_or_default());
         let info = info(&parts, &query);
-        let labels = self.request_labels(&parts, &query, &info);
+        let mut findings = Findings {
+            labels: metrics::RequestLabels::path(&info),
+            schema: None,
+        };
         let since = Instant::now();
         let requests = &self.shared.metrics.requests;
         let running = requests.start(&parts.method);
@@ -192,24 +202,23 @@ impl Server {
             Presentation::of(&parts, &query, &info, matches!(request_timeout, Ok(None)));
         bundle::hide_query(&mut parts.uri);
         let (audit_id, record) = self.begin_audit(&mut parts, &info);
-        let mut schema = None;
         let outcome = {
-            let filtered = self.filtered(parts, query, info, &mut body, &mut warnings, &mut schema);
+            let filtered =
+                self.filtered(parts, query, info, &mut body, &mut warnings, &mut findings);
             // Pinned, so that the timeout does not copy this large future.
             let filtered = pin!(audit::scope(record.as_ref(), filtered));
             match request_timeout {
-                Err(status) => Err(status),
-                Ok(None) => filtered.await,
-                Ok(Some(request_timeout)) => {
-                    let ended = tokio::time::timeout(request_timeout, filtered).await;
-                    ended.unwrap_or_else(|_| {
-                        requests.terminated(&labels, "504");
-                        let why = "request did not complete within the allotted timeout";
-                        Err(Status::timeout(why, 0))
-                    })
-                }
+                Err(status) => Ok(Err(status)),
+                Ok(None) => Ok(filtered.await),
+                Ok(Some(request_timeout)) => tokio::time::timeout(request_timeout, filtered).await,
             }
         };
+        let Findings { labels, schema } = findings;
+        let outcome = outcome.unwrap_or_else(|_| {
+            requests.terminated(&labels, "504");
+            let why = "request did not complete within the allotted timeout";
+            Err(Status::timeout(why, 0))
+        });
         drop(running);
         let code = match &outcome {
             Ok(response) => response.status().as_u16(),
@@ -249,10 +258,14 @@ impl Server {
         self.served()
     }
 
-    /// Returns the metric labels of a request.
+    /// Returns the metric labels of a request. They name only what is served, since a series is never freed.
     fn request_labels(&self, parts: &Parts, query: &Query, info: &Info) -> metrics::RequestLabels {
         let served = self.served();
-        match served.find(&info.group, &info.version, &info.resource) {
+        let resource = served.find(&info.group, &info.version, &info.resource);
+        let has_part = |it: &&Arc<ServedResource>| {
+            info.subresource.is_empty() || it.subresource(&info.subresource).is_some()
+        };
+        match resource.filter(has_part) {
             Some(_) => metrics::RequestLabels::resource(
                 info,
                 is_apply(parts),
@@ -290,7 +303,7 @@ impl Server {
         info: Info,
         body: &mut RequestBody,
         warnings: &mut Vec<String>,
-        schema: &mut Option<Arc<Schema>>,
+        findings: &mut Findings,
     ) -> Result<Response<Body>> {
         if !info.is_resource
             && let Some(response) = documents::malformed(&info)
@@ -322,7 +335,7 @@ impl Server {
                 (&parts.method, &info, &query),
                 &user,
                 node.as_deref(),
-                schema,
+                &mut findings.schema,
             )
             .await
         {
@@ -341,6 +354,7 @@ impl Server {
             return Box::pin(self.open_bundle(&user, parts, &query, is_revoked)).await;
         }
         self.authorize(&user, &info, &query).await?;
+        findings.labels = self.request_labels(&parts, &query, &info);
         if self.node_streams.serves(&info) {
             return self.open_node_stream(&user, &info, is_revoked);
         }

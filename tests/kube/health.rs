@@ -107,3 +107,17 @@ fn metrics_have_kubernetes_names() {
     let refused = cluster.client(None).get("/metrics");
     assert_eq!(refused.code, 403);
 }
+
+#[test]
+fn refused_and_unserved_paths_add_no_series() {
+    let cluster = Cluster::start();
+    let (admin, anonymous) = (cluster.admin(), cluster.client(None));
+    assert_eq!(anonymous.get("/api/v1/nodes/n/made-up-1").code, 403);
+    assert_eq!(admin.get("/api/v1/nodes/n/made-up-2").code, 404);
+    assert_eq!(anonymous.get("/api/v1/podtemplates?dryRun=All").code, 403);
+    assert_eq!(admin.get("/api/v1/nodes/n/status").code, 404);
+    let text = admin.get("/metrics").text();
+    assert!(!text.contains("made-up"), "{text}");
+    assert!(!text.contains("dry_run=\"All\""), "{text}");
+    assert!(text.contains(r#"resource="nodes",scope="resource",subresource="status""#));
+}
