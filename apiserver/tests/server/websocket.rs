@@ -3,6 +3,7 @@
 use futures::StreamExt as _;
 use http::Method;
 use serde_json::{Value, json};
+use tokio::io::AsyncReadExt as _;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::Role;
@@ -150,6 +151,8 @@ async fn logs(client: &Client) {
         assert_eq!(next(&mut socket).await, empty);
         assert_eq!(next(&mut socket).await, line);
         assert!(next(&mut socket).await.is_close());
+        // The server ends its side although the client has not answered.
+        assert_eq!(socket.get_mut().read(&mut [0]).await.unwrap(), 0);
     }
     assert_eq!(
         open(client, &path, &[("sec-websocket-protocol", "other")])

@@ -12,6 +12,7 @@ use hyper_util::rt::TokioIo;
 
 pub use crate::status::End;
 pub use crate::upgrade::{is_upgrade, is_websocket, subprotocols, websocket};
+pub use crate::websocket::finish as finish_websocket;
 pub use exec::{Ending, Session, Size, Sizes, Wanted, exec};
 pub use forward::{Forward, Forwards, forward};
 pub use tunnel::{TUNNEL, Tunnelled, tunnel};

@@ -8,7 +8,6 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use futures::stream::{SplitSink, SplitStream};
 use futures::{Sink, SinkExt as _, Stream, StreamExt as _};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::sync::{Notify, mpsc};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
@@ -84,28 +83,28 @@ impl Channels {
                 (Some(inlet), Duplex { reader, writer })
             })
             .unzip();
-        let (sink, stream) = socket.split();
-        let probes = Arc::new(Notify::new());
-        let stalls = probes.clone();
-        let reads = gone.clone();
+        let left = gone.clone().drop_guard();
         tokio::spawn(async move {
-            let read = std::pin::pin!(read(stream, coding, inlets, &stalls));
-            tokio::select! {
-                _ = containment::catch_async(containment::Unit::Connection, "WebSocket", read) => {}
-                () = reads.cancelled() => {}
-            }
+            let _left = left;
+            let (mut sink, mut stream) = socket.split();
+            let probes = Notify::new();
+            let written = {
+                let read = std::pin::pin!(read(&mut stream, coding, inlets, &probes));
+                tokio::select! {
+                    _ = containment::catch_async(containment::Unit::Connection, "WebSocket", read) => Err(Error::ConnectionClosed),
+                    written = write(&mut sink, coding, queue, count, &probes) => written,
+                }
+            };
             outgoing.close();
-            reads.cancel();
-        });
-        let writes = gone.clone();
-        tokio::spawn(async move {
-            tokio::select! {
-                result = write(sink, coding, queue, count, &probes, &writes) => if let Err(error) = result {
-                    tracing::debug!(%error, "WebSocket connection failed");
-                },
-                () = writes.cancelled() => {}
+            let socket = stream.reunite(sink).expect("they are halves of one socket");
+            let finished = async {
+                written?;
+                let finished = tokio::time::timeout(LINGER, finish(socket)).await;
+                Ok::<_, Error>(finished.map_err(io::Error::from)??)
+            };
+            if let Err(error) = finished.await {
+                tracing::debug!(%error, "WebSocket connection ended early");
             }
-            writes.cancel();
         });
         (Self { items, gone }, channels)
     }
@@ -131,7 +130,7 @@ impl Drop for Channels {
 }
 
 async fn read<T>(
-    mut stream: SplitStream<WebSocketStream<T>>,
+    stream: &mut SplitStream<WebSocketStream<T>>,
     coding: Coding,
     mut inlets: Vec<Option<ReadSender>>,
     probes: &Notify,
@@ -177,12 +176,11 @@ async fn read<T>(
 }
 
 async fn write<T>(
-    mut sink: SplitSink<WebSocketStream<T>, Message>,
+    sink: &mut SplitSink<WebSocketStream<T>, Message>,
     coding: Coding,
     mut queue: mpsc::UnboundedReceiver<Item>,
     mut open: u8,
     probes: &Notify,
-    gone: &CancellationToken,
 ) -> Result<(), Error>
 where
     T: AsyncRead + AsyncWrite + Unpin,
@@ -210,8 +208,20 @@ where
             Item::Close => break,
         }
     }
-    sink.send(end()).await?;
-    let _ = tokio::time::timeout(LINGER, gone.cancelled()).await;
+    sink.send(end()).await
+}
+
+/// Ends a connection whose close frame is sent, without waiting for the client's.
+///
+/// Kubernetes' Python client up to version 36 polls the TCP socket before each frame, so it reads those that share a TLS
+/// record only once the sending side is shut down. The client's input is read to its end, since closing a socket with
+/// unread input resets it, and the client would lose the last output.
+pub async fn finish<T>(mut socket: WebSocketStream<T>) -> io::Result<()>
+where
+    T: AsyncRead + AsyncWrite + Unpin,
+{
+    socket.get_mut().shutdown().await?;
+    while let Some(Ok(_)) = socket.next().await {}
     Ok(())
 }
 

@@ -340,3 +340,18 @@ async fn invalid_upgrade_requests_are_rejected() {
     let response = send(&format!("{key}8\r\n")).await;
     assert!(response.starts_with("HTTP/1.1 400 "), "{response}");
 }
+
+/// As Kubernetes does, and its Python client up to version 36 needs.
+#[tokio::test]
+async fn a_websocket_ends_after_its_close_frame_although_the_client_is_silent() {
+    let mut socket = TcpStream::connect(serve().await).await.unwrap();
+    let request = "GET /exec?command=much&stdout=true HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+        Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Version: 13\r\n\
+        Sec-WebSocket-Protocol: v4.channel.k8s.io\r\n\r\n";
+    socket.write_all(request.as_bytes()).await.unwrap();
+    let mut response = Vec::new();
+    let read = socket.read_to_end(&mut response);
+    let read = tokio::time::timeout(std::time::Duration::from_secs(60), read).await;
+    assert!(read.unwrap().unwrap() > 5_000_000);
+    assert!(response.ends_with(&[0x88, 2, 0x03, 0xe8]));
+}

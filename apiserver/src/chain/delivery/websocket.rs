@@ -21,7 +21,7 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use streams::server::{is_websocket, subprotocols, websocket};
+use streams::server::{finish_websocket, is_websocket, subprotocols, websocket};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
@@ -162,8 +162,7 @@ async fn send(
     };
     within_timeout(async {
         socket.close(Some(close)).await?;
-        while socket.next().await.transpose()?.is_some() {}
-        Ok(())
+        Ok(finish_websocket(socket).await?)
     })
     .await
 }
