@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! web.default.svc.cluster.local                A, AAAA: the Service's addresses, or those of its ready endpoints
-//! db-0.db.default.svc.cluster.local            A, AAAA: one endpoint of a headless Service
+//! db-0.db.default.svc.cluster.local            A, AAAA: one ready endpoint, also of a Service with an address, as in CoreDNS
 //! _http._tcp.web.default.svc.cluster.local     SRV: a named port
 //! 10-244-0-7.default.pod.cluster.local         A, AAAA: that address
 //! ```
@@ -11,6 +11,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -39,8 +40,8 @@ pub(crate) struct Zone {
     /// By Service, then by the name of the slice.
     slices: BTreeMap<Key, BTreeMap<String, Arc<Slice>>>,
     namespaces: BTreeSet<String>,
-    /// The reverse index, for PTR queries.
-    reverse: BTreeMap<IpAddr, BTreeSet<Key>>,
+    /// The Services of each address, for PTR queries. One stands there once for each time that it has the address.
+    reverse: BTreeMap<IpAddr, Vec<Arc<Key>>>,
     /// The SOA serial, incremented on changes.
     serial: u32,
 }
@@ -159,23 +160,26 @@ impl Zone {
         }
     }
 
-    /// The PTR targets of an address: its Service, or its endpoints in headless Services.
+    /// The PTR targets of an address: its Service, or else its endpoints.
     pub(crate) fn names(&self, query: &Name, address: IpAddr) -> Vec<Record> {
-        let owners = self.reverse.get(&address).into_iter().flatten();
-        let names = owners.flat_map(|key| {
-            if self
-                .services
-                .get(key)
-                .is_some_and(|one| one.addresses.contains(&address))
-            {
-                return vec![self.service_name(key)];
+        let owners = BTreeSet::from_iter(self.reverse.get(&address).into_iter().flatten());
+        let services = owners
+            .iter()
+            .filter_map(|key| Some((key, self.services.get(&***key)?)));
+        let (own, others): (Vec<_>, Vec<_>) =
+            services.partition(|(_, it)| it.addresses.contains(&address));
+        let names: BTreeSet<Name> = match own.first() {
+            Some((key, _)) => [self.service_name(key)].into(),
+            None => {
+                let of_service = |(key, _): &(&&Arc<Key>, _)| {
+                    let here = self.endpoints(key).filter(|(_, ip)| *ip == address);
+                    Vec::from_iter(here.map(|(name, _)| self.endpoint_name(name, key)))
+                };
+                others.iter().flat_map(of_service).collect()
             }
-            let here = self.endpoints(key).filter(|(_, ip)| *ip == address);
-            here.map(|(name, _)| self.endpoint_name(name, key))
-                .collect()
-        });
+        };
         let record = |name| Record::from_rdata(query.clone(), TTL, RData::PTR(PTR(name)));
-        names.map(record).collect()
+        names.into_iter().map(record).collect()
     }
 
     fn apex(&self, name: &Name, kind: RecordType) -> Answer {
@@ -223,7 +227,7 @@ impl Zone {
     }
 
     fn endpoint(&self, name: &Name, kind: RecordType, label: &str, key: &Key) -> Answer {
-        if !self.is_headless(key) {
+        if self.services.get(key).is_none_or(|it| it.alias.is_some()) {
             return Answer::Unknown;
         }
         let mut ips = self
@@ -332,26 +336,27 @@ impl Zone {
 impl Zone {
     /// Adds, updates or removes a Service.
     pub(crate) fn set_service(&mut self, key: &Key, service: Option<Arc<Service>>) {
-        self.unindex_addresses(key);
-        match service {
+        let old = match service.clone() {
             Some(service) => self.services.insert(key.clone(), service),
             None => self.services.remove(key),
         };
-        self.index_addresses(key);
+        let [old, new] = [old, service].map(|it| it.map(|it| it.addresses.clone()));
+        self.reindex(key, old.unwrap_or_default(), new.unwrap_or_default());
     }
 
     /// Sets or removes the EndpointSlice `name` of a Service.
     pub(crate) fn set_slice(&mut self, service: &Key, name: &str, slice: Option<Arc<Slice>>) {
-        self.unindex_addresses(service);
         let slices = self.slices.entry(service.clone()).or_default();
-        match slice {
+        let old = match slice.clone() {
             Some(slice) => slices.insert(name.to_owned(), slice),
             None => slices.remove(name),
         };
         if slices.is_empty() {
             self.slices.remove(service);
         }
-        self.index_addresses(service);
+        let addresses = |slice: Arc<Slice>| slice.endpoints.iter().map(|(_, ip)| *ip).collect();
+        let [old, new] = [old, slice].map(|it| it.map(addresses).unwrap_or_default());
+        self.reindex(service, old, new);
     }
 
     /// Adds or removes a namespace.
@@ -363,30 +368,31 @@ impl Zone {
         }
     }
 
-    /// A Service's addresses in the reverse index.
-    fn addresses(&self, key: &Key) -> Vec<IpAddr> {
-        match self.services.get(key) {
-            Some(service) if !service.addresses.is_empty() => service.addresses.clone(),
-            Some(_) => self.endpoints(key).map(|(_, ip)| ip).collect(),
-            None => Vec::new(),
+    /// Replaces addresses of a Service in the reverse index.
+    fn reindex(&mut self, key: &Key, old: Vec<IpAddr>, new: Vec<IpAddr>) {
+        self.serial = self.serial.wrapping_add(1);
+        if old == new {
+            return;
         }
-    }
-
-    fn unindex_addresses(&mut self, key: &Key) {
-        for address in self.addresses(key) {
-            if let Some(owners) = self.reverse.get_mut(&address) {
-                owners.remove(key);
-                if owners.is_empty() {
-                    self.reverse.remove(&address);
-                }
+        for address in old {
+            let Entry::Occupied(mut owners) = self.reverse.entry(address) else {
+                continue;
+            };
+            if let Some(position) = owners.get().iter().position(|it| **it == *key) {
+                owners.get_mut().swap_remove(position);
+            }
+            if owners.get().is_empty() {
+                owners.remove();
             }
         }
-    }
-
-    fn index_addresses(&mut self, key: &Key) {
-        self.serial = self.serial.wrapping_add(1);
-        for address in self.addresses(key) {
-            self.reverse.entry(address).or_default().insert(key.clone());
+        let key = Arc::new(key.clone());
+        for address in new {
+            // Most addresses have one Service.
+            let owners = self
+                .reverse
+                .entry(address)
+                .or_insert_with(|| Vec::with_capacity(1));
+            owners.push(key.clone());
         }
     }
 }

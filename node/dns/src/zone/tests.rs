@@ -31,6 +31,9 @@ fn zone() -> Zone {
         "web",
         &json!({"clusterIP": "10.96.0.20", "ports": ports}),
     );
+    let pods =
+        json!([{"addresses": ["10.244.1.2"], "hostname": "web-0"}, {"addresses": ["10.244.1.3"]}]);
+    slice(&mut zone, "web", "web-1", &pods);
     let both = json!(["10.96.0.21", "fd00::21"]);
     service(
         &mut zone,
@@ -117,6 +120,9 @@ fn names_have_the_records_of_the_specification() {
         ("_tcp.web.default.svc.cluster.local.", SRV, ""),
         ("_sctp.web.default.svc.cluster.local.", SRV, "unknown"),
         ("x.web.default.svc.cluster.local.", A, "unknown"),
+        // Beyond the specification, as CoreDNS answers.
+        ("web-0.web.default.svc.cluster.local.", A, "10.244.1.2"),
+        ("10-244-1-3.web.default.svc.cluster.local.", A, "10.244.1.3"),
         ("db.default.svc.cluster.local.", A, "10.244.0.2, 10.244.0.3"),
         ("db-0.db.default.svc.cluster.local.", A, "10.244.0.2"),
         ("db-0.db.default.svc.cluster.local.", AAAA, ""),
@@ -170,6 +176,23 @@ fn addresses_have_ptr_records() {
         "db-0.db.default.svc.cluster.local."
     );
     assert_eq!(names(&zone, "10.244.0.9"), "");
+    // While an endpoint moves, two slices have it.
+    let moving = json!([{"addresses": ["10.244.1.2"], "hostname": "web-0"}]);
+    slice(&mut zone, "web", "web-2", &moving);
+    assert_eq!(
+        names(&zone, "10.244.1.2"),
+        "web-0.web.default.svc.cluster.local."
+    );
+    assert_eq!(
+        names(&zone, "10.244.1.3"),
+        "10-244-1-3.web.default.svc.cluster.local."
+    );
+    zone.set_slice(&key("web", "default"), "web-1", None);
+    assert_eq!(
+        names(&zone, "10.244.1.2"),
+        "web-0.web.default.svc.cluster.local."
+    );
+    assert_eq!(names(&zone, "10.244.1.3"), "");
     zone.set_service(&key("web", "default"), None);
     slice(
         &mut zone,
