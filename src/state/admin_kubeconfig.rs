@@ -95,9 +95,9 @@ impl Access {
         Ok(Self::from_pem(server, [&ca?, &cert?, &key?]))
     }
 
-    fn from_pem(server: String, pem: [&str; 3]) -> Self {
-        let name = name_of(pem[0]);
-        let [ca, cert, key] = pem.map(|pem| STANDARD.encode(pem));
+    fn from_pem(server: String, [ca, cert, key]: [&str; 3]) -> Self {
+        let name = name_of(ca);
+        let [ca, cert, key] = [ca, cert, &pki::to_sec1(key)].map(|pem| STANDARD.encode(pem));
         Self {
             name,
             server,
@@ -128,95 +128,32 @@ impl Access {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             read => read.with_context(|| format!("failed to read {}", path.display()))?,
         };
-        let Some(found) = parse(&bytes) else {
-            if !bytes.is_empty() {
-                let kept = data_dir.join(DAMAGED);
-                fs::rename(&path, &kept).with_context(failed)?;
-                let (path, kept) = (path.display(), kept.display());
-                tracing::warn!(
-                    "{path} is not a valid kubeconfig: moved it to {kept}, and wrote a new one"
-                );
-            }
-            return write_private(&path, self.unedited().as_bytes()).with_context(failed);
-        };
-        let mut file = found.clone();
+        let found = parse(&bytes);
+        if found.is_none() && !bytes.is_empty() {
+            let kept = data_dir.join(DAMAGED);
+            fs::rename(&path, &kept).with_context(failed)?;
+            let (path, kept) = (path.display(), kept.display());
+            tracing::warn!(
+                "{path} is not a valid kubeconfig: moved it to {kept}, and wrote a new one"
+            );
+        }
+        let empty = || json!({"apiVersion": "v1", "kind": "Config"});
+        let mut file = found.clone().unwrap_or_else(empty);
         self.merge_into(&mut file);
-        let text = self.with_aliases(&file);
+        let text = goyaml::write(&file);
+        // A file that spells out fewer certificates has YAML aliases, which Ruby's client refuses.
         let count = |text: &str| text.matches(CERTIFICATE).count();
-        if file == found && count(&String::from_utf8_lossy(&bytes)) <= count(&text) {
+        if found.as_ref() == Some(&file) && count(&String::from_utf8_lossy(&bytes)) >= count(&text)
+        {
             return Ok(());
         }
         match write_private(&path, text.as_bytes()) {
-            Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+            Err(error) if error.kind() == io::ErrorKind::StorageFull && found.is_some() => {
                 tracing::warn!(%error, "{}", failed());
                 Ok(())
             }
             written => written.with_context(failed),
         }
-    }
-
-    /// With aliases each value stands on one line only, which scripts that use grep rely on. kubectl expands them
-    /// whenever it edits the file.
-    fn with_aliases(&self, file: &Value) -> String {
-        let is_faithful = |text: &str| parse(text.as_bytes()).as_ref() == Some(file);
-        if is_faithful(&self.unedited()) {
-            return self.unedited();
-        }
-        let mut text = goyaml::write(file);
-        for (list, key) in [("clusters", "cluster"), ("users", "user")] {
-            let Some(own) = find(file, list, &self.name) else {
-                continue;
-            };
-            let body = goyaml::write(&own[key]);
-            let body = String::from_iter(body.lines().flat_map(|it| ["    ", it, "\n"]));
-            let block = format!(" {key}:\n{body}");
-            let aliased = text
-                .replacen(&block, &format!(" {key}: &{key}\n{body}"), 1)
-                .replace(&block, &format!(" {key}: *{key}\n"));
-            if is_faithful(&aliased) {
-                text = aliased;
-            }
-        }
-        text
-    }
-
-    fn unedited(&self) -> String {
-        let Self {
-            name,
-            server,
-            ca,
-            cert,
-            key,
-        } = self;
-        format!(
-            "apiVersion: v1
-clusters:
-- cluster: &cluster
-    {CA}: {ca}
-    server: \"{server}\"
-  name: {name}
-- cluster: *cluster
-  name: {CLUSTER}
-contexts:
-- context:
-    cluster: {name}
-    user: {name}
-  name: {name}
-- context:
-    cluster: {CLUSTER}
-    user: {USER}
-  name: {CONTEXT}
-current-context: {name}
-kind: Config
-users:
-- name: {name}
-  user: &user
-    client-certificate-data: {cert}
-    client-key-data: {key}
-- name: {USER}
-  user: *user
-"
-        )
     }
 
     fn merge_into(&self, file: &mut Value) {

@@ -21,6 +21,19 @@ pub fn to_pkcs8(pem: &str) -> Result<String, String> {
     parse(pem).map(|key| key.serialize_pem())
 }
 
+/// Converts an ECDSA key from PKCS #8 to SEC 1, for a kubeconfig. Any other text is returned as it is.
+///
+/// The Java client fabric8 takes a key's algorithm from its PEM label, and takes `PRIVATE KEY` for RSA.
+#[must_use]
+pub fn to_sec1(pem: &str) -> String {
+    let block = pem::parse(pem).ok().filter(|it| it.tag() == "PRIVATE KEY");
+    let Some(der) = block.and_then(|it| unwrap_ecdsa(it.contents()).ok()) else {
+        return pem.to_owned();
+    };
+    let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    pem::encode_config(&pem::Pem::new("EC PRIVATE KEY", der), config)
+}
+
 /// Generates an ECDSA key on P-256, in PEM.
 ///
 /// # Errors
@@ -75,4 +88,36 @@ fn wrap(algorithm: &[u64], curve: Option<&[u64]>, key: &[u8]) -> Vec<u8> {
             info.next().write_bytes(key);
         });
     })
+}
+
+/// Takes the `ECPrivateKey` (RFC 5915) out of a `PrivateKeyInfo`, and moves the curve into it, which Go requires.
+fn unwrap_ecdsa(der: &[u8]) -> yasna::ASN1Result<Vec<u8>> {
+    let (curve, key) = yasna::parse_der(der, |reader| {
+        reader.read_sequence(|info| {
+            info.next().read_u8()?;
+            // Only ECDSA has an object identifier as its parameter.
+            let curve = info.next().read_sequence(|names| {
+                names.next().read_oid()?;
+                names.next().read_oid()
+            })?;
+            Ok((curve, info.next().read_bytes()?))
+        })
+    })?;
+    let mut fields = yasna::parse_der(&key, |reader| {
+        reader.collect_sequence_of(|field| field.read_tagged_der())
+    })?;
+    let parameters = yasna::Tag::context(0);
+    fields.retain(|field| field.tag() != parameters);
+    Ok(yasna::construct_der(|writer| {
+        writer.write_sequence(|key| {
+            for (position, field) in fields.iter().enumerate() {
+                key.next().write_tagged_der(field);
+                // It follows the version and the secret.
+                if position == 1 {
+                    key.next()
+                        .write_tagged(parameters, |it| it.write_oid(&curve));
+                }
+            }
+        });
+    }))
 }

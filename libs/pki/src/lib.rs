@@ -31,7 +31,7 @@ pub use ensure::{Pki, SigningKey, ensure, ensure_with_lifetime};
 pub use error::PkiError;
 pub use inspect::certificate_pem;
 pub use inspect::{CertificateInfo, certificates, is_signed};
-pub use key::{generate_key, public_key, to_pkcs8};
+pub use key::{generate_key, public_key, to_pkcs8, to_sec1};
 pub use kubeconfig::kubeconfig;
 pub use names::Names;
 pub use pair::Pair;

@@ -21,25 +21,32 @@ fn released(pki: &pki::Pki) -> String {
 }
 
 #[test]
-fn a_released_file_keeps_its_current_context_and_one_line_per_value() {
+fn released_files_keep_their_current_context_and_become_readable_for_java_and_ruby() {
     let (dir, pki) = cluster();
     let access = Access::new(URL.to_owned(), &pki);
     let start_with = |text: String| {
         fs::write(path(dir.path()), text).unwrap();
         access.write(dir.path()).unwrap();
         let text = fs::read_to_string(path(dir.path())).unwrap();
-        for key in ["server:", "client-key-data:", CERTIFICATE, CA] {
-            assert_eq!(text.matches(key).count(), 1, "{key}");
+        assert!(!text.contains(['&', '*']), "{text}");
+        let file = load(dir.path());
+        for user in file["users"].as_array().unwrap() {
+            let key = STANDARD.decode(user["user"]["client-key-data"].as_str().unwrap());
+            assert!(key.unwrap().starts_with(b"-----BEGIN EC PRIVATE KEY-----"));
         }
-        load(dir.path())
+        file
     };
-    let mut file = start_with(released(&pki));
+    let file = start_with(released(&pki));
     assert_eq!(file["current-context"], CONTEXT);
     assert!(find(&file, "contexts", &access.name).is_some());
 
-    // kubectl expands the aliases when it edits the file.
-    entry(&mut file, "contexts", CONTEXT, "context")["namespace"] = "2024_01".into();
-    assert_eq!(start_with(goyaml::write(&file)), file);
+    let user = access.user().to_string();
+    let aliased = file
+        .to_string()
+        .replacen(&user, "FIRST", 1)
+        .replace(&user, " *user");
+    let aliased = aliased.replace("FIRST", &format!(" &user {user}"));
+    assert_eq!(start_with(format!("# YAML\n{aliased}")), file);
 }
 
 #[test]
@@ -78,10 +85,11 @@ fn another_clusters_entries_are_replaced_and_a_damaged_file_is_kept() {
     former.write(dir.path()).unwrap();
     access.write(dir.path()).unwrap();
     let text = || fs::read_to_string(path(dir.path())).unwrap();
-    assert_eq!(text(), access.unedited());
+    let replaced = text();
+    assert!(!replaced.contains(&former.name), "{replaced}");
 
     fs::write(path(dir.path()), "users: [").unwrap();
     access.write(dir.path()).unwrap();
-    assert_eq!(text(), access.unedited());
+    assert_eq!(text(), replaced);
     assert_eq!(fs::read(dir.path().join(DAMAGED)).unwrap(), b"users: [");
 }

@@ -3,7 +3,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::SystemTime;
 
-use super::to_pkcs8;
+use super::{generate_key, to_pkcs8, to_sec1};
 use crate::{Names, ensure};
 
 fn openssl(dir: &Path, arguments: &str) -> String {
@@ -63,5 +63,23 @@ fn other_keys_are_rejected() {
     ] {
         let error = to_pkcs8(&text).unwrap_err();
         assert!(error.starts_with("no supported private key"), "{error}");
+    }
+}
+
+#[test]
+fn ecdsa_keys_are_converted_to_sec1_as_openssl_does() {
+    let dir = tempfile::tempdir().unwrap();
+    let make = |arguments| openssl(dir.path(), arguments);
+    let p384 = make("genpkey -algorithm ec -pkeyopt ec_paramgen_curve:P-384");
+    for key in [generate_key().unwrap(), p384] {
+        fs::write(dir.path().join("key"), &key).unwrap();
+        assert_eq!(to_sec1(&key), make("pkey -in key -traditional"));
+    }
+    for other in [
+        make("genpkey -algorithm rsa"),
+        make("genpkey -algorithm ed25519"),
+        make("ecparam -genkey -noout -name prime256v1"),
+    ] {
+        assert_eq!(to_sec1(&other), other);
     }
 }
