@@ -211,8 +211,8 @@ pub struct Flags {
     /// Admission plugins to disable, even if they are enabled by default
     #[arg(long, value_delimiter = ',')]
     pub disable_admission_plugins: Vec<String>,
-    /// Allow privileged containers; in Kubernetes the default is false
-    #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    /// Allow privileged containers
+    #[arg(long, default_value = "false", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub allow_privileged: bool,
 
     // Services

@@ -299,7 +299,7 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
 
 /// The messages are those of kube-apiserver 1.34.
 #[test]
-fn privileged_containers_are_rejected_only_if_the_flag_disallows_them() {
+fn privileged_containers_are_rejected_unless_the_flag_allows_them() {
     const PODS: &str = "/api/v1/namespaces/default/pods";
     const DENIED: &str = "securityContext.privileged: Forbidden: disallowed by cluster policy";
     let container = json!({"name": "c", "image": "i", "securityContext": {"privileged": true}});
@@ -313,9 +313,9 @@ fn privileged_containers_are_rejected_only_if_the_flag_disallows_them() {
             .collect(),
         ..Options::default()
     };
-    let lenient = Cluster::start_with(&options(&[]));
+    let lenient = Cluster::start_with(&options(&["--allow-privileged"]));
     lenient.admin().make(PODS, &pod("old", privileged.clone()));
-    let strict = options(&["--allow-privileged=false"]);
+    let strict = options(&[]);
     let strict = crate::cluster::Api::start(&lenient.store.client_url(), &strict);
     strict.await_ready();
     let admin = strict.admin();

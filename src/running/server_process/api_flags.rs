@@ -40,6 +40,7 @@ impl UpFlags {
             "--apiserver-count=1".to_owned(),
             "--type-check-admission-policies".to_owned(),
             "--enable-bootstrap-token-auth".to_owned(),
+            "--allow-privileged=true".to_owned(),
             "--authorization-mode=Node,RBAC".to_owned(),
             "--enable-admission-plugins=NodeRestriction".to_owned(),
             format!("--service-cluster-ip-range={services}"),

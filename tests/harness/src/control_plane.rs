@@ -147,6 +147,7 @@ impl ApiServer {
         fs::write(&tokens, "admin,admin,1\n").expect("the test's directory is writable");
         let own = [
             "--authorization-mode=AlwaysAllow",
+            "--allow-privileged",
             &format!("--token-auth-file={}", tokens.display()),
             &format!("--cert-dir={}", dir.display()),
         ];
