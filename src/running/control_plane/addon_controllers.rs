@@ -119,12 +119,10 @@ impl Controllers {
         });
         // Also when they are disabled: existing volumes are still resized and deleted, and addresses are withdrawn.
         let is_enabled = self.enabled.has(Addon::LoadBalancer);
-        let provisioner: Arc<dyn Controller> = match self.enabled.has_directory_volumes {
-            true => Arc::new(Provisioner::defaulting_to_directories()),
-            false => Arc::new(Provisioner),
-        };
-        let controllers: Vec<Arc<dyn Controller>> =
-            vec![provisioner, Arc::new(LoadBalancers { is_enabled })];
+        let controllers: Vec<Arc<dyn Controller>> = vec![
+            Arc::new(Provisioner),
+            Arc::new(LoadBalancers { is_enabled }),
+        ];
         let controlling = supervise(controllers, self.client.clone(), term.clone());
         let warning = term.run_until_cancelled(old_nodes::warn(self.client.clone()));
         tokio::join!(term.run_until_cancelled(publishing), warning, controlling);

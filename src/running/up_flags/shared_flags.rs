@@ -50,9 +50,8 @@ impl SharedFlags {
     /// Those of a server whose data directory has the cluster's files.
     pub(crate) fn of(flags: &ServerFlags, data_dir: &Path) -> Self {
         let enabled = flags.addons.enabled(data_dir);
-        let are_on_by_default = data_dir.join("pki/addons").exists();
         let switched = |is_on: bool| {
-            let is_default = |it: Addon| are_on_by_default || it.is_essential();
+            let is_default = |it: Addon| flags.addons.is_default(it, enabled.has_defaults);
             let all = Addon::value_variants().iter().copied();
             let switched = all.filter(|it| enabled.has(*it) == is_on && is_default(*it) != is_on);
             Vec::from_iter(switched.map(Addon::name)).join(",")

@@ -10,8 +10,8 @@ use clap::ValueEnum;
 
 /// Marks a cluster whose add-ons are enabled by default. Those of release 565fbf1 and imported ones lack it.
 const MARKER: &str = "pki/addons";
-/// A line of the marker. Clusters of release a2a9516 lack it, and their StorageClasses keep giving sparse images.
-const DIRECTORY_VOLUMES: &str = "local volumes are directories by default";
+/// Its content. Without the second line, 0.1.3 gives sparse images after a rollback.
+const MARKER_TEXT: &str = "enabled by default\nlocal volumes are directories by default\n";
 
 /// A feature that a third-party program can replace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -58,8 +58,6 @@ pub(crate) struct Enabled {
     addons: BTreeSet<Addon>,
     /// Whether the built-in classes may be the default ones. Otherwise objects without a class would change meaning.
     pub(crate) has_defaults: bool,
-    /// Whether a local StorageClass without a `type` gives directories.
-    pub(crate) has_directory_volumes: bool,
 }
 
 impl Enabled {
@@ -78,17 +76,33 @@ impl AddonFlags {
 
     pub(crate) fn enabled(&self, data_dir: &Path) -> Enabled {
         let has_defaults = data_dir.join(MARKER).exists();
-        let marker = std::fs::read_to_string(data_dir.join(MARKER)).unwrap_or_default();
-        let mut addons: BTreeSet<Addon> = Addon::value_variants().iter().copied().collect();
-        addons.retain(|it| {
-            (has_defaults || it.is_essential() || self.enable.contains(it))
-                && !self.disable.contains(it)
-        });
+        let is_on = |it: &Addon| {
+            self.choice(*it)
+                .unwrap_or(self.is_default(*it, has_defaults))
+        };
+        let addons = Addon::value_variants()
+            .iter()
+            .copied()
+            .filter(is_on)
+            .collect();
         Enabled {
             addons,
             has_defaults,
-            has_directory_volumes: marker.lines().any(|line| line == DIRECTORY_VOLUMES),
         }
+    }
+
+    /// Whether the flags turn an add-on on or off, if they name it.
+    pub(crate) fn choice(&self, addon: Addon) -> Option<bool> {
+        let is_enabled = self.enable.contains(&addon);
+        (is_enabled || self.disable.contains(&addon)).then_some(is_enabled)
+    }
+
+    /// Whether an add-on runs unless a flag names it. The built-in network enforces policies in every cluster, since
+    /// nothing else would.
+    pub(crate) fn is_default(&self, addon: Addon, has_defaults: bool) -> bool {
+        let guards_own_network =
+            addon == Addon::NetworkPolicy && !self.disable.contains(&Addon::PodNetwork);
+        has_defaults || addon.is_essential() || guards_own_network
     }
 
     /// Whether a start runs an add-on, also the first one of a cluster.
@@ -127,8 +141,7 @@ pub(crate) fn settle(data_dir: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     let path = data_dir.join(MARKER);
-    let text = format!("enabled by default\n{DIRECTORY_VOLUMES}\n");
     osutil::fs::create_private_dir(osutil::fs::parent(&path))
-        .and_then(|()| osutil::fs::write_private(&path, text.as_bytes()))
+        .and_then(|()| osutil::fs::write_private(&path, MARKER_TEXT.as_bytes()))
         .with_context(|| format!("failed to write {}", path.display()))
 }

@@ -314,6 +314,6 @@ fn a_cluster_from_before_the_addons_keeps_binding_claims_without_a_class() {
     server.await_kubectl("get pvc old -o jsonpath={.spec.volumeName}", "own");
     server.await_kubectl(
         "-n kube-system get configmap pintle-addons -o jsonpath={.data.network-policy}",
-        "disabled",
+        "enabled",
     );
 }

@@ -28,19 +28,8 @@ const VOLUMES: &str = "/api/v1/persistentvolumes";
 /// Smaller file systems have no space for a journal.
 const MIN_SIZE: u64 = 16 << 20;
 
-/// The controller, which runs on the leader. It gives sparse images to classes without a `type`, as clusters that
-/// release a2a9516 created expect.
+/// The controller, which runs on the leader.
 pub struct Provisioner;
-
-impl Provisioner {
-    /// The controller for a cluster whose classes without a `type` give directories.
-    #[must_use]
-    pub fn defaulting_to_directories() -> impl Controller {
-        DirectoryProvisioner
-    }
-}
-
-struct DirectoryProvisioner;
 
 #[async_trait]
 impl Controller for Provisioner {
@@ -49,22 +38,11 @@ impl Controller for Provisioner {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, reconcile(client, VolumeType::SparseImage)).await
+        until(&stop, reconcile(client)).await
     }
 }
 
-#[async_trait]
-impl Controller for DirectoryProvisioner {
-    fn name(&self) -> &'static str {
-        Provisioner.name()
-    }
-
-    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, reconcile(client, VolumeType::Directory)).await
-    }
-}
-
-async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error> {
+async fn reconcile(client: Client) -> Result<(), Error> {
     let changes = Changes::default();
     let claims = changes.watch(Api::all(client.clone()), in_process(), |claim| {
         (ForeignClaim::of(&claim), Claim::of(claim))
@@ -91,7 +69,6 @@ async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error
             nodes.synced().await;
             let mut pass = Pass {
                 client: &client,
-                default_type,
                 nodes,
                 volumes: &volumes,
                 warnings: &mut warnings,
@@ -129,7 +106,6 @@ async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error
 /// One reconcile of all objects.
 struct Pass<'a> {
     client: &'a Client,
-    default_type: VolumeType,
     nodes: &'a Informer<NodeInfo>,
     volumes: &'a Informer<Option<Volume>>,
     warnings: &'a mut Warnings,
@@ -167,7 +143,7 @@ impl Pass<'_> {
         if class["provisioner"] != PROVISIONER {
             return Ok(());
         }
-        let volume_type = volume_type(&class, self.default_type);
+        let volume_type = volume_type(&class);
         let unsupported = claim.unsupported.or(volume_type.err());
         let immediate = claim
             .selected_node
@@ -186,9 +162,9 @@ impl Pass<'_> {
             claim.selected_node.as_deref().unwrap_or_default(),
             round(claim.request),
         );
-        let volume_type = volume_type.unwrap_or(self.default_type);
+        let volume_type = volume_type.unwrap_or(VolumeType::Directory);
         let report = match self.report(node) {
-            Some(report) if !report.supports_types && volume_type != VolumeType::SparseImage => {
+            Some(report) if !report.supports_types => {
                 let message = format!("Node {node} needs a newer Pintle for volumes of this class");
                 return self.reschedule(path, claim, message).await;
             }
@@ -411,7 +387,7 @@ impl Pass<'_> {
 }
 
 /// The type of a class's volumes, or else the feature of the class that is not supported.
-pub(super) fn volume_type(class: &Value, default: VolumeType) -> Result<VolumeType, &'static str> {
+pub(super) fn volume_type(class: &Value) -> Result<VolumeType, &'static str> {
     let parameters = class["parameters"].as_object();
     if class.get("mountOptions").is_some() {
         return Err("mountOptions");
@@ -420,7 +396,7 @@ pub(super) fn volume_type(class: &Value, default: VolumeType) -> Result<VolumeTy
         return Err("parameters other than type");
     }
     match class["parameters"]["type"].as_str().map(VolumeType::parse) {
-        None => Ok(default),
+        None => Ok(VolumeType::Directory),
         Some(Some(chosen @ (VolumeType::Directory | VolumeType::Image))) => Ok(chosen),
         Some(_) if asks_for_quota(class) => Ok(VolumeType::Directory),
         Some(_) => Err("a type other than directory, image or quota"),

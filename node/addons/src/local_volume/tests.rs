@@ -499,8 +499,8 @@ fn only_xfs_that_enforces_project_quotas_has_them() {
 
 #[test]
 fn a_class_chooses_a_type_and_nothing_else() {
-    let of = |class: Value| provisioner::volume_type(&class, VolumeType::SparseImage);
-    assert_eq!(of(json!({})), Ok(VolumeType::SparseImage));
+    let of = |class: Value| provisioner::volume_type(&class);
+    assert_eq!(of(json!({})), Ok(VolumeType::Directory));
     assert_eq!(of((CLASS.object)()), Ok(VolumeType::Directory));
     assert_eq!(
         of(json!({"parameters": {"type": "image"}})),
