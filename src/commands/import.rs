@@ -10,6 +10,7 @@
 
 mod contents;
 mod files;
+mod protections;
 mod settings;
 
 use std::io::Write;
@@ -22,7 +23,9 @@ use store::snapshot::{self, DIGEST_BYTES, Digest};
 use crate::host::progress::{Progress, warn};
 use crate::operations::backup::install::Installer;
 use crate::operations::backup::save::download;
+use crate::state::cluster_record::up_command;
 use contents::Contents;
+use protections::Recording;
 use settings::{Overrides, Settings};
 
 /// The flags of `pintle import`.
@@ -87,8 +90,8 @@ impl Import {
             omitted.extend(&addons);
         }
         progress.step("restoring the store");
-        let omit = |key: &[u8]| omitted.iter().any(|it| it.as_bytes() == key);
-        let replaced = installer.install(&database, files.into_iter().collect(), &omit)?;
+        let edit = Recording::new(&contents, settings.protections.clone(), &omitted)?;
+        let replaced = installer.install(&database, files.into_iter().collect(), &edit)?;
         drop(progress);
 
         settings.warnings.iter().for_each(|text| warn(text));
@@ -106,8 +109,8 @@ impl Import {
         }
         Ok(writeln!(
             out,
-            "\nStop the old control plane, whose later writes are not imported. Then run `pintle up --data-dir {}`.",
-            self.data_dir.display()
+            "\nStop the old control plane, whose later writes are not imported. Then run `{}`.",
+            up_command(&settings.arguments, &self.data_dir)
         )?)
     }
 

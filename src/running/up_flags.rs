@@ -3,13 +3,16 @@
 pub(crate) mod arguments;
 mod floating;
 mod network;
+mod protections;
 pub(crate) mod server_flags;
 pub(crate) mod shared_flags;
 
 use std::path::PathBuf;
+use std::sync::OnceLock;
 
 use crate::running::local_node::node_config::NodeFlags;
 use crate::state::settings::log::LogFlags;
+use crate::state::settings::protections::Protections;
 use server_flags::ServerFlags;
 
 /// The flags of `pintle up`.
@@ -24,6 +27,9 @@ pub(crate) struct UpFlags {
     pub(crate) node: NodeFlags,
     #[command(flatten)]
     pub(crate) log: LogFlags,
+    /// What the server runs with, once its store is up.
+    #[arg(skip)]
+    pub(crate) protections: OnceLock<Protections>,
 }
 
 impl UpFlags {

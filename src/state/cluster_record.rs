@@ -16,6 +16,8 @@ use serde_json::{Map, Value};
 use super::data_dir::CLUSTER_RECORD;
 use super::key_digests::KeyDigests;
 use super::release::Release;
+use super::settings::protections::Protections;
+use super::settings::role_args::RoleArg;
 
 /// The record's key in the store.
 pub(crate) const KEY: &str = "/pintle/cluster/v1/record";
@@ -39,6 +41,9 @@ pub(crate) struct ClusterRecord {
     pub(crate) servers: BTreeMap<String, ServerRecord>,
     /// The local volumes that have been moved, by the names of their PVs.
     pub(crate) volumes: BTreeMap<String, VolumeRecord>,
+    /// What the servers before a restore or an import had, until a server has taken it over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) inherited_protections: Option<Protections>,
     #[serde(flatten)]
     later: Map<String, Value>,
 }
@@ -61,6 +66,9 @@ pub(crate) struct ServerRecord {
     pub(crate) snapshots: Value,
     /// Whether it backs volumes up.
     pub(crate) backs_up_volumes: bool,
+    /// Releases up to 0.1.3 do not record them: see [`ServerRecord::protections`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) protections: Option<Protections>,
     #[serde(flatten)]
     pub(crate) later: Map<String, Value>,
 }
@@ -103,6 +111,8 @@ pub(crate) struct Finalized(Release);
 impl ClusterRecord {
     /// The record of a store that replaces the one whose record was `present`.
     pub(crate) fn succeeding(mut self, present: Option<&Self>) -> Self {
+        let protections = present.map(Self::protections).unwrap_or_default();
+        self.inherited_protections = Some(protections.or(self.protections()));
         if let Some(present) = present {
             self.earlier_epochs.extend(&present.earlier_epochs);
             self.earlier_epochs.insert(self.epoch.min(present.epoch));
@@ -114,6 +124,13 @@ impl ClusterRecord {
         }
         self.raise_epoch();
         self
+    }
+
+    /// The protections of all servers, which a new one takes.
+    pub(crate) fn protections(&self) -> Protections {
+        let inherited = self.inherited_protections.clone().unwrap_or_default();
+        let of_servers = self.servers.values().map(ServerRecord::protections);
+        of_servers.fold(inherited, Protections::or)
     }
 
     /// Begins another history. It follows the clock, so that two restores of one snapshot get different epochs.
@@ -159,6 +176,37 @@ impl ClusterRecord {
             }
         }
         problems
+    }
+}
+
+impl ServerRecord {
+    /// For a server of an earlier release, those that its arguments and shared flags show.
+    pub(crate) fn protections(&self) -> Protections {
+        const FLAG: &str = "--kube-apiserver-arg=";
+        if let Some(recorded) = &self.protections {
+            return recorded.clone();
+        }
+        let parse = |text: &str| text.strip_prefix(FLAG)?.parse::<RoleArg>().ok();
+        let mut words = self.arguments.iter();
+        let mut given = Vec::new();
+        while let Some(word) = words.next() {
+            given.extend(match FLAG.strip_suffix('=') == Some(word) {
+                true => words.next().and_then(|it| it.parse().ok()),
+                false => parse(word),
+            });
+        }
+        let shared = self
+            .shared_flags
+            .iter()
+            .filter_map(|(flag, value)| parse(&format!("{flag}={value}")));
+        // These have the placeholder of a path, but also cover a config file.
+        let (files, shared): (Vec<_>, Vec<_>) =
+            shared.partition(|it| it.value.as_deref() == Some("FILE"));
+        let mut protections = Protections::default().with(&shared).with(&given);
+        for file in files {
+            protections.require(&file.name);
+        }
+        protections
     }
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod floating;
 pub(crate) mod imported;
 pub(crate) mod log;
 pub(crate) mod network;
+pub(crate) mod protections;
 mod record;
 pub(crate) mod role_args;
 pub(crate) mod service_cidr;

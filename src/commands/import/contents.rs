@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use store::snapshot::Import;
 
+use crate::state::cluster_record::{self, ClusterRecord};
 use crate::state::settings::encryption;
 
 /// kubeadm's record of its ClusterConfiguration.
@@ -22,7 +23,8 @@ pub(super) const NODES: &str = "/registry/minions/";
 const SYSTEM_PODS: &str = "/registry/pods/kube-system/";
 const DNS_SERVICE: &str = "/registry/services/specs/kube-system/kube-dns";
 /// The prefixes of the keys whose values are needed.
-const DECODED: [&str; 7] = [
+const DECODED: [&str; 8] = [
+    cluster_record::KEY,
     KUBEADM_CONFIG,
     AUTHENTICATION,
     SERVICE_CIDR,
@@ -37,6 +39,14 @@ const ADDONS: [&str; 4] = [
     "/registry/deployments/kube-system/coredns",
     "/registry/services/endpoints/kube-system/kube-dns",
     DNS_SERVICE,
+];
+/// The API groups in which CNI plugins have network policies of their own.
+const PLUGIN_GROUPS: [&str; 5] = [
+    "cilium.io",
+    "crd.antrea.io",
+    "crd.projectcalico.org",
+    "policy.networking.k8s.io",
+    "projectcalico.org",
 ];
 const CONTROL_PLANE: [&str; 4] = [
     "etcd",
@@ -101,6 +111,24 @@ impl Contents {
     pub(super) fn objects(&self, prefix: &str) -> impl Iterator<Item = (&str, Value)> {
         let keys = self.0.keys().filter(move |key| key.starts_with(prefix));
         keys.map(|key| (&**key, self.object(key)))
+    }
+
+    /// The cluster's record, which only a cluster that Pintle has run has.
+    pub(super) fn record(&self) -> Option<ClusterRecord> {
+        match self.0.get(cluster_record::KEY)? {
+            Stored::Needed(value) => serde_json::from_slice(value).ok(),
+            _ => None,
+        }
+    }
+
+    /// Whether there are network policies that the built-in network would not enforce.
+    pub(super) fn has_plugin_policies(&self) -> bool {
+        self.0.keys().any(|key| {
+            let mut parts = key.split('/').skip(2);
+            let (group, resource) = (parts.next(), parts.next());
+            group.is_some_and(|it| PLUGIN_GROUPS.contains(&it))
+                && resource.is_some_and(|it| it.ends_with("networkpolicies"))
+        })
     }
 
     /// The encryption keys that are in use, as in `aescbc:v1:key1`.

@@ -13,20 +13,20 @@ use reconcile::call::{array, text};
 use serde_json::Value;
 
 use super::contents::{API_SERVICE, Contents, KUBEADM_CONFIG, NODES, SERVICE_CIDR};
+use super::protections;
 use crate::state::settings::cluster_cidr::ClusterCidr;
 use crate::state::settings::imported::DEFAULT_ISSUER;
+use crate::state::settings::protections::{Protections, is_path, is_protective};
+use crate::state::settings::role_args::RoleArg;
 use crate::state::settings::service_cidr::ServiceCidr;
 
 /// The beginnings of the API server flags that are imported, or for which a Pintle server has its own equivalent.
 const COVERED: &[&str] = &[
     "advertise-address",
-    "allow-privileged=true",
     "authorization-mode=Node,RBAC\n",
     "bind-address",
     "client-ca-file",
-    "enable-admission-plugins=NodeRestriction\n",
     "enable-bootstrap-token-auth",
-    "encryption-provider-config=",
     "etcd-",
     "kubelet-",
     "proxy-client-",
@@ -56,6 +56,10 @@ pub(super) struct Overrides {
     /// The cluster's EncryptionConfiguration [default: from kubeadm's configuration]
     #[arg(long, value_name = "FILE")]
     encryption_provider_config: Option<PathBuf>,
+    /// Replaces a protective flag of the old API server, such as audit-policy-file=FILE; an empty value gives it up;
+    /// repeatable
+    #[arg(long, value_name = "FLAG=VALUE", allow_hyphen_values = true)]
+    kube_apiserver_arg: Vec<RoleArg>,
 }
 
 pub(super) struct Settings {
@@ -63,6 +67,9 @@ pub(super) struct Settings {
     pub(super) pods: ClusterCidr,
     pub(super) issuers: Vec<String>,
     pub(super) encryption: Option<PathBuf>,
+    pub(super) protections: Protections,
+    /// The arguments that `pintle up` needs for the protections that it does not keep by itself.
+    pub(super) arguments: Vec<String>,
     /// What the cluster had and the import does not carry over.
     pub(super) warnings: Vec<String>,
 }
@@ -141,7 +148,12 @@ impl Settings {
             .all("encryption-provider-config")
             .last()
             .map(PathBuf::from);
+        let protections =
+            protections::carry_over(&api.role_args(), &overrides.kube_apiserver_arg, contents)?;
+        let arguments = protections::arguments(&protections, &api.role_args());
         Ok(Self {
+            protections,
+            arguments,
             services,
             pods,
             issuers,
@@ -159,6 +171,14 @@ impl Settings {
             self.pods.mask_sizes()
         )?;
         writeln!(out, "service account issuer: {}", self.issuers.join(", "))?;
+        let kept = Vec::from_iter(self.protections.kept_names().map(|it| format!("--{it}")));
+        if !kept.is_empty() {
+            writeln!(
+                out,
+                "protective flags of the API server: {}",
+                kept.join(", ")
+            )?;
+        }
         match &self.encryption {
             Some(path) => writeln!(out, "encryption at rest: as in {}", path.display()),
             None => writeln!(out, "encryption at rest: off"),
@@ -182,11 +202,11 @@ impl Flags {
         let words = words.into_iter().flat_map(|pointer| array(pod, pointer));
         let flags = words.filter_map(|word| word.as_str()?.strip_prefix("--"));
         let pairs = flags.map(|flag| flag.split_once('=').unwrap_or((flag, "true")));
-        Self(
-            pairs
-                .map(|(name, value)| (name.into(), value.into()))
-                .collect(),
-        )
+        let flag = |(name, value): (&str, &str)| {
+            let outside = on_host(pod, value).filter(|_| is_path(name));
+            (name.to_owned(), outside.unwrap_or_else(|| value.to_owned()))
+        };
+        Self(pairs.map(flag).collect())
     }
 
     /// They are a map up to kubeadm's v1beta3, and a list since v1beta4.
@@ -214,11 +234,28 @@ impl Flags {
             .map(|it| &*it.1)
     }
 
+    fn role_args(&self) -> Vec<RoleArg> {
+        let flags = self.0.iter().cloned();
+        flags
+            .map(|(name, value)| RoleArg {
+                name,
+                value: Some(value),
+            })
+            .collect()
+    }
+
     /// The names of the flags that have no effect after the import. Their values may be secret.
     fn uncovered(&self) -> Vec<String> {
         let uncovered = self.0.iter().filter(|(name, value)| {
             let flag = format!("{name}={value}\n");
-            !COVERED.iter().any(|known| flag.starts_with(known))
+            let is_carried_over = match name.starts_with("authorization-") {
+                true => {
+                    name != "authorization-policy-file"
+                        && (name != "authorization-mode" || value.contains("Webhook"))
+                }
+                false => is_protective(name),
+            };
+            !is_carried_over && !COVERED.iter().any(|known| flag.starts_with(known))
         });
         let mut names: Vec<String> = uncovered.map(|it| format!("--{}", it.0)).collect();
         if self.all("service-account-key-file").count() > 1 {
@@ -226,6 +263,22 @@ impl Flags {
         }
         names
     }
+}
+
+/// Where the host has a file that a static pod names.
+fn on_host(pod: &Value, path: &str) -> Option<String> {
+    let mounts = array(pod, "/spec/containers/0/volumeMounts").iter();
+    let below = mounts.filter_map(|it| {
+        Some((
+            it,
+            Path::new(path).strip_prefix(text(it, "/mountPath")).ok()?,
+        ))
+    });
+    let (mount, rest) = below.min_by_key(|(_, rest)| rest.components().count())?;
+    let mut volumes = array(pod, "/spec/volumes").iter();
+    let source = volumes.find(|it| it["name"] == mount["name"])?["hostPath"]["path"].as_str()?;
+    let parts = Path::new(source).iter().chain(rest);
+    Some(PathBuf::from_iter(parts).display().to_string())
 }
 
 fn first<const N: usize>(candidates: [Option<&str>; N]) -> Option<&str> {

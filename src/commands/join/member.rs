@@ -20,6 +20,7 @@ use proto::etcdserverpb::{self as pb};
 use tokio::time::{Instant, sleep};
 
 use crate::clients::store::store_at;
+use crate::operations::cluster_record;
 use crate::operations::members::{self, register};
 use crate::running::local_node::node_name;
 use crate::running::node_bootstrap::shared_settings::Published;
@@ -96,9 +97,16 @@ async fn add(up: &UpFlags, api_url: &str, mut peer: Peer) -> anyhow::Result<()> 
     if let Some(keys) = &keys {
         check_keys(up, keys)?;
     }
+    let route = store_at(&up.data_dir, std::slice::from_ref(&url))?;
+    list_members(&route, &url).await?;
+    up.keep(
+        cluster_record::read(route.clone())
+            .await?
+            .record
+            .protections(),
+    )?;
     check_flags(up, &peer, &url, &flags)?;
     node_name::check_free(&client, &up.data_dir, &peer.name, peer.address.ip()).await?;
-    let route = store_at(&up.data_dir, std::slice::from_ref(&url))?;
     let added = add_learner(&route, &url, &peer).await?;
     let id = added
         .member
@@ -131,12 +139,7 @@ async fn add_learner(
 ) -> anyhow::Result<pb::MemberAddResponse> {
     let deadline = Instant::now() + ADD_TIMEOUT;
     loop {
-        let list = members::read(route.clone()).await.map_err(|status| {
-            anyhow::anyhow!(
-                "failed to reach the store at {url} ({}): allow that port and the peer port between the servers",
-                status.message()
-            )
-        })?;
+        let list = list_members(route, url).await?;
         let is_same = |member: &&pb::Member| {
             member.name == peer.name
                 || Some(member.id) == peer.id
@@ -175,6 +178,15 @@ async fn add_learner(
             Ok(None) | Err(_) => sleep(RETRY_INTERVAL).await,
         }
     }
+}
+
+async fn list_members(route: &Route, url: &str) -> anyhow::Result<pb::MemberListResponse> {
+    members::read(route.clone()).await.map_err(|status| {
+        anyhow::anyhow!(
+            "failed to reach the store at {url} ({}): allow that port and the peer port between the servers",
+            status.message()
+        )
+    })
 }
 
 /// Updates the network settings, which are as old as the token, and checks the flags and the machine against them.

@@ -89,6 +89,7 @@ impl UpFlags {
             shared_flags: shared.into_values(),
             snapshots: serde_json::to_value(Target::recorded(data_dir)?)?,
             backs_up_volumes: Policy::recorded(data_dir)?.is_some(),
+            protections: self.protections.get().cloned(),
             later: Default::default(),
         })
     }
@@ -117,6 +118,7 @@ impl Keeper<'_> {
                 .servers
                 .retain(|id, _| list.members.iter().any(|it| member_key(it.id) == *id));
             record.servers.insert(member.clone(), own.clone());
+            record.inherited_protections = None;
             for (name, volume) in &remembered {
                 record.note_volume(name, volume);
             }

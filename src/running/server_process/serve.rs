@@ -62,6 +62,7 @@ impl UpFlags {
                 _ = stop.wait_for(|stop| *stop) => return Ok(()),
             };
             Lifecycle::read(&self.data_dir)?.confirm()?;
+            self.keep_recorded(route.clone()).await?;
             if encryption::file(&self.data_dir).is_none()
                 && !self.server.roles.configures_encryption()
             {

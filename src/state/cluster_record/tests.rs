@@ -53,3 +53,28 @@ fn a_server_with_a_withdrawn_key_is_a_problem() {
     assert_eq!(problems.len(), 1);
     assert!(problems[0].starts_with("server late cannot read the Secrets that server one writes"));
 }
+
+#[test]
+fn the_protections_of_a_server_of_0_1_3_survive_a_restore() {
+    let mut record = record();
+    let server = record.servers.values_mut().next().unwrap();
+    let arguments = "--kube-apiserver-arg anonymous-auth=false --no-node --kube-apiserver-arg=--audit-log-path=/log";
+    server.arguments = arguments.split(' ').map(str::to_owned).collect();
+    for (name, value) in [
+        ("enable-admission-plugins", "AlwaysPullImages"),
+        ("encryption-provider-config", "FILE"),
+    ] {
+        server
+            .shared_flags
+            .insert(format!("--kube-apiserver-arg={name}"), value.to_owned());
+    }
+    let mut restored = ClusterRecord::default().succeeding(Some(&record));
+    restored.servers.clear();
+    let expected = serde_json::json!({"apiServer": {
+        "anonymous-auth": "false",
+        "audit-log-path": "/log",
+        "enable-admission-plugins": "AlwaysPullImages",
+        "encryption-provider-config": null,
+    }});
+    assert_eq!(serde_json::json!(restored.protections()), expected);
+}

@@ -7,10 +7,12 @@ mod refused;
 #[cfg(test)]
 mod tests;
 
+use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
 use anyhow::{Context, anyhow, bail};
+use parking_lot::Mutex;
 use store::config::NoticeLevel;
 use unenforced::Warnings;
 
@@ -30,8 +32,8 @@ const KUBELET_FIELDS: [(&str, &str); 4] = [
 /// One flag of a role: `name=value` or `name`, with or without dashes.
 #[derive(Clone, Debug)]
 pub(crate) struct RoleArg {
-    name: String,
-    value: Option<String>,
+    pub(crate) name: String,
+    pub(crate) value: Option<String>,
 }
 
 /// The flags for the roles of a server.
@@ -42,7 +44,10 @@ pub(crate) struct ServerArgs {
     etcd_arg: Vec<RoleArg>,
     /// Flag for the API server, such as audit-log-path=/var/log/audit.log; repeatable
     #[arg(long, value_name = "FLAG=VALUE", allow_hyphen_values = true)]
-    kube_apiserver_arg: Vec<RoleArg>,
+    pub(crate) kube_apiserver_arg: Vec<RoleArg>,
+    /// Those and the cluster's protections, once the store has told them.
+    #[arg(skip)]
+    api_server_in_effect: Mutex<Option<Vec<RoleArg>>>,
     /// Flag for the controllers, such as terminated-pod-gc-threshold=100; repeatable
     #[arg(long, value_name = "FLAG=VALUE", allow_hyphen_values = true)]
     kube_controller_manager_arg: Vec<RoleArg>,
@@ -93,10 +98,25 @@ impl ServerArgs {
         Ok(warnings)
     }
 
+    /// Gives the API server these flags in place of the user's.
+    pub(crate) fn put_into_effect(&self, flags: Vec<RoleArg>) {
+        *self.api_server_in_effect.lock() = Some(flags);
+    }
+
+    /// Before that, flags without a value are left out, since they may only give a protection up.
+    fn api_server_args(&self) -> Vec<RoleArg> {
+        let in_effect = self.api_server_in_effect.lock().clone();
+        in_effect.unwrap_or_else(|| {
+            let given = self.kube_apiserver_arg.iter().cloned();
+            given.filter(|it| it.value.as_deref() != Some("")).collect()
+        })
+    }
+
     /// Whether the user gives the API server an encryption configuration.
     pub(crate) fn configures_encryption(&self) -> bool {
-        let mut given = self.kube_apiserver_arg.iter();
-        given.any(|arg| arg.name == "encryption-provider-config")
+        !self
+            .api_server_list("encryption-provider-config")
+            .is_empty()
     }
 
     /// Whether the user chooses the address at which pods are sent to the API server.
@@ -107,7 +127,7 @@ impl ServerArgs {
 
     /// The user's values for a flag of the API server, sorted and separated by commas.
     pub(crate) fn api_server_list(&self, name: &str) -> String {
-        sorted_list(&self.kube_apiserver_arg, name)
+        sorted_list(&self.api_server_args(), name)
     }
 
     /// The same for a flag of the controllers.
@@ -125,13 +145,16 @@ impl ServerArgs {
         &self,
         mut own: Vec<String>,
     ) -> anyhow::Result<(apiserver::flags::Options, Vec<String>)> {
-        let given = &self.kube_apiserver_arg;
+        let given = &self.api_server_args();
         let disables = |arg: &RoleArg| {
             let mut plugins = arg.value.iter().flat_map(|list| list.split(','));
             arg.name == "disable-admission-plugins" && plugins.any(|name| name == "NodeRestriction")
         };
         if given.iter().any(disables) {
             own.retain(|flag| flag != "--enable-admission-plugins=NodeRestriction");
+        }
+        if given.iter().any(|arg| arg.name == "authorization-config") {
+            own.retain(|flag| name_of(flag) != "authorization-mode");
         }
         let (options, mut warnings) =
             parse("kube-apiserver", own, given, apiserver::run::configure)?;
@@ -260,6 +283,15 @@ impl FromStr for RoleArg {
     }
 }
 
+impl fmt::Display for RoleArg {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.value {
+            Some(value) => write!(formatter, "{}={value}", self.name),
+            None => formatter.write_str(&self.name),
+        }
+    }
+}
+
 /// With `mergeDefaultEvictionSettings`, the flag that lays the file's hard thresholds over Pintle's defaults.
 fn merged_thresholds(own: &[String], file: &serde_norway::Value) -> Option<String> {
     let mut flag = own
@@ -351,10 +383,7 @@ fn merge(mut own: Vec<String>, given: &[RoleArg]) -> Vec<String> {
         let name = name_of(flag);
         ADDITIVE.contains(&name) || given.iter().all(|arg| arg.name != name)
     });
-    own.extend(given.iter().map(|RoleArg { name, value }| match value {
-        Some(value) => format!("--{name}={value}"),
-        None => format!("--{name}"),
-    }));
+    own.extend(given.iter().map(|arg| format!("--{arg}")));
     own
 }
 

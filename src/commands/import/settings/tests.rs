@@ -10,7 +10,8 @@ fn flags_come_from_a_manifest_or_either_form_of_extra_args() {
         "--oidc-client-id=a=b",
     ];
     let args = [
-        "--authorization-mode=Node,RBAC,Webhook",
+        "--authorization-mode=Node,RBAC,ABAC",
+        "--audit-log-maxage=3",
         "--etcd-servers=x",
         "--profiling",
     ];
@@ -24,4 +25,23 @@ fn flags_come_from_a_manifest_or_either_form_of_extra_args() {
     for flags in [pod, map, list] {
         assert_eq!(Vec::from_iter(flags.all("oidc-client-id")), ["a=b"]);
     }
+}
+
+#[test]
+fn a_file_is_named_as_the_host_has_it() {
+    let pod = json!({"spec": {
+        "containers": [{
+            "command": ["--audit-policy-file=/audit/policy.yaml", "--audit-log-path=/audit/logs/log", "--authentication-config=/own"],
+            "volumeMounts": [
+                {"name": "all", "mountPath": "/audit"},
+                {"name": "policy", "mountPath": "/audit/policy.yaml"},
+            ],
+        }],
+        "volumes": [
+            {"name": "all", "hostPath": {"path": "/var/audit"}},
+            {"name": "policy", "hostPath": {"path": "/etc/policy.yaml"}},
+        ],
+    }});
+    let paths = Vec::from_iter(Flags::of_pod(&pod).0.into_iter().map(|it| it.1));
+    assert_eq!(paths, ["/etc/policy.yaml", "/var/audit/logs/log", "/own"]);
 }
