@@ -9,15 +9,19 @@ use tower::ServiceExt as _;
 
 use super::{ClientConfig, is_loopback};
 
+/// `None` for one that cannot be used. Calls then fail, rather than go around it.
 #[derive(Clone)]
-pub(super) struct Proxy(Intercept);
+pub(super) struct Proxy(Option<Intercept>);
 
-/// The proxy was unreachable, or refused the tunnel. The prefix is Go's.
+/// The proxy is unsupported or unreachable, or has refused the tunnel. The prefix is Go's.
 #[derive(Debug, thiserror::Error)]
-#[error("proxyconnect tcp: {proxy}: {}", super::error::describe(.source.as_ref()))]
-pub(super) struct TunnelError {
-    proxy: Uri,
-    source: tower::BoxError,
+pub(super) enum TunnelError {
+    #[error("proxyconnect tcp: {proxy}: {}", super::error::describe(.source.as_ref()))]
+    Failed { proxy: Uri, source: tower::BoxError },
+    #[error(
+        "proxyconnect tcp: only http:// proxies are supported: name another, or list the host in NO_PROXY"
+    )]
+    Unsupported,
 }
 
 impl Proxy {
@@ -39,26 +43,24 @@ impl Proxy {
             url => Matcher::builder().all(url),
         };
         match matcher.build().intercept(target) {
-            Some(proxy) if proxy.uri().scheme_str() == Some("http") => Some(Self(proxy)),
             None if config.proxy_url.is_empty() => None,
-            _ => {
-                let error = "only http:// proxies are supported";
-                tracing::warn!(%target, error, "failed to use the proxy, connecting directly");
-                None
-            }
+            proxy => Some(Self(
+                proxy.filter(|it| it.uri().scheme_str() == Some("http")),
+            )),
         }
     }
 
     /// Opens a tunnel to a `host:port`.
     pub(super) async fn connect(&self, address: Uri) -> Result<TcpStream, TunnelError> {
-        let mut tunnel = Tunnel::new(self.0.uri().clone(), HttpConnector::new());
-        if let Some(credentials) = self.0.basic_auth() {
+        let proxy = self.0.as_ref().ok_or(TunnelError::Unsupported)?;
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), HttpConnector::new());
+        if let Some(credentials) = proxy.basic_auth() {
             tunnel = tunnel.with_auth(credentials.clone());
         }
         match tunnel.oneshot(address).await {
             Ok(stream) => Ok(stream.into_inner()),
-            Err(error) => Err(TunnelError {
-                proxy: self.0.uri().clone(),
+            Err(error) => Err(TunnelError::Failed {
+                proxy: proxy.uri().clone(),
                 source: error.into(),
             }),
         }
@@ -76,7 +78,11 @@ mod tests {
             _ => Some(String::new()),
         };
         let proxy = Proxy::select(&target.parse().unwrap(), config, variable);
-        proxy.map(|proxy| proxy.0.uri().to_string())
+        proxy.map(|proxy| {
+            proxy
+                .0
+                .map_or("unusable".to_owned(), |it| it.uri().to_string())
+        })
     }
 
     #[test]
@@ -108,7 +114,9 @@ mod tests {
         };
         let proxy = selected("https://a.internal/", &config("http://other.example"));
         assert_eq!(proxy.unwrap(), "http://other.example/");
-        let socks = config("socks5://other.example");
-        assert_eq!(selected("https://issuer.example/", &socks), None);
+        for url in ["socks5://other.example", "https://other.example", "no url"] {
+            let proxy = selected("https://issuer.example/", &config(url));
+            assert_eq!(proxy.unwrap(), "unusable", "{url}");
+        }
     }
 }
