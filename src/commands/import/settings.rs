@@ -60,6 +60,9 @@ pub(super) struct Overrides {
     /// repeatable
     #[arg(long, value_name = "FLAG=VALUE", allow_hyphen_values = true)]
     kube_apiserver_arg: Vec<RoleArg>,
+    /// Import a cluster whose DNS domain is not cluster.local, although names below its own stop resolving
+    #[arg(long)]
+    change_dns_domain: bool,
 }
 
 pub(super) struct Settings {
@@ -119,11 +122,11 @@ impl Settings {
         let pods = cluster_cidr(pods, services, contents)?;
 
         let domain = first([config["networking"]["dnsDomain"].as_str()]).unwrap_or("cluster.local");
-        if domain != "cluster.local" {
-            warnings.push(format!(
-                "the cluster's DNS domain is {domain}, but Pintle's nodes and DNS use cluster.local"
-            ));
-        }
+        ensure!(
+            domain == "cluster.local" || overrides.change_dns_domain,
+            "the cluster's DNS domain is {domain}, and Pintle's nodes and DNS serve only cluster.local: pass \
+             --change-dns-domain once no application depends on the old one"
+        );
         let mut issuers = overrides.service_account_issuer.clone();
         if issuers.is_empty() {
             issuers.extend(api.all("service-account-issuer").map(str::to_owned));
