@@ -12,6 +12,7 @@
 //! lagging from there, so a slow client costs a cursor rather than a queue and never slows the apply loop. Mailboxes
 //! share their events (`change`), which are encoded only once.
 
+mod batch;
 mod change;
 mod hub;
 mod mailbox;

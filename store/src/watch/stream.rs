@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proto::encoded::Event;
+use proto::mvccpb;
 
+use super::batch::{Batch, MERGED_BYTES_MAX};
 use super::change::Change;
 use super::hub::{Hub, Joined, Watcher};
 use super::mailbox::{Changes, Delivery, Mail, Mailbox};
@@ -13,8 +15,6 @@ use crate::mvcc::{self, Revision};
 
 /// Bytes of history read for a lagging watch at a time: bounds what a slow client holds.
 const HISTORY_BYTES: usize = 512 * 1024;
-/// The size up to which deliveries to one watch are merged.
-const JOINED_BYTES: usize = 256 * 1024;
 
 /// The parameters of a watch.
 #[derive(Clone, Debug, Default)]
@@ -68,9 +68,12 @@ pub enum Update {
 enum Phase {
     Synced(Arc<Watcher>),
     Lagging {
+        /// Where the next read of history begins, which may be inside a revision.
         from: Revision,
-        /// The events read so far, while `from` is inside a revision. A revision is sent whole.
-        read: Vec<Event>,
+        /// Events that were read. Their previous values are looked up only as responses need them.
+        read: VecDeque<mvccpb::Event>,
+        /// The events before those, encoded.
+        batch: Batch,
     },
     /// It has ended, but keeps its ID until the client cancels it, as in etcd.
     Compacted,
@@ -80,7 +83,8 @@ impl Phase {
     fn lagging(main: i64) -> Self {
         Self::Lagging {
             from: Revision { main, sub: 0 },
-            read: Vec::new(),
+            read: VecDeque::new(),
+            batch: Batch::default(),
         }
     }
 }
@@ -245,38 +249,44 @@ impl Stream {
         self.catch_up()
     }
 
-    /// Merges the queued deliveries of one watch.
-    fn delivered(&mut self, mut delivery: Delivery) -> Result<Option<Update>, mvcc::Error> {
-        let watch_id = delivery.watch_id;
+    /// Merges the queued deliveries of one watch, as far as they fit into a small response.
+    fn delivered(&mut self, delivery: Delivery) -> Result<Option<Update>, mvcc::Error> {
+        let (watch_id, mut revision) = (delivery.watch_id, delivery.revision);
         let Some(watch) = self.watches.get(&watch_id) else {
             return Ok(None);
         };
         let mut events = Vec::new();
-        let mut bytes = 0;
-        loop {
-            bytes += delivery.changes.size();
-            self.encode(delivery.changes, watch.spec.prev_kv, &mut events)?;
-            if bytes >= JOINED_BYTES {
+        self.encode(&delivery.changes, watch.spec.prev_kv, &mut events)?;
+        let mut bytes: usize = events.iter().map(Event::size).sum();
+        while bytes < MERGED_BYTES_MAX {
+            self.pending = self.mailbox.take();
+            let Some(Mail::Delivery(next)) = &self.pending else {
+                break;
+            };
+            // Only shared events keep their encoding, in case they have to wait for the next response.
+            if next.watch_id != watch_id || !matches!(next.changes, Changes::Shared(_)) {
                 break;
             }
-            match self.mailbox.take() {
-                Some(Mail::Delivery(next)) if next.watch_id == watch_id => delivery = next,
-                other => {
-                    self.pending = other;
-                    break;
-                }
+            let merged = events.len();
+            self.encode(&next.changes, watch.spec.prev_kv, &mut events)?;
+            bytes += events[merged..].iter().map(Event::size).sum::<usize>();
+            if bytes > MERGED_BYTES_MAX {
+                events.truncate(merged);
+                break;
             }
+            revision = next.revision;
+            self.pending = None;
         }
         Ok(Some(Update::Events {
             watch_id,
-            revision: delivery.revision,
+            revision,
             events,
         }))
     }
 
     fn encode(
         &self,
-        changes: Changes,
+        changes: &Changes,
         wants_previous: bool,
         events: &mut Vec<Event>,
     ) -> Result<(), mvcc::Error> {
@@ -288,11 +298,11 @@ impl Stream {
                 }
             }
             Changes::Packed(packed) if wants_previous => {
-                for event in Event::unpack(packed) {
+                for event in Event::unpack(packed.clone()) {
                     events.push(Change::new(event.decode()).encoded(true, state)?);
                 }
             }
-            Changes::Packed(packed) => events.extend(Event::unpack(packed)),
+            Changes::Packed(packed) => events.extend(Event::unpack(packed.clone())),
         }
         Ok(())
     }
@@ -314,22 +324,26 @@ impl Stream {
         let Some(watch) = self.watches.get_mut(&id) else {
             return Ok(None);
         };
-        let Phase::Lagging { from, read } = &mut watch.phase else {
+        let Phase::Lagging { from, read, batch } = &mut watch.phase else {
             return Ok(None);
         };
-        let to = match self.hub.join(id, &watch.spec, from.main, &self.mailbox) {
-            Joined::Synced(watcher) => {
-                watch.phase = Phase::Synced(watcher);
-                self.hub.metrics().watch.slow_watchers.dec();
-                return Ok(None);
+        let spec = &watch.spec;
+        let mut to = None;
+        if read.is_empty() && (batch.is_empty() || from.sub > 0) {
+            match self.hub.join(id, spec, from.main, &self.mailbox) {
+                Joined::Synced(watcher) => {
+                    watch.phase = Phase::Synced(watcher);
+                    self.hub.metrics().watch.slow_watchers.dec();
+                    return Ok(None);
+                }
+                Joined::Unsynced(published) => to = Some(published),
             }
-            Joined::Unsynced(published) => published,
-        };
+        }
         let state = self.hub.state().read();
         let store = &state.store;
-        let spec = &watch.spec;
         let compact_revision = store.compact_revision();
-        if from.main < compact_revision {
+        // Events that were read before a compaction would lack their previous values.
+        if read.front().map_or(from.main, revision_of) < compact_revision {
             drop(state);
             watch.phase = Phase::Compacted;
             self.hub.metrics().watch.slow_watchers.dec();
@@ -338,23 +352,28 @@ impl Stream {
                 compact_revision,
             }));
         }
-        let (events, next) =
-            store.events_step(*from, to, &spec.key, &spec.range_end, HISTORY_BYTES)?;
+        if let Some(to) = to {
+            let (events, next) =
+                store.events_step(*from, to, &spec.key, &spec.range_end, HISTORY_BYTES)?;
+            *read = events.into();
+            read.retain(|event| spec.wants(event));
+            *from = next;
+        }
         let revision = store.revision();
         drop(state);
-        let wanted = events.into_iter().filter(|event| spec.wants(event));
-        let encoded =
-            wanted.map(|event| Change::new(event).encoded(spec.prev_kv, self.hub.state()));
-        read.extend(encoded.collect::<Result<Vec<Event>, _>>()?);
-        *from = next;
-        if read.is_empty() || next.sub > 0 {
-            return Ok(None);
-        }
-        Ok(Some(Update::Events {
+        let update = |events| Update::Events {
             watch_id: id,
             revision,
-            events: std::mem::take(read),
-        }))
+            events,
+        };
+        while let Some(event) = read.pop_front() {
+            let at = revision_of(&event);
+            let encoded = Change::new(event).encoded(spec.prev_kv, self.hub.state())?;
+            if let Some(events) = batch.push(at, encoded) {
+                return Ok(Some(update(events)));
+            }
+        }
+        Ok((from.sub == 0 && !batch.is_empty()).then(|| update(batch.take())))
     }
 
     fn enter(&mut self, id: i64, spec: Spec, from: i64) -> Watch {
@@ -386,4 +405,8 @@ impl Drop for Stream {
         }
         self.hub.metrics().watch.streams.dec();
     }
+}
+
+fn revision_of(event: &mvccpb::Event) -> i64 {
+    event.kv.as_ref().map_or(0, |kv| kv.mod_revision)
 }

@@ -13,6 +13,7 @@ use proto::mvccpb::event::EventType;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
+use super::batch::MERGED_BYTES_MAX;
 use super::mailbox::{BYTES_MAX, DELIVERIES_MAX};
 use super::{CreateError, Hub, Spec, Stream, Update};
 use crate::apply::{self, Effect, EntryContext, Meta, Shared};
@@ -310,6 +311,62 @@ async fn prev_kv_is_sent_if_requested_and_available() {
     let mut later = fixture.stream();
     later.create(0, wants(from(6, range("a", "")))).unwrap();
     assert_eq!(previous(&drain(&mut later).await), [None]);
+}
+
+/// etcd sends a synced watcher each revision alone, so a client's limit on messages applies to one revision.
+#[tokio::test]
+async fn revisions_share_a_response_only_while_it_is_small() {
+    let (part, whole) = (MERGED_BYTES_MAX * 2 / 5, MERGED_BYTES_MAX);
+    let sizes = [1, 1, part, part, part, whole, 1, 1];
+    let fixture = Fixture::new();
+    let keys = Vec::from_iter((0..sizes.len()).map(|number| format!("k{number}")));
+    for (key, size) in keys.iter().zip(sizes) {
+        fixture.run(vec![put(key, &vec![b'v'; size])]);
+    }
+    let spec = Spec {
+        prev_kv: true,
+        ..range("k", "l")
+    };
+    let [mut synced, mut lagging, mut overtaken] = [(); 3].map(|()| fixture.stream());
+    let (_, revision) = synced.create(0, spec.clone()).unwrap();
+    fixture.run(keys.iter().map(|key| delete(key)).collect());
+    lagging.create(0, from(revision + 1, spec.clone())).unwrap();
+    overtaken.create(0, from(revision + 1, spec)).unwrap();
+    let previous_sizes = |update: &Update| -> Vec<usize> {
+        let Update::Events { events, .. } = update else {
+            panic!("{update:?}");
+        };
+        let pairs = events.iter().map(|event| event.decode().prev_kv.unwrap());
+        pairs.map(|pair| pair.value.len()).collect()
+    };
+    for stream in [&mut synced, &mut lagging] {
+        let updates = drain(stream).await;
+        assert_whole(&updates, 1);
+        assert_eq!(
+            Vec::from_iter(updates.iter().map(previous_sizes)),
+            [&[1, 1, part, part][..], &[part], &[whole], &[1, 1]]
+        );
+        assert_eq!(stream.progress(), Some(revision + 8));
+    }
+
+    overtaken.try_next().await.unwrap().unwrap();
+    fixture.run(vec![compact(revision + 8)]);
+    let compacted = format!("0:compacted {}", revision + 8);
+    assert_eq!(texts(&drain(&mut overtaken).await), [compacted]);
+}
+
+#[tokio::test]
+async fn a_revision_that_is_read_in_steps_is_sent_whole_and_alone() {
+    const KEYS: usize = 5_000;
+    let fixture = Fixture::new();
+    let keys = Vec::from_iter((0..KEYS).map(|number| format!("k{number:04}")));
+    let pairs = Vec::from_iter(keys.iter().map(|key| (key.as_str(), &[b'v'; 60][..])));
+    fixture.run(vec![put("k", b""), puts(&pairs), put("k", b"")]);
+    let mut stream = fixture.stream();
+    stream.create(0, from(2, range("k", "l"))).unwrap();
+    let updates = drain(&mut stream).await;
+    let lengths = updates.chunks(1).map(|update| texts(update).len());
+    assert_eq!(Vec::from_iter(lengths), [1, KEYS, 1]);
 }
 
 #[tokio::test]
