@@ -8,6 +8,7 @@ use harness::{Cluster, ClusterOptions, DEADLINE, eventually, peers, wait_until};
 use crate::SERIAL;
 use crate::command::etcdctl;
 use crate::member::{Member, cluster, restore, url};
+use crate::secure::certificates;
 
 /// All keys, as one member shows them.
 fn keys(endpoint: &str) -> String {
@@ -159,40 +160,88 @@ fn a_running_members_data_can_be_backed_up() {
 }
 
 #[test]
-fn v3_authentication_guards_the_members_in_the_v2_api() {
+fn v3_authentication_guards_the_v2_api() {
     let _serial = SERIAL.blocking_lock();
     let etcd = harness::binary("etcd").unwrap();
     let server = harness::Server::start(&etcd, &["--enable-v2", "--bcrypt-cost=4"]).unwrap();
     let endpoints = [server.endpoint()];
-    for command in [
-        "user add root:secret",
-        "user add guest:secret",
-        "auth enable",
-    ] {
-        let mut arguments = vec!["--endpoints", &endpoints[0]];
-        arguments.extend(command.split(' '));
-        let (success, printed) = etcdctl(&arguments);
-        assert!(success, "{command}: {printed}");
-    }
-    let (_, members) = etcdctl_v2(&endpoints, &["member", "list"]);
-    let (id, _) = members.split_once(':').unwrap();
-    let update = |user| {
+    enable_v3_authentication(&format!("--endpoints={}", endpoints[0]));
+    let run = |user: &str, line: &str| {
+        let arguments = ["--no-sync", "--username", user].into_iter();
         etcdctl_v2(
             &endpoints,
-            &[
-                "--username",
-                user,
-                "member",
-                "update",
-                id,
-                "http://127.0.0.1:1",
-            ],
+            &Vec::from_iter(arguments.chain(line.split(' '))),
         )
     };
-    for user in ["", "guest:secret", "root:wrong"] {
-        let (success, printed) = update(user);
-        assert!(!success && printed.contains("401"), "{user}: {printed}");
+    let done = |user: &str, line: &str| {
+        let (success, printed) = run(user, line);
+        assert!(success, "{user}: {line}: {printed}");
+        printed
+    };
+    let members = done("root:secret", "member list");
+    let (id, _) = members.split_once(':').unwrap();
+    let update = format!("member update {id} http://127.0.0.1:1");
+    let set_up = ["set k v", "get k", "user add root:second", "auth enable"];
+    for line in [update.as_str()].into_iter().chain(set_up) {
+        for user in ["", "client:secret", "root:wrong"] {
+            assert!(!run(user, line).0, "{user}: {line}");
+        }
+        for path in ["keys/k", "members", "stats/self", "auth/users"] {
+            let (status, body) = harness::get(&endpoints[0], &format!("/v2/{path}")).unwrap();
+            assert!(status == 401 && body.contains("auth enable"), "{body}");
+        }
+        done("root:secret", line);
     }
-    let (success, printed) = update("root:secret");
-    assert!(success, "{printed}");
+    // From here on v2's own users and its role `guest` decide, but not about the members.
+    assert_eq!(done("", "get k"), "v\n");
+    done("root:second", "user list");
+    let (success, printed) = run("root:second", &update);
+    assert!(!success && printed.contains("401"), "{printed}");
+    done("root:secret", &update);
+}
+
+#[test]
+fn a_certificate_needs_the_root_role_of_v3_in_the_v2_api() {
+    let _serial = SERIAL.blocking_lock();
+    let dir = tempfile::tempdir().unwrap();
+    certificates(dir.path());
+    let at = dir.path().display();
+    let client = format!("https://127.0.0.1:{}", harness::free_port().unwrap());
+    let flags = format!(
+        "--enable-v2 --bcrypt-cost=4 --listen-client-urls={client} --advertise-client-urls={client} \
+         --client-cert-auth --cert-file={at}/server.pem --key-file={at}/server-key.pem --trusted-ca-file={at}/ca.pem"
+    );
+    let member = Member::start(dir.path(), "m", &url(), &Vec::from_iter(flags.split(' ')));
+    assert!(member.await_log("ready to serve"), "{}", member.log());
+    let v3 = format!(
+        "--endpoints={client} --cacert={at}/ca.pem --cert={at}/client.pem --key={at}/client-key.pem"
+    );
+    enable_v3_authentication(&v3);
+    let v2 = |line: &str| {
+        let line = format!(
+            "--no-sync --endpoints={client} --ca-file={at}/ca.pem --cert-file={at}/client.pem \
+             --key-file={at}/client-key.pem {line}"
+        );
+        etcdctl_v2(&[], &Vec::from_iter(line.split(' ')))
+    };
+    for line in ["set k v", "member add other http://127.0.0.1:1"] {
+        let (success, printed) = v2(line);
+        assert!(!success, "{line}: {printed}");
+    }
+    let grant = format!("{v3} --user=root:secret user grant-role client root");
+    assert!(etcdctl(&Vec::from_iter(grant.split(' '))).0);
+    assert_eq!(v2("set k v"), (true, "v\n".to_owned()));
+}
+
+/// Adds `root`, and `client` without a role.
+fn enable_v3_authentication(flags: &str) {
+    for command in [
+        "user add root:secret",
+        "user add client:secret",
+        "auth enable",
+    ] {
+        let (success, printed) =
+            etcdctl(&Vec::from_iter(flags.split(' ').chain(command.split(' '))));
+        assert!(success, "{command}: {printed}");
+    }
 }

@@ -4,11 +4,14 @@
 //! checkpoint and partly in the log alone. `golden-store.expect` is what that commit read from it.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use harness::{Options, Server};
 use regex::Regex;
 use sha2::{Digest as _, Sha256};
@@ -113,7 +116,11 @@ impl Session {
             "keys/_hidden",
             "auth/roles/two",
         ] {
-            let (_, body) = harness::get(&self.server.endpoint(), &format!("/v2/{path}")).unwrap();
+            let mut stream = TcpStream::connect(self.server.endpoint()).unwrap();
+            let login = format!("Authorization: Basic {}", STANDARD.encode(ROOT));
+            write!(stream, "GET /v2/{path} HTTP/1.0\r\n{login}\r\n\r\n").unwrap();
+            let reply = std::io::read_to_string(stream).unwrap();
+            let (_, body) = reply.split_once("\r\n\r\n").unwrap();
             self.record(&format!("$ GET /v2/{path}\n{body}"));
         }
     }

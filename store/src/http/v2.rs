@@ -43,6 +43,9 @@ use crate::v2::{self, Event, path};
 const JSON: &str = "application/json";
 /// The maximum request body size, as in Go's server.
 const BODY_BYTES_MAX: usize = 10 * 1024 * 1024;
+/// Why v3's authentication refuses a request, and the remedy.
+const NEEDS_V3_ROOT: &str = "Insufficient credentials: with v3 authentication on, the v2 API needs a v3 user with the \
+    root role, until that user runs `ETCDCTL_API=2 etcdctl auth enable`";
 
 /// State shared by all handlers.
 struct V2Api {
@@ -70,7 +73,16 @@ async fn handle(State(api): State<Arc<V2Api>>, request: Request) -> Response {
         return moved(&clean, request.uri().query());
     }
     let is_key = |rest: &&str| rest.is_empty() || rest.starts_with('/');
-    if let Some(key) = path.strip_prefix("/v2/keys").filter(is_key) {
+    let key = path.strip_prefix("/v2/keys").filter(is_key);
+    let (parts, content) = request.into_parts();
+    if !auth::may_enter(&api, &parts).await {
+        return match key {
+            Some(_) => keys::unauthorized(NEEDS_V3_ROOT),
+            None => ApiError::new(StatusCode::UNAUTHORIZED, NEEDS_V3_ROOT).into_response(),
+        };
+    }
+    let request = Request::from_parts(parts, content);
+    if let Some(key) = key {
         return keys::handle(&api, key, request).await;
     }
     if let Some(rest) = path.strip_prefix("/v2/auth/") {

@@ -52,6 +52,11 @@ pub(super) async fn handle(api: &V2Api, key: &str, request: Request) -> Response
     api.add_cluster_id(response)
 }
 
+/// The response to a request whose credentials do not suffice.
+pub(super) fn unauthorized(cause: &str) -> Response {
+    rejected(Error::of_request(Code::Unauthorized, cause).into())
+}
+
 async fn execute(
     api: &V2Api,
     key: &str,
@@ -67,8 +72,7 @@ async fn execute(
         recursive: parsed.recursive,
     };
     if !may(api, parts, wanted).await {
-        let error = Error::of_request(Code::Unauthorized, "Insufficient credentials");
-        return Err(error.into());
+        return Ok(unauthorized("Insufficient credentials"));
     }
     let event = match parsed.operation {
         Operation::Write(request) => api.write(request).await?,

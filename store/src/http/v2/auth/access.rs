@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::super::{V2Api, only_reads};
 use super::store::Store;
 use super::tables::{GUEST, ROOT, User};
+use crate::auth::Caller;
 use crate::rpc::CommonName;
 
 /// The access that a request needs.
@@ -56,20 +57,38 @@ pub(in crate::http::v2) async fn may(api: &V2Api, parts: &Parts, wanted: Access<
     }
 }
 
-/// Whether a request for the members is authorized. Both APIs share them, so v3's users guard them while v2 has no
-/// authentication, neither by its own users nor by client certificates.
+/// Whether a request passes v3's authentication, which guards all of v2 until that has authentication of its own.
+/// Otherwise anyone could make themselves v2's root.
+pub(in crate::http::v2) async fn may_enter(api: &V2Api, parts: &Parts) -> bool {
+    !has_v3_users(api) || Store(api).is_enabled().await || is_v3_root(api, parts).await
+}
+
+/// Whether a request for the members is authorized. Both APIs share them, so v2's root does not outrank v3's.
 pub(in crate::http::v2) async fn may_access_members(api: &V2Api, parts: &Parts) -> bool {
-    let has_certificate = parts.extensions.get::<CommonName>().is_some();
-    if only_reads(&parts.method) || has_certificate || Store(api).is_enabled().await {
-        return may(api, parts, Access::RootToWrite).await;
+    if has_v3_users(api) && !only_reads(&parts.method) {
+        return is_v3_root(api, parts).await;
     }
-    if !api.member.state.read().auth.is_enabled() {
-        return true;
+    may(api, parts, Access::RootToWrite).await
+}
+
+fn has_v3_users(api: &V2Api) -> bool {
+    api.member.state.read().auth.is_enabled()
+}
+
+/// Whether the password, or else the certificate, is that of a v3 user with the root role.
+async fn is_v3_root(api: &V2Api, parts: &Parts) -> bool {
+    if let Some((name, password)) = credentials(&parts.headers) {
+        return api.member.is_administrator(name, password).await;
     }
-    let Some((name, password)) = credentials(&parts.headers) else {
+    let Some(CommonName(name)) = parts.extensions.get() else {
         return false;
     };
-    api.member.is_administrator(name, password).await
+    let state = api.member.state.read();
+    let caller = Caller {
+        user: name.to_string(),
+        revision: state.auth.revision(),
+    };
+    state.auth.may_administer(&caller).is_ok()
 }
 
 async fn is_permitted(
