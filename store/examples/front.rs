@@ -64,10 +64,7 @@ async fn serve(start: Start) -> Result<(), Failure> {
         return Err("as asked".into());
     }
     let metrics = Arc::new(Metrics::new(start.config.metrics_extensive)?);
-    let access = Access {
-        hosts: start.config.host_whitelist.clone(),
-        origins: start.config.cors.clone(),
-    };
+    let access = Access::new(&start.config);
     let services = Services {
         routes: tonic::service::Routes::default(),
         http: client_router(Arc::new(Healthy), Arc::clone(&metrics), None, None, access),

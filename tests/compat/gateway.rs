@@ -252,6 +252,8 @@ pub(crate) fn head(response: &mut BufReader<TcpStream>) -> (u16, BTreeMap<String
             Some((name.to_lowercase(), value.to_owned()))
         })
         .filter(|(name, _)| !["date", "content-length", "connection"].contains(&name.as_str()))
+        // By default, only etcd admits web pages.
+        .filter(|(name, _)| !name.starts_with("access-control-"))
         .collect();
     (status, headers)
 }

@@ -91,7 +91,7 @@ fn bad_settings_are_refused_before_anything_is_written() {
             "\"a\"",
         ),
         ("--force-new-cluster", "every restart"),
-        ("--host-whitelist=", "is empty"),
+        ("--initial-cluster-token=", "is empty"),
         ("--name=a\nb", "one line"),
         (
             "--trusted-ca-file=missing.crt",

@@ -209,7 +209,7 @@ pub struct Config {
     pub compact_hash_check_time: Duration,
     /// The time between two progress notifications on an idle watch.
     pub watch_progress_notify_interval: Duration,
-    /// Allowed CORS origins; empty or `*` allows all.
+    /// The origins whose web pages may use the store; `*` allows all.
     pub cors: Vec<String>,
     /// Allowed Host headers; empty or `*` allows all.
     pub host_whitelist: Vec<String>,

@@ -81,6 +81,7 @@ pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, S
             strconv::parse_uint::<u32>(text.as_bytes(), 0)?.into(),
         )),
         Kind::Duration => Ok(Value::Duration(flag::parse_duration(text.as_bytes())?)),
+        Kind::Origins if text.is_empty() => Ok(Value::List(Vec::new())),
         Kind::Urls | Kind::Origins => urls(kind, text, current),
         Kind::List => Ok(Value::List(split(text))),
         Kind::OneOf(words) => match words.contains(&text) {

@@ -159,10 +159,6 @@ async fn healthy_responses_match_etcd() {
         assert_eq!((status, text.as_str()), (code, body), "{method} {path}");
         assert_eq!(headers["content-type"], content_type, "{method} {path}");
         assert_eq!(
-            headers["access-control-allow-origin"], "*",
-            "{method} {path}"
-        );
-        assert_eq!(
             headers.get("allow").is_some(),
             code == 405,
             "{method} {path}"
@@ -316,7 +312,8 @@ async fn hosts_and_origins_are_checked() {
     let metrics = Arc::new(Metrics::new(false).unwrap());
     let access = Access {
         hosts: vec!["good".into()],
-        origins: vec!["http://page".into()],
+        origins: vec!["http://page:80".into()],
+        ..Access::default()
     };
     let router = client_router(Arc::new(Member::default()), metrics, None, None, access);
     let request = |method: &str, host: &str, origin: &str| {
@@ -337,7 +334,7 @@ async fn hosts_and_origins_are_checked() {
     let (code, headers, _) = send(&router, request("GET", "good", "http://other")).await;
     assert_eq!(
         (code, headers.contains_key("access-control-allow-origin")),
-        (200, false)
+        (403, false)
     );
     assert_eq!(
         send(&router, request("GET", "evil", "http://page")).await.0,
@@ -345,6 +342,61 @@ async fn hosts_and_origins_are_checked() {
     );
     let (code, _, body) = send(&router, request("OPTIONS", "good", "http://page")).await;
     assert_eq!((code, body.as_str()), (200, ""));
+}
+
+#[tokio::test]
+async fn web_pages_are_refused_and_other_programs_are_not() {
+    const SOCKET: &str = "upgrade=websocket connection=upgrade";
+    const BROWSER: &str = "accept-language=en";
+    let status = async |flag: &str, line: &str| {
+        let flags = ["--advertise-client-urls=http://store.test:2379", flag].map(str::to_owned);
+        let access = Access::new(&crate::config::parse(&flags, &[]).result.unwrap());
+        let router = access::guard(Router::new().fallback(async || ()), access);
+        let mut words = line.split(' ');
+        let mut word = || words.next().unwrap();
+        let (method, host, path) = (word(), word(), word());
+        let request = Request::builder().method(method).uri(path);
+        let headers = words.map(|header| header.split_once('=').unwrap());
+        let request = headers.fold(request.header("host", host), |it, (k, v)| it.header(k, v));
+        let (code, headers, _) = send(&router, request.body(Body::empty()).unwrap()).await;
+        (code, headers.contains_key("access-control-allow-origin"))
+    };
+    #[rustfmt::skip]
+    let cases = [
+        (200, "POST any.test:2379 /v3/kv/put".to_owned()),
+        (200, "GET any.test:2379 /v2/keys accept-language=* sec-fetch-mode=cors".to_owned()),
+        (200, format!("GET any.test:2379 /v3/watch {SOCKET} origin=http://any.test:2379")),
+        (200, format!("GET any.test:443 /v3/watch {SOCKET} origin=https://any.test")),
+        (200, format!("GET any.test:2379 /health {BROWSER}")),
+        (200, format!("GET store.test:2379 /v2/keys {BROWSER}")),
+        (200, format!("GET localhost:2379 /v2/keys {BROWSER}")),
+        (200, format!("POST [::1]:2379 /v3/kv/put {BROWSER} origin=http://[::1]:2379")),
+        // Pages of other origins.
+        (403, "POST localhost:2379 /v3/kv/put origin=https://page.test".to_owned()),
+        (403, "POST localhost:2379 /v2/keys/a origin=null".to_owned()),
+        (403, "POST localhost:2379 /v3/kv/put origin=http://localhost:8080".to_owned()),
+        (403, "OPTIONS localhost:2379 /v2/members origin=https://page.test".to_owned()),
+        (403, format!("GET localhost:2379 /v3/watch {SOCKET} origin=https://page.test")),
+        // Pages whose name leads to the store.
+        (421, "POST page.test:2379 /v3/kv/put origin=http://page.test:2379".to_owned()),
+        (421, format!("GET page.test:2379 /v3/watch {SOCKET} {BROWSER} origin=http://page.test:2379")),
+        (421, format!("GET page.test:2379 /v2/keys {BROWSER}")),
+        (421, "GET page.test:2379 /debug/vars user-agent=Gecko/20100101".to_owned()),
+    ];
+    for (code, line) in &cases {
+        for flag in ["--name=a", "--cors=", "--cors=https://own.test:443"] {
+            assert_eq!(status(flag, line).await, (*code, false), "{flag}: {line}");
+        }
+        assert_eq!(status("--cors=*", line).await, (200, true), "{line}");
+        if *code == 421 {
+            assert_eq!(status("--host-whitelist=page.test", line).await.0, 200);
+        }
+    }
+    let listed = "POST any.test:2379 /v3/kv/put origin=https://own.test";
+    assert_eq!(
+        status("--cors=https://own.test:443", listed).await,
+        (200, true)
+    );
 }
 
 #[tokio::test]

@@ -23,10 +23,7 @@ const BIND_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) fn services(running: &Running, config: &Config, spans: Option<Arc<Spans>>) -> Services {
     let probe: Arc<dyn Probe> = running.member.clone();
     let metrics = running.member.metrics.clone();
-    let access = Access {
-        hosts: config.host_whitelist.clone(),
-        origins: config.cors.clone(),
-    };
+    let access = Access::new(config);
     let routes = running.member.routes();
     let gateway = config
         .enable_grpc_gateway
