@@ -12,12 +12,14 @@ use tokio::time::Instant;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::{Status, Streaming};
 
+pub(crate) use self::doubt::Doubt;
 use self::failover::{Call, Policy, Retry};
 pub(crate) use self::method::Method;
 use self::transport::Transport;
 use crate::globals::Globals;
 use crate::io::Clock;
 
+mod doubt;
 mod endpoints;
 mod failover;
 pub(crate) mod keep_alive;

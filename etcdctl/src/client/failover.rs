@@ -113,7 +113,7 @@ impl Client {
                 }
             };
             call.reset();
-            let was_rejected = status::is_unsent(&why) || why.message() == status::NO_LEADER;
+            let was_rejected = status::had_no_effect(&why);
             let (why, is_lost) = status::normalize(why, self.globals.receive_max);
             if is_lost {
                 self.disconnect();

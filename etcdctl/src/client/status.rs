@@ -101,10 +101,10 @@ pub(crate) fn is_transient(why: &Status) -> bool {
     }
 }
 
-/// Whether the connection was found closed before the request was sent.
-pub(super) fn is_unsent(why: &Status) -> bool {
+/// Whether the request was not sent, since the connection was found closed, or was rejected for want of a leader.
+pub(super) fn had_no_effect(why: &Status) -> bool {
     let mut causes = std::iter::successors(why.source(), |&cause| cause.source());
-    causes.any(|cause| cause.is::<ConnectError>())
+    why.message() == NO_LEADER || causes.any(|cause| cause.is::<ConnectError>())
 }
 
 /// Recovers the status from a watch's `cancel_reason`, if a new login or another member may help.

@@ -146,8 +146,16 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
             "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
         ));
     }
+    let mut after = (rev - 1).max(0);
+    // With --rev, etcdctl drops the prefix unless a destination prefix is given.
+    let keeps_prefix = after == 0 && !is_bare && renamed.is_empty();
+    let renamed = if keeps_prefix {
+        prefix.clone()
+    } else {
+        renamed
+    };
     let mut mirror = Mirror {
-        target: Destination::new(target),
+        target: Destination::new(target, renamed.clone()),
         ops_max: usize::try_from(ops_max).unwrap_or(usize::MAX),
         copied: 0,
         shown: progress::of_keys("mirrored".to_owned()),
@@ -155,12 +163,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         prefix,
         renamed,
     };
-    let mut after = (rev - 1).max(0);
     if after == 0 {
-        // With --rev, etcdctl drops the prefix unless a destination prefix is given.
-        if !is_bare && mirror.renamed.is_empty() {
-            mirror.renamed.clone_from(&mirror.prefix);
-        }
         after = mirror.copy_all(&mut context)?;
     }
     mirror.copy_changes(&mut context, after)
