@@ -6,7 +6,13 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use dial::{Connection, Target};
+use http::header::{AUTHORIZATION, HOST};
+use http::{Request, StatusCode};
+use http_body_util::{BodyExt as _, Empty};
 use prost::Message;
 use tokio::time::Instant;
 use tonic::metadata::AsciiMetadataValue;
@@ -94,8 +100,37 @@ impl Client {
     /// Reads `/metrics` from the member that answered the last call.
     pub(crate) async fn metrics(&self) -> Result<String, String> {
         let live = self.live.as_ref().ok_or("no member is connected")?;
-        let body = dial::http::get(&live.target, self.globals.tls.as_ref(), "/metrics").await?;
-        Ok(String::from_utf8_lossy(&body).into_owned())
+        Ok(self.get_from(&live.target, "/metrics").await?.1)
+    }
+
+    /// GETs a path from one endpoint, with the user's password for the v2 API.
+    pub(crate) async fn get(
+        &self,
+        endpoint: &str,
+        path: &str,
+    ) -> Result<(StatusCode, String), String> {
+        self.get_from(&endpoints::target(endpoint), path).await
+    }
+
+    async fn get_from(&self, target: &Target, path: &str) -> Result<(StatusCode, String), String> {
+        let host = match target {
+            Target::Tcp(address) => address.as_str(),
+            Target::Unix(_) => "localhost",
+        };
+        let mut request = Request::get(path).header(HOST, host);
+        if let Some(login) = self.credentials().filter(|_| path.starts_with("/v2/")) {
+            let pair = STANDARD.encode(format!("{}:{}", login.name, login.password));
+            request = request.header(AUTHORIZATION, format!("Basic {pair}"));
+        }
+        let request = request.body(Empty::<Bytes>::new());
+        let request = request.map_err(|why| why.to_string())?;
+        let stream = target.stream(self.globals.tls.as_ref()).await?;
+        let exchange = async {
+            let (head, body) = dial::http::send(stream, request).await?.into_parts();
+            let body = body.collect().await?.to_bytes();
+            hyper::Result::Ok((head.status, String::from_utf8_lossy(&body).into_owned()))
+        };
+        exchange.await.map_err(|why| why.to_string())
     }
 
     /// Fetches a token if a user is named; a server without authentication needs none.

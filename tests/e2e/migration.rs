@@ -5,5 +5,6 @@ mod content;
 mod fixture;
 mod gateway;
 mod kills;
+mod leftovers;
 mod long;
 mod store;

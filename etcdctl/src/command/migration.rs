@@ -11,7 +11,7 @@ use super::{arguments, group, sub};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::globals::{self, Globals};
-use crate::migration::{self, Error, Gateways, Migration, Options};
+use crate::migration::{self, Accepted, Error, Gateways, Migration, Options};
 use crate::session::Session;
 use crate::tree::{Action, Command, Group};
 
@@ -85,6 +85,14 @@ const FLAGS: &[Flag] = &[
         "5s",
         "how long clients may wait before a switch is undone",
     ),
+    Flag::switch(
+        "discard-v2-keys",
+        "migrate although the source has keys of the v2 API, which do not carry over",
+    ),
+    Flag::switch(
+        "leave-clients-behind",
+        "switch although clients remain at the source, where they read old data and keep lost locks",
+    ),
 ];
 
 /// Leaves a margin to the time after which a gateway ends a hold by itself.
@@ -102,6 +110,10 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         target: target(&flags, &context.globals)?,
         gateways: gateways(&flags)?,
         switch_timeout: flags.duration("switch-timeout"),
+        accepted: Accepted {
+            v2_keys: flags.switch("discard-v2-keys"),
+            clients: flags.switch("leave-clients-behind"),
+        },
         source: context.globals,
         clock: context.io.clock,
     };

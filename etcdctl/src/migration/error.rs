@@ -78,6 +78,23 @@ pub(crate) enum Error {
         "the source's users, roles or auth setting have changed since the snapshot; {START_OVER}"
     )]
     AuthChanged,
+    #[error(
+        "keys of the v2 API do not carry over, and the source may have some: {0}; \
+        move their clients to v3 and delete them, or give --discard-v2-keys, and {RESUME}"
+    )]
+    V2Keys(String),
+    #[error(
+        "clients are still connected to the source itself (watch and renewal streams: {0}), and would keep locks that \
+        others get at the target; send them through a gateway or stop them, and {RESUME}\n\
+        A client may have been overlooked, or have found the members by itself: turn off AutoSyncInterval in etcd's \
+        Go client, and set Patroni's `use_proxies: true` and Vault's `sync = \"false\"`. --leave-clients-behind switches anyway."
+    )]
+    Clients(u64),
+    #[error(
+        "failed to ask the source's member at {0} for its clients and v2 keys: {1}; name a URL of it that serves HTTP in \
+        --endpoints, remove it if it is dead, or give --leave-clients-behind and --discard-v2-keys, and {RESUME}"
+    )]
+    Member(String, String),
     #[error("failed to make the seed: {0}; when that is resolved, {RESUME}")]
     Seed(#[from] store::snapshot::Error),
     #[error(

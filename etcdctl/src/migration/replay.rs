@@ -99,6 +99,11 @@ impl Replay {
         Ok(self.applied >= goal)
     }
 
+    /// Ends the watch, once no revision is left to replay.
+    pub(super) fn stop_watching(&mut self) {
+        self.watched.close();
+    }
+
     /// Compacts the target where the source is compacted, once it has come that far. Returns that revision.
     pub(super) async fn compact(&mut self) -> Result<i64> {
         // An older etcd omits the deletions of the compact revision, and in a quiet store no later event shows the gap.

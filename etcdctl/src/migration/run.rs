@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::cluster::Cluster;
 use super::error::{Error, Result};
 use super::gateways::Gateways;
+use super::leftovers::{Accepted, Leftovers};
 use super::replay::Replay;
 use super::state::{ABORT, Directory, Phase, SEED, State};
 use super::target::Target;
@@ -30,6 +31,7 @@ pub(crate) struct Options {
     pub(crate) target: Globals,
     pub(crate) gateways: Gateways,
     pub(crate) switch_timeout: Duration,
+    pub(crate) accepted: Accepted,
     pub(crate) clock: Clock,
 }
 
@@ -149,19 +151,19 @@ impl<'a> Migration<'a> {
             .ask(self.state.id, &Step::Check(Vec::new()))
             .await?;
         fence::check_clear(&mut source, &self.state).await?;
+        self.leftovers(&mut source).await?.check_v2_keys().await?;
         if self.state.phase == Phase::Seeding {
             self.directory.save(&mut self.state, Phase::Seeding)?;
             self.say("Taking a snapshot of the source.".to_owned());
             seed::make(&mut source, self.directory, &mut self.state).await?;
+            // Pintle's snapshot also shows the keys that are hidden, or not served.
+            if self.state.seed.has_v2_keys && !self.options.accepted.v2_keys {
+                return Err(Error::V2Keys("its snapshot has them".to_owned()));
+            }
             self.directory.save(&mut self.state, Phase::Following)?;
         }
         seed::publish(self.directory)?;
         access::check_unchanged(&mut source, &self.state.seed).await?;
-        if self.state.seed.has_v2_keys {
-            self.say(
-                "Warning: the source has keys of the v2 API, which do not carry over.".to_owned(),
-            );
-        }
         let mut target = self.await_target().await?;
         let mut replay = Replay::start(source, target.any.clone()).await?;
         self.state.suspends_leases = replay.leases.is_suspended;
@@ -198,6 +200,11 @@ impl<'a> Migration<'a> {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    async fn leftovers(&self, source: &mut Cluster) -> Result<Leftovers> {
+        let options = &self.options;
+        Leftovers::new(source, &options.source.endpoints, options.accepted).await
     }
 
     fn target(&self) -> Target {

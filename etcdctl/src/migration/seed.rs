@@ -65,7 +65,7 @@ fn rewrite(original: &Path, path: &Path, state: &mut State) -> Result<()> {
     let mut description = import.description().clone();
     // No watch reports v2 keys, so a copy of them would be out of date.
     state.seed = Seed {
-        has_v2_keys: description.v2.take().is_some(),
+        has_v2_keys: description.v2.take().is_some_and(|v2| v2.has_keys()),
         ..Seed::default()
     };
     access::close(&mut description.auth, state)?;

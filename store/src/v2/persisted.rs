@@ -5,7 +5,7 @@ use prost::Message;
 use super::history::History;
 use super::store::FIRST_INDEX;
 use super::tree::{Node, Tree};
-use super::{Event, Stats, Store};
+use super::{Event, KEYS, Stats, Store};
 
 /// The persisted v2 store. Watchers do not survive a restart.
 #[derive(Clone, PartialEq, Message)]
@@ -59,6 +59,13 @@ impl Persisted {
             events: store.history.iter().cloned().collect(),
             stats: Some(store.stats.clone()),
         })
+    }
+
+    /// Whether it has a key or directory of a client.
+    #[must_use]
+    pub fn has_keys(&self) -> bool {
+        let prefix = format!("{KEYS}/");
+        self.nodes.iter().any(|node| node.path.starts_with(&prefix))
     }
 
     /// Rebuilds the store.

@@ -15,6 +15,8 @@ use crate::migration::{access, fence, leases, renew};
 
 /// A verification that is this quick is repeated while the clients wait.
 const HASH_TIME_MAX: Duration = Duration::from_millis(300);
+/// How long the source may take to notice that clients have been disconnected.
+const DISCONNECT_TIME_MAX: Duration = Duration::from_secs(2);
 
 impl Migration<'_> {
     /// Holds the clients back, fences the source, and brings the target to its final state.
@@ -24,6 +26,8 @@ impl Migration<'_> {
         target: &mut Target,
         hash_time: Duration,
     ) -> Result<()> {
+        let leftovers = self.leftovers(&mut replay.source).await?;
+        leftovers.check_v2_keys().await?;
         let id = self.state.id;
         // One link per gateway carries all steps, so `Close` fails if a hold has ended in between.
         let mut gateways = self.state.gateways.connect(id).await?;
@@ -35,11 +39,20 @@ impl Migration<'_> {
         self.directory.save(&mut self.state, Phase::Fencing)?;
         self.paused_at = Some(Instant::now());
         let limit = self.options.switch_timeout;
+        let patience = DISCONNECT_TIME_MAX.min(limit / 2);
         let steps = async {
             gateways.ask(&Step::Hold).await?;
+            // Before the fence, which would fail their writes. One stream is the replay's.
+            leftovers.check_clients(1, patience).await?;
             fence::raise(&mut replay.source, &self.state).await?;
             self.drain(replay, target, hash_time).await?;
+            replay.stop_watching();
             gateways.ask(&Step::Close).await?;
+            // The fence stops neither new clients nor writes of v2 keys.
+            tokio::try_join!(
+                leftovers.check_v2_keys(),
+                leftovers.check_clients(0, patience)
+            )?;
             let is_fenced = fence::is_raised(&mut replay.source, &self.state).await?;
             if !is_fenced || replay.source.header().await?.revision != replay.applied {
                 return Err(Error::Unfenced);

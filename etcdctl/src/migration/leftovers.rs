@@ -1,0 +1,164 @@
+//! What a switch would leave behind at the source: keys of the v2 API, and clients that bypass the gateways.
+//!
+//! etcd's gRPC API reports neither, so each member is asked over HTTP. Its metrics count the streams of watches and of
+//! lease renewals. A client without a stream cannot be seen. A member that cannot be asked stops the migration.
+
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use http::StatusCode;
+use proto::etcdserverpb as pb;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::cluster::Cluster;
+use super::error::{Error, Result};
+use crate::client::{Client, method};
+
+/// How long a member may take to answer.
+const TIMEOUT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The losses that flags have accepted.
+#[derive(Clone, Copy)]
+pub(crate) struct Accepted {
+    pub(crate) v2_keys: bool,
+    pub(crate) clients: bool,
+}
+
+/// The source's running members, and what they may keep.
+pub(super) struct Leftovers {
+    client: Client,
+    /// One for each member.
+    endpoints: Vec<String>,
+    accepted: Accepted,
+}
+
+impl Leftovers {
+    /// Finds each member, at one of the `given` endpoints or else where it advertises itself.
+    pub(super) async fn new(
+        source: &mut Cluster,
+        given: &[String],
+        accepted: Accepted,
+    ) -> Result<Self> {
+        let mut found = Self {
+            client: source.client.clone(),
+            endpoints: Vec::new(),
+            accepted,
+        };
+        if accepted.v2_keys && accepted.clients {
+            return Ok(found);
+        }
+        let list = source.call(&method::MEMBER_LIST, pb::MemberListRequest::default());
+        let members = list.await?.members;
+        let pages = join_all(given.iter().map(|at| found.metrics(at))).await;
+        for member in &members {
+            let is_given =
+                |page: &Result<String, String>| page.as_ref().is_ok_and(|page| is_of(page, member));
+            let endpoint = match pages.iter().position(is_given) {
+                Some(position) => Some(given[position].clone()),
+                None => found.advertised(member).await?,
+            };
+            found.endpoints.extend(endpoint);
+        }
+        // A cluster that serves has a majority, so these members are not down but out of reach.
+        if found.endpoints.len() <= members.iter().filter(|it| !it.is_learner).count() / 2 {
+            let why = pages.into_iter().find_map(Result::err);
+            let why = why.unwrap_or_else(|| "most members refuse the connection".to_owned());
+            return Err(Error::Member(given.join(","), why));
+        }
+        Ok(found)
+    }
+
+    /// Fails if a member serves v2 keys, or may do so.
+    pub(super) async fn check_v2_keys(&self) -> Result<()> {
+        let check = async |endpoint: &String| {
+            let answer = self.get(endpoint, "/v2/keys/").await;
+            let (status, body) = answer.map_err(|why| Error::Member(endpoint.clone(), why))?;
+            let listing: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
+            match (status, listing["node"]["nodes"][0]["key"].as_str()) {
+                (StatusCode::OK, Some(key)) => Err(Error::V2Keys(format!("{endpoint} has {key}"))),
+                (StatusCode::OK | StatusCode::NOT_FOUND, _) => Ok(()),
+                _ => Err(Error::V2Keys(format!(
+                    "{endpoint} refuses to list them with {status}"
+                ))),
+            }
+        };
+        if !self.accepted.v2_keys {
+            try_join_all(self.endpoints.iter().map(check)).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails if the members have more streams than the migration's `own`, even after `patience` for closed ones to end.
+    pub(super) async fn check_clients(&self, own: u64, patience: Duration) -> Result<()> {
+        if self.accepted.clients {
+            return Ok(());
+        }
+        let count = async |endpoint: &String| {
+            let page = self.metrics(endpoint).await;
+            let page = page.map_err(|why| Error::Member(endpoint.clone(), why))?;
+            Ok::<_, Error>(streams(&page))
+        };
+        let deadline = Instant::now() + patience;
+        loop {
+            let is_last = Instant::now() >= deadline;
+            let counts = try_join_all(self.endpoints.iter().map(count)).await?;
+            let foreign = counts.iter().sum::<u64>().saturating_sub(own);
+            if foreign == 0 {
+                return Ok(());
+            }
+            if is_last {
+                return Err(Error::Clients(foreign));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// The advertised URL at which a member answers. There is none if it is down, or has never started.
+    async fn advertised(&self, member: &pb::Member) -> Result<Option<String>> {
+        let mut outcome = Ok(None);
+        for url in &member.client_ur_ls {
+            let why = match self.metrics(url).await {
+                Ok(page) if is_of(&page, member) => return Ok(Some(url.clone())),
+                Ok(_) => "another member answers".to_owned(),
+                Err(why) if why.ends_with("connection refused") => continue,
+                Err(why) => why,
+            };
+            outcome = Err(Error::Member(url.clone(), why));
+        }
+        outcome
+    }
+
+    async fn metrics(&self, endpoint: &str) -> Result<String, String> {
+        match self.get(endpoint, "/metrics").await? {
+            (StatusCode::OK, page) => Ok(page),
+            (status, _) => Err(format!("/metrics answers {status}")),
+        }
+    }
+
+    async fn get(&self, endpoint: &str, path: &str) -> Result<(StatusCode, String), String> {
+        let answer = timeout(TIMEOUT, self.client.get(endpoint, path)).await;
+        answer.unwrap_or_else(|_| Err("it does not answer".to_owned()))
+    }
+}
+
+/// Whether these are the metrics of `member`.
+fn is_of(page: &str, member: &pb::Member) -> bool {
+    sum(page, "etcd_server_id", &format!("\"{:x}\"", member.id)) > 0
+}
+
+/// The open streams of watches, which include those of waiting locks and elections, and of renewals.
+fn streams(page: &str) -> u64 {
+    let renewals = |name| sum(page, name, "\"LeaseKeepAlive\"");
+    let open =
+        renewals("grpc_server_started_total").saturating_sub(renewals("grpc_server_handled_total"));
+    open + sum(page, "etcd_debugging_mvcc_watch_stream_total", "")
+}
+
+/// Adds up those series of a metric whose labels contain `label`.
+fn sum(page: &str, name: &str, label: &str) -> u64 {
+    let lines = page.lines().filter_map(|line| line.strip_prefix(name));
+    let series = lines.filter(|rest| rest.starts_with([' ', '{']) && rest.contains(label));
+    let values = series.filter_map(|rest| rest.rsplit(' ').next()?.parse::<f64>().ok());
+    values.sum::<f64>() as u64
+}
