@@ -245,6 +245,30 @@ fn a_proxy_responds_like_etcds() {
 }
 
 #[test]
+fn a_proxy_does_not_serve_one_users_read_to_another() {
+    let _serial = SERIAL.blocking_lock();
+    let dir = tempfile::tempdir().unwrap();
+    let etcd = harness::binary("etcd").unwrap();
+    let server = Server::start(&etcd, &["--bcrypt-cost=4"]).unwrap();
+    let proxy = ProxyProcess::proxy(&etcd, dir.path(), &server.endpoint(), &[]);
+    let run = |line: &str| proxy.capture(&Vec::from_iter(line.split_whitespace()));
+    for line in [
+        "put key secret",
+        "user add root:pw",
+        "user add other:pw",
+        "auth enable",
+        "--user=root:pw get key",
+    ] {
+        let (success, printed) = run(line);
+        assert!(success, "{line}: {printed}");
+    }
+    for user in ["", "--user=other:pw"] {
+        let (success, printed) = run(&format!("{user} get key --consistency=s"));
+        assert!(!success && !printed.contains("secret"), "{printed}");
+    }
+}
+
+#[test]
 fn watches_are_shared_and_outlive_members() {
     let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();

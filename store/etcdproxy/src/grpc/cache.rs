@@ -1,7 +1,7 @@
 //! The gRPC proxy's cache of Range responses, used for serializable reads.
 //!
 //! An entry is kept until a write through this proxy may have changed it. As in etcd, other writes are not seen: a
-//! serializable read may be stale.
+//! serializable read may be stale. Only what was read without a token is kept, since the proxy cannot check permissions.
 
 #[cfg(test)]
 mod tests;
@@ -85,8 +85,13 @@ impl Cache {
         }
     }
 
-    /// Caches a transaction's reads and invalidates the ranges that it wrote.
-    pub(super) fn record_txn(&mut self, requests: &[pb::RequestOp], replies: &[pb::ResponseOp]) {
+    /// Invalidates the ranges that a transaction wrote, and caches its reads if they are public.
+    pub(super) fn record_txn(
+        &mut self,
+        requests: &[pb::RequestOp],
+        replies: &[pb::ResponseOp],
+        is_public: bool,
+    ) {
         use pb::{request_op::Request, response_op::Response};
         for (request, reply) in requests.iter().zip(replies) {
             match (&request.request, &reply.response) {
@@ -94,7 +99,9 @@ impl Cache {
                 (Some(Request::RequestDeleteRange(delete)), _) => {
                     self.invalidate(&delete.key, &delete.range_end);
                 }
-                (Some(Request::RequestRange(read)), Some(Response::ResponseRange(reply))) => {
+                (Some(Request::RequestRange(read)), Some(Response::ResponseRange(reply)))
+                    if is_public =>
+                {
                     self.add(read, reply);
                 }
                 (Some(Request::RequestTxn(inner)), Some(Response::ResponseTxn(reply))) => {
@@ -102,7 +109,7 @@ impl Cache {
                         true => &inner.success,
                         false => &inner.failure,
                     };
-                    self.record_txn(taken, &reply.responses);
+                    self.record_txn(taken, &reply.responses, is_public);
                 }
                 _ => {}
             }

@@ -58,6 +58,11 @@ impl Caller {
         token.map_or_else(Vec::new, |token| token.as_bytes().to_vec())
     }
 
+    /// Whether the call has no token.
+    pub(super) fn is_anonymous(&self) -> bool {
+        self.token().is_empty()
+    }
+
     /// A request on behalf of the caller.
     pub(super) fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);

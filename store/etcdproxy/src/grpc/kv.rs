@@ -98,6 +98,9 @@ impl pb::kv_server::Kv for Service {
     ) -> Result<Response<pb::RangeResponse>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
+        if !caller.is_anonymous() {
+            return self.0.read(&caller, request).await.map(Response::new);
+        }
         let metrics = &self.0.metrics.proxy;
         if request.serializable {
             match self.0.cache(|cache| cache.get(&request)) {
@@ -176,7 +179,7 @@ impl pb::kv_server::Kv for Service {
                 self.0.cache(|cache| {
                     for taken in [&original.success, &original.failure] {
                         let none: Vec<_> = taken.iter().map(|_| Default::default()).collect();
-                        cache.record_txn(taken, &none);
+                        cache.record_txn(taken, &none, false);
                     }
                 });
                 return Err(why);
@@ -194,7 +197,7 @@ impl pb::kv_server::Kv for Service {
                 true => &original.success,
                 false => &original.failure,
             };
-            cache.record_txn(taken, &reply.responses);
+            cache.record_txn(taken, &reply.responses, caller.is_anonymous());
         });
         Ok(Response::new(reply))
     }
