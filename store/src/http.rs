@@ -124,9 +124,8 @@ async fn variables(State(shared): State<Shared>, method: Method) -> Response {
     if method != Method::GET {
         return not_allowed();
     }
-    let arguments: Vec<String> = std::env::args_os()
-        .map(|argument| argument.to_string_lossy().into_owned())
-        .collect();
+    let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
+    let arguments = without_password(arguments);
     let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
     let pairs = [
         ("cmdline", serde_json::json!(arguments)),
@@ -142,6 +141,20 @@ async fn variables(State(shared): State<Shared>, method: Method) -> Response {
         .collect();
     let text = format!("{{\n{}\n}}\n", lines.join(",\n"));
     typed(StatusCode::OK, "application/json; charset=utf-8", text)
+}
+
+/// Hides the value of `--discovery-password`, since `/debug/vars` needs no login.
+fn without_password(arguments: impl Iterator<Item = String>) -> Vec<String> {
+    let is_flag = |word: &str| word.trim_start_matches('-') == "discovery-password";
+    let mut shown: Vec<String> = Vec::new();
+    for argument in arguments {
+        shown.push(match argument.split_once('=') {
+            _ if shown.last().is_some_and(|last| is_flag(last)) => "***".to_owned(),
+            Some((flag, _)) if is_flag(flag) => format!("{flag}=***"),
+            _ => argument,
+        });
+    }
+    shown
 }
 
 #[cfg(test)]

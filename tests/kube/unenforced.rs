@@ -187,11 +187,11 @@ fn the_store_and_its_proxies_warn() {
         (
             "config",
             "data-dir: config/data\nlisten-client-urls: http://127.0.0.1:0\nlisten-peer-urls: http://127.0.0.1:0\n\
-            advertise-client-urls: http://127.0.0.1:0\nclient-cert-auth: true\nproxy:\n\
+            advertise-client-urls: http://127.0.0.1:0\nauto-tls: true\nproxy:\n\
             client-transport-security: {auto-tls: false, trusted-ca: ca}",
         ),
         "client-transport-security.trusted-ca",
-        &["client-cert-auth", "client-transport-security.trusted-ca"],
+        &["auto-tls", "client-transport-security.trusted-ca"],
     );
     let common = format!("--listen-addr=127.0.0.1:0 --endpoints={}", store.endpoint());
     expect(

@@ -1,7 +1,8 @@
 //! Reads `--config-file`, in YAML or JSON; see [`super::yaml`].
 //!
 //! Keys are the flag names, except for a few that are nested in sections. Values are typed: numbers for numeric
-//! settings, a list for `log-outputs`, and durations as whole nanoseconds. Unknown keys are ignored, as in etcd.
+//! settings, a list for `log-outputs`, and durations as whole nanoseconds. Unknown keys are ignored, as in etcd,
+//! unless they are the flag of a setting that restricts access.
 
 use super::flags::{self, File, Flag};
 use super::settings::Settings;
@@ -33,6 +34,8 @@ pub(super) fn read(path: &Path) -> Result<Settings, Error> {
     for (at, flag) in flags::ALL.iter().enumerate() {
         if let Some(found) = lookup(flag, &root)? {
             set(&mut settings, at, flag, found)?;
+        } else {
+            check_not_misplaced(flag, &root)?;
         }
     }
     let tree = serde_json::to_value(&root).unwrap_or_default();
@@ -74,6 +77,29 @@ fn lookup<'a>(flag: &Flag, root: &'a Mapping) -> Result<Option<&'a Yaml>, Error>
         },
     };
     Ok(found.filter(|value| !matches!(value, Yaml::Null)))
+}
+
+/// Fails if a setting that restricts access stands under its flag's name, where it would be ignored.
+fn check_not_misplaced(flag: &Flag, root: &Mapping) -> Result<(), Error> {
+    const RESTRICTING: [&str; 4] = [
+        "client-cert-auth",
+        "trusted-ca-file",
+        "allowed-cn",
+        "allowed-hostname",
+    ];
+    let is_on =
+        |value: &Yaml| !value.is_null() && value != "" && yaml::boolean(value) != Some(false);
+    match flag.file {
+        File::In(section, name)
+            if RESTRICTING.contains(&name) && entry(root, flag.name).is_some_and(is_on) =>
+        {
+            Err(Error::Invalid(format!(
+                "config field {} would protect nothing there; write it as {name} under {section}",
+                flag.name
+            )))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The value of a name, in whatever case it is written. Go decodes the keys in sorted order, so of several

@@ -576,6 +576,27 @@ fn a_file_configures_tls() {
 }
 
 #[test]
+fn a_restriction_of_access_is_enforced_or_refused() {
+    let refusal = |parsed: Result<Config, Error>| parsed.unwrap_err().to_string();
+    let misplaced = refusal(from_file("peer-client-cert-auth: true").result);
+    assert!(misplaced.ends_with("client-cert-auth under peer-transport-security"));
+    from_file("client-cert-auth: false\ntrusted-ca-file: ''")
+        .result
+        .unwrap();
+    let revoking = from_file("client-crl-file: revoked").result.unwrap();
+    assert_eq!(
+        revoking.client_security.tls.crl,
+        std::path::Path::new("revoked")
+    );
+
+    let flags = |urls| ["--peer-client-cert-auth", "--listen-peer-urls", urls];
+    let open = refusal(result(&flags("http://0.0.0.0:2380")));
+    assert!(open.starts_with("--peer-client-cert-auth needs an https URL in --listen-peer-urls"));
+    config(&flags("http://127.0.0.1:2380"));
+    config(&flags("http://0.0.0.0:2380,https://0.0.0.0:2381"));
+}
+
+#[test]
 fn invalid_tls_settings_are_rejected() {
     let faults: [(&[&str], &str); 2] = [
         (

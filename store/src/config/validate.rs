@@ -95,6 +95,7 @@ pub(super) fn check(settings: &Settings, notices: &mut Vec<Notice>) -> Result<()
     }
     features(settings, notices)?;
     tls_versions(settings)?;
+    client_cert_auth(settings)?;
     certificates(settings)
 }
 
@@ -260,6 +261,30 @@ fn tls_versions(settings: &Settings) -> Result<(), Error> {
     if min == 3 && !settings.list("cipher-suites").is_empty() {
         let why = "cipher suites cannot be configured when only TLS1.3 is enabled";
         return Err(Error::Invalid(why.into()));
+    }
+    Ok(())
+}
+
+/// A port that other machines reach must not stay open although certificates were asked for. Beside a TLS URL, a plain
+/// one is taken as meant.
+fn client_cert_auth(settings: &Settings) -> Result<(), Error> {
+    for (flag, listen) in [
+        ("client-cert-auth", "listen-client-urls"),
+        ("peer-client-cert-auth", "listen-peer-urls"),
+    ] {
+        let urls = settings.urls(listen);
+        let is_remote = |url: &&Url| {
+            let address = url.host().parse::<std::net::IpAddr>();
+            !url.is_unix() && address.is_ok_and(|address| !address.is_loopback())
+        };
+        if settings.bool(flag)
+            && !urls.iter().any(Url::is_tls)
+            && let Some(url) = urls.iter().find(is_remote)
+        {
+            return Err(Error::Invalid(format!(
+                "--{flag} needs an https URL in --{listen}, and {url} admits anyone; change the URL, or drop --{flag}"
+            )));
+        }
     }
     Ok(())
 }

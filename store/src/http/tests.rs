@@ -307,6 +307,15 @@ async fn debug_vars_are_json() {
     assert_eq!(json["raft.status"]["term"], 2);
 }
 
+#[test]
+fn debug_vars_hide_the_password() {
+    let line = "etcd --discovery-password a=b -discovery-password=c --name=d";
+    assert_eq!(
+        without_password(line.split(' ').map(str::to_owned)).join(" "),
+        "etcd --discovery-password *** -discovery-password=*** --name=d"
+    );
+}
+
 #[tokio::test]
 async fn hosts_and_origins_are_checked() {
     let metrics = Arc::new(Metrics::new(false).unwrap());
