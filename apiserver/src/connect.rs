@@ -12,6 +12,7 @@ mod container;
 pub(crate) mod dial;
 pub(crate) mod forward;
 pub(crate) mod headers;
+mod instance;
 mod links;
 mod location;
 pub(crate) mod pass;
@@ -26,6 +27,7 @@ use http::Response;
 use http::request::Parts;
 
 pub use dial::Kubelets;
+pub use instance::{INSTANCE_HEADER, Instance};
 use location::Location;
 
 use crate::cache::Cache;
@@ -74,11 +76,20 @@ where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,
 {
-    let Request { info, query, parts } = request;
+    let Request {
+        info,
+        query,
+        mut parts,
+    } = request;
     check_method(&info.subresource, &parts.method)?;
     query::check(query, &info.subresource, &info.name)?;
     location::refresh(cache, info).await?;
     let location = Location::of(cache, kubelets, info, query)?;
+    let node = location.as_ref().and_then(|it| it.node.as_deref());
+    if let Some((instance, node)) = kubelets.instance.as_ref().zip(node) {
+        instance.check_followed_by(cache, node)?;
+        instance.name_in(&mut parts.headers);
+    }
     match (&*info.subresource, location) {
         // A pod without a node has no log yet.
         ("log", None) => {

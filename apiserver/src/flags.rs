@@ -54,6 +54,9 @@ pub struct Options {
     /// Whether nodes may open tunnels to their kubelets.
     #[arg(skip)]
     pub accepts_tunnels: bool,
+    /// What tells this cluster from its restored copies.
+    #[arg(skip)]
+    pub instance: Option<crate::connect::Instance>,
     /// External authenticators and authorizers.
     #[command(flatten)]
     pub auth: auth::AuthFlags,
@@ -74,6 +77,7 @@ impl From<Flags> for Options {
             enforces_network_policy: false,
             local_txn: None,
             accepts_tunnels: false,
+            instance: None,
             revocations: None,
             node_feed: None,
             reads_events_from_store: false,

@@ -227,11 +227,13 @@ async fn serve_until_stopped(
         &flags.service_cluster_ip_range,
         &flags.service_node_port_range,
     )?;
+    let mut kubelets = Kubelets::with_tunnels(&flags, options.accepts_tunnels)?;
+    kubelets.instance = options.instance;
     let mut shared = Shared::new(
         auth_chain.clone(),
         admission,
         ranges,
-        Kubelets::with_tunnels(&flags, options.accepts_tunnels)?,
+        kubelets,
         Aggregation::new(&flags),
         Limits::new(&flags),
         metrics,

@@ -367,7 +367,7 @@ impl Server {
         if !info.is_resource {
             if let Some((name, check)) = crate::health::named(&info.path) {
                 let mut response = Box::pin(health::respond(self, name, check, &query)).await?;
-                health::add_node_count(self, &user, &mut response);
+                health::add_node_headers(self, &user, &mut response);
                 return Ok(response);
             }
             if matches!(&*info.path, "/metrics" | "/metrics/slis") {

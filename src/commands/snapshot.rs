@@ -12,7 +12,8 @@ use std::io::Write;
 
 use clap::Subcommand;
 
-use crate::operations::admin::block_on;
+use crate::operations::admin::{Admin, block_on};
+use crate::operations::cluster_record;
 
 /// The subcommand of `pintle snapshot`.
 #[derive(clap::Args)]
@@ -34,6 +35,8 @@ enum Action {
     RestoreVolume(restore_volume::RestoreVolume),
     /// Read a snapshot and the backups of its volumes back, and check them
     Verify(verify::Verify),
+    /// Let a cluster that was restored on another machine write to its bucket and --snapshot-dir, once the original is gone
+    TakeOver(Admin),
 }
 
 impl Snapshot {
@@ -45,6 +48,15 @@ impl Snapshot {
             Action::Restore(restore) => block_on(restore.run(out)),
             Action::RestoreVolume(restore) => block_on(restore.run(out)),
             Action::Verify(verify) => block_on(verify.run(out)),
+            Action::TakeOver(admin) => block_on(take_over(admin, out)),
         }
     }
+}
+
+async fn take_over(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
+    cluster_record::update(admin.store()?, |record| record.is_copy = false).await?;
+    Ok(writeln!(
+        out,
+        "The servers write their backups to their bucket and snapshot directory."
+    )?)
 }

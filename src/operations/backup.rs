@@ -38,7 +38,7 @@ pub(crate) struct Latest {
 /// Finds the newest snapshot of a server's cluster in its snapshot directory.
 pub(crate) fn latest(data_dir: &Path) -> anyhow::Result<Option<Latest>> {
     let cluster = name::cluster_of(data_dir)?;
-    let mut found = directory::list(&Target::recorded(data_dir)?.dir(data_dir))?;
+    let mut found = Target::recorded(data_dir)?.local_snapshots(data_dir)?;
     found.retain(|it| Some(&it.manifest.cluster) == cluster.as_ref());
     // Those from the future were taken while the clock was wrong.
     let now = Timestamp::now();

@@ -1,5 +1,6 @@
 //! Reads and changes [the cluster's record](crate::state::cluster_record) in the store.
 
+use std::path::Path;
 use std::time::Duration;
 
 use apiserver::storage::Route;
@@ -7,7 +8,7 @@ use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::{self as pb, compare, request_op};
 use tonic::{Response, Status};
 
-use crate::state::cluster_record::{ClusterRecord, KEY};
+use crate::state::cluster_record::{ClusterRecord, KEY, LocalCopy};
 
 /// Longer than an election.
 const TIMEOUT: Duration = Duration::from_secs(8);
@@ -28,6 +29,10 @@ pub(crate) struct Stored {
     pub(crate) record: ClusterRecord,
     /// The ID of that member.
     pub(crate) member: u64,
+    /// The ID that the store's members share.
+    pub(crate) store_id: u64,
+    /// The revision that created the key. In a restored store, that is the last one before its first start.
+    pub(crate) created: i64,
     /// 0 if the key does not exist.
     revision: i64,
 }
@@ -40,6 +45,16 @@ pub(crate) async fn read(store: Route) -> Result<Stored, Error> {
 /// Reads the record once the member has every write that was acknowledged before the call.
 pub(crate) async fn read_with_quorum(store: Route) -> Result<Stored, Error> {
     get(store, false).await
+}
+
+/// The record, or else a server's copy of it: a damaged record must not stop the backups.
+pub(crate) async fn read_or_copy(store: Route, data_dir: &Path) -> ClusterRecord {
+    match read(store).await {
+        Ok(stored) => stored.record,
+        Err(_) => LocalCopy::of_present_cluster(data_dir)
+            .map(|it| it.record)
+            .unwrap_or_default(),
+    }
 }
 
 /// Edits the record, and returns the result. Nothing is written if the member's own copy needs no change.
@@ -71,12 +86,15 @@ async fn get(store: Route, serializable: bool) -> Result<Stored, Error> {
     };
     let response = within(KvClient::new(store).range(request)).await?;
     let found = response.kvs.first();
+    let header = response.header.unwrap_or_default();
     Ok(Stored {
         record: found
             .map(|it| serde_json::from_slice(&it.value))
             .transpose()?
             .unwrap_or_default(),
-        member: response.header.unwrap_or_default().member_id,
+        member: header.member_id,
+        store_id: header.cluster_id,
+        created: found.map_or(0, |it| it.create_revision),
         revision: found.map_or(0, |it| it.mod_revision),
     })
 }

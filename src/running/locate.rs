@@ -190,7 +190,7 @@ fn access(words: &[&str], flags: &ArgMatches) -> Option<Access> {
 fn connects_to_node(invocation: &Invocation) -> bool {
     let always = matches!(
         invocation.words[..],
-        ["status" | "image" | "keys", ..] | ["server", "list"] | ["snapshot", "save"]
+        ["status" | "image" | "keys", ..] | ["server", "list"] | ["snapshot", "save" | "take-over"]
     );
     always || invocation.has("pod")
 }

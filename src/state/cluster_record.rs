@@ -31,6 +31,9 @@ pub(crate) struct ClusterRecord {
     /// The epochs that led to this one. Others are those of a copy, such as one that was restored for a test.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     earlier_epochs: BTreeSet<u64>,
+    /// Whether the cluster was restored where the original may still run, and has not taken over its backups.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_copy: bool,
     /// Whether the API objects have yet to be fitted to the keys that a restore has kept.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_older_objects: bool,
@@ -117,6 +120,7 @@ impl ClusterRecord {
             self.earlier_epochs.extend(&present.earlier_epochs);
             self.earlier_epochs.insert(self.epoch.min(present.epoch));
             self.epoch = self.epoch.max(present.epoch);
+            self.is_copy = present.is_copy;
             self.finalized = self.finalized.max(present.finalized);
             for (name, volume) in &present.volumes {
                 self.note_volume(name, volume);

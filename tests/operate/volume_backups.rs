@@ -188,6 +188,55 @@ fn volumes_and_images_return_on_a_new_machine_as_of_one_moment() {
 }
 
 #[test]
+fn a_restored_copy_reaches_neither_the_originals_nodes_nor_its_backups() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let path = |name: &str| network.directory().join(name).display().to_string();
+    let [mut original, mut copy] = ["original", "copy"].map(|it| network.machine(it, 0));
+    fs::write(path("password"), "right").unwrap();
+    let password = format!("--volume-backup-password-file={}", path("password"));
+    let directory = format!("--snapshot-dir={}", path("backups"));
+    original.start(&["up", &password, &directory, "--snapshot-interval=0"]);
+    original.import_image();
+    apply_database(&original);
+    shell(&original, "true");
+    let saved = original.pintle(&["snapshot", "save"]);
+    let name = saved.lines().next().unwrap().rsplit('/').next().unwrap();
+    let stored = || fs::read_dir(path("backups")).unwrap().count();
+    let before = stored();
+
+    // The second restore finds the cluster's keys, as one on a server of the original would.
+    for _ in 0..2 {
+        let printed = copy.pintle(&["snapshot", "restore", name, &directory, &password]);
+        assert!(printed.contains("pintle snapshot take-over"), "{printed}");
+    }
+    copy.start(&["up", "--no-node", "--snapshot-interval=1s"]);
+    let error = try_shell(&copy, "true").unwrap_err();
+    assert!(error.contains("has not reported"), "{error}");
+    // With a heartbeat in its name, the node itself has to refuse.
+    copy.kubectl("-n kube-node-lease annotate lease original seen=true");
+    let replace = ["snapshot", "restore-volume", "default/a-db-0", "--replace"];
+    wait_until(|| {
+        let errors = [
+            try_shell(&copy, "true"),
+            copy.try_kubectl("logs db-0"),
+            copy.try_pintle(&replace),
+        ];
+        let mut errors = errors.into_iter().map(Result::unwrap_err);
+        errors.all(|it| it.contains("follows another instance"))
+    });
+    shell(&original, "true");
+
+    wait_until(|| copy.pintle(&["snapshot", "list"]).contains("-scheduled-"));
+    wait_until(|| copy.printed_status().contains("pintle snapshot take-over"));
+    refused(&copy, &["snapshot", "save"], "pintle snapshot take-over");
+    assert_eq!(stored(), before);
+    copy.pintle(&["snapshot", "take-over"]);
+    wait_until(|| stored() > before);
+}
+
+#[test]
 fn a_workers_pod_is_thawed_and_gets_its_post_hook_however_a_backup_ends() {
     let Some(network) = Network::isolated() else {
         return;

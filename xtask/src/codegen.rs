@@ -40,6 +40,7 @@ const COMMANDS: &[&str] = &[
     "snapshot restore",
     "snapshot verify",
     "snapshot restore-volume",
+    "snapshot take-over",
     "keys rotate",
     "upgrade",
     "volume list",

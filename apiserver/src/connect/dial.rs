@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+use super::Instance;
 use super::location::{self, Location, TlsMode};
 use crate::cache::Cache;
 use crate::endpoint_socket;
@@ -29,6 +30,7 @@ pub struct Kubelets {
     /// Always verifies, since another machine may have a node's private address here. `None` without tunnels.
     probe_tls: Option<tls::Client>,
     pub(crate) tunnels: Arc<tunnel::Registry>,
+    pub(crate) instance: Option<Instance>,
 }
 
 /// A byte stream to a backend, plain or TLS.
@@ -67,6 +69,7 @@ impl Kubelets {
         Ok(Self {
             probe_tls: probe_tls.transpose()?,
             tunnels: Arc::default(),
+            instance: None,
             kubelet_tls: tls::Client::new(&settings, trust)?,
             insecure_kubelet_tls: tls::Client::new(&settings, tls::Trust::Anybody)?,
             insecure_tls: tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody)?,

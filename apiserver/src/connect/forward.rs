@@ -44,10 +44,13 @@ pub(super) async fn log(
         .dial(location)
         .await
         .map_err(|error| request_error(error.to_string()))?;
-    let request = Request::get(location.target())
+    let mut request = Request::get(location.target())
         .header(HOST, location.authority())
         .body(Empty::<Bytes>::new())
         .map_err(Status::internal)?;
+    if let Some(instance) = &kubelets.instance {
+        instance.name_in(request.headers_mut());
+    }
     let response = dial::http::send(io, request).await;
     let response = response.map_err(|error| request_error(error.to_string()))?;
     let code = response.status().as_u16();

@@ -80,12 +80,15 @@ const CHECKS: &[(&str, Check, bool)] = &[
     ("shutdown", Check::NotStopping, true),
 ];
 
-/// Tells a node the size of the cluster, by which it paces its probes.
-pub(super) fn add_node_count(server: &Server, user: &User, response: &mut Response<Body>) {
+/// Tells a node the size of the cluster, by which it paces its probes, and the instance that it follows.
+pub(super) fn add_node_headers(server: &Server, user: &User, response: &mut Response<Body>) {
     if user.is_in("system:nodes") {
         let count = server.cache.bucket("minions").len();
         let headers = response.headers_mut();
         headers.insert(NODE_COUNT_HEADER, count.into());
+        if let Some(instance) = &server.shared.kubelets.instance {
+            instance.name_in(headers);
+        }
     }
 }
 

@@ -185,6 +185,11 @@ impl Server {
         if let Err(rejection) = self.auth.check(&parts, certificates).await {
             return rejection.into();
         }
+        if let Some(hooks) = &self.hooks
+            && let Err(reason) = hooks.check_request(&parts.headers).await
+        {
+            return Reply::internal(reason).into();
+        }
         let path = parts.uri.path().to_owned();
         if let Some(hooks) = self.hooks.as_ref().filter(|it| it.serves(&path)) {
             return extension::upgrade(self, hooks, &mut parts).unwrap_or_else(Into::into);

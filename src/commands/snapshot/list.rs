@@ -79,7 +79,11 @@ impl List {
             self.admin.check()?;
         }
         let (mut rows, mut snapshots) = (Vec::new(), Vec::<Local>::new());
-        for path in directory::paths(&dir)? {
+        let mut paths = Vec::new();
+        for dir in target.dirs(data_dir) {
+            paths.extend(directory::paths(&dir)?);
+        }
+        for path in paths {
             match directory::open(path) {
                 Ok(snapshot) => snapshots.push(snapshot),
                 Err(error) => warn(&format!("{error:#}")),

@@ -217,7 +217,7 @@ impl Restore {
     ) -> anyhow::Result<Source> {
         let (data_dir, scratch) = (&self.admin.data_dir, installer.scratch());
         progress.step("reading the archive");
-        let spans = history::spans(data_dir, &directory::list(&target.dir(data_dir))?)?;
+        let spans = history::spans(data_dir, &target.local_snapshots(data_dir)?)?;
         let Some(latest) = spans.iter().map(|span| span.times.to).max() else {
             bail!(
                 "{} has no history to restore from: that needs a server that ran with --point-in-time-restore, and \

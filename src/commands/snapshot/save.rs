@@ -14,6 +14,7 @@ use crate::operations::backup::encryption::Recipients;
 use crate::operations::backup::name::Kind;
 use crate::operations::backup::save::{Destination, save};
 use crate::operations::backup::target::Target;
+use crate::operations::cluster_record;
 use crate::operations::volume_backup::policy::PasswordFlag;
 
 /// The flags of `pintle snapshot save`.
@@ -40,9 +41,12 @@ pub(super) struct Save {
 impl Save {
     pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let (store, data_dir) = (self.admin.store()?, &self.admin.data_dir);
-        let target = self.target.or_recorded(data_dir)?;
+        let mut target = self.target.or_recorded(data_dir)?;
+        let has_bucket = target.has_bucket();
+        let record = cluster_record::read_or_copy(store.clone(), data_dir).await;
+        let refusal = target.restrict(&record, data_dir);
         let s3 = if self.local { None } else { target.s3()? };
-        let skips_volumes = self.no_volumes || (self.local && target.has_bucket());
+        let skips_volumes = self.no_volumes || (self.local && has_bucket) || refusal.is_some();
         let policy = if skips_volumes {
             None
         } else {
@@ -74,6 +78,9 @@ impl Save {
             warn(
                 "no majority of the servers confirms that this one is up to date, so the snapshot may lack writes",
             );
+        }
+        if let Some(refusal) = refusal.filter(|_| !self.local) {
+            return Err(refusal.into());
         }
         if let Some(s3) = s3 {
             let name = saved.manifest.name().to_string();

@@ -28,8 +28,12 @@ pub(super) async fn locate(
         "give the snapshot's name alone, with --s3-bucket and --s3-prefix"
     );
     ensure!(!name.contains('/'), "{name} does not exist");
-    if dir.join(snapshot).exists() {
-        return Ok(dir.join(snapshot));
+    let mut paths = target
+        .dirs(data_dir)
+        .into_iter()
+        .map(|it| it.join(snapshot));
+    if let Some(path) = paths.find(|it| it.exists()) {
+        return Ok(path);
     }
     let Some(s3) = target.s3()? else {
         bail!("there is no snapshot {name}, here or in {}", dir.display());

@@ -27,8 +27,9 @@ use super::name::{self, Kind, Name, store_id};
 use super::policy::PolicyFlags;
 use super::s3::{S3, Unavailable};
 use super::save::{self, Destination};
-use super::target::Target;
+use super::target::{Refusal, Target};
 use crate::host::progress::Progress;
+use crate::operations::cluster_record;
 use crate::operations::health::Condition;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;
@@ -37,6 +38,8 @@ use ledger::Ledger;
 
 /// The longest time between two rounds. Timers stand still while the machine is suspended, and the archive grows.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// The same while uploads are refused, which a command or another server may end.
+const REFUSED_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A new or restored cluster has this long to settle before its first snapshot.
 const FIRST_SNAPSHOT_AFTER: Duration = Duration::from_secs(2 * 60);
 /// That of `--snapshot-interval`.
@@ -91,8 +94,9 @@ pub(crate) struct Taken {
 /// The state between rounds.
 struct Schedule<'a> {
     flags: &'a ScheduleFlags,
-    /// The recorded settings, which the first round reads.
+    /// The settings as of this round, without the places that `refusal` concerns.
     target: Target,
+    refusal: Option<Refusal>,
     retention: usize,
     data_dir: &'a Path,
     store: Route,
@@ -185,6 +189,7 @@ impl ScheduleFlags {
         let mut schedule = Schedule {
             flags: self,
             target: Target::default(),
+            refusal: None,
             retention: DEFAULT_RETENTION,
             data_dir,
             store,
@@ -198,9 +203,13 @@ impl ScheduleFlags {
         loop {
             let wait = match schedule.round(&mut ledger).await {
                 Ok(wait) => {
-                    condition.send_replace(Condition::Healthy);
+                    let refusals = Vec::from_iter(schedule.refusal.map(|it| it.to_string()));
+                    condition.send_replace(Condition::of(&refusals));
                     backoff.reset();
-                    wait
+                    match schedule.refusal {
+                        Some(_) => wait.min(REFUSED_CHECK_INTERVAL),
+                        None => wait,
+                    }
                 }
                 Err(error) => {
                     let error = format!("{error:#}");
@@ -219,8 +228,8 @@ impl ScheduleFlags {
 impl Schedule<'_> {
     /// Does what is due, and returns the time until the next snapshot. The first round opens the ledger.
     async fn round(&mut self, ledger: &mut Option<Ledger>) -> anyhow::Result<Duration> {
+        self.read_settings().await?;
         if ledger.is_none() {
-            self.target = Target::recorded(self.data_dir)?;
             self.retention = self.target.retention.map_or(DEFAULT_RETENTION, usize::from);
         }
         let dir = self.target.dir(self.data_dir);
@@ -266,7 +275,8 @@ impl Schedule<'_> {
         // A store disk that is full must not keep the snapshot from the bucket.
         let recorded = ledger.save();
         let newest = newest.map(|at| &own[at]);
-        if newest.is_some() {
+        // The backups of volumes would go to the original's repositories.
+        if newest.is_some() && self.refusal != Some(Refusal::Copy) {
             let taken = Taken {
                 names: ledger.names().to_vec(),
                 retention: self.retention,
@@ -280,6 +290,17 @@ impl Schedule<'_> {
             .and(recorded)
             .and(pruned)?;
         Ok(self.remaining(newest))
+    }
+
+    async fn read_settings(&mut self) -> anyhow::Result<()> {
+        let record = cluster_record::read_or_copy(self.store.clone(), self.data_dir).await;
+        self.target = Target::recorded(self.data_dir)?;
+        let refusal = self.target.restrict(&record, self.data_dir);
+        if let Some(refusal) = refusal.filter(|_| refusal != self.refusal) {
+            tracing::warn!("{refusal}");
+        }
+        self.refusal = refusal;
+        Ok(())
     }
 
     /// Raises a retention that was never recorded, as by releases up to 0.1.2, to the number of snapshots that earlier

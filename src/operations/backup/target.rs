@@ -9,7 +9,9 @@ use std::{fs, io};
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
+use super::directory::{self, Local};
 use super::s3::{S3, S3Flags};
+use crate::state::cluster_record::ClusterRecord;
 use crate::state::data_dir::SNAPSHOT_TARGET;
 
 /// The flags that say where snapshots are kept.
@@ -29,6 +31,16 @@ pub(crate) struct Target {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) retention: Option<u16>,
+}
+
+/// Why a server's snapshots do not go where its settings say.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(
+        "this cluster is a restored copy, so it writes no backups to its bucket or --snapshot-dir, which the original \
+         may use: once that is gone for good, run `pintle snapshot take-over`"
+    )]
+    Copy,
 }
 
 impl Target {
@@ -103,6 +115,41 @@ impl Target {
     pub(crate) fn dir(&self, data_dir: &Path) -> PathBuf {
         let default = || data_dir.join("snapshots");
         self.snapshot_dir.clone().unwrap_or_else(default)
+    }
+
+    /// The directories that may hold snapshots. A [copy](Refusal::Copy) keeps its own in the default one.
+    pub(crate) fn dirs(&self, data_dir: &Path) -> Vec<PathBuf> {
+        let (dir, default) = (self.dir(data_dir), Self::default().dir(data_dir));
+        let is_other = default.canonicalize().ok() != dir.canonicalize().ok();
+        let default = (is_other && self.has_recorded_dir(data_dir)).then_some(default);
+        [dir].into_iter().chain(default).collect()
+    }
+
+    /// The snapshots in [those](Self::dirs), oldest first.
+    pub(crate) fn local_snapshots(&self, data_dir: &Path) -> anyhow::Result<Vec<Local>> {
+        let mut found = Vec::new();
+        for dir in self.dirs(data_dir) {
+            found.extend(directory::list(&dir)?);
+        }
+        found.sort_by_key(|it| it.manifest.created);
+        Ok(found)
+    }
+
+    /// Drops the places that the cluster may not write its snapshots to, and says why.
+    pub(crate) fn restrict(&mut self, record: &ClusterRecord, data_dir: &Path) -> Option<Refusal> {
+        let is_shared = self.has_recorded_dir(data_dir);
+        if record.is_copy && (is_shared || self.has_bucket()) {
+            self.s3 = S3Flags::default();
+            self.snapshot_dir.take_if(|_| is_shared);
+            return Some(Refusal::Copy);
+        }
+        None
+    }
+
+    /// Whether its directory is the server's `--snapshot-dir`.
+    fn has_recorded_dir(&self, data_dir: &Path) -> bool {
+        let recorded = Self::recorded(data_dir).ok().and_then(|it| it.snapshot_dir);
+        recorded.is_some() && recorded == self.absolute().ok().and_then(|it| it.snapshot_dir)
     }
 
     /// Whether snapshots are uploaded.

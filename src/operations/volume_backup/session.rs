@@ -97,12 +97,11 @@ impl Nodes {
                     .collect_bytes()
                     .await
                     .unwrap_or_default();
+                // The API server responds with a Status, and the kubelet with text.
                 let cause: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-                Err(anyhow!(
-                    "{status} {}",
-                    cause["message"].as_str().unwrap_or_default()
-                ))
-                .with_context(failed)
+                let text = String::from_utf8_lossy(&body);
+                let message = cause["message"].as_str().unwrap_or(text.trim());
+                Err(anyhow!("{status} {message}")).with_context(failed)
             }
         }
     }

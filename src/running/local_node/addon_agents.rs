@@ -21,6 +21,7 @@ use super::backup;
 use super::node_config::NodeConfig;
 use super::sandboxes::Sandboxes;
 use crate::operations::volume_backup::order;
+use crate::running::node_bootstrap::instance;
 use crate::state::release::{self, Release};
 use crate::state::settings::service_cidr::ServiceCidr;
 
@@ -38,6 +39,8 @@ pub(crate) struct Context {
 
 struct Agents {
     client: Client,
+    /// The node's own client.
+    kubelet: Client,
     enforcer: Option<Arc<Enforcer>>,
     volumes: Arc<VolumeAgent>,
     backups: Arc<backup::Agent>,
@@ -100,11 +103,12 @@ pub(crate) fn start(
     }
     tokio::spawn(supervise(controllers, client.clone(), stop.clone()));
     annotations.set(release::ANNOTATION, Some(&Release::own()));
-    let name = node.name.clone();
-    let publishing = async move { annotations.publish(kubelet, &name).await };
+    let (name, publisher) = (node.name.clone(), kubelet.clone());
+    let publishing = async move { annotations.publish(publisher, &name).await };
     tokio::spawn(stop.clone().run_until_cancelled_owned(publishing));
     Arc::new(Agents {
         client,
+        kubelet,
         enforcer,
         volumes,
         backups: backup::Agent::start(node),
@@ -133,6 +137,11 @@ impl kubelet::Hooks for Agents {
 
     fn was_paused(&self, uid: &str, since: Instant) -> bool {
         self.backups.was_paused(uid, since)
+    }
+
+    async fn check_request(&self, headers: &http::HeaderMap) -> Result<(), String> {
+        let checked = instance::check(&self.kubelet, headers).await;
+        checked.map_err(|refusal| refusal.to_string())
     }
 
     fn serves(&self, path: &str) -> bool {

@@ -15,6 +15,7 @@ use super::store::Store;
 use crate::operations::members::register;
 use crate::running::local_node::node_config::NodeConfig;
 use crate::running::node_addresses::NodeAddresses;
+use crate::running::node_bootstrap::instance;
 use crate::running::node_bootstrap::removal::Revoked;
 use crate::running::node_feed;
 use crate::running::up_flags::UpFlags;
@@ -73,6 +74,7 @@ impl UpFlags {
             let mut flags = self.api_flags(pki, node_config, peer)?;
             let plugin = NodeAddresses::new(&self.data_dir, node_config, handles.revoked.clone())?;
             flags.accepts_tunnels = true;
+            flags.instance = instance::of_store(route.clone(), peer.is_some()).await;
             flags.reads_events_from_store = true;
             flags.revocations = Some(handles.revoked.clone());
             flags.node_feed = Some(Arc::new(node_feed::Served(handles.feed.clone())));

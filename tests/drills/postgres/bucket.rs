@@ -168,6 +168,7 @@ fn rows_return_from_a_bucket_after_all_disks_are_erased() {
         );
     }
     servers[0].start(&["up"]);
+    servers[0].pintle(&["snapshot", "take-over"]);
     servers[0].kubectl("delete nodes two three");
     join(&mut servers);
     let one = &servers[0];

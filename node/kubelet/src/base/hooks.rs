@@ -31,6 +31,11 @@ pub trait Hooks: Send + Sync + 'static {
         false
     }
 
+    /// Runs before an authorized request to the kubelet's API is handled. An error is the reason for refusing it.
+    async fn check_request(&self, _headers: &http::HeaderMap) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Whether an authorized POST to this path is upgraded and passed to [`Hooks::serve`].
     fn serves(&self, _path: &str) -> bool {
         false

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use store::snapshot::Import;
 
 use super::{Restore, Source};
+use crate::operations::admin;
 use crate::operations::backup::install::Edit;
 use crate::operations::backup::revocations::{Granted, Revocations};
 use crate::operations::backup::succession::{self, Contents, NODES, Succession};
@@ -18,7 +19,9 @@ use crate::operations::volume_backup::catalog::{self, Catalog};
 use crate::operations::volume_backup::policy::Policy;
 use crate::operations::volume_backup::restore::{self, Job};
 use crate::state::cluster_record::{self, LocalCopy, ServerRecord};
+use crate::state::data_dir;
 use crate::state::data_dir::cluster_files::ClusterFiles;
+use crate::state::data_dir::lifecycle::{Lifecycle, State};
 use crate::state::data_dir::rotation::{self, Rotation};
 use crate::state::key_digests::KeyDigests;
 use crate::state::release::Release;
@@ -86,11 +89,16 @@ impl Plan {
             .is_empty()
             || files.get(rotation::NAME) != source.files.get(rotation::NAME);
         let present = LocalCopy::read(data_dir, cluster);
-        let succession = Succession::new(
+        let mut succession = Succession::new(
             &contents,
             present.as_ref(),
             has_later_keys && !Rotation::is_unfinished(data_dir)?,
         );
+        // Only one of the cluster's servers can tell that the others have stopped.
+        let is_server = Lifecycle::read(data_dir).is_ok_and(|it| it.state() == State::Server);
+        succession.record.is_copy |= !is_server
+            || present.is_none()
+            || (flags.force && admin::other_server_in_the_way(data_dir).await.is_some());
         warnings.extend(succession.moved_volumes(&contents));
         let access = present.as_ref().and_then(|it| it.access.as_ref());
         let revocations = Revocations::new(&Granted::read(database)?, access, flags.keep_removals)?;
@@ -163,6 +171,18 @@ impl Plan {
             out,
             "\nStart the server with its service, or with `{start}`.{rest}"
         )?;
+        if self.succession.record.is_copy {
+            // A further restore before the next start must not take this machine for a server of the original.
+            if let Some(mut copy) = LocalCopy::of_present_cluster(data_dir) {
+                copy.record.is_copy = true;
+                copy.write(data_dir)?;
+            }
+            writeln!(
+                out,
+                "The original may still run, so it writes no backups to a bucket or --snapshot-dir until you run {}.",
+                data_dir::command("snapshot take-over", data_dir)
+            )?;
+        }
         let mut nodes = Vec::from_iter(self.jobs.iter().map(|it| it.node.as_str()));
         nodes.sort_unstable();
         nodes.dedup();

@@ -41,6 +41,7 @@ async fn kept_in_bucket(retention: Option<u16>) -> usize {
             retention,
             ..flags.policy.target.clone()
         },
+        refusal: None,
         retention: retention.map_or(DEFAULT_RETENTION, usize::from),
         data_dir,
         store: apiserver::storage::route::to_own(tonic::service::Routes::default()),
