@@ -197,8 +197,7 @@ impl Rotate {
         self.wait(clear).await?;
         writeln!(
             out,
-            "The old keys are retired. Take a snapshot: a restore of an earlier one brings them back, unless you pass \
-             --keep-keys."
+            "The old keys are retired. Take a snapshot: a new machine can get the new keys only from a later one."
         )?;
         if rotation.replaces_cas() {
             writeln!(

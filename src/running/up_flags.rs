@@ -35,7 +35,7 @@ pub(crate) struct UpFlags {
 impl UpFlags {
     /// Checks the flags for snapshots and for the roles, and returns the warnings about them.
     pub(crate) fn check_flags(&self) -> anyhow::Result<Vec<String>> {
-        self.server.snapshots.check()?;
+        self.server.snapshots.check(&self.data_dir)?;
         self.server.volume_backups.check(&self.data_dir)?;
         self.server.addons.check()?;
         Ok([self.server.roles.check()?, self.node.roles.check()?].concat())

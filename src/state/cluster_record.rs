@@ -214,6 +214,20 @@ impl ServerRecord {
     }
 }
 
+impl Access {
+    /// The nodes that were removed at or after a time, or at an unknown one.
+    pub(crate) fn removed_since(&self, time: jiff::Timestamp) -> Vec<&str> {
+        let is_later = |data: &&Value| {
+            let removed = data["removed"].as_str().unwrap_or_default();
+            let removed = removed.parse::<jiff::Timestamp>().ok();
+            removed.is_none_or(|removed| removed >= time)
+        };
+        let records = self.removals.values().map(|it| &it["data"]);
+        let later = records.filter(is_later);
+        later.filter_map(|data| data["node"].as_str()).collect()
+    }
+}
+
 impl LocalCopy {
     /// Reads the copy in a data directory, if it is one of this cluster's record. The store has the original, so a
     /// damaged copy counts as none.

@@ -65,6 +65,11 @@ impl KeyDigests {
             .collect()
     }
 
+    /// Whether a key with which `earlier` signs or encrypts is gone from these.
+    pub(crate) fn has_replaced(&self, earlier: &Self) -> bool {
+        !self.other_signing_keys(earlier).is_empty() || !self.reads(earlier)
+    }
+
     /// Whether these keys decrypt what `writer` encrypts now.
     pub(crate) fn reads(&self, writer: &Self) -> bool {
         writer

@@ -124,13 +124,13 @@ fn a_restore_revives_no_revoked_token_and_a_deleted_node_only_if_wanted() {
     server.stop();
 
     let as_node = "--kubeconfig=pintle-data/pki/kubelet.kubeconfig get services";
-    server.pintle(&["snapshot", "restore", "before", "--keep-removals"]);
+    server.pintle(&["snapshot", "restore", "before"]);
     server.start(&up);
     let error = node.try_kubectl(as_node).unwrap_err();
     assert!(error.contains("logged in"), "{error}");
     server.stop();
 
-    server.pintle(&["snapshot", "restore", "before"]);
+    server.pintle(&["snapshot", "restore", "before", "--keep-removals=false"]);
     server.start(&up);
     node.kubectl(as_node);
     let tokens = server.pintle(&["token", "list"]);

@@ -6,6 +6,8 @@ use harness::machines::{Machine, Network, result};
 use harness::{DEADLINE, output, wait_until};
 use serde_json::Value;
 
+use crate::snapshots::refused;
+
 const FLAGS: [&str; 2] = ["--no-node", "--bind-address=0.0.0.0"];
 
 fn token(server: &Machine) -> String {
@@ -114,12 +116,19 @@ fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore
     wait_until(|| one.data_dir().join("pintle.cluster").exists());
     one.stop();
 
-    let planned = printed(&one, &["snapshot", "restore", "before", "--dry-run"]);
+    let restore = [
+        "snapshot",
+        "restore",
+        "before",
+        "--dry-run",
+        "--keep-keys=false",
+    ];
+    let planned = printed(&one, &restore);
     assert!(
         planned.contains("withdrawn key for Secrets") && planned.contains("nothing was changed"),
         "{planned}"
     );
-    let restored = printed(&one, &["snapshot", "restore", "before", "--keep-keys"]);
+    let restored = printed(&one, &restore[..3]);
     assert!(!restored.contains("withdrawn"), "{restored}");
     assert!(
         restored.contains(&format!(
@@ -143,4 +152,57 @@ fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore
         one.kubectl("get secret word -o jsonpath={.data.word}"),
         "b2xk"
     );
+}
+
+#[test]
+fn neither_a_restore_nor_its_undo_revives_rotated_keys_or_revoked_tokens() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let [mut one, new] = ["one", "new"].map(|it| network.machine(it, 0));
+    let key = |machine: &Machine| fs::read(machine.data_dir().join("pki/ca.key")).unwrap();
+    let save = |machine: &Machine| {
+        let saved = machine.pintle(&["snapshot", "save", network.directory().to_str().unwrap()]);
+        saved.trim().strip_prefix("saved ").unwrap().to_owned()
+    };
+    let has_seen = |machine: &Machine, id: &str| {
+        let copy = fs::read_to_string(machine.data_dir().join("pintle.cluster"));
+        copy.unwrap_or_default().contains(id)
+    };
+    let up = ["up", FLAGS[0], FLAGS[1]];
+    one.start(&up);
+    let token = one.pintle(&["token", "create"]);
+    let id = token.split('-').nth(1).unwrap();
+    wait_until(|| has_seen(&one, id));
+    let (before, withdrawn) = (save(&one), key(&one));
+    let restore = ["snapshot", "restore", &before];
+    let undo = ["snapshot", "restore", "--undo", "--keep-removals=false"];
+    one.stop();
+    one.pintle(&restore);
+
+    one.spawn(&[&up[..], &["--safe-mode"]].concat());
+    wait_until(|| one.try_pintle(&["token", "revoke", id]).is_ok() || !has_seen(&one, id));
+    wait_until(|| !has_seen(&one, id));
+    one.stop();
+    refused(&one, &undo[..3], &format!("token {id}"));
+
+    one.start(&up);
+    one.pintle(&["keys", "rotate", "--grace=0s"]);
+    let (after, rotated) = (save(&one), key(&one));
+    one.stop();
+    refused(&one, &undo, "--keep-keys=false");
+    one.pintle(&restore);
+    assert!(key(&one) == rotated);
+
+    // One has the digests of the new keys, and the other finds the later snapshot.
+    one.pintle(&["server", "reset"]);
+    refused(&one, &restore, "pintle.cluster shows");
+    refused(&new, &restore, &format!("{after} shows"));
+    assert!(!new.data_dir().exists());
+    new.pintle(&[&restore[..], &["--keep-keys=false"]].concat());
+    assert!(key(&new) == withdrawn);
+    for snapshot in [&after, &before] {
+        new.pintle(&["snapshot", "restore", snapshot]);
+        assert!(key(&new) == rotated);
+    }
 }

@@ -92,6 +92,7 @@ fn failing_backups_show_and_retention_spares_an_earlier_store() {
     let flags = [
         "--snapshot-interval=1s",
         "--snapshot-retention=1",
+        "--no-snapshot-encryption",
         "--s3-bucket=backups",
         "--s3-credentials-file=keys",
         &endpoint,

@@ -164,6 +164,7 @@ fn scheduled_snapshots_are_retried_and_pruned_locally_and_in_s3() {
         &[
             &UP[..],
             &["--snapshot-interval=1s", "--snapshot-retention=1"],
+            &["--no-snapshot-encryption"],
             &s3,
         ]
         .concat(),
@@ -203,6 +204,47 @@ fn scheduled_snapshots_are_retried_and_pruned_locally_and_in_s3() {
     new.pintle(&[&["snapshot", "restore", manual][..], &s3].concat());
     let key = |machine: &Machine| fs::read(machine.data_dir().join("pki/sa.key")).unwrap();
     assert!(key(&new) == key(&server));
+}
+
+#[test]
+fn nothing_is_uploaded_until_one_of_the_servers_is_given_a_recipient() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let [mut one, mut two] = ["one", "two"].map(|it| network.machine(it, 0));
+    let (endpoint, bucket) = mock::start_at("10.99.0.254");
+    let credentials = network.directory().join("credentials");
+    fs::write(&credentials, mock::CREDENTIALS).unwrap();
+    let flags = format!(
+        "up --no-node --bind-address=0.0.0.0 --snapshot-interval=1s --s3-endpoint={endpoint} --s3-bucket=backups \
+         --s3-credentials-file={}",
+        credentials.display()
+    );
+    let up = Vec::from_iter(flags.split(' '));
+    let key = age::x25519::Identity::generate().to_public();
+    let recipient = format!("--snapshot-recipient={key}");
+    let names_both =
+        |it: &str| it.contains("--snapshot-recipient") && it.contains("--no-snapshot-encryption");
+    let contradiction = one.try_pintle(&["up", &recipient, "--no-snapshot-encryption"]);
+    assert!(names_both(&contradiction.unwrap_err()));
+
+    one.start(&up);
+    wait_until(|| listing(&one)["snapshots"][0].is_object());
+    wait_until(|| one.try_pintle(&["status"]).is_err() && names_both(&one.printed_status()));
+    assert!(names_both(
+        &one.try_pintle(&["snapshot", "save"]).unwrap_err()
+    ));
+    one.pintle(&["snapshot", "save", "--local"]);
+    assert!(bucket.lock().objects.is_empty());
+
+    let token = one.pintle(&["token", "create", "--role=server"]);
+    two.start(&["join", "--token", token.trim(), up[1], up[2], &recipient]);
+    wait_until(|| !bucket.lock().objects.is_empty() && one.try_pintle(&["status"]).is_ok());
+    for object in bucket.lock().objects.values() {
+        assert!(object.starts_with(b"age-encryption.org/v1\n"));
+    }
+    let settings = one.data_dir().join("pintle.snapshots");
+    wait_until(|| fs::read_to_string(&settings).unwrap().contains("age1"));
 }
 
 #[test]
@@ -261,11 +303,18 @@ fn encrypted_snapshots_need_their_key_and_open_with_age() {
     refused(&new, &wrong, "not encrypted to any key");
     assert!(!new.data_dir().exists());
     new.pintle(&[&restore[..], &["--identity", &key]].concat());
+    let uploaded = bucket.lock().objects.len();
     new.start(&UP);
     assert_eq!(
         new.kubectl("get configmap kept -o name").trim(),
         "configmap/kept"
     );
+    // It has inherited the archive, the recipient and the bucket, which may still be the original's.
+    wait_until(|| listing(&new)["restorable"][0].is_object());
+    wait_until(|| new.printed_status().contains("pintle snapshot take-over"));
+    assert_eq!(bucket.lock().objects.len(), uploaded);
+    new.pintle(&["snapshot", "take-over"]);
+    wait_until(|| bucket.lock().objects.len() > uploaded);
     new.stop();
 
     shell("age -e -i key -o by-age plain");

@@ -201,8 +201,18 @@ fn a_restored_copy_reaches_neither_the_originals_nodes_nor_its_backups() {
     original.import_image();
     apply_database(&original);
     shell(&original, "true");
-    let saved = original.pintle(&["snapshot", "save"]);
-    let name = saved.lines().next().unwrap().rsplit('/').next().unwrap();
+    let saved = original.pintle(&["snapshot", "save", &path("disk/")]);
+    let name = saved
+        .lines()
+        .next()
+        .unwrap()
+        .strip_prefix("saved ")
+        .unwrap();
+    // The file's volumes are found beside it.
+    let verified = copy.pintle(&["snapshot", "verify", name, &password]);
+    assert!(verified.contains("default/a-db-0 is intact"), "{verified}");
+    let planned = ["snapshot", "restore", name, &password, "--dry-run"];
+    copy.pintle(&planned);
     let stored = || fs::read_dir(path("backups")).unwrap().count();
     let before = stored();
 

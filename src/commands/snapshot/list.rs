@@ -156,7 +156,7 @@ impl List {
 }
 
 /// What the beginning of an object says. A damaged one, or one that the credentials may only list, says nothing.
-async fn standing(s3: &S3, name: &str) -> Standing {
+pub(super) async fn standing(s3: &S3, name: &str) -> Standing {
     let head = s3.read(name, Some(0..HEAD_BYTES)).await.ok().flatten();
     let manifest = head.and_then(|it| directory::manifest(std::io::Cursor::new(it)).ok());
     manifest.map(|it| it.standing).unwrap_or_default()

@@ -1,6 +1,8 @@
 //! `pintle snapshot restore`.
 
+mod keys;
 mod plan;
+mod undo;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -34,7 +36,7 @@ pub(super) struct Restore {
     #[arg(long, value_name = "TIME", conflicts_with = "snapshot", value_parser = parse_time)]
     to: Option<Time>,
     /// Bring back the cluster that the last restore has replaced
-    #[arg(long, conflicts_with_all = ["snapshot", "to", "keep_keys", "keep_removals", "volumes", "replace_node"])]
+    #[arg(long, conflicts_with_all = ["snapshot", "to", "volumes", "replace_node"])]
     undo: bool,
     /// Restore even if the data directory holds another cluster than the snapshot's, its other servers are running, or some
     /// backups of volumes cannot be read
@@ -43,12 +45,14 @@ pub(super) struct Restore {
     /// Only check, and say what the restore would undo
     #[arg(long)]
     dry_run: bool,
-    /// Keep the cluster's present CAs and keys instead of the snapshot's, as --to does
-    #[arg(long)]
-    keep_keys: bool,
-    /// Leave out the Nodes that were deleted after the snapshot, and keep their certificates revoked
-    #[arg(long)]
-    keep_removals: bool,
+    /// Keep the cluster's present CAs and keys; false brings back those that were withdrawn after the snapshot
+    /// [default: true]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    keep_keys: Option<bool>,
+    /// Leave out the Nodes that were deleted after the snapshot; false brings them back with valid certificates
+    /// [default: true]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    keep_removals: Option<bool>,
     /// Restore the volumes and images that nodes lack from their backups; implied by --volume-backup-password-file
     #[arg(long)]
     volumes: bool,
@@ -74,6 +78,8 @@ enum Time {
 
 /// A verified store snapshot and the cluster's files, ready to install.
 struct Source {
+    /// The snapshot's file.
+    file: PathBuf,
     database: PathBuf,
     files: ClusterFiles,
     time: Timestamp,
@@ -87,6 +93,10 @@ impl Restore {
     pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let target = self.target.or_recorded(data_dir)?;
+        ensure!(
+            self.to.is_none() || self.keep_keys != Some(false),
+            "--to always keeps the present keys: omit --keep-keys=false"
+        );
         let installer = Installer::begin(data_dir)?;
         if !self.force {
             check_alone(data_dir).await?;
@@ -146,9 +156,7 @@ impl Restore {
     fn go_back(&self, installer: Installer, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let name = replacement::predecessor(data_dir)?;
-        warn(
-            "tokens that were revoked and nodes that were removed since the restore become valid again",
-        );
+        undo::check(self, &name)?;
         if self.dry_run {
             return Ok(writeln!(
                 out,
@@ -205,6 +213,7 @@ impl Restore {
             time: manifest.created,
             manifest,
             recipients: directory::recipients(&path).unwrap_or_default(),
+            file: path,
         })
     }
 
@@ -254,6 +263,7 @@ impl Restore {
             time,
             manifest,
             recipients: Vec::new(),
+            file: span.base.clone(),
         })
     }
 }

@@ -10,17 +10,17 @@ use super::volumes;
 use crate::host::output_owner;
 use crate::host::progress::{Progress, warn};
 use crate::operations::admin::Admin;
-use crate::operations::backup::encryption::Recipients;
+use crate::operations::backup::encryption::Encryption;
 use crate::operations::backup::name::Kind;
 use crate::operations::backup::save::{Destination, save};
-use crate::operations::backup::target::Target;
+use crate::operations::backup::target::{Refusal, Target};
 use crate::operations::cluster_record;
 use crate::operations::volume_backup::policy::PasswordFlag;
 
 /// The flags of `pintle snapshot save`.
 #[derive(clap::Args)]
 pub(super) struct Save {
-    /// File to create, or a directory to create it in [default: the server's snapshot directory]
+    /// File to create, or a directory to create it in; the volumes go beside it too [default: the server's snapshot directory]
     path: Option<PathBuf>,
     /// Do not upload the snapshot to the server's S3 bucket
     #[arg(long, conflicts_with = "s3_bucket")]
@@ -31,7 +31,7 @@ pub(super) struct Save {
     #[command(flatten)]
     password: PasswordFlag,
     #[command(flatten)]
-    recipients: Recipients,
+    encryption: Encryption,
     #[command(flatten)]
     admin: Admin,
     #[command(flatten)]
@@ -41,20 +41,16 @@ pub(super) struct Save {
 impl Save {
     pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let (store, data_dir) = (self.admin.store()?, &self.admin.data_dir);
-        let mut target = self.target.or_recorded(data_dir)?;
-        let has_bucket = target.has_bucket();
+        let mut usual = self.target.or_recorded(data_dir)?;
         let record = cluster_record::read_or_copy(store.clone(), data_dir).await;
+        match self.encryption.recipients() {
+            Some(recipients) => usual.set_encryption(recipients),
+            None if usual.lacks_encryption_setting() => usual.follow_recipients(&record),
+            None => {}
+        }
+        let mut target = usual.clone();
         let refusal = target.restrict(&record, data_dir);
         let s3 = if self.local { None } else { target.s3()? };
-        let skips_volumes = self.no_volumes || (self.local && has_bucket) || refusal.is_some();
-        let policy = if skips_volumes {
-            None
-        } else {
-            self.password.or_recorded(data_dir)?
-        };
-        let catalog = policy
-            .map(|it| volumes::open(&it, &target, data_dir))
-            .transpose()?;
         let destination = match self.path.clone() {
             None => Destination::Directory(target.dir(data_dir)),
             Some(path) if path.is_dir() || path.to_string_lossy().ends_with('/') => {
@@ -65,10 +61,23 @@ impl Save {
                 Destination::File(path)
             }
         };
-        let recipients = match self.recipients.keys.is_empty() {
-            true => target.recipients,
-            false => self.recipients.keys.clone(),
+        let policy = match self.no_volumes {
+            true => None,
+            false => self.password.or_recorded(data_dir)?,
         };
+        let wants_usual = policy.is_some() && !(self.local && usual.has_bucket());
+        let beside = self.path.as_ref().map(|_| destination.dir());
+        let places = [
+            beside.map(Target::directory),
+            Some(usual).filter(|_| wants_usual && refusal != Some(Refusal::Copy)),
+        ];
+        let mut catalogs = Vec::new();
+        if let Some(policy) = &policy {
+            for place in places.iter().flatten() {
+                catalogs.push(volumes::open(policy, place, data_dir)?);
+            }
+        }
+        let recipients = target.recipients;
         let (kind, progress) = (Kind::Manual, Progress::shown());
         let saved = save(data_dir, store, kind, destination, recipients, &progress).await?;
         drop(progress);
@@ -79,9 +88,6 @@ impl Save {
                 "no majority of the servers confirms that this one is up to date, so the snapshot may lack writes",
             );
         }
-        if let Some(refusal) = refusal.filter(|_| !self.local) {
-            return Err(refusal.into());
-        }
         if let Some(s3) = s3 {
             let name = saved.manifest.name().to_string();
             let progress = Progress::shown();
@@ -90,16 +96,17 @@ impl Save {
             drop(progress);
             writeln!(out, "uploaded {}", s3.url(&name))?;
         }
-        match catalog {
-            Some(catalog) => {
-                let name = saved.manifest.name();
-                interruptible(
-                    "the backup of the volumes",
-                    volumes::save(&self.admin, &catalog, &name, out),
-                )
-                .await
+        for catalog in &catalogs {
+            if self.path.is_some() {
+                writeln!(out, "saving the volumes in {}", catalog.location(""))?;
             }
-            None => Ok(()),
+            let name = saved.manifest.name();
+            let saving = volumes::save(&self.admin, catalog, &name, out);
+            interruptible("the backup of the volumes", saving).await?;
+        }
+        match refusal {
+            Some(refusal) if !self.local || wants_usual => Err(refusal.into()),
+            _ => Ok(()),
         }
     }
 }

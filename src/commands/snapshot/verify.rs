@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use store::snapshot::{Digest, Import};
 
 use super::source::{locate, unpack};
+use super::volumes;
 use crate::host::progress::{Progress, warn};
 use crate::operations::admin::Admin;
 use crate::operations::backup::file::Manifest;
@@ -93,7 +94,8 @@ impl Verify {
             }
             return Ok(());
         };
-        let catalog = Catalog::open(&policy, &target, data_dir, &manifest.cluster)?;
+        let (catalog, _) =
+            volumes::for_snapshot(&policy, &target, data_dir, &path, &manifest).await?;
         let verifying = verify_volumes(&catalog, &contents, &manifest, out);
         if Lock::holder(data_dir).is_none() {
             return verifying.await;

@@ -11,6 +11,7 @@ use serde_json::json;
 use crate::host::progress::{Progress, warn};
 use crate::host::table::{self, Format};
 use crate::operations::admin::Admin;
+use crate::operations::backup::file::Manifest;
 use crate::operations::backup::name::{Name, cluster_of};
 use crate::operations::backup::target::Target;
 use crate::operations::volume_backup::catalog::{Backup, Catalog};
@@ -22,6 +23,30 @@ pub(super) fn open(policy: &Policy, target: &Target, data_dir: &Path) -> anyhow:
     let cluster = cluster_of(data_dir)?
         .with_context(|| format!("{} holds no cluster", data_dir.display()))?;
     Catalog::open(policy, target, data_dir, &cluster)
+}
+
+/// The repositories with the backups for a snapshot's file, and where they are: beside it, or else in `target`.
+pub(super) async fn for_snapshot(
+    policy: &Policy,
+    target: &Target,
+    data_dir: &Path,
+    file: &Path,
+    manifest: &Manifest,
+) -> anyhow::Result<(Catalog, Target)> {
+    let open = |place: &Target| Catalog::open(policy, place, data_dir, &manifest.cluster);
+    let beside = Target::directory(osutil::fs::parent(file));
+    let catalog = open(&beside)?;
+    for repository in catalog.repositories().await? {
+        let is_there = match catalog.backups(&repository).await {
+            Ok(backups) => backups.iter().any(|it| it.snapshot == manifest.name()),
+            // The caller reports it, as with a wrong password.
+            Err(_) => !target.has_bucket(),
+        };
+        if is_there {
+            return Ok((catalog, beside));
+        }
+    }
+    Ok((open(target)?, target.clone()))
 }
 
 /// Backs up all volumes and images for a snapshot, and fails if one has failed.

@@ -40,12 +40,26 @@ pub(crate) enum Error {
     Io(#[from] io::Error),
 }
 
-/// The flag that turns encryption on.
+/// The flags that turn encryption on or off.
 #[derive(clap::Args, Clone, Debug, Default)]
-pub(crate) struct Recipients {
+#[group(id = "snapshot_encryption")]
+pub(crate) struct Encryption {
     /// Encrypt snapshots to this age public key; repeat it for several, each of which can decrypt
     #[arg(long = "snapshot-recipient", value_name = "KEY", value_parser = parse_recipient)]
-    pub(crate) keys: Vec<String>,
+    keys: Vec<String>,
+    /// Do not encrypt snapshots, and upload them anyway: whoever can read the bucket gets the cluster's keys
+    #[arg(long, conflicts_with = "keys")]
+    no_snapshot_encryption: bool,
+}
+
+impl Encryption {
+    /// The keys to encrypt to, if either flag is given.
+    pub(crate) fn recipients(&self) -> Option<&[String]> {
+        if self.no_snapshot_encryption {
+            return Some(&[]);
+        }
+        Some(self.keys.as_slice()).filter(|keys| !keys.is_empty())
+    }
 }
 
 /// What an encrypted snapshot shows without a key. It is not authenticated until the snapshot is decrypted.

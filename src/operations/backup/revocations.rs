@@ -1,7 +1,7 @@
 //! Keeps a restore from giving back the access that was withdrawn after its snapshot.
 //!
 //! A token is easily replaced, so it returns only if it was still valid. A deleted Node may be the reason for the
-//! restore, so it returns with its certificates, unless the operator objects or the node has joined again.
+//! restore, so it returns with its certificates if the operator asks for that, unless the node has joined again.
 
 #[cfg(test)]
 mod tests;
@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use apiserver::storage::encoding;
 use bytes::Bytes;
+use jiff::Timestamp;
 use reconcile::call::text;
 use serde_json::Value;
 use store::snapshot::Import;
@@ -22,8 +23,12 @@ use crate::state::settings::encryption;
 const SECRETS: &str = "/registry/secrets/kube-system/";
 const CONFIG_MAPS: &str = "/registry/configmaps/kube-system/";
 
-/// The objects of a snapshot that decide on access, by their keys. Only ConfigMaps have their values.
-pub(crate) struct Granted(BTreeMap<String, Bytes>);
+/// The objects of a snapshot that decide on access.
+pub(crate) struct Granted {
+    /// By their keys. Only ConfigMaps have their values.
+    values: BTreeMap<String, Bytes>,
+    time: Timestamp,
+}
 
 /// The changes to a snapshot that keep revocations in force.
 #[derive(Default)]
@@ -36,7 +41,7 @@ pub(crate) struct Revocations {
 }
 
 impl Granted {
-    pub(crate) fn read(database: &Import) -> anyhow::Result<Self> {
+    pub(crate) fn read(database: &Import, time: Timestamp) -> anyhow::Result<Self> {
         let mut values = BTreeMap::new();
         for record in database.records() {
             let record = record?;
@@ -50,15 +55,15 @@ impl Granted {
                 values.insert(key, Bytes::new());
             }
         }
-        Ok(Self(values))
+        Ok(Self { values, time })
     }
 
-    fn tokens(&self) -> Vec<&str> {
+    pub(crate) fn tokens(&self) -> Vec<&str> {
         self.names(&format!("{SECRETS}{TOKEN_PREFIX}"))
     }
 
     fn names(&self, prefix: &str) -> Vec<&str> {
-        self.0
+        self.values
             .keys()
             .filter_map(|key| key.strip_prefix(prefix))
             .collect()
@@ -66,31 +71,34 @@ impl Granted {
 
     /// Null for one that is missing or encrypted.
     fn config_map(&self, key: &str) -> Value {
-        self.0
+        self.values
             .get(key)
             .and_then(|it| encoding::decode(it).ok())
             .unwrap_or_default()
     }
 
     fn has_encrypted_config_maps(&self) -> bool {
-        self.0.values().any(|it| it.starts_with(encryption::PREFIX))
+        self.values
+            .values()
+            .any(|it| it.starts_with(encryption::PREFIX))
     }
 }
 
 impl Revocations {
-    /// With `keeps_removals`, the snapshot's Nodes that have been deleted stay deleted.
+    /// The snapshot's Nodes that have been deleted stay deleted, unless the flag `keeps_removals` is false. If it is
+    /// true, they have to be known.
     pub(crate) fn new(
         granted: &Granted,
         present: Option<&Access>,
-        keeps_removals: bool,
+        keeps_removals: Option<bool>,
     ) -> anyhow::Result<Self> {
         let mut revocations = Self::default();
         if let Some(present) = present {
             revocations.omit_tokens(granted, present);
-            revocations.carry_removals(granted, present, keeps_removals)?;
+            revocations.carry_removals(granted, present, keeps_removals.unwrap_or(true))?;
         } else {
             anyhow::ensure!(
-                !keeps_removals,
+                keeps_removals != Some(true),
                 "--keep-removals needs the data directory of a server that has seen the removals"
             );
             revocations.warn(
@@ -136,11 +144,13 @@ impl Revocations {
         let mut returning = Vec::new();
         let mut shut_out = Vec::new();
         if granted.has_encrypted_config_maps() {
+            returning = present.removed_since(granted.time);
             anyhow::ensure!(
-                !keeps_removals,
-                "--keep-removals cannot change encrypted ConfigMaps"
+                !keeps_removals || returning.is_empty(),
+                "the ConfigMaps are encrypted, so the restore cannot keep these nodes removed: {}; pass \
+                 --keep-removals=false, and delete them again",
+                returning.join(", ")
             );
-            returning.extend(present.removals.values().map(|it| text(it, "/data/node")));
             self.warn(
                 "the ConfigMaps are encrypted, so removals after the snapshot are undone: if one of these Nodes \
                  returns and is not wanted, delete it again",
@@ -163,15 +173,14 @@ impl Revocations {
             if has_joined_again {
                 // Another UID than that of the restored Node would count as a further removal.
                 kept["data"]["uid"] = text(&earlier, "/data/uid").into();
-            } else if granted.0.contains_key(&node_key) && !keeps_removals {
+            } else if granted.values.contains_key(&node_key) && !keeps_removals {
                 returning.push(node);
                 continue;
             }
-            // A damaged copy must not prevent the restore.
             let Ok(stored) = encoding::encode(&mut kept, true) else {
                 anyhow::ensure!(
                     !keeps_removals,
-                    "the record of the removal of node {node} is damaged: restore without --keep-removals"
+                    "the record of the removal of node {node} is damaged: pass --keep-removals=false"
                 );
                 damaged.push(node);
                 continue;
@@ -184,12 +193,11 @@ impl Revocations {
             self.additions.push((key.into(), stored));
         }
         self.warn(
-            "these nodes stay removed, and need a new token to join",
+            "these nodes stay removed, and need a new token to join, unless you restore with --keep-removals=false",
             &shut_out,
         );
         self.warn(
-            "these removed nodes return with valid certificates, unless you restore with --keep-removals before the \
-             next start, or delete them again",
+            "these removed nodes return with valid certificates",
             &returning,
         );
         self.warn(

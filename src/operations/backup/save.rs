@@ -30,6 +30,16 @@ pub(crate) enum Destination {
     File(PathBuf),
 }
 
+impl Destination {
+    /// The directory that gets the file.
+    pub(crate) fn dir(&self) -> &Path {
+        match self {
+            Self::Directory(dir) => dir,
+            Self::File(path) => osutil::fs::parent(path),
+        }
+    }
+}
+
 /// A scheduled snapshot is not taken, since it would be dated after writes that it lacks.
 #[derive(Debug, thiserror::Error)]
 #[error("no majority of the servers confirms that this one is up to date")]
@@ -62,14 +72,11 @@ pub(crate) async fn save(
         .await
         .ok()
         .map(|it| it.record.epoch);
-    let dir = match &destination {
-        Destination::File(path) => osutil::fs::parent(path).to_owned(),
-        Destination::Directory(dir) => {
-            osutil::fs::create_private_dir(dir)
-                .with_context(|| format!("failed to create {}", dir.display()))?;
-            dir.clone()
-        }
-    };
+    let dir = destination.dir().to_owned();
+    if matches!(destination, Destination::Directory(_)) {
+        osutil::fs::create_private_dir(&dir)
+            .with_context(|| format!("failed to create {}", dir.display()))?;
+    }
     // The destination of an encrypted snapshot must never hold the store in plain text.
     let database = match recipients.is_empty() {
         true => directory::partial(&dir)?,

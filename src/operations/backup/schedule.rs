@@ -31,6 +31,7 @@ use super::target::{Refusal, Target};
 use crate::host::progress::Progress;
 use crate::operations::cluster_record;
 use crate::operations::health::Condition;
+use crate::state::cluster_record::ClusterRecord;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;
 use crate::state::key_digests::KeyDigests;
@@ -71,13 +72,6 @@ static LAST_SUCCESS: LazyLock<GaugeVec> = LazyLock::new(|| {
 /// The flags that configure a server's backups.
 #[derive(clap::Args, Clone)]
 pub(crate) struct ScheduleFlags {
-    /// Time between scheduled snapshots; 0 turns them off
-    #[arg(long, default_value = "12h", value_parser = gocompat::duration::parse_non_negative)]
-    snapshot_interval: Duration,
-    /// Archive every write, so that `pintle snapshot restore --to` can restore any time since the oldest scheduled
-    /// snapshot; writes everything to disk twice
-    #[arg(long)]
-    point_in_time_restore: bool,
     #[command(flatten)]
     policy: PolicyFlags,
 }
@@ -112,17 +106,19 @@ struct Schedule<'a> {
 
 impl ScheduleFlags {
     /// Checks the flags. Unreadable S3 credentials or CAs are only logged: they stop the uploads, not the server.
-    pub(crate) fn check(&self) -> anyhow::Result<()> {
-        let is_off = self.snapshot_interval.is_zero();
+    pub(crate) fn check(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let settings = self.policy.settings(data_dir);
+        let is_off = interval(&settings).is_zero();
         ensure!(
-            is_off || self.snapshot_interval >= Duration::from_secs(1),
+            is_off || interval(&settings) >= Duration::from_secs(1),
             "--snapshot-interval must be 0 or at least 1s"
         );
         ensure!(
-            !(is_off && self.point_in_time_restore),
-            "--point-in-time-restore needs scheduled snapshots: omit --snapshot-interval 0"
+            !(is_off && archives(&settings)),
+            "--point-in-time-restore needs scheduled snapshots, and both are remembered: pass another \
+             --snapshot-interval than 0, or --point-in-time-restore=false"
         );
-        match self.policy.target.s3() {
+        match settings.s3() {
             Err(error) if error.is::<Unavailable>() => {
                 tracing::warn!(
                     error = format!("{error:#}"),
@@ -148,24 +144,28 @@ impl ScheduleFlags {
         }
     }
 
-    /// The flags that differ from their defaults and that no later start remembers, as arguments.
-    pub(crate) fn arguments(&self) -> Vec<String> {
-        let is_default = self.snapshot_interval == DEFAULT_INTERVAL;
-        let interval = (!is_default).then(|| {
-            format!(
-                "--snapshot-interval={}s",
-                self.snapshot_interval.as_secs_f64()
-            )
-        });
-        let archive = self
-            .point_in_time_restore
-            .then(|| "--point-in-time-restore".to_owned());
+    /// Records the cluster's recipients as this server's, and returns its settings.
+    pub(crate) fn follow(&self, record: &ClusterRecord, data_dir: &Path) -> anyhow::Result<Target> {
+        let target = self.policy.in_cluster(record, data_dir)?;
+        if target != Target::recorded(data_dir)? {
+            tracing::info!(recipients = ?target.recipients, "encrypting snapshots as another server does");
+            target.record(data_dir)?;
+        }
+        Ok(target)
+    }
+
+    /// The settings that differ from their defaults and that release 0.1.3 does not remember, as arguments.
+    pub(crate) fn arguments(&self, data_dir: &Path) -> Vec<String> {
+        let settings = self.policy.settings(data_dir);
+        let interval = settings.interval.filter(|it| *it != DEFAULT_INTERVAL);
+        let interval = interval.map(|it| format!("--snapshot-interval={}s", it.as_secs_f64()));
+        let archive = archives(&settings).then(|| "--point-in-time-restore".to_owned());
         interval.into_iter().chain(archive).collect()
     }
 
     /// The store's `--archive-dir`, if it is to have one.
     pub(crate) fn archive_dir(&self, data_dir: &Path) -> Option<PathBuf> {
-        self.point_in_time_restore.then(|| data_dir.join(ARCHIVE))
+        archives(&self.policy.settings(data_dir)).then(|| data_dir.join(ARCHIVE))
     }
 
     /// Takes snapshots for as long as it is polled, and publishes the result of each round. The store must be ready.
@@ -177,11 +177,12 @@ impl ScheduleFlags {
         condition: watch::Sender<Condition>,
         taken: watch::Sender<Taken>,
     ) -> Infallible {
+        let interval = interval(&self.policy.settings(data_dir));
         INTERVAL
             .with_label_values(NO_LABELS)
-            .set(self.snapshot_interval.as_secs_f64());
+            .set(interval.as_secs_f64());
         // Snapshots of a cluster under repair must not displace those from before its fault.
-        if self.snapshot_interval.is_zero() || is_safe_mode {
+        if interval.is_zero() || is_safe_mode {
             condition.send_replace(Condition::Healthy);
             return std::future::pending().await;
         }
@@ -199,7 +200,7 @@ impl ScheduleFlags {
             taken,
         };
         let mut ledger = None;
-        let mut backoff = Backoff::new(FIRST_BACKOFF, CHECK_INTERVAL.min(self.snapshot_interval));
+        let mut backoff = Backoff::new(FIRST_BACKOFF, CHECK_INTERVAL.min(interval));
         loop {
             let wait = match schedule.round(&mut ledger).await {
                 Ok(wait) => {
@@ -294,7 +295,7 @@ impl Schedule<'_> {
 
     async fn read_settings(&mut self) -> anyhow::Result<()> {
         let record = cluster_record::read_or_copy(self.store.clone(), self.data_dir).await;
-        self.target = Target::recorded(self.data_dir)?;
+        self.target = self.flags.policy.in_cluster(&record, self.data_dir)?;
         let refusal = self.target.restrict(&record, self.data_dir);
         if let Some(refusal) = refusal.filter(|_| refusal != self.refusal) {
             tracing::warn!("{refusal}");
@@ -338,8 +339,8 @@ impl Schedule<'_> {
             .or_else(created);
         let age = since.and_then(|since| since.elapsed().ok());
         let interval = match newest {
-            Some(_) => self.flags.snapshot_interval,
-            None => self.flags.snapshot_interval.min(FIRST_SNAPSHOT_AFTER),
+            Some(_) => interval(&self.target),
+            None => interval(&self.target).min(FIRST_SNAPSHOT_AFTER),
         };
         age.map_or(Duration::ZERO, |age| interval.saturating_sub(age))
     }
@@ -364,8 +365,8 @@ impl Schedule<'_> {
 
     /// Whether the present cannot be rebuilt from the newest snapshot, or only with too much of the archive.
     async fn archive_needs_snapshot(&mut self, newest: Option<&Local>) -> anyhow::Result<bool> {
-        let (true, Some(newest)) = (self.flags.point_in_time_restore, newest) else {
-            return Ok(self.flags.point_in_time_restore);
+        let (true, Some(newest)) = (archives(&self.target), newest) else {
+            return Ok(archives(&self.target));
         };
         let (archive, index) = (Archive::of(self.data_dir), newest.manifest.store.raft_index);
         if archive.bytes_after(index)? > ARCHIVE_BYTES_PER_SNAPSHOT {
@@ -401,7 +402,7 @@ impl Schedule<'_> {
         let oldest = kept
             .into_iter()
             .min_by_key(|it| it.manifest.store.raft_index);
-        Archive::of(self.data_dir).prune(oldest.unwrap_or(newest), self.flags.point_in_time_restore)
+        Archive::of(self.data_dir).prune(oldest.unwrap_or(newest), archives(&self.target))
     }
 }
 
@@ -437,6 +438,14 @@ async fn upload(
         s3.delete(&expired.to_string()).await?;
     }
     Ok(())
+}
+
+fn interval(settings: &Target) -> Duration {
+    settings.interval.unwrap_or(DEFAULT_INTERVAL)
+}
+
+fn archives(settings: &Target) -> bool {
+    settings.point_in_time_restore == Some(true)
 }
 
 fn note_success(storage: &str, created: Timestamp) {

@@ -206,18 +206,18 @@ pub(crate) fn undone_keys(present: &ClusterFiles, files: &ClusterFiles) -> Vec<S
     if rotated.is_empty() && reopens_rotation {
         undone.push(
             "the snapshot is from the middle of a rotation, and trusts the withdrawn keys until you run \
-             `pintle keys rotate` again. --keep-keys keeps the present ones"
+             `pintle keys rotate` again"
                 .to_owned(),
         );
     } else if !rotated.is_empty() {
         undone.push(format!(
             "the snapshot is from before a rotation of {}: its keys make withdrawn kubeconfigs and tokens valid again, \
-             and nodes have to join again. --keep-keys keeps the present ones",
+             and nodes have to join again",
             rotated.join(", ")
         ));
     }
     if !present.reads(&restored) {
-        undone.push("the snapshot brings back a withdrawn key for Secrets. --keep-keys uses it only to decrypt".to_owned());
+        undone.push("the snapshot brings back a withdrawn key for Secrets".to_owned());
     }
     undone
 }

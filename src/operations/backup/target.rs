@@ -3,7 +3,11 @@
 //! A server records its flags in the data directory, and `pintle snapshot` takes them as its defaults. The record holds
 //! no credentials.
 
+#[cfg(test)]
+mod tests;
+
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::Context;
@@ -11,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::directory::{self, Local};
 use super::s3::{S3, S3Flags};
-use crate::state::cluster_record::ClusterRecord;
+use crate::state::cluster_record::{ClusterRecord, ServerRecord};
 use crate::state::data_dir::SNAPSHOT_TARGET;
 
 /// The flags that say where snapshots are kept.
@@ -27,6 +31,22 @@ pub(crate) struct Target {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) recipients: Vec<String>,
+    /// Whether it was told to upload them unencrypted. Other servers do not inherit that.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) allows_plain: bool,
+    /// Orders the changes of those two on all servers. It follows the clock, and grows with each change.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) encryption_serial: Option<i64>,
+    /// The time between scheduled snapshots, if the server was told.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) interval: Option<Duration>,
+    /// Whether it archives every write, if it was told.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) point_in_time_restore: Option<bool>,
     /// How many scheduled snapshots the server keeps, if it was told.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -41,9 +61,35 @@ pub(crate) enum Refusal {
          may use: once that is gone for good, run `pintle snapshot take-over`"
     )]
     Copy,
+    #[error(
+        "snapshots hold the cluster's keys, and are not uploaded unless they are encrypted: pass \
+         --snapshot-recipient, or --no-snapshot-encryption"
+    )]
+    Unencrypted,
 }
 
 impl Target {
+    /// A directory, without a bucket.
+    pub(crate) fn directory(path: &Path) -> Self {
+        Self {
+            snapshot_dir: Some(path.to_owned()),
+            ..Self::default()
+        }
+    }
+
+    /// The settings in a server's entry. Release 0.1.3 has its schedule only among the arguments.
+    pub(crate) fn of_server(server: &ServerRecord) -> Self {
+        let mut own: Self = serde_json::from_value(server.snapshots.clone()).unwrap_or_default();
+        for argument in &server.portable_arguments {
+            if argument == "--point-in-time-restore" {
+                own.point_in_time_restore = Some(true);
+            } else if let Some(text) = argument.strip_prefix("--snapshot-interval=") {
+                own.interval = gocompat::duration::parse_non_negative(text).ok();
+            }
+        }
+        own
+    }
+
     /// The flags of the server's last start.
     pub(crate) fn recorded(data_dir: &Path) -> anyhow::Result<Self> {
         let path = data_dir.join(SNAPSHOT_TARGET);
@@ -55,7 +101,7 @@ impl Target {
     }
 
     /// Records a server's flags, with absolute paths.
-    pub(super) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
+    pub(crate) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
         let path = data_dir.join(SNAPSHOT_TARGET);
         let write = || {
             let own = self.absolute()?;
@@ -73,8 +119,7 @@ impl Target {
         Ok(Self {
             snapshot_dir: self.snapshot_dir.clone().or(recorded.snapshot_dir),
             s3: self.s3.clone().or(recorded.s3),
-            recipients: recorded.recipients,
-            retention: recorded.retention,
+            ..recorded
         })
     }
 
@@ -99,16 +144,55 @@ impl Target {
         inherited.snapshot_dir = inherited.snapshot_dir.or_else(|| self.snapshot_dir.clone());
         inherited.retention = inherited.retention.or(lost.retention);
         if !recorded.has_bucket() {
-            inherited.s3 = self.s3.clone().or(lost.s3);
+            inherited.s3 = self.s3.clone().or(lost.s3.clone());
         }
+        inherited.take_missing_schedule(&lost);
         if recorded.recipients.is_empty() {
-            inherited.recipients = lost.recipients;
+            inherited.take_encryption(lost);
         }
         if inherited == recorded {
             return Ok(false);
         }
         inherited.record(data_dir)?;
         Ok(true)
+    }
+
+    /// Encrypts to `recipients` from now on. Without any, snapshots are uploaded unencrypted.
+    pub(crate) fn set_encryption(&mut self, recipients: &[String]) {
+        if self.lacks_encryption_setting() || self.recipients != recipients {
+            let next = self.encryption_serial.unwrap_or(0).saturating_add(1);
+            self.encryption_serial = Some(next.max(jiff::Timestamp::now().as_second()));
+        }
+        self.recipients = recipients.to_vec();
+        self.allows_plain = recipients.is_empty();
+    }
+
+    /// Whether it has neither recipients nor the permission to do without.
+    pub(crate) fn lacks_encryption_setting(&self) -> bool {
+        self.recipients.is_empty() && !self.allows_plain
+    }
+
+    /// Takes the recipients that any of the cluster's servers was given last, unless its own setting is later.
+    pub(crate) fn follow_recipients(&mut self, record: &ClusterRecord) {
+        let servers = record.servers.values().map(Self::of_server);
+        let encrypting = servers.filter(|it| !it.recipients.is_empty());
+        if let Some(latest) = encrypting.max_by_key(|it| it.encryption_serial)
+            && (self.lacks_encryption_setting()
+                || latest.encryption_serial > self.encryption_serial)
+        {
+            self.take_encryption(latest);
+        }
+    }
+
+    fn take_encryption(&mut self, other: Self) {
+        self.recipients = other.recipients;
+        self.allows_plain = other.allows_plain;
+        self.encryption_serial = other.encryption_serial;
+    }
+
+    pub(super) fn take_missing_schedule(&mut self, other: &Self) {
+        self.interval = self.interval.or(other.interval);
+        self.point_in_time_restore = self.point_in_time_restore.or(other.point_in_time_restore);
     }
 
     /// The local directory.
@@ -143,6 +227,10 @@ impl Target {
             self.snapshot_dir.take_if(|_| is_shared);
             return Some(Refusal::Copy);
         }
+        if self.has_bucket() && self.lacks_encryption_setting() {
+            self.s3 = S3Flags::default();
+            return Some(Refusal::Unencrypted);
+        }
         None
     }
 
@@ -161,24 +249,4 @@ impl Target {
     pub(crate) fn s3(&self) -> anyhow::Result<Option<S3>> {
         self.s3.client()
     }
-}
-
-#[test]
-fn a_machine_with_some_settings_still_inherits_the_encryption() {
-    let directory = tempfile::tempdir().unwrap();
-    let target = |retention, recipients: &[&str]| Target {
-        retention: Some(retention),
-        recipients: recipients.iter().map(|it| (*it).to_owned()).collect(),
-        ..Target::default()
-    };
-    target(3, &[]).record(directory.path()).unwrap();
-    assert!(
-        Target::default()
-            .inherit(target(9, &["age1"]), directory.path())
-            .unwrap()
-    );
-    assert_eq!(
-        Target::recorded(directory.path()).unwrap(),
-        target(3, &["age1"])
-    );
 }

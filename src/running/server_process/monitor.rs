@@ -101,7 +101,8 @@ impl UpFlags {
                 servers: Vec::new(),
             };
             if self.server.safe_mode {
-                return monitor.run(backup, volume_backup).await;
+                let monitoring = monitor.run(backup, volume_backup);
+                return tokio::join!(monitoring, self.keep_revocations(client)).0;
             }
             tokio::select! {
                 never = monitor.run(backup, volume_backup) => never,

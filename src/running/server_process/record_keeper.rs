@@ -73,6 +73,22 @@ impl UpFlags {
         }
     }
 
+    /// In safe mode, keeps only what a restore must not give back: the revocations in this server's copy.
+    pub(super) async fn keep_revocations(&self, admin: Client) -> Infallible {
+        let (changes, failures) = (Changes::default(), FailureLog::default());
+        let watch = AccessWatch::start(&changes, &admin);
+        loop {
+            if let Some(access) = watch.current()
+                && let Some(mut copy) = LocalCopy::of_present_cluster(&self.data_dir)
+            {
+                copy.access = Some(access);
+                let written = copy.write(&self.data_dir).map_err(|it| it.to_string());
+                failures.track("update", "the copy of the cluster's record", &written);
+            }
+            changes.wait(Some(RESYNC_INTERVAL)).await;
+        }
+    }
+
     fn own_record(&self) -> anyhow::Result<ServerRecord> {
         let data_dir = &self.data_dir;
         let shared = SharedFlags::of(&self.server, data_dir);
@@ -83,7 +99,7 @@ impl UpFlags {
             arguments: arguments::of_up(std::env::args_os().skip(1)),
             portable_arguments: [
                 shared.arguments(data_dir),
-                self.server.snapshots.arguments(),
+                self.server.snapshots.arguments(data_dir),
             ]
             .concat(),
             shared_flags: shared.into_values(),
@@ -97,7 +113,8 @@ impl UpFlags {
 
 impl Keeper<'_> {
     async fn sync(&mut self) -> anyhow::Result<()> {
-        let data_dir = &self.up.data_dir;
+        let up = self.up;
+        let data_dir = &up.data_dir;
         let own = match &self.own {
             Some(own) => own.clone(),
             None => self.own.insert(self.up.own_record()?).clone(),
@@ -139,6 +156,7 @@ impl Keeper<'_> {
         let copied = copy
             .write(data_dir)
             .context("failed to write this server's copy");
+        let followed = self.follow_recipients(&copy.record);
         if self.published != Some(copy.record.epoch) {
             epoch::publish(&self.admin, copy.record.epoch).await?;
             self.published = Some(copy.record.epoch);
@@ -147,7 +165,16 @@ impl Keeper<'_> {
         if copy.record.has_older_objects {
             self.fit_objects(data_dir).await?;
         }
-        copied
+        copied.and(followed)
+    }
+
+    /// The next sync enters them, so that they outlast the server that was given them.
+    fn follow_recipients(&mut self, record: &ClusterRecord) -> anyhow::Result<()> {
+        let settings = self.up.server.snapshots.follow(record, &self.up.data_dir)?;
+        if let Some(own) = &mut self.own {
+            own.snapshots = serde_json::to_value(settings)?;
+        }
+        Ok(())
     }
 
     async fn fit_objects(&self, data_dir: &Path) -> anyhow::Result<()> {
@@ -168,17 +195,10 @@ fn newest_copy(volume: PersistentVolume) -> Option<VolumeRecord> {
 }
 
 fn warn_of_differences(own: &ServerRecord, record: &ClusterRecord) {
-    let encrypts = |it: &ServerRecord| it.snapshots.get("recipients").is_some();
     for other in record.servers.values() {
         let flags = SharedFlags::from(own.shared_flags.clone());
         if let Err(error) = flags.check_ignoring_port(&other.shared_flags.clone().into()) {
             tracing::warn!(server = other.name, "{error}");
-        }
-        if encrypts(other) && !encrypts(own) {
-            tracing::warn!(
-                server = other.name,
-                "another server encrypts its snapshots, and this one does not: pass --snapshot-recipient"
-            );
         }
     }
 }

@@ -144,6 +144,14 @@ impl Cluster {
         )
     }
 
+    /// The further argument that turns off a flag of `snapshot restore`, in a release where that is on by default.
+    pub(super) fn giving_up(&self, flag: &str) -> String {
+        match self.hosts[0].offers("snapshot restore", &format!("{flag}[=")) {
+            true => format!(" {flag}=false"),
+            false => String::new(),
+        }
+    }
+
     /// The flag that makes a `pintle volume` command the administrator's.
     pub(super) fn as_admin(&self, server: usize) -> String {
         let path = self.hosts[server]

@@ -237,7 +237,9 @@ impl Repair<'_> {
         } else if survivors.is_empty() && left == SERVERS && self.began.elapsed() > 2 * GRACE_PERIOD
         {
             hosts.iter_mut().for_each(|it| it.stop());
-            let restore = format!("{} --force", self.cluster.restoring(&self.cluster.backup));
+            let restore = self.cluster.restoring(&self.cluster.backup)
+                + " --force"
+                + self.cluster.giving_up("--keep-keys").as_str();
             let output = self.cluster.hosts[0].insist(&restore).unwrap();
             self.cluster.continue_alone(0, &output);
             self.cluster.hosts[0].history.has_left = false;

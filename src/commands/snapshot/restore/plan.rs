@@ -8,24 +8,25 @@ use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use store::snapshot::Import;
 
-use super::{Restore, Source};
+use super::undo::Baseline;
+use super::{Restore, Source, keys};
+use crate::commands::snapshot::volumes;
 use crate::operations::admin;
 use crate::operations::backup::install::Edit;
 use crate::operations::backup::revocations::{Granted, Revocations};
-use crate::operations::backup::succession::{self, Contents, NODES, Succession};
+use crate::operations::backup::succession::{Contents, NODES, Succession};
 use crate::operations::backup::target::Target;
 use crate::operations::backup::{name, save};
-use crate::operations::volume_backup::catalog::{self, Catalog};
+use crate::operations::volume_backup::catalog;
 use crate::operations::volume_backup::policy::Policy;
 use crate::operations::volume_backup::restore::{self, Job};
-use crate::state::cluster_record::{self, LocalCopy, ServerRecord};
+use crate::state::cluster_record::{self, ClusterRecord, LocalCopy, ServerRecord};
 use crate::state::data_dir;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
 use crate::state::data_dir::rotation::{self, Rotation};
 use crate::state::key_digests::KeyDigests;
 use crate::state::release::Release;
-use crate::state::settings::wireguard;
 
 pub(super) struct Plan {
     /// The cluster's files to install.
@@ -34,6 +35,9 @@ pub(super) struct Plan {
     pub(super) warnings: Vec<String>,
     succession: Succession,
     revocations: Revocations,
+    baseline: Baseline,
+    /// The record with the servers' entries: as this server last saw it, or else as the snapshot has it.
+    recorded: ClusterRecord,
     /// The server that took the snapshot.
     origin: Option<ServerRecord>,
     /// This server's flags at its last start.
@@ -65,25 +69,8 @@ impl Plan {
                 "the snapshot needs release {finalized} or a later one"
             );
         }
-        let present_cluster = name::cluster_of(data_dir)?;
-        let is_same_cluster = present_cluster.as_ref() == Some(cluster);
-        ensure!(
-            is_same_cluster || !flags.keep_keys,
-            "--keep-keys needs the keys of the snapshot's cluster in the data directory"
-        );
-        let mut warnings = Vec::new();
-        let mut files = source.files.clone();
-        if is_same_cluster && (flags.keep_keys || flags.to.is_some()) {
-            files = succession::present_files(data_dir, &source.files)?;
-        } else if is_same_cluster {
-            if let Ok(present) = ClusterFiles::read(data_dir) {
-                warnings = succession::undone_keys(&present, &files);
-            }
-            files = wireguard::keep_later(files, data_dir);
-        } else if present_cluster.is_none() && LocalCopy::read(data_dir, cluster).is_some() {
-            // The cluster's own directory has lost its CA certificate.
-            files = wireguard::keep_later(files, data_dir);
-        }
+        let is_same_cluster = name::cluster_of(data_dir)?.as_ref() == Some(cluster);
+        let (files, mut warnings) = keys::choose(flags, source, target).await?;
         let has_later_keys = !KeyDigests::of(&files)
             .other_signing_keys(&KeyDigests::of(&source.files))
             .is_empty()
@@ -101,7 +88,10 @@ impl Plan {
             || (flags.force && admin::other_server_in_the_way(data_dir).await.is_some());
         warnings.extend(succession.moved_volumes(&contents));
         let access = present.as_ref().and_then(|it| it.access.as_ref());
-        let revocations = Revocations::new(&Granted::read(database)?, access, flags.keep_removals)?;
+        let granted = Granted::read(database, source.time)?;
+        let revocations = Revocations::new(&granted, access, flags.keep_removals)?;
+        let mut tokens = access.map(|it| it.tokens.clone()).unwrap_or_default();
+        tokens.retain(|id| granted.tokens().contains(&id.as_str()));
         warnings.extend_from_slice(&revocations.warnings);
         if source.manifest.standing.confirmed == Some(false) {
             let revision = save::revision(database)?;
@@ -115,6 +105,14 @@ impl Plan {
         }
         let servers = &contents.record.servers;
         let mut plan = Self {
+            baseline: Baseline {
+                keys: KeyDigests::of(&files),
+                tokens,
+            },
+            recorded: present
+                .as_ref()
+                .map_or(&contents.record, |it| &it.record)
+                .clone(),
             files,
             warnings,
             succession,
@@ -144,11 +142,9 @@ impl Plan {
             policy.record(data_dir)?;
         }
         let lost = self.origin.as_ref().filter(|_| self.arguments.is_none());
-        let mut settings: Target = lost
-            .and_then(|it| serde_json::from_value(it.snapshots.clone()).ok())
-            .unwrap_or_default();
+        let mut settings = lost.map(Target::of_server).unwrap_or_default();
         if !self.recipients.is_empty() {
-            settings.recipients.clone_from(&self.recipients);
+            settings.set_encryption(&self.recipients);
         }
         let is_replacement = lost.is_some() || (self.arguments.is_none() && !self.jobs.is_empty());
         if is_replacement && flags.target.inherit(settings, data_dir)? {
@@ -156,6 +152,17 @@ impl Plan {
                 out,
                 "the server goes on with the backup settings of the one that took the snapshot"
             )?;
+        }
+        // The restored record has no entries from which to learn the cluster's recipients.
+        let mut own = Target::recorded(data_dir)?;
+        if own.lacks_encryption_setting() {
+            own.follow_recipients(&self.recorded);
+            if own.recipients.is_empty() && !self.recipients.is_empty() {
+                own.set_encryption(&self.recipients);
+            }
+            if !own.recipients.is_empty() {
+                own.record(data_dir)?;
+            }
         }
         let arguments = self
             .arguments
@@ -214,7 +221,9 @@ impl Plan {
             );
         }
         let policy = flags.password.required(data_dir)?;
-        let catalog = Catalog::open(&policy, target, data_dir, &source.manifest.cluster)?;
+        let (catalog, target) =
+            volumes::for_snapshot(&policy, target, data_dir, &source.file, &source.manifest)
+                .await?;
         let selection = restore::select(&catalog, contents, source.time, &self.renamed).await?;
         let unreadable = selection.unreadable.join("; ");
         ensure!(
@@ -272,6 +281,7 @@ impl Edit for Plan {
     }
 
     fn complete(&self, member: &Path) -> anyhow::Result<()> {
+        self.baseline.write(member)?;
         restore::record(member, &self.jobs)
     }
 }

@@ -32,7 +32,8 @@ fn snapshot() -> Granted {
         let stored = encoding::encode(&mut record(node, uid, removed), true).unwrap();
         values.insert(format!("{CONFIG_MAPS}{node}"), stored);
     }
-    Granted(values)
+    let time = "2026-03-04T00:00:00Z".parse().unwrap();
+    Granted { values, time }
 }
 
 fn present() -> Access {
@@ -60,8 +61,8 @@ fn named(revocations: &Revocations) -> Vec<&str> {
 }
 
 #[test]
-fn only_the_snapshots_deleted_nodes_get_their_access_back() {
-    let kept = Revocations::new(&snapshot(), Some(&present()), false).unwrap();
+fn only_the_snapshots_deleted_nodes_get_their_access_back_on_request() {
+    let kept = Revocations::new(&snapshot(), Some(&present()), Some(false)).unwrap();
     assert_eq!(named(&kept), ["leaked", "later", "deleted"]);
     assert!(kept.omits(b"/registry/secrets/kube-system/bootstrap-token-leaked"));
     assert!(kept.omits(b"/registry/secrets/kube-system/pintle-join-leaked"));
@@ -79,8 +80,8 @@ fn only_the_snapshots_deleted_nodes_get_their_access_back() {
 }
 
 #[test]
-fn deleted_nodes_stay_removed_on_request() {
-    let kept = Revocations::new(&snapshot(), Some(&present()), true).unwrap();
+fn deleted_nodes_stay_removed() {
+    let kept = Revocations::new(&snapshot(), Some(&present()), None).unwrap();
     assert_eq!(named(&kept), ["leaked", "deleted, later"]);
     assert!(kept.omits(b"/registry/minions/deleted"));
     assert!(!kept.omits(b"/registry/minions/rejoined"));
@@ -89,30 +90,32 @@ fn deleted_nodes_stay_removed_on_request() {
 #[test]
 fn what_cannot_stay_revoked_is_named() {
     let mut granted = snapshot();
-    let unknown = Revocations::new(&granted, None, false).unwrap();
+    let unknown = Revocations::new(&granted, None, None).unwrap();
     assert_eq!(named(&unknown), ["leaked, wanted", "deleted, rejoined"]);
     assert!(unknown.omitted.is_empty());
-    assert!(Revocations::new(&granted, None, true).is_err());
+    assert!(Revocations::new(&granted, None, Some(true)).is_err());
 
-    granted.0.insert(
+    granted.values.insert(
         format!("{CONFIG_MAPS}other"),
         "k8s:enc:secretbox:v1:key:".into(),
     );
-    let encrypted = Revocations::new(&granted, Some(&present()), false).unwrap();
+    let encrypted = Revocations::new(&granted, Some(&present()), Some(false)).unwrap();
     assert_eq!(
         named(&encrypted),
         ["leaked", "deleted, former, later, rejoined"]
     );
     assert!(encrypted.additions.is_empty());
-    assert!(Revocations::new(&granted, Some(&present()), true).is_err());
+    assert!(Revocations::new(&granted, Some(&present()), None).is_err());
+    granted.time = "2026-03-05T00:00:00Z".parse().unwrap();
+    assert!(Revocations::new(&granted, Some(&present()), None).is_ok());
 }
 
 #[test]
-fn a_damaged_removal_does_not_prevent_a_restore() {
+fn a_damaged_removal_is_given_up_only_on_request() {
     let mut access = present();
     access.removals.get_mut("later").unwrap()["kind"] = "Damaged".into();
-    let kept = Revocations::new(&snapshot(), Some(&access), false).unwrap();
+    let kept = Revocations::new(&snapshot(), Some(&access), Some(false)).unwrap();
     assert_eq!(named(&kept), ["leaked", "deleted", "later"]);
     assert_eq!(kept.additions.len(), 1);
-    assert!(Revocations::new(&snapshot(), Some(&access), true).is_err());
+    assert!(Revocations::new(&snapshot(), Some(&access), None).is_err());
 }

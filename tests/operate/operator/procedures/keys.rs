@@ -51,9 +51,12 @@ impl Cluster {
         }
         self.check_rejected(&withdrawn);
         match then {
-            AfterRotation::Restore => self.restore_backup(server, ""),
+            AfterRotation::Restore => {
+                self.restore_backup(server, self.giving_up("--keep-keys").trim_start());
+            }
             AfterRotation::RestoreKeepingKeys if self.offers("snapshot restore", "--keep-keys") => {
-                self.restore_backup(server, "--keep-keys");
+                let is_default = !self.giving_up("--keep-keys").is_empty();
+                self.restore_backup(server, if is_default { "" } else { "--keep-keys" });
                 self.repair();
                 self.check_rejected(&withdrawn);
             }

@@ -31,7 +31,12 @@ impl Cluster {
             "the restore has kept a later write"
         );
         self.stop_servers();
-        let output = self.hosts[server].succeed("snapshot restore --undo");
+        // The repair may have removed nodes.
+        let undo = format!(
+            "snapshot restore --undo{}",
+            self.giving_up("--keep-removals")
+        );
+        let output = self.hosts[server].succeed(&undo);
         if is_late {
             assert!(output.contains("pintle server recover"), "{output}");
             let recovered = self.hosts[server].succeed("server recover");
