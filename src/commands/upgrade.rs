@@ -256,7 +256,9 @@ impl Upgrade {
 
     async fn take_snapshot(&self) -> anyhow::Result<PathBuf> {
         let data_dir = &self.admin.data_dir;
-        let target = Target::recorded(data_dir)?;
+        let mut target = Target::recorded(data_dir)?;
+        let record = cluster_record::read_or_copy(self.admin.store()?, data_dir).await;
+        target.restrict(&record, data_dir);
         let destination = Destination::Directory(target.dir(data_dir));
         let saved = save::save(
             data_dir,
