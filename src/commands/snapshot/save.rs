@@ -69,7 +69,7 @@ impl Save {
         let beside = self.path.as_ref().map(|_| destination.dir());
         let places = [
             beside.map(Target::directory),
-            Some(usual).filter(|_| wants_usual && refusal != Some(Refusal::Copy)),
+            (wants_usual && refusal != Some(Refusal::Copy)).then_some(usual),
         ];
         let mut catalogs = Vec::new();
         if let Some(policy) = &policy {

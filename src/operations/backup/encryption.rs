@@ -58,7 +58,7 @@ impl Encryption {
         if self.no_snapshot_encryption {
             return Some(&[]);
         }
-        Some(self.keys.as_slice()).filter(|keys| !keys.is_empty())
+        (!self.keys.is_empty()).then_some(self.keys.as_slice())
     }
 }
 

@@ -64,7 +64,7 @@ pub(crate) async fn check(client: &Client, headers: &HeaderMap) -> Result<(), Re
 async fn only_the_followed_instance_and_those_who_name_none_are_obeyed() {
     let named = |name: &str| {
         let header = (INSTANCE_HEADER.parse().unwrap(), name.parse().unwrap());
-        HeaderMap::from_iter(Some(header).filter(|_| !name.is_empty()))
+        HeaderMap::from_iter((!name.is_empty()).then_some(header))
     };
     let outcome = async |sender: &str, followed: &str, status: StatusCode| {
         let followed = named(followed);
