@@ -200,6 +200,12 @@ def memory_mib(pid: int) -> float:
 
 
 def create_gateway() -> None:
+    create(
+        "/api/v1/namespaces/kube-system/configmaps",
+        "ConfigMap",
+        "pintle-gateway",
+        data={"sharedAddress": "*"},
+    )
     ports = [{"port": 80}]
     create(
         "/api/v1/namespaces/default/services", "Service", "web", spec={"ports": ports}

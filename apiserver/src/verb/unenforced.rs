@@ -2,7 +2,7 @@
 //!
 //! Rejecting them would break kubeadm and most charts. Remove a row when its feature is implemented.
 
-mod ingress;
+mod gateway;
 #[cfg(test)]
 mod tests;
 
@@ -69,15 +69,17 @@ pub(super) fn warn(cache: &Cache, ctx: &RequestContext, object: &Value) {
     let endpoint = &ctx.endpoint;
     let is_spec = matches!(&*ctx.info.subresource, "" | "ephemeralcontainers");
     let is_enforced = ctx.shared.enforces_network_policy && &*endpoint.kind == "NetworkPolicy";
-    if is_spec && !is_enforced && endpoint.custom.is_none() {
+    if !is_spec {
+        return;
+    }
+    if !is_enforced && endpoint.custom.is_none() {
         for warning in warnings(&endpoint.group, &endpoint.kind, object) {
             ctx.warn(warning);
         }
-        if (&*endpoint.group, &*endpoint.kind) == ("networking.k8s.io", "Ingress") {
-            for warning in ingress::warnings(object, &ctx.info.namespace, &CacheLookup(cache)) {
-                ctx.warn(warning);
-            }
-        }
+    }
+    let kind = (&*endpoint.group, &*endpoint.kind);
+    for warning in gateway::warnings(kind, object, &ctx.info.namespace, &CacheLookup(cache)) {
+        ctx.warn(warning);
     }
 }
 

@@ -116,9 +116,14 @@ impl Access {
             .as_ref()
             .is_some_and(|it| !it.iter().any(is_everyone))
             || !self.denied.is_empty()
-            || self.basic.is_some()
-            || self.external.is_some()
+            || self.has_login()
             || self.client_certificate.is_some()
+    }
+
+    /// Whether clients send a password or a session.
+    #[must_use]
+    pub fn has_login(&self) -> bool {
+        self.basic.is_some() || self.external.is_some()
     }
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Self {

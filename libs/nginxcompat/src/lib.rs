@@ -8,6 +8,7 @@
 mod access;
 mod balancing;
 mod finding;
+pub mod permissions;
 mod reader;
 mod response;
 mod routing;

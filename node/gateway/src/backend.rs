@@ -1,7 +1,7 @@
 //! Backends: the endpoints of a Service's port. They change without a new routing table.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::ResourceExt as _;
+use nginxcompat::permissions::Permissions;
 use parking_lot::RwLock;
 use reconcile::informer::Key;
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,8 @@ use crate::rule::ServicePort;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ServiceInfo {
     pub(crate) ports: Vec<PortInfo>,
-    pub(crate) cluster_ip: Option<IpAddr>,
+    /// The primary one comes first.
+    pub(crate) cluster_ips: Vec<IpAddr>,
     pub(crate) external_name: Option<String>,
 }
 
@@ -51,9 +53,15 @@ impl ServiceInfo {
                 app_protocol: port.app_protocol.unwrap_or_default(),
             }
         });
+        let cluster_ips = spec
+            .cluster_ips
+            .unwrap_or_else(|| Vec::from_iter(spec.cluster_ip));
         Self {
             ports: ports.collect(),
-            cluster_ip: spec.cluster_ip.and_then(|it| it.parse().ok()),
+            cluster_ips: cluster_ips
+                .iter()
+                .filter_map(|it| it.parse().ok())
+                .collect(),
             external_name: spec
                 .external_name
                 .filter(|_| spec.type_.as_deref() == Some("ExternalName")),
@@ -97,7 +105,7 @@ impl Slice {
         let endpoints = endpoints.into_iter().flatten().filter_map(|endpoint| {
             let conditions = endpoint.conditions.unwrap_or_default();
             let is_ready = conditions.ready != Some(false);
-            let ip = endpoint.addresses.first()?.parse().ok()?;
+            let ip = IpAddr::to_canonical(&endpoint.addresses.first()?.parse().ok()?);
             let pod = endpoint.target_ref.and_then(|it| it.name);
             (is_ready || conditions.serving == Some(true)).then_some((ip, is_ready, pod))
         });
@@ -107,6 +115,42 @@ impl Slice {
             endpoints: endpoints.collect(),
         }
     }
+}
+
+/// For each Service, the addresses of its endpoints that are left out.
+pub(crate) type ForeignEndpoints = BTreeMap<Key, BTreeSet<IpAddr>>;
+
+/// The unlisted endpoints that are another namespace's pod, or a cluster IP. Whoever writes an EndpointSlice can name
+/// any address and forge its labels, so only the pods tell. `pods` has the addresses of each.
+pub(crate) fn foreign_endpoints(
+    slices: &[(Key, Arc<Slice>)],
+    pods: &[(Key, Arc<Vec<IpAddr>>)],
+    services: &[(Key, Arc<ServiceInfo>)],
+    permissions: &Permissions,
+) -> ForeignEndpoints {
+    let of_pods = pods
+        .iter()
+        .flat_map(|(key, addresses)| addresses.iter().map(|it| (*it, &*key.namespace)));
+    let of_pods: HashSet<(IpAddr, &str)> = of_pods.collect();
+    let cluster_ips = services.iter().flat_map(|it| &it.1.cluster_ips).copied();
+    let internal: HashSet<IpAddr> = cluster_ips.chain(of_pods.iter().map(|it| it.0)).collect();
+    let mut foreign = ForeignEndpoints::new();
+    for (key, slice) in slices {
+        for &(address, ..) in &slice.endpoints {
+            // A stale status may give an address to a second pod, which must not cut off the one that has it.
+            if internal.contains(&address)
+                && !of_pods.contains(&(address, &*key.namespace))
+                && !permissions.lists_backend_host(&address.to_string())
+            {
+                let service = Key {
+                    namespace: key.namespace.clone(),
+                    name: slice.service.clone(),
+                };
+                foreign.entry(service).or_default().insert(address);
+            }
+        }
+    }
+    foreign
 }
 
 /// How a backend differs from a plain Service.
@@ -249,7 +293,7 @@ impl Backends {
     }
 
     /// Sets the ready endpoints, or the terminating ones that still serve if none is ready.
-    pub(crate) fn refresh(&self, slices: &[(Key, Arc<Slice>)]) {
+    pub(crate) fn refresh(&self, slices: &[(Key, Arc<Slice>)], foreign: &ForeignEndpoints) {
         let mut by_service: BTreeMap<(&str, &str), Vec<&Slice>> = BTreeMap::new();
         for (key, slice) in slices {
             by_service
@@ -270,6 +314,9 @@ impl Backends {
                                 .map(|it| (SocketAddr::new(it.0, *port), it.1, it.2.as_deref())),
                         );
                     }
+                }
+                if let Some(left_out) = foreign.get(service) {
+                    found.retain(|it| !left_out.contains(&it.0.ip()));
                 }
                 let has_ready = found.iter().any(|it| it.1);
                 found.retain(|it| it.1 || !has_ready);

@@ -9,6 +9,7 @@ mod ingress_tls;
 mod ingresses;
 mod listeners;
 mod passthrough;
+mod port_owners;
 mod references;
 mod routes;
 mod server_snippets;
@@ -20,8 +21,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ObjectReference;
+use nginxcompat::permissions::{PortOwners, Refusal};
 use reconcile::informer::Key;
 
+use crate::GROUP;
 use crate::addressing::EntryName;
 use crate::backend::Backends;
 use crate::objects::entry_service::EntryService;
@@ -29,7 +32,7 @@ use crate::objects::gateway::{Gateway, GatewayClass};
 use crate::objects::ingress::Ingress;
 use crate::objects::ingress_class::IngressClass;
 use crate::objects::route::{Route, RouteKind};
-use crate::objects::{Object, Problem};
+use crate::objects::{Meta, Object, Problem};
 use crate::source::Snapshot;
 use crate::table::Table;
 pub(crate) use entry_points::EntryOutcome;
@@ -51,7 +54,10 @@ pub(crate) struct Outcome {
     pub(crate) services: BTreeMap<EntryName, EntryService>,
     /// For objects whose status is not the gateway's.
     pub(crate) warnings: Vec<(ObjectReference, Problem)>,
+    /// What release 0.1.3 allowed, with the kind and key of its object. The problems and warnings report it too.
+    pub(crate) refusals: BTreeSet<(&'static str, Key, Refusal)>,
     pub(crate) hosts: hosts::Hosts,
+    pub(crate) port_owners: PortOwners,
     pub(crate) own_class: Option<Arc<IngressClass>>,
     /// The external names whose addresses the table needs.
     pub(crate) names: BTreeSet<String>,
@@ -90,6 +96,8 @@ pub(crate) struct IngressOutcome {
     pub(crate) key: Key,
     pub(crate) object: Arc<Object<Ingress>>,
     pub(crate) ports: Vec<u16>,
+    /// It redirects to HTTPS although neither an annotation nor a setting asks for that.
+    pub(crate) redirects_by_default: bool,
     pub(crate) problems: Vec<Problem>,
 }
 
@@ -101,6 +109,8 @@ struct Builder<'a> {
     claims: BTreeMap<&'a str, Vec<hosts::Claim<'a>>>,
     /// The ports of all Gateways.
     listener_ports: BTreeSet<u16>,
+    /// What `backendHosts` lacks for the object that is being added.
+    unlisted: BTreeSet<Refusal>,
     protected: Vec<passthrough::Protected<'a>>,
     /// For each Service, the port names and indices of its BackendTLSPolicies, oldest first.
     tls_targets: BTreeMap<Key, Vec<(Option<&'a str>, usize)>>,
@@ -116,6 +126,7 @@ pub(crate) fn build(snapshot: &Snapshot, backends: &mut Backends) -> (Table, Out
         outcome,
         claims: BTreeMap::new(),
         listener_ports: BTreeSet::new(),
+        unlisted: BTreeSet::new(),
         protected: Vec::new(),
         tls_targets: BTreeMap::new(),
     };
@@ -128,6 +139,7 @@ pub(crate) fn build(snapshot: &Snapshot, backends: &mut Backends) -> (Table, Out
             .classes
             .push((key.clone(), class.clone(), rejected));
     }
+    builder.assign_ports();
     for (key, gateway) in oldest_first(&snapshot.gateways) {
         builder.add_gateway(key, gateway);
     }
@@ -144,6 +156,7 @@ pub(crate) fn build(snapshot: &Snapshot, backends: &mut Backends) -> (Table, Out
         builder.add_route(key, route);
     }
     builder.finish_passthrough();
+    builder.close_hosts();
     builder.finish_entry_points();
     builder.table.finish();
     (builder.table, builder.outcome)
@@ -160,8 +173,29 @@ impl Builder<'_> {
         }
     }
 
+    fn refuse(&mut self, kind: &'static str, (key, meta): (&Key, &Meta), refusal: Refusal) {
+        self.warn(&reference(kind, key, meta), Problem::from(&refusal));
+        self.outcome.refusals.insert((kind, key.clone(), refusal));
+    }
+
     fn warn(&mut self, object: &ObjectReference, problem: Problem) {
         self.outcome.warnings.push((object.clone(), problem));
+    }
+}
+
+/// The subject of an Event: an Ingress, or an object of Gateway API.
+fn reference(kind: &str, key: &Key, meta: &Meta) -> ObjectReference {
+    let group = match kind {
+        "Ingress" => "networking.k8s.io",
+        _ => GROUP,
+    };
+    ObjectReference {
+        api_version: Some(format!("{group}/v1")),
+        kind: Some(kind.to_owned()),
+        namespace: Some(key.namespace.clone()),
+        name: Some(key.name.clone()),
+        uid: Some(meta.uid.to_string()),
+        ..ObjectReference::default()
     }
 }
 

@@ -1,6 +1,6 @@
 //! API objects for tests, by default in the namespace `ns`.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use k8s_openapi::ByteString;
@@ -10,18 +10,19 @@ use reconcile::informer::Key;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::backend::{Backends, ServiceInfo, Slice};
+use crate::backend::{Backends, ServiceInfo, Slice, foreign_endpoints};
 use crate::build::{Outcome, build};
 use crate::objects::data::{SecretData, TLS_TYPE};
 use crate::objects::{self, ingress, route};
+use crate::settings::Settings;
 use crate::source::Snapshot;
 use crate::table::Table;
 use crate::update::{Decoder, Encoder};
 
-#[derive(Default)]
 pub(crate) struct Objects {
     pub(crate) snapshot: Snapshot,
     slices: Vec<(Key, Arc<Slice>)>,
+    pub(crate) pods: Vec<(Key, Arc<Vec<IpAddr>>)>,
 }
 
 /// From `name` or `namespace/name`.
@@ -51,6 +52,19 @@ pub(crate) fn rule(prefix: &str, service: &str) -> Value {
 
 pub(crate) fn certificate(name: &str) -> CertifiedKey<KeyPair> {
     rcgen::generate_simple_self_signed([name.to_owned()]).unwrap()
+}
+
+impl Default for Objects {
+    /// Most tests have Gateways and Ingresses side by side.
+    fn default() -> Self {
+        let mut objects = Self {
+            snapshot: Snapshot::default(),
+            slices: Vec::new(),
+            pods: Vec::new(),
+        };
+        objects.settings(&json!({"sharedAddress": "*"}));
+        objects
+    }
 }
 
 impl Objects {
@@ -165,6 +179,19 @@ impl Objects {
             .insert(key(name), Arc::new(SecretData::of(secret)));
     }
 
+    pub(crate) fn settings(&mut self, data: &Value) {
+        let map = serde_json::from_value(json!({"data": data})).unwrap();
+        self.snapshot.settings = Arc::new(Settings::of(map));
+    }
+
+    pub(crate) fn find_foreign_endpoints(&mut self) {
+        let snapshot = &mut self.snapshot;
+        let services = Vec::from_iter(snapshot.services.clone());
+        let permissions = &snapshot.settings.permissions;
+        snapshot.foreign_endpoints =
+            foreign_endpoints(&self.slices, &self.pods, &services, permissions);
+    }
+
     /// The table is the one that a daemon would have.
     pub(crate) fn build(&self) -> (Table, Outcome) {
         let (table, outcome) = self.build_with(&mut Backends::default());
@@ -175,7 +202,7 @@ impl Objects {
 
     pub(crate) fn build_with(&self, backends: &mut Backends) -> (Table, Outcome) {
         let built = build(&self.snapshot, backends);
-        backends.refresh(&self.slices);
+        backends.refresh(&self.slices, &self.snapshot.foreign_endpoints);
         built
     }
 }

@@ -5,6 +5,7 @@ mod tests;
 
 use addons::class::Class;
 use kube::Client;
+use nginxcompat::permissions::SHARED_HOSTS;
 use reconcile::{Error, call};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -14,8 +15,6 @@ use crate::{CONTROLLER, GROUP};
 /// The name of both classes.
 pub(crate) const CLASS: &str = "pintle";
 pub(crate) const DEFAULT_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
-/// On the IngressClass: the hosts that all namespaces may use, or `*`.
-pub(crate) const SHARED_HOSTS: &str = "pintle.io/shared-hosts";
 pub(crate) const TLS_ROUTES: &str = "tlsroutes.gateway.networking.k8s.io";
 const GATEWAYS: &str = "gateways.gateway.networking.k8s.io";
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
@@ -25,7 +24,7 @@ const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /// The standard channel and TLSRoute, without descriptions: each CRD by its name. `cargo xtask kinds` generates it.
 const DEFINITIONS: &str = include_str!("crds.json");
 
-/// The IngressClass `pintle`.
+/// The IngressClass `pintle`. Release 0.1.3 would take a missing [`SHARED_HOSTS`] as consent to share.
 pub const INGRESS_CLASS: Class = Class {
     collection: "/apis/networking.k8s.io/v1/ingressclasses",
     object: || {

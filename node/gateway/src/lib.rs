@@ -18,6 +18,7 @@ mod names;
 mod objects;
 mod source;
 mod status;
+pub mod upgrade;
 
 // The proxy and its daemon.
 mod lookalike;

@@ -11,6 +11,7 @@ pub(crate) mod route;
 
 use jiff::Timestamp;
 use kube::api::{DynamicObject, ObjectMeta};
+use nginxcompat::permissions::Refusal;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -26,6 +27,20 @@ impl Problem {
     pub(crate) fn new(reason: &'static str, message: impl Into<String>) -> Self {
         let message = message.into();
         Self { reason, message }
+    }
+}
+
+impl From<&Refusal> for Problem {
+    fn from(refusal: &Refusal) -> Self {
+        let reason = match refusal {
+            Refusal::ExternalName | Refusal::BackendHost(_) | Refusal::Endpoint { .. } => {
+                "RefNotPermitted"
+            }
+            Refusal::HostTaken { .. } => "HostTaken",
+            Refusal::UnmatchedPaths { .. } => "HostNotShared",
+            Refusal::SharedAddress { .. } => "SharedAddress",
+        };
+        Self::new(reason, refusal.to_string())
     }
 }
 

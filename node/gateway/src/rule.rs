@@ -198,6 +198,14 @@ impl Match {
         Reverse((self.method.is_some(), self.headers.len(), self.query.len()))
     }
 
+    /// Whether it matches every request.
+    pub(crate) fn takes_all(&self) -> bool {
+        matches!(&self.path, PathMatch::Prefix(it) if it.is_empty())
+            && self.method.is_none()
+            && self.headers.is_empty()
+            && self.query.is_empty()
+    }
+
     /// Checks all but an exact path or a prefix, by which the table has found it.
     pub(crate) fn accepts(&self, normal_path: &str, request: &Parts) -> bool {
         let has_header = |(name, pattern): &(HeaderName, Pattern)| {

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use k8s_openapi::api::core::v1::{ConfigMap, ObjectReference};
 use kube::Resource as _;
+use nginxcompat::permissions::Permissions;
 use nginxcompat::value;
 use reconcile::informer::Key;
 use serde::{Deserialize, Serialize};
@@ -12,15 +13,13 @@ use serde::{Deserialize, Serialize};
 /// The field selector of the ConfigMap.
 pub(crate) const SELECTOR: &str = "metadata.namespace=kube-system,metadata.name=pintle-gateway";
 
-#[derive(Default, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) proxy: ProxySettings,
     pub(crate) default_certificate: Option<Key>,
     /// The default of the annotation `ssl-redirect`.
-    pub(crate) ssl_redirect: bool,
-    pub(crate) rejects_external_names: bool,
-    /// What ExternalNames and auth URLs may name besides the Services of their namespace; `None` allows any host.
-    backend_hosts: Option<Vec<String>>,
+    pub(crate) ssl_redirect: Option<bool>,
+    pub(crate) permissions: Permissions,
     pub(crate) reference: ObjectReference,
     /// The keys that are unknown or have an invalid value.
     pub(crate) invalid: Vec<String>,
@@ -50,16 +49,6 @@ impl Settings {
         settings
     }
 
-    pub(crate) fn allows_backend_host(&self, host: &str) -> bool {
-        let Some(allowed) = &self.backend_hosts else {
-            return true;
-        };
-        let host = host.trim_end_matches('.');
-        allowed
-            .iter()
-            .any(|it| it.trim_end_matches('.').eq_ignore_ascii_case(host))
-    }
-
     fn set(&mut self, key: &str, text: &str) -> Option<()> {
         // The valid items count even so: otherwise a typo would give all clients of a proxy its address.
         let networks = |list: &mut Vec<IpNet>| {
@@ -70,14 +59,7 @@ impl Settings {
             "trustedProxies" => networks(&mut self.proxy.trusted_proxies)?,
             "proxyProtocol" => networks(&mut self.proxy.proxy_protocol)?,
             "accessLog" => self.proxy.access_log = value::boolean(text)?,
-            "sslRedirect" => self.ssl_redirect = value::boolean(text)?,
-            "externalNames" => {
-                self.rejects_external_names = value::boolean(text) != Some(true);
-                value::boolean(text)?;
-            }
-            "backendHosts" => {
-                self.backend_hosts = Some(value::items(text).map(str::to_owned).collect());
-            }
+            "sslRedirect" => self.ssl_redirect = Some(value::boolean(text)?),
             "defaultCertificate" => {
                 let (namespace, name) = text.split_once('/')?;
                 self.default_certificate = Some(Key {
@@ -85,7 +67,7 @@ impl Settings {
                     name: value::token(name)?,
                 });
             }
-            _ => return None,
+            _ => self.permissions.set(key, text)?,
         }
         Some(())
     }

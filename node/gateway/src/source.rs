@@ -2,6 +2,7 @@
 //! are watched.
 
 mod addresses;
+mod pods;
 mod slot;
 mod tls_routes;
 
@@ -15,7 +16,7 @@ use kube::{Client, ResourceExt as _};
 use reconcile::informer::Key;
 
 use crate::addressing::EntryName;
-use crate::backend::{Backends, ServiceInfo, Slice};
+use crate::backend::{Backends, ForeignEndpoints, ServiceInfo, Slice, foreign_endpoints};
 use crate::install::CLASS;
 use crate::names::Names;
 use crate::objects::data::{ConfigMapData, SecretData, TLS_TYPE};
@@ -29,6 +30,7 @@ use crate::settings::{self, Settings};
 use crate::{Apis, CONTROLLER};
 use addresses::{Addresses, Ranges};
 use slot::Slot;
+pub(crate) use slot::custom;
 use tls_routes::TlsRoutes;
 
 /// Objects by key.
@@ -46,6 +48,7 @@ pub(crate) struct Snapshot {
     pub(crate) tls_policies: Objects<Object<BackendTlsPolicy>>,
     pub(crate) namespaces: Objects<BTreeMap<String, String>>,
     pub(crate) services: Objects<ServiceInfo>,
+    pub(crate) foreign_endpoints: ForeignEndpoints,
     pub(crate) secrets: Objects<SecretData>,
     pub(crate) config_maps: Objects<ConfigMapData>,
     pub(crate) settings: Arc<Settings>,
@@ -97,6 +100,8 @@ pub(crate) struct Source {
     config_maps: Slot<ConfigMapData>,
     settings: Slot<Settings>,
     slices: Slot<Slice>,
+    pods: Slot<Vec<IpAddr>>,
+    foreign_endpoints: ForeignEndpoints,
 }
 
 impl Source {
@@ -116,6 +121,8 @@ impl Source {
             services: Slot::default(),
             secrets: Slot::default(),
             slices: Slot::default(),
+            pods: Slot::default(),
+            foreign_endpoints: ForeignEndpoints::new(),
             client: client.clone(),
             changes: Changes::default(),
             apis,
@@ -207,6 +214,7 @@ impl Source {
             tls_policies: self.tls_policies.all(),
             namespaces: self.namespaces.all(),
             services: self.services.all(),
+            foreign_endpoints: self.foreign_endpoints.clone(),
             secrets: [self.other_secrets.all::<Vec<_>>(), self.secrets.all()]
                 .into_iter()
                 .flatten()
@@ -261,6 +269,7 @@ impl Source {
         tokio::join!(
             self.services.ensure(with, in_process(), ServiceInfo::of),
             self.slices.ensure(with, in_process(), Slice::of),
+            self.pods.ensure_with(|| pods::watch(with)),
             self.secrets.ensure(with, secrets, SecretData::of),
             self.settings
                 .ensure(with, in_process().fields(settings::SELECTOR), Settings::of),
@@ -339,10 +348,23 @@ impl Source {
         );
     }
 
-    /// Updates the endpoints of backends if they have changed, or if `is_forced`.
-    pub(crate) fn refresh_endpoints(&self, backends: &Backends, is_forced: bool) {
-        if self.slices.take_dirty() || is_forced {
-            backends.refresh(&self.slices.all::<Vec<_>>());
+    /// Updates the endpoints of backends if they have changed, or if `is_forced`. A change of those that are left out
+    /// calls for a new snapshot.
+    pub(crate) fn refresh_endpoints(&mut self, backends: &Backends, is_forced: bool) {
+        if ![self.slices.take_dirty(), self.pods.take_dirty(), is_forced].contains(&true) {
+            return;
+        }
+        let slices: Vec<_> = self.slices.all();
+        let foreign = foreign_endpoints(
+            &slices,
+            &self.pods.all::<Vec<_>>(),
+            &self.services.all::<Vec<_>>(),
+            &self.settings().permissions,
+        );
+        backends.refresh(&slices, &foreign);
+        if foreign != self.foreign_endpoints {
+            (self.foreign_endpoints, self.is_current) = (foreign, false);
+            self.changes.notify();
         }
     }
 }

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use http::request::Parts;
+use serde::{Deserialize, Serialize};
 
 use crate::addressing::{Addressing, EntryName};
 use crate::backend::Backend;
 use crate::certificate::Certificate;
 use crate::guard::{Found, Guard};
-use crate::host::HostMap;
+use crate::host::{HostMap, HostMatch};
 use crate::path;
 use crate::policy::Policy;
 use crate::rule::{Match, Owner, PathMatch, Rule};
@@ -31,6 +32,27 @@ pub(crate) struct EntryPoint {
     pub(crate) ports: BTreeMap<u16, Port>,
     /// By port, for all its listeners. A guard does not open its port.
     pub(crate) guards: BTreeMap<u16, HostMap<Vec<Arc<Guard>>>>,
+    /// The hosts that belong to a namespace. They are the same in all entry points.
+    pub(crate) hosts: Arc<HostMap<HostUsers>>,
+}
+
+/// Who may get the requests for a host, on ports 80 and 443.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct HostUsers {
+    /// The owner and its guests, or `*`.
+    pub(crate) namespaces: BTreeSet<String>,
+    /// The owner has a route for it. Routes share hosts as their listeners allow.
+    pub(crate) has_route: bool,
+}
+
+impl HostUsers {
+    pub(crate) fn has(&self, namespace: &str) -> bool {
+        self.namespaces.contains(namespace) || self.namespaces.contains("*")
+    }
+
+    fn admit(&self, owner: &Owner) -> bool {
+        (self.has_route && !owner.is_ingress()) || self.has(owner.namespace())
+    }
 }
 
 #[derive(Default)]
@@ -92,6 +114,11 @@ impl Entry {
     fn condition(&self) -> &Match {
         &self.action.rule.matches[self.index]
     }
+
+    /// The wildcard of an Ingress stands for one label.
+    fn serves(&self, pattern: HostMatch) -> bool {
+        pattern.labels <= 1 || !self.action.rule.is_single_label
+    }
 }
 
 impl Port {
@@ -121,8 +148,9 @@ impl EntryPoint {
         if path::has_parent_segment(normal.as_bytes()) {
             return Err(StatusCode::BAD_REQUEST);
         }
-        let (entry, host_rank) =
-            find(listener, host, &normal, request).ok_or(StatusCode::NOT_FOUND)?;
+        let (entry, host_rank) = self
+            .find((port, listener), host, &normal, request)
+            .ok_or(StatusCode::NOT_FOUND)?;
         let found = Found {
             rule: &entry.action.rule,
             path: &entry.condition().path,
@@ -161,12 +189,90 @@ impl EntryPoint {
         let (action, matched) = self.route(port, listener, host, request).ok()?;
         let (_, entries) = listener.matching(host).next()?;
         let normal = path::normal(request.uri.path());
-        let is_exact = find(listener, host, &normal, request)?.1 == host.len() && !host.is_empty();
+        let is_exact = self.find((port, listener), host, &normal, request)?.1 == host.len()
+            && !host.is_empty();
         let is_shared = is_exact
             && entries
                 .iter()
                 .any(|it| it.action.rule.owner.namespace() == namespace);
         (is_shared || action.rule.owner.namespace() == namespace).then(|| (action.clone(), matched))
+    }
+
+    /// The namespaces whose rules would get requests for a host pattern if it were shared with them.
+    pub(crate) fn refused_namespaces(&self, port: u16, host: &str) -> BTreeSet<String> {
+        let mut refused = BTreeSet::new();
+        let listener = self.ports.get(&port).and_then(|it| it.listeners.best(host));
+        let Some((listener, users)) = listener.zip(self.users(port, host)) else {
+            return refused;
+        };
+        for (pattern, entries) in listener.matching(host) {
+            let mut takes_all = false;
+            for entry in entries.iter().filter(|it| it.serves(pattern)) {
+                let owner = &entry.action.rule.owner;
+                match users.admit(owner) {
+                    true => takes_all |= entry.condition().takes_all(),
+                    false => _ = refused.insert(owner.namespace().to_owned()),
+                }
+            }
+            if takes_all {
+                break;
+            }
+        }
+        refused
+    }
+
+    /// Keeps another namespace's wildcard from passing a host pattern through, and returns that namespace.
+    pub(crate) fn except_from_passthrough(&mut self, port: u16, host: &str) -> Option<String> {
+        let owner = &self.ports.get(&port)?.passthrough_for(host)?.rule.owner;
+        let is_refused = !self.users(port, host)?.admit(owner);
+        let namespace = is_refused.then(|| owner.namespace().to_owned())?;
+        self.ports.get_mut(&port)?.passthrough.entry(host);
+        Some(namespace)
+    }
+
+    /// Those of the most specific pattern that has an owner. `None` also if a listener names the host as closely: it is
+    /// in this entry point by an administrator's choice, and decides by its `allowedRoutes`.
+    fn users(&self, port: u16, host: &str) -> Option<&HostUsers> {
+        let mut owned = self.hosts.matching(host);
+        let (pattern, users) = owned.find(|it| it.0.labels <= 1 || it.1.has_route)?;
+        let listener = self.ports.get(&port)?.listeners.matching(host).next();
+        let is_listeners = listener.is_some_and(|it| it.0.rank >= pattern.rank);
+        (matches!(port, 80 | 443) && !is_listeners).then_some(users)
+    }
+
+    /// The entry for a request with this normal path, and the rank of its host pattern.
+    fn find<'a>(
+        &self,
+        (port, listener): (u16, &'a Listener),
+        host: &str,
+        path: &str,
+        request: &Parts,
+    ) -> Option<(&'a Entry, usize)> {
+        listener.matching(host).find_map(|(pattern, entries)| {
+            // The rules for this very host were checked when they were added.
+            let is_wider = pattern.rank < host.len();
+            let users = is_wider.then(|| self.users(port, host)).flatten();
+            let is_usable = |entry: &Entry| {
+                entry.serves(pattern) && users.is_none_or(|it| it.admit(&entry.action.rule.owner))
+            };
+            let shorter = path.rmatch_indices('/').map(|it| (2, &path[..it.0]));
+            let entry = [(0, path), (1, ""), (2, path)]
+                .into_iter()
+                .chain(shorter)
+                .find_map(|key| {
+                    let first =
+                        entries.partition_point(|it| it.condition().path.compare(key).is_lt());
+                    let mut same = entries[first..]
+                        .iter()
+                        .take_while(|it| it.condition().path.compare(key).is_eq());
+                    same.find(|it| is_usable(it) && it.condition().accepts(path, request))
+                });
+            let has_patterns = matches!(entries.last()?.condition().path, PathMatch::Pattern(..));
+            let longer = has_patterns
+                .then(|| find_pattern(entries.iter().filter(|it| is_usable(it)), path, entry))
+                .flatten();
+            Some((longer.or(entry)?, pattern.rank))
+        })
     }
 }
 
@@ -224,39 +330,12 @@ impl Table {
     }
 }
 
-/// The entry for a request with this normal path, and the rank of its host pattern.
-fn find<'a>(
-    listener: &'a Listener,
-    host: &str,
-    path: &str,
-    request: &Parts,
-) -> Option<(&'a Entry, usize)> {
-    listener.matching(host).find_map(|(pattern, entries)| {
-        let shorter = path.rmatch_indices('/').map(|it| (2, &path[..it.0]));
-        let entry = [(0, path), (1, ""), (2, path)]
-            .into_iter()
-            .chain(shorter)
-            .find_map(|key| {
-                let first = entries.partition_point(|it| it.condition().path.compare(key).is_lt());
-                let mut same = entries[first..]
-                    .iter()
-                    .take_while(|it| it.condition().path.compare(key).is_eq());
-                same.find(|it| {
-                    (pattern.labels <= 1 || !it.action.rule.is_single_label)
-                        && it.condition().accepts(path, request)
-                })
-            });
-        let has_patterns = matches!(entries.last()?.condition().path, PathMatch::Pattern(..))
-            && pattern.labels <= 1;
-        let longer = has_patterns
-            .then(|| find_pattern(entries, path, entry))
-            .flatten();
-        Some((longer.or(entry)?, pattern.rank))
-    })
-}
-
 /// The longest pattern that matches, unless the entry that was `found` is no prefix, or at least as long.
-fn find_pattern<'a>(entries: &'a [Entry], path: &str, found: Option<&Entry>) -> Option<&'a Entry> {
+fn find_pattern<'a>(
+    mut entries: impl Iterator<Item = &'a Entry>,
+    path: &str,
+    found: Option<&Entry>,
+) -> Option<&'a Entry> {
     let length = match found.map(|it| &it.condition().path) {
         Some(PathMatch::Prefix(prefix)) => prefix.len(),
         Some(_) => return None,
@@ -265,7 +344,7 @@ fn find_pattern<'a>(entries: &'a [Entry], path: &str, found: Option<&Entry>) -> 
     let path = path::decoded(path);
     // In nginx, `$` also matches before a final line feed.
     let line = path.strip_suffix(b"\n");
-    entries.iter().find(|entry| match &entry.condition().path {
+    entries.find(|entry| match &entry.condition().path {
         PathMatch::Pattern(text, regex) if text.len() > length => {
             regex.is_match(&path) || line.is_some_and(|it| regex.is_match(it))
         }

@@ -24,7 +24,7 @@ use crate::host::HostMap;
 use crate::plain::Shared;
 use crate::rule::Rule;
 use crate::settings::ProxySettings;
-use crate::table::{Action, Table};
+use crate::table::{Action, HostUsers, Table};
 use entry_point::{EntryPointLayout, PortLayout};
 use parts::{AnyPart, Part, PartDecoder, PartEncoder, Parts, PolicyLayout};
 
@@ -57,6 +57,8 @@ struct Layout {
     dedicated: Vec<(EntryName, EntryPointLayout)>,
     #[serde(default)]
     addressing: Addressing,
+    #[serde(default)]
+    hosts: HostMap<HostUsers>,
     /// By the index of their action.
     #[serde(default)]
     policies: HashMap<usize, PolicyLayout>,
@@ -180,8 +182,10 @@ impl Encoder {
         self.rules.earlier = HashMap::new();
         self.certificates.earlier = HashMap::new();
         self.backends.earlier = HashMap::new();
+        let any = table.entry_points.values().find(|it| !it.hosts.is_empty());
         Layout {
             actions,
+            hosts: any.map(|it| it.hosts.map(Clone::clone)).unwrap_or_default(),
             ports: shared.ports,
             guards: shared.guards,
             dedicated: layouts.into_iter().collect(),
@@ -290,12 +294,14 @@ impl Decoder {
             ports: layout.ports,
             guards: layout.guards,
         };
+        let hosts = Arc::new(layout.hosts);
         for (name, own) in layout
             .dedicated
             .into_iter()
             .chain([(EntryName::Shared, shared)])
         {
-            let entry_point = own.assemble(&mut parts, &actions, &mut certificate)?;
+            let mut entry_point = own.assemble(&mut parts, &actions, &mut certificate)?;
+            entry_point.hosts = hosts.clone();
             table.entry_points.insert(name, entry_point);
         }
         table.finish();

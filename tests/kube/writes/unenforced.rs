@@ -108,3 +108,42 @@ fn an_ingress_that_the_gateway_refuses_warns_and_one_of_another_class_does_not()
         "limit-rps is not enforced by Pintle: its value must be a whole number, so it has no effect"
     ));
 }
+
+#[test]
+fn what_the_gateway_will_refuse_warns_until_it_is_allowed() {
+    let cluster = Cluster::start_quiet();
+    let kubectl = |line: &str| cluster.kubectl(&line.split(' ').collect::<Vec<_>>());
+    let file = cluster.dir().join("objects.yaml");
+    let objects = r#"
+{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: own}, spec: {controller: pintle.io/gateway}}
+---
+{apiVersion: v1, kind: Service, spec: {ports: [{port: 80}]}, metadata: {name: pintle-gateway, namespace: kube-system,
+  annotations: {pintle.io/port-owners: '{"80": ["Gateway/default/main"]}'}}}"#;
+    std::fs::write(&file, format!("---{objects}")).unwrap();
+    kubectl(&format!("create -f {}", file.display()));
+    kubectl("create namespace bank");
+    kubectl("create ingress bank -n bank --class=own --rule=bank.test/api*=api:80");
+    kubectl("create service externalname db --external-name=db.bank.svc");
+    let create = "create ingress web --dry-run=server --class=own --rule=bank.test/*=db:80 --rule=/*=web:80 \
+        --annotation=nginx.ingress.kubernetes.io/auth-url=http://login.test";
+    let expected = [
+        "list both in the gateway's setting sharedAddress",
+        "backendHosts does not list login.test",
+        "backendHosts does not list db.bank.svc",
+        "Host bank.test belongs to another namespace",
+        "rules without a host get no requests",
+    ];
+    // The warnings go by the cached objects.
+    harness::wait_until(|| {
+        let printed = kubectl(create);
+        expected.iter().all(|it| printed.contains(it))
+    });
+    let late = "create service externalname api -n bank --external-name=nas.test --dry-run=server";
+    assert!(kubectl(late).contains("backendHosts does not list nas.test"));
+
+    kubectl("annotate ingress bank -n bank pintle.io/share-hosts-with=default");
+    kubectl(
+        "create configmap pintle-gateway -n kube-system --from-literal=sharedAddress=* --from-literal=backendHosts=*.test,db.bank.svc",
+    );
+    harness::wait_until(|| !kubectl(create).contains("Warning"));
+}

@@ -100,11 +100,18 @@ fn gateways_share_the_node_until_a_pool_gives_each_an_address() {
         "pintle",
     );
     add_gateway(&server, "inner", &json!([]));
+    await_through(&server, "pintle-gateway", "http://inner/", "302");
     add_gateway(&server, "outer", &json!([]));
-    await_event(
-        &server,
-        "shares the nodes' addresses with Gateway default/inner",
-    );
+    await_event(&server, "which Gateway/default/inner has on the servers'");
+    await_through(&server, "pintle-gateway", "http://outer/", "404");
+    let owners = r"get service -n kube-system pintle-gateway -o jsonpath={.metadata.annotations.pintle\.io/port-owners}";
+    let both = ["Gateway/default/inner", "Gateway/default/outer"];
+    server.await_kubectl(owners, &json!({"80": both}).to_string());
+    server.kubectl(&format!(
+        "create configmap -n kube-system pintle-gateway --from-literal=sharedAddress={}",
+        both.join(",")
+    ));
+    await_through(&server, "pintle-gateway", "http://outer/", "302");
     await_through(&server, "pintle-gateway", "http://inner/", "302");
 
     // An invalid pool is undone, and the Gateways stay on the shared entry point.

@@ -28,6 +28,7 @@ fn no_request_fails_during_a_rolling_update_and_route_changes() {
         },
     });
     apply(&server, &[deployment, service("web", 80)]);
+    server.kubectl("create configmap pintle-gateway -n kube-system --from-literal=sharedAddress=*");
     server.kubectl("create ingress web --rule=shop.example/*=web:80");
     server.kubectl("create ingress broken --rule=broken.example/*=gone:80,tls=gone");
     server.kubectl("create ingress foreign --class=other --rule=foreign.example/*=web:80");
@@ -135,7 +136,10 @@ fn an_ingress_written_for_ingress_nginx_is_served_logged_and_counted() {
     for command in [
         "create namespace guest",
         "create ingress older -n guest --rule=guest.example/*=web:80",
-        "create configmap pintle-gateway -n kube-system --from-literal=accessLog=true",
+        &format!(
+            "create configmap pintle-gateway -n kube-system --from-literal=accessLog=true --from-literal=sharedAddress=* --from-literal=backendHosts=localhost,{}",
+            server.address
+        ),
         "create configmap headers --from-literal=X-Frame-Options=DENY",
         "create secret generic users --from-literal=auth=ann:{PLAIN}a",
         "create service externalname local --external-name=localhost",
@@ -163,6 +167,20 @@ fn an_ingress_written_for_ingress_nginx_is_served_logged_and_counted() {
     wait_until(|| server.log().contains(logged));
     let counted = r#"pintle_gateway_requests_total{kind="Ingress",namespace="default",name="web",code="401"}"#;
     wait_until(|| server.kubectl("get --raw /metrics").contains(counted));
+
+    // The pods' informer tells whose address a hand-written endpoint is.
+    let address = server.kubectl("get pod web -o jsonpath={.status.podIP}");
+    let slice = json!({
+        "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+        "metadata": {"namespace": "guest", "name": "web", "labels": {"kubernetes.io/service-name": "web"}},
+        "ports": [{"name": "", "port": 8080}], "endpoints": [{"addresses": [address]}],
+    });
+    let theirs = json!({
+        "apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "guest", "name": "web"}, "spec": {"ports": [{"port": 80}]},
+    });
+    apply(&server, &[slice, theirs]);
+    await_event(&server, "of Service guest/web is left out");
+    await_response(http, "guest.example", "/", " 503 ");
 
     server.kubectl(r#"patch ingress older -n guest --type=json -p [{"op":"replace","path":"/spec/rules/0/host","value":"shop.example"}]"#);
     server.await_kubectl(

@@ -26,6 +26,9 @@ pub(super) fn run(
         let wait = ["wait", "--for=condition=Accepted", "gatewayclass/pintle"];
         Ok(run_quietly(cluster.local.client(kubectl).args(wait)).ok())
     })?;
+    // The suite's Gateways have the same ports.
+    let settings = "create configmap -n kube-system pintle-gateway --from-literal=sharedAddress=*";
+    run_quietly(cluster.local.client(kubectl).args(settings.split(' ')))?;
     let (log, report) = (
         directory.join("gateway.log"),
         directory.join("gateway.yaml"),

@@ -39,14 +39,17 @@ impl Builder<'_> {
         self.outcome.entry_points.entry(entry.clone()).or_default()
     }
 
+    pub(super) fn class_of(&self, ingress: &Ingress) -> String {
+        let default = self.snapshot.default_class.as_deref().unwrap_or(CLASS);
+        ingress.class.as_deref().unwrap_or(default).to_owned()
+    }
+
     /// The entry point of an Ingress, whose class becomes one of its users.
     pub(super) fn enter_ingress(&mut self, ingress: &Ingress) -> EntryName {
-        let snapshot = self.snapshot;
-        let name = ingress.class.as_ref().or(snapshot.default_class.as_ref());
-        let name = name.map_or(CLASS, String::as_str);
-        let entry = self.class_entry(name);
+        let (snapshot, name) = (self.snapshot, self.class_of(ingress));
+        let entry = self.class_entry(&name);
         let users = &mut self.entry_outcome(&entry).users;
-        if let Some(class) = snapshot.ingress_classes.get(name)
+        if let Some(class) = snapshot.ingress_classes.get(&name)
             && !users.contains(&class.reference)
         {
             users.push(class.reference.clone());
@@ -77,7 +80,7 @@ impl Builder<'_> {
         }
     }
 
-    fn class_entry(&self, name: &str) -> EntryName {
+    pub(super) fn class_entry(&self, name: &str) -> EntryName {
         if name == CLASS {
             return EntryName::Shared;
         }
@@ -113,21 +116,13 @@ impl Builder<'_> {
     }
 
     fn warn_without_pool(&mut self) {
-        for (entry, outcome) in &self.outcome.entry_points {
-            for user in &outcome.users {
-                let problem = if *entry == EntryName::Shared {
-                    outcome
-                        .users
-                        .iter()
-                        .find(|it| *it != user)
-                        .map(shared_address)
-                } else {
-                    Some(lost_pool(entry))
-                };
-                self.outcome
-                    .warnings
-                    .extend(problem.map(|it| (user.clone(), it)));
-            }
+        let all = self.outcome.entry_points.iter();
+        for (entry, outcome) in all.filter(|it| *it.0 != EntryName::Shared) {
+            let warnings = outcome
+                .users
+                .iter()
+                .map(|it| (it.clone(), lost_pool(entry)));
+            self.outcome.warnings.extend(warnings);
         }
     }
 }
@@ -142,16 +137,6 @@ impl EntryOutcome {
     fn accepts(&self, address: IpAddr) -> bool {
         self.wanted.is_empty() || self.wanted.iter().any(|it| it.parse() == Ok(address))
     }
-}
-
-fn shared_address(other: &ObjectReference) -> Problem {
-    let kind = other.kind.as_deref().unwrap_or_default();
-    let parts = other.namespace.iter().chain(&other.name);
-    let name = parts.map(String::as_str).collect::<Vec<_>>().join("/");
-    let message = format!(
-        "This shares the nodes' addresses with {kind} {name}, so a client that reaches one reaches both. Start the servers with --address-pool to give each an address of its own"
-    );
-    Problem::new("SharedAddress", message)
 }
 
 fn lost_pool(entry: &EntryName) -> Problem {

@@ -5,10 +5,16 @@
 //! in the IngressClass, for restarts and other servers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use nginxcompat::permissions::Refusal;
+use reconcile::informer::Key;
 
 use super::Builder;
-use crate::objects::ingress::SHARE_HOSTS_WITH;
+use super::ingresses::{HTTP, HTTPS};
+use crate::host::HostMap;
 use crate::objects::{Meta, Problem};
+use crate::table::HostUsers;
 
 #[derive(Default)]
 pub(crate) struct Hosts {
@@ -21,6 +27,8 @@ pub(crate) struct Hosts {
 /// An object's use of a host.
 pub(super) struct Claim<'a> {
     namespace: &'a str,
+    kind: &'static str,
+    key: &'a Key,
     meta: &'a Meta,
     /// The namespaces that an Ingress shares it with; `None` for a route.
     guests: Option<&'a [String]>,
@@ -28,9 +36,10 @@ pub(super) struct Claim<'a> {
     is_alias: bool,
     /// It has only the paths of ACME challenges.
     is_solver: bool,
+    has_rules: bool,
 }
 
-impl Builder<'_> {
+impl<'a> Builder<'a> {
     /// Needs the Gateways. Routes share hosts as their listeners allow, so nothing is decided without an Ingress.
     pub(super) fn assign_hosts(&mut self) {
         let snapshot = self.snapshot;
@@ -42,10 +51,13 @@ impl Builder<'_> {
             for (host, site) in object.spec.sites.iter().filter(|it| !it.0.is_empty()) {
                 self.claims.entry(host).or_default().push(Claim {
                     namespace: &key.namespace,
+                    kind: "Ingress",
+                    key,
                     meta: &object.meta,
                     guests: Some(&object.spec.guests),
                     is_alias: site.alias_of.is_some(),
                     is_solver: site.rules.iter().all(|it| it.is_challenge()),
+                    has_rules: !site.rules.is_empty(),
                 });
             }
         }
@@ -63,10 +75,13 @@ impl Builder<'_> {
                 for host in &route.hostnames {
                     let claim = Claim {
                         namespace: &key.namespace,
+                        kind: route.kind.name(),
+                        key,
                         meta: &object.meta,
                         guests: None,
                         is_alias: false,
                         is_solver: false,
+                        has_rules: true,
                     };
                     self.claims.entry(host).or_default().push(claim);
                 }
@@ -100,24 +115,51 @@ impl Builder<'_> {
         namespace: &str,
         is_route: bool,
     ) -> Result<(), Problem> {
-        let hosts = &mut self.outcome.hosts;
-        let Some(owner) = hosts.owners.get(host).filter(|it| *it != namespace) else {
-            return Ok(());
-        };
-        if is_route
-            && self.claims[host]
-                .iter()
-                .any(|it| it.namespace == owner && it.guests.is_none())
-        {
+        if !self.is_guest(host, namespace) {
             return Ok(());
         }
-        hosts.contested.insert(host.to_owned());
-        self.may_use(host, namespace).then_some(()).ok_or_else(|| {
-            let message = format!(
-                "Host {host} belongs to another namespace. Its Ingress there can share it with the annotation {SHARE_HOSTS_WITH}={namespace}"
-            );
-            Problem::new("HostTaken", message)
+        let users = self.host_users(host);
+        if is_route && users.has_route {
+            return Ok(());
+        }
+        self.outcome.hosts.contested.insert(host.to_owned());
+        users.has(namespace).then_some(()).ok_or_else(|| {
+            Problem::from(&Refusal::HostTaken {
+                host: host.to_owned(),
+                namespace: namespace.to_owned(),
+            })
         })
+    }
+
+    /// Keeps the rest of each host from the wildcards of other namespaces, and from their rules without a host. Needs
+    /// all routes and Ingresses.
+    pub(super) fn close_hosts(&mut self) {
+        let (mut closed, mut owners) = (HostMap::<HostUsers>::default(), Vec::new());
+        for host in self.claims.keys() {
+            // A solver only borrows the host, which may be served by another namespace's wildcard meanwhile.
+            let mut claims = self.own_claims(host);
+            if let Some(claim) = claims.find(|it| !(it.is_solver && it.has_rules)) {
+                *closed.entry(host) = self.host_users(host);
+                owners.push((*host, claim.kind, (claim.key, claim.meta)));
+            }
+        }
+        let closed = Arc::new(closed);
+        for entry_point in self.table.entry_points.values_mut() {
+            entry_point.hosts = closed.clone();
+        }
+        for (host, kind, object) in owners {
+            let mut strangers = BTreeSet::new();
+            for entry_point in self.table.entry_points.values_mut() {
+                for port in [HTTP, HTTPS] {
+                    strangers.extend(entry_point.refused_namespaces(port, host));
+                    strangers.extend(entry_point.except_from_passthrough(port, host));
+                }
+            }
+            for namespace in strangers {
+                let host = host.to_owned();
+                self.refuse(kind, object, Refusal::UnmatchedPaths { host, namespace });
+            }
+        }
     }
 
     /// Whether another namespace has the host.
@@ -138,22 +180,30 @@ impl Builder<'_> {
     /// Whether a host has rules of its own, which an alias yields to.
     pub(super) fn has_own_rules(&self, host: &str) -> bool {
         let mut claims = self.claims.get(host).into_iter().flatten();
-        claims.any(|it| !it.is_alias && !it.is_solver && self.may_use(host, it.namespace))
+        claims.any(|it| !it.is_alias && !it.is_solver && self.host_users(host).has(it.namespace))
     }
 
-    fn may_use(&self, host: &str, namespace: &str) -> bool {
+    fn own_claims(&self, host: &str) -> impl Iterator<Item = &Claim<'a>> {
         let owner = &self.outcome.hosts.owners[host];
-        let own = self.claims[host].iter().filter(|it| it.namespace == owner);
+        self.claims[host]
+            .iter()
+            .filter(move |it| it.namespace == owner)
+    }
+
+    fn host_users(&self, host: &str) -> HostUsers {
+        let mut users = HostUsers::default();
+        for claim in self.own_claims(host) {
+            users.namespaces.insert(claim.namespace.to_owned());
+            users
+                .namespaces
+                .extend(claim.guests.into_iter().flatten().cloned());
+            users.has_route |= claim.guests.is_none();
+        }
         let is_shared = |all: &BTreeSet<String>| all.contains(host) || all.contains("*");
-        owner == namespace
-            || own
-                .filter_map(|it| it.guests)
-                .flatten()
-                .any(|it| it == namespace || it == "*")
-            || self
-                .snapshot
-                .own_class
-                .as_ref()
-                .is_some_and(|it| it.shared_hosts.as_ref().is_none_or(is_shared))
+        let class = self.snapshot.own_class.as_ref();
+        if class.is_some_and(|it| is_shared(&it.shared_hosts)) {
+            users.namespaces.insert("*".to_owned());
+        }
+        users
     }
 }

@@ -6,7 +6,7 @@ use super::ingresses::{Draft, HTTPS};
 use super::{Builder, key};
 use crate::addressing::EntryName;
 use crate::certificate::Certificate;
-use crate::host::intersect;
+use crate::host::{HostMatch, intersect};
 use crate::objects::Problem;
 
 impl<'a> Builder<'a> {
@@ -33,25 +33,24 @@ impl<'a> Builder<'a> {
         hosts
     }
 
-    /// Whether a `tls` entry or a listener names a host.
-    pub(super) fn has_named_certificate(&self, entry: &EntryName, host: &str) -> bool {
-        self.table.port(entry, HTTPS).is_some_and(|port| {
-            port.certificates
-                .matching(host)
-                .any(|(pattern, all)| pattern.rank > 0 && !all.is_empty())
-        })
+    /// How the patterns that have a certificate match a host. The rank 0 is for the default one.
+    pub(super) fn certificate_patterns(
+        &self,
+        entry: &EntryName,
+        host: &str,
+    ) -> impl Iterator<Item = HostMatch> {
+        let port = self.table.port(entry, HTTPS).into_iter();
+        let matches = port.flat_map(|it| it.certificates.matching(host));
+        matches.filter(|it| !it.1.is_empty()).map(|it| it.0)
     }
 
     /// Whether an Ingress without `tls` is served with another's certificate. A wildcard alone publishes no plain site
     /// on port 443, which may be the only one that a router forwards.
     fn borrows_certificate(&self, draft: &Draft<'_>, host: &str) -> bool {
-        if !draft.ingress.options.is_empty() || self.snapshot.settings.ssl_redirect {
-            return self.has_named_certificate(&draft.entry, host);
-        }
-        self.table.port(&draft.entry, HTTPS).is_some_and(|port| {
-            let mut matches = port.certificates.matching(host);
-            matches.any(|(pattern, all)| pattern.rank > 0 && pattern.labels == 0 && !all.is_empty())
-        })
+        let takes_wildcard =
+            !draft.ingress.options.is_empty() || self.snapshot.settings.ssl_redirect == Some(true);
+        self.certificate_patterns(&draft.entry, host)
+            .any(|it| it.rank > 0 && (takes_wildcard || it.labels == 0))
     }
 
     fn add_default_certificate(&mut self, entry: &EntryName) -> bool {

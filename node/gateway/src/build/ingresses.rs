@@ -36,6 +36,7 @@ pub(super) struct Draft<'a> {
     pub(super) sites: Vec<(&'a str, &'a Site)>,
     pub(super) entry: EntryName,
     pub(super) ports: Vec<u16>,
+    redirects_by_default: bool,
     pub(super) problems: Vec<Problem>,
 }
 
@@ -73,7 +74,14 @@ impl<'a> Builder<'a> {
         let mut by_entry = BTreeMap::<EntryName, Vec<Draft<'a>>>::new();
         for (key, object) in oldest_first(&self.snapshot.ingresses) {
             let draft = self.draft(key, object);
-            by_entry.entry(draft.entry.clone()).or_default().push(draft);
+            let class = EntryName::IngressClass(self.class_of(&object.spec)).to_string();
+            match self.check_port(&class, HTTP) {
+                Err(refusal) if draft.entry == EntryName::Shared => {
+                    self.refuse("Ingress", (key, &object.meta), refusal);
+                    self.outcome.ingresses.push(draft.finish());
+                }
+                _ => by_entry.entry(draft.entry.clone()).or_default().push(draft),
+            }
         }
         for (entry, drafts) in by_entry {
             self.add_drafts(&entry, drafts);
@@ -120,21 +128,14 @@ impl<'a> Builder<'a> {
         let mut canaries = Canaries::new(canaries);
         for draft in &mut drafts {
             self.add_ingress(draft, &settings, &mut canaries);
+            let problems = self.finish_backends("Ingress", draft.key);
+            draft.problems.extend(problems);
         }
         for draft in &mut drafts {
             self.report_passed_hosts(draft);
         }
-        let outcomes = drafts
-            .into_iter()
-            .chain(canaries.finish())
-            .map(|it| IngressOutcome {
-                entry: it.entry,
-                key: it.key.clone(),
-                object: it.object.clone(),
-                ports: it.ports,
-                problems: it.problems,
-            });
-        self.outcome.ingresses.extend(outcomes);
+        let all = drafts.into_iter().chain(canaries.finish());
+        self.outcome.ingresses.extend(all.map(Draft::finish));
     }
 
     fn draft(&mut self, key: &'a Key, object: &'a Arc<Object<Ingress>>) -> Draft<'a> {
@@ -146,6 +147,7 @@ impl<'a> Builder<'a> {
             sites: Vec::new(),
             entry: self.enter_ingress(ingress),
             ports: Vec::new(),
+            redirects_by_default: false,
             problems: ingress.problems.clone(),
         };
         for (host, site) in &ingress.sites {
@@ -242,7 +244,7 @@ impl<'a> Builder<'a> {
         Some(Policy {
             client_ca: draft.report(client_ca.transpose().map_err(not_served))?,
             server_snippets: draft.report(snippets.map_err(not_served))?,
-            redirects_to_https: self.redirects_to_https(draft, host, site),
+            redirects_to_https: self.redirects_to_https(draft, host, settings),
             ..own?.clone()
         })
     }
@@ -256,24 +258,37 @@ impl<'a> Builder<'a> {
         }
     }
 
-    fn redirects_to_https(&self, draft: &mut Draft<'_>, host: &str, site: &Site) -> bool {
-        let (routing, named) = (
-            &draft.ingress.options.routing,
-            site.alias_of.as_deref().unwrap_or(host),
-        );
-        if draft.is_passed_through(site) && routing.ssl_redirect != Some(false) {
+    fn redirects_to_https(
+        &self,
+        draft: &mut Draft<'a>,
+        host: &str,
+        settings: &HostSettings<'a>,
+    ) -> bool {
+        let ingress = draft.ingress;
+        let (routing, site) = (&ingress.options.routing, &ingress.sites[host]);
+        if routing.forces_ssl_redirect
+            || (draft.is_passed_through(site) && routing.ssl_redirect != Some(false))
+        {
             return true;
         }
-        if routing.forces_ssl_redirect
-            || !routing
-                .ssl_redirect
-                .unwrap_or(self.snapshot.settings.ssl_redirect)
-        {
-            return routing.forces_ssl_redirect;
+        let wanted = routing.ssl_redirect.or(self.snapshot.settings.ssl_redirect);
+        if wanted == Some(false) {
+            return false;
         }
-        let mut listed = draft.ingress.tls.iter().flat_map(|it| &it.0);
-        let has_tls =
-            self.has_named_certificate(&draft.entry, host) || listed.any(|it| intersect(it, named));
+        let named = site.alias_of.as_deref().unwrap_or(host);
+        let mut listed = ingress.tls.iter().flat_map(|it| &it.0);
+        let mut certificates = self.certificate_patterns(&draft.entry, host);
+        let has_certificate = match wanted {
+            _ if ingress.options.access.has_login() && settings.with_tls.contains(host) => {
+                certificates.next().is_some()
+            }
+            Some(_) => certificates.any(|it| it.rank > 0),
+            // Any namespace can add a wildcard's certificate, which must not send the clients of a plain site away.
+            None => certificates.any(|it| it.rank > 0 && it.labels == 0),
+        };
+        let has_tls = has_certificate || listed.any(|it| intersect(it, named));
+        draft.redirects_by_default |=
+            has_tls && wanted.is_none() && !site.rules.iter().all(|it| it.is_challenge());
         if !has_tls && routing.ssl_redirect.is_some() {
             let message = format!(
                 "Host {host:?} is served over HTTP, because ssl-redirect needs a tls entry; force-ssl-redirect does not"
@@ -373,6 +388,17 @@ impl<'a> Draft<'a> {
     /// Records a result's problem.
     pub(super) fn report<T>(&mut self, result: Result<T, Problem>) -> Option<T> {
         result.map_err(|it| self.problems.push(it)).ok()
+    }
+
+    fn finish(self) -> IngressOutcome {
+        IngressOutcome {
+            redirects_by_default: self.redirects_by_default && self.ports.contains(&HTTP),
+            entry: self.entry,
+            key: self.key.clone(),
+            object: self.object.clone(),
+            ports: self.ports,
+            problems: self.problems,
+        }
     }
 
     /// A host that only redirects to another is decrypted in spite of `ssl-passthrough`.

@@ -3,16 +3,15 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::ObjectReference;
 use reconcile::informer::Key;
 
-use super::{Builder, GatewayOutcome, ListenerOutcome, no_parameters};
+use super::{Builder, GatewayOutcome, ListenerOutcome, no_parameters, reference};
 use crate::GROUP;
 use crate::addressing::EntryName;
 use crate::certificate::Certificate;
 use crate::objects::gateway::{Gateway, Listener};
 use crate::objects::route::RouteKind;
-use crate::objects::{Object, Problem, Reference};
+use crate::objects::{Meta, Object, Problem, Reference};
 use crate::table::Port;
 
 /// The report on all ports must fit the Node's annotations, beside those of the other add-ons.
@@ -25,19 +24,12 @@ impl Builder<'_> {
         let served_in = rejected.is_none().then_some(&entry);
         let listeners = object.spec.listeners.iter();
         let listeners: Vec<_> = listeners
-            .map(|it| self.add_listener(key, it, served_in))
+            .map(|it| self.add_listener((key, &object.meta), it, served_in))
             .collect();
         let outcome = self.entry_outcome(&entry);
         outcome.wanted = object.spec.wanted_addresses().map(str::to_owned).collect();
         if listeners.iter().any(|it| it.is_served) {
-            outcome.users.push(ObjectReference {
-                api_version: Some(format!("{GROUP}/v1")),
-                kind: Some("Gateway".to_owned()),
-                namespace: Some(key.namespace.clone()),
-                name: Some(key.name.clone()),
-                uid: Some(object.meta.uid.to_string()),
-                ..ObjectReference::default()
-            });
+            outcome.users.push(reference("Gateway", key, &object.meta));
         }
         let object = object.clone();
         self.outcome.gateways.insert(
@@ -51,7 +43,11 @@ impl Builder<'_> {
         );
     }
 
-    fn check_gateway(&self, gateway: &Gateway, entry: &EntryName) -> Result<(), Problem> {
+    pub(super) fn check_gateway(
+        &self,
+        gateway: &Gateway,
+        entry: &EntryName,
+    ) -> Result<(), Problem> {
         let mut classes = self.outcome.classes.iter();
         let is_class_rejected =
             classes.any(|it| it.0.name == gateway.gateway_class_name && it.2.is_some());
@@ -79,7 +75,7 @@ impl Builder<'_> {
     /// `entry` is `None` if the Gateway is not accepted.
     fn add_listener(
         &mut self,
-        gateway: &Key,
+        (gateway, meta): (&Key, &Meta),
         listener: &Listener,
         entry: Option<&EntryName>,
     ) -> ListenerOutcome {
@@ -95,6 +91,14 @@ impl Builder<'_> {
         let Some(entry) = entry.filter(|_| is_valid) else {
             return outcome;
         };
+        let user = EntryName::gateway(&gateway.namespace, &gateway.name).to_string();
+        if *entry == EntryName::Shared
+            && let Err(refusal) = self.check_port(&user, listener.port)
+        {
+            outcome.rejected = Some(Problem::new("PortUnavailable", refusal.to_string()));
+            self.refuse("Gateway", (gateway, meta), refusal);
+            return outcome;
+        }
         let ports = &mut self.listener_ports;
         if ports.len() >= MAX_PORTS && !ports.contains(&listener.port) {
             let message = format!("Older listeners have all of the gateway's {MAX_PORTS} ports");

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use nginxcompat::Upstream;
+use nginxcompat::permissions::{self, Refusal};
 use reconcile::informer::Key;
 
 use super::{Builder, key};
@@ -13,6 +14,9 @@ use crate::names;
 use crate::objects::{Problem, entry_service};
 use crate::rule::{BackendRef, Rule, ServicePort};
 use crate::table::Action;
+
+/// Each is an Event.
+const MAX_REPORTED_ENDPOINTS: usize = 20;
 
 /// The kind and namespace of the object that holds a reference.
 type From<'a> = (&'a str, &'a str);
@@ -115,9 +119,20 @@ impl Builder<'_> {
         let is_external = service.namespace == entry_service::NAMESPACE
             && entries.any(|it| entry_service::name(it) == service.name);
         let (is_http2, transport) = (protocol.is_http2, Transport { tls, is_external });
+        let foreign = self.snapshot.foreign_endpoints.get(service);
+        let left_out = foreign.into_iter().flatten().map(|it| Refusal::Endpoint {
+            service: service.to_string(),
+            address: *it,
+        });
+        self.unlisted.extend(left_out.take(MAX_REPORTED_ENDPOINTS));
+        // The cluster IP also leads to the endpoints that are left out.
+        let uses_cluster_ip =
+            foreign.is_none() && protocol.upstream.is_some_and(|it| it.uses_cluster_ip);
         let cluster_ip = info
-            .cluster_ip
-            .filter(|_| protocol.upstream.is_some_and(|it| it.uses_cluster_ip));
+            .cluster_ips
+            .first()
+            .copied()
+            .filter(|_| uses_cluster_ip);
         Ok(match cluster_ip.zip(u16::try_from(port.number).ok()) {
             Some((ip, port)) => {
                 self.backends
@@ -165,15 +180,9 @@ impl Builder<'_> {
 
     /// The Service that a pod would reach by a name. The node's own resolver does not know it.
     pub(super) fn service_named(&self, host: &str) -> Option<Key> {
-        match host.trim_end_matches('.').split('.').collect::<Vec<_>>()[..] {
-            [name, namespace, "svc"] | [name, namespace, "svc", "cluster", "local"] => {
-                Some(key(namespace, name))
-            }
-            [name, namespace] if !host.ends_with('.') => {
-                Some(key(namespace, name)).filter(|it| self.snapshot.services.contains_key(it))
-            }
-            _ => None,
-        }
+        let services = &self.snapshot.services;
+        let exists = |namespace: &str, name: &str| services.contains_key(&key(namespace, name));
+        permissions::service_named(host, exists).map(|(namespace, name)| key(namespace, name))
     }
 
     pub(super) fn certificate(&self, from: From<'_>, secret: &Key) -> Result<Certificate, Problem> {
@@ -224,11 +233,8 @@ impl Builder<'_> {
         (name, port): (&str, u16),
         protocol: &Protocol<'_>,
     ) -> Result<Arc<Backend>, Problem> {
-        if self.snapshot.settings.rejects_external_names {
-            return Err(Problem::new(
-                "RefNotPermitted",
-                "The gateway's setting externalNames forbids ExternalName Services",
-            ));
+        if self.snapshot.settings.permissions.rejects_external_names {
+            return Err(Problem::from(&Refusal::ExternalName));
         }
         self.check_backend_host(from.1, name)?;
         let Some(service) = self.service_named(name) else {
@@ -254,16 +260,32 @@ impl Builder<'_> {
         self.service_backend(from, &service, &ServicePort::Number(port.into()), protocol)
     }
 
-    /// The gateway connects as the node, so a host that a user names may be one that no pod of theirs can reach.
-    pub(super) fn check_backend_host(&self, namespace: &str, host: &str) -> Result<(), Problem> {
+    pub(super) fn check_backend_host(
+        &mut self,
+        namespace: &str,
+        host: &str,
+    ) -> Result<(), Problem> {
         let is_own = self
             .service_named(host)
             .is_some_and(|it| it.namespace == namespace);
-        if is_own || self.snapshot.settings.allows_backend_host(host) {
-            return Ok(());
+        let permissions = &self.snapshot.settings.permissions;
+        permissions.check_backend_host(host, is_own).map_err(|it| {
+            self.unlisted.insert(it.clone());
+            Problem::from(&it)
+        })
+    }
+
+    /// Records the unlisted hosts and endpoints of the object that was just added. Returns the problems of the
+    /// endpoints, which no reference has reported because their Service still resolves.
+    pub(super) fn finish_backends(&mut self, kind: &'static str, key: &Key) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for refusal in std::mem::take(&mut self.unlisted) {
+            if matches!(refusal, Refusal::Endpoint { .. }) {
+                problems.push(Problem::from(&refusal));
+            }
+            self.outcome.refusals.insert((kind, key.clone(), refusal));
         }
-        let message = format!("The gateway's setting backendHosts does not list {host}");
-        Err(Problem::new("RefNotPermitted", message))
+        problems
     }
 
     fn check_grant(&self, from: From<'_>, kind: &str, target: &Key) -> Result<(), Problem> {

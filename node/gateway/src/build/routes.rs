@@ -64,6 +64,7 @@ impl Builder<'_> {
             }
             parents.push((index, listeners.err()));
         }
+        problems.extend(self.finish_backends(route.kind.name(), key));
         self.outcome.routes.push(RouteOutcome {
             key: key.clone(),
             object: object.clone(),

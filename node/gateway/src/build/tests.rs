@@ -296,6 +296,7 @@ fn a_refused_request_reaches_its_service_by_no_other_route() {
 /// The endpoints that the table has for an Ingress's Service and auth service, if `name.test` has an address.
 fn endpoints(service: &Value, annotations: &Value, address: &str) -> Vec<String> {
     let mut objects = Objects::default();
+    objects.settings(&json!({"backendHosts": "*"}));
     let service = crate::backend::ServiceInfo::of(crate::fixtures::object(service.clone()));
     objects
         .snapshot
@@ -361,4 +362,23 @@ fn service_upstream_uses_the_cluster_ip() {
         endpoints(&service, &annotations, "192.0.2.1"),
         ["10.96.0.9:80"]
     );
+}
+
+#[test]
+fn service_upstream_does_not_lead_to_a_foreign_endpoint() {
+    let mut objects = Objects::default();
+    let addresses = ["10.244.0.7:80", "10.244.0.8:80"].map(|it| it.parse().unwrap());
+    objects.service("web", "", &addresses);
+    let spec = json!({"clusterIP": "10.96.0.9", "ports": [{"port": 80}]});
+    let service = crate::backend::ServiceInfo::of(crate::fixtures::object(spec));
+    let services = &mut objects.snapshot.services;
+    services.insert(key("ns", "web"), Arc::new(service));
+    objects.pods = vec![(key("other", "db"), Arc::new(vec![addresses[0].ip()]))];
+    objects.find_foreign_endpoints();
+    let annotations = json!({"nginx.ingress.kubernetes.io/service-upstream": "true"});
+    objects.annotated_ingress(("a/", "Prefix"), "web", &annotations, false);
+    let table = objects.build().0;
+    let listener = table.shared().ports[&80].listeners.best("a").unwrap();
+    let backend = listener.best("a").unwrap()[0].parts().0.backends[0].as_ref();
+    assert_eq!(backend.unwrap().endpoints(), addresses[1..]);
 }

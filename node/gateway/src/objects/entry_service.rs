@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt as _;
+use nginxcompat::permissions::{PORT_OWNERS, PortOwners};
 use sha2::{Digest as _, Sha256};
 
 use crate::addressing::EntryName;
@@ -31,6 +32,11 @@ impl EntryService {
         let is_own = object.labels().contains_key(LABEL) && object.name_any() == name(&entry);
         object.metadata.managed_fields = None;
         is_own.then_some(Self { entry, object })
+    }
+
+    pub(crate) fn port_owners(&self) -> Option<PortOwners> {
+        let text = self.object.annotations().get(PORT_OWNERS)?;
+        serde_json::from_str(text).ok()
     }
 
     /// Its floating addresses. Those of another mode are forwarded by kube-proxy, and may be the nodes' own.

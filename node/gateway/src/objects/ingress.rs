@@ -7,6 +7,7 @@ use http::StatusCode;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::networking::v1 as networking;
 use kube::{Resource as _, ResourceExt as _};
+use nginxcompat::permissions::SHARE_HOSTS_WITH;
 use nginxcompat::{Effect, Finding, Options, value};
 use reconcile::informer::Key;
 use serde_json::json;
@@ -17,8 +18,6 @@ use crate::guard::{Guard, PATTERN_CHARACTERS};
 use crate::regexes::{self, Regexes};
 use crate::rule::{ACME_PATH, BackendRef, Match, Owner, PathMatch, Rule, ServicePort};
 
-/// The namespaces that may add to the hosts of an Ingress, or `*`.
-pub(crate) const SHARE_HOSTS_WITH: &str = "pintle.io/share-hosts-with";
 /// Each is an Event.
 const MAX_PROBLEMS: usize = 20;
 

@@ -6,14 +6,12 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::networking::v1 as networking;
 use kube::{Resource as _, ResourceExt as _};
+use nginxcompat::permissions::{HOST_OWNERS, SHARED_HOSTS};
 use nginxcompat::value::items;
 
 use super::entry_service::WANTED_ADDRESSES;
 use crate::CONTROLLER;
-use crate::install::{DEFAULT_CLASS, SHARED_HOSTS};
-
-/// `host=namespace` for each host that several namespaces claim.
-pub(crate) const HOST_OWNERS: &str = "pintle.io/host-owners";
+use crate::install::DEFAULT_CLASS;
 
 #[derive(PartialEq)]
 pub(crate) struct IngressClass {
@@ -23,8 +21,7 @@ pub(crate) struct IngressClass {
     pub(crate) is_pintle: bool,
     pub(crate) is_default: bool,
     pub(crate) resource_version: Option<String>,
-    /// `None` in a class of a release in which all hosts were shared.
-    pub(crate) shared_hosts: Option<BTreeSet<String>>,
+    pub(crate) shared_hosts: BTreeSet<String>,
     pub(crate) host_owners: BTreeMap<String, String>,
 }
 
@@ -40,7 +37,9 @@ impl IngressClass {
                 .map(str::to_owned)
                 .collect(),
             is_default: annotation(DEFAULT_CLASS) == Some("true"),
-            shared_hosts: annotation(SHARED_HOSTS).map(|it| items(it).map(str::to_owned).collect()),
+            shared_hosts: items(annotation(SHARED_HOSTS).unwrap_or_default())
+                .map(str::to_owned)
+                .collect(),
             host_owners: owners
                 .map(|it| (it.0.to_owned(), it.1.to_owned()))
                 .collect(),

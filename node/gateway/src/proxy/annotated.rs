@@ -155,7 +155,14 @@ impl<'a> Call<'a> {
         let needs_certificate = self
             .client_certificate()
             .is_some_and(|it| it.0.verification == Verification::Required);
-        if self.exchange.origin.is_https || !(self.policy.redirects_to_https || needs_certificate) {
+        // A backend may answer its own challenges, unless the client would have to log in over HTTP for that.
+        let options = &self.policy.options;
+        let is_exempt = has_challenge_path(request)
+            && !options.access.has_login()
+            && !options.routing.forces_ssl_redirect
+            && !options.routing.is_passthrough;
+        let redirects = self.policy.redirects_to_https && !is_exempt;
+        if self.exchange.origin.is_https || !(redirects || needs_certificate) {
             return Ok(());
         }
         let host = message::host_name(request)
@@ -228,14 +235,17 @@ fn subrequest(request: &Parts) -> Parts {
 }
 
 fn is_challenge(exchange: &Exchange<'_>, request: &Parts) -> bool {
+    exchange.action.rule.is_challenge() && has_challenge_path(request)
+}
+
+fn has_challenge_path(request: &Parts) -> bool {
     let token = request
         .uri
         .path()
         .strip_prefix(ACME_PATH)
         .and_then(|it| it.strip_prefix('/'));
-    exchange.action.rule.is_challenge()
-        && token.is_some_and(|it| {
-            it.bytes()
-                .all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it))
-        })
+    token.is_some_and(|it| {
+        it.bytes()
+            .all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it))
+    })
 }

@@ -98,7 +98,7 @@ impl<T: PartialEq + Send + Sync + 'static> Slot<T> {
     }
 }
 
-fn custom(client: &Client, version: &str, plural: &str) -> Api<DynamicObject> {
+pub(crate) fn custom(client: &Client, version: &str, plural: &str) -> Api<DynamicObject> {
     let kind = GroupVersionKind::gvk(GROUP, version, "");
     Api::all_with(
         client.clone(),

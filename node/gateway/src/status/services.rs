@@ -11,6 +11,7 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::{DeleteParams, ObjectMeta, Patch, PostParams, Preconditions};
 use kube::{Api, ResourceExt as _};
+use nginxcompat::permissions::PORT_OWNERS;
 use reconcile::informer::Key;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -24,6 +25,8 @@ use crate::objects::entry_service::{
 
 pub(super) const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 pub(super) const MANAGER: &str = "gateway.pintle.io";
+/// The owners of so many fit into the Service's annotations.
+const MAX_RECORDED_PORTS: usize = 100;
 
 /// What the endpoints of one EndpointSlice have in common.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +43,7 @@ impl Writer<'_> {
         entry_points.sort_by_key(|(_, it)| it.wanted.is_empty());
         for (entry, wanted) in entry_points {
             let name = entry_service::name(entry);
-            let new = service(entry, wanted, outcome.has_pool);
+            let new = service(entry, wanted, outcome);
             let written = match outcome.services.get(entry) {
                 // An idle entry point keeps its Service, and with it its addresses.
                 Some(_) if wanted.ports.is_empty() && outcome.has_pool => continue,
@@ -114,13 +117,20 @@ impl Writer<'_> {
 }
 
 /// The fields of a Service that the gateway decides, as a merge patch.
-fn service(entry: &EntryName, wanted: &EntryOutcome, has_pool: bool) -> Value {
+fn service(entry: &EntryName, wanted: &EntryOutcome, outcome: &Outcome) -> Value {
+    let has_pool = outcome.has_pool;
+    let owners: BTreeMap<_, _> = outcome
+        .port_owners
+        .iter()
+        .take(MAX_RECORDED_PORTS)
+        .collect();
+    let owners = (*entry == EntryName::Shared && !has_pool).then(|| json!(owners).to_string());
     let addresses = (has_pool && !wanted.wanted.is_empty()).then(|| wanted.wanted.join(","));
     let mut service = json!({
         "metadata": {
             "name": entry_service::name(entry),
             "labels": {LABEL: "true"},
-            "annotations": {ENTRY_POINT: entry.to_string(), WANTED_ADDRESSES: addresses},
+            "annotations": {ENTRY_POINT: entry.to_string(), WANTED_ADDRESSES: addresses, PORT_OWNERS: owners},
         },
         "spec": {
             "type": if has_pool { "LoadBalancer" } else { "ClusterIP" },

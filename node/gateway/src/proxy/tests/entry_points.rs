@@ -1,5 +1,6 @@
 //! Gateways and IngressClasses with addresses of their own. The node is 127.0.0.1, inside the pool's range.
 
+use nginxcompat::permissions::PORT_OWNERS;
 use serde_json::Value;
 
 use super::*;
@@ -73,6 +74,14 @@ impl Cluster {
             .snapshot
             .entry_services
             .insert(service.entry.clone(), service);
+    }
+
+    fn record_owners(&mut self, owners: &Value) {
+        self.assign("shared", &[]);
+        let services = &mut self.objects.snapshot.entry_services;
+        let service = &mut services.get_mut(&EntryName::Shared).unwrap().object;
+        let annotations = service.metadata.annotations.as_mut().unwrap();
+        annotations.insert(PORT_OWNERS.to_owned(), owners.to_string());
     }
 
     /// The hosts that a client reaches at an address.
@@ -203,11 +212,36 @@ async fn an_open_connection_does_not_follow_its_address_to_another_gateway() {
 }
 
 #[tokio::test]
-async fn without_a_pool_all_share_the_nodes_unless_they_have_been_apart() {
+async fn without_a_pool_the_first_keeps_the_port_unless_both_are_listed() {
+    let mut cluster = Cluster::with_pool().await;
+    cluster.objects.snapshot.pool = None;
+    cluster.objects.settings(&json!({"sharedAddress": OUTER}));
+    assert_eq!(cluster.hosts_at(NODE).await, ["inner"]);
+    assert_eq!(cluster.warned("SharedAddress"), ["outer", "00", "01"]);
+
+    cluster.record_owners(&json!({"80": ["IngressClass/pintle", INNER]}));
+    assert_eq!(cluster.hosts_at(NODE).await, ["pintle"]);
+    let both = format!("{OUTER},IngressClass/pintle");
+    cluster.objects.settings(&json!({"sharedAddress": both}));
+    assert_eq!(cluster.hosts_at(NODE).await, ["outer", "pintle"]);
+
+    // The owner's deletion publishes nothing that it has kept out.
+    cluster.objects.snapshot.ingresses.remove(&key("01"));
+    assert_eq!(cluster.hosts_at(NODE).await, ["outer"]);
+    let spec = json!({"listeners": [listener(8080, "")]});
+    let gateways = &mut cluster.objects.snapshot.gateways;
+    gateways.insert(key("inner"), Arc::new(objects::parse(object(spec))));
+    assert_eq!(
+        json!(cluster.objects.build().1.port_owners),
+        json!({"80": [OUTER, "IngressClass/private"], "8080": [INNER]})
+    );
+}
+
+#[tokio::test]
+async fn without_a_pool_the_listed_share_the_nodes_unless_they_have_been_apart() {
     let mut cluster = Cluster::with_pool().await;
     cluster.objects.snapshot.pool = None;
     assert_eq!(cluster.hosts_at(NODE).await, HOSTS);
-    assert_eq!(cluster.warned("SharedAddress"), HOSTS);
     for entry in [INNER, OUTER, "IngressClass/private"] {
         cluster.assign(entry, &[]);
     }

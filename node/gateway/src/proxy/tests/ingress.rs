@@ -50,6 +50,11 @@ async fn hosts_and_proxies() {
 }
 
 #[tokio::test]
+async fn namespaces_stay_apart() {
+    script::run(include_str!("ingress/namespaces.txt")).await;
+}
+
+#[tokio::test]
 async fn snippets_variables_and_proxy_headers() {
     script::run(include_str!("ingress/snippets.txt")).await;
 }

@@ -11,7 +11,6 @@ use crate::fixtures::{key, object};
 use crate::objects::data::{ConfigMapData, SecretData};
 use crate::objects::ingress;
 use crate::objects::ingress_class::IngressClass;
-use crate::settings::Settings;
 use crate::update::{Decoder, Encoder};
 
 pub(super) struct World {
@@ -100,7 +99,13 @@ impl World {
             ["ingress", url, service, ref more @ ..] => self.add_ingress(url, service, more, &data),
             ["delete", name] => _ = snapshot.ingresses.remove(&key(name)).unwrap(),
             ["settings"] => {
-                snapshot.settings = Arc::new(Settings::of(parse(json!({"data": data}))))
+                let mut all = BTreeMap::from([("sharedAddress", "*")]);
+                all.extend(&data);
+                self.objects.settings(&json!(all));
+            }
+            ["pod", name, address] => {
+                let addresses = Arc::new(vec![address.parse().unwrap()]);
+                self.objects.pods.push((key(name), addresses));
             }
             ["class"] => {
                 snapshot.own_class = Some(Arc::new(IngressClass::of(parse(
@@ -137,7 +142,8 @@ impl World {
                     rule[*field] = json.parse().unwrap();
                 }
                 let name = format!("{}/{host}", service.namespace);
-                self.objects.route(&name, &[host], json!([rule]));
+                let hosts = Some(host).filter(|it| *it != "-");
+                self.objects.route(&name, hosts.as_slice(), json!([rule]));
             }
             ["tlsroute", host, service] => self.objects.tls_route(host, service),
             ["grant", name] => {
@@ -194,6 +200,7 @@ impl World {
     }
 
     fn update(&mut self) {
+        self.objects.find_foreign_endpoints();
         let (backends, encoder, decoder) = &mut self.updates;
         let (table, outcome) = self.objects.build_with(backends);
         let update = serde_json::to_vec(&encoder.encode(&Arc::new(table), false)).unwrap();
