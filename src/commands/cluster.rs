@@ -22,7 +22,7 @@ use crate::operations::admin::block_on;
 const EXAMPLES: &str = "Without root, these commands ask for it through sudo.
 
 Examples:
-  pintle cluster create dev --private-files --servers 3 --nodes 2 --publish 8080:80
+  pintle cluster create dev --servers 3 --nodes 2 --publish 8080:80
   pintle cluster load dev my-app:1
   pintle cluster node stop dev node-1
   pintle cluster clone dev experiment

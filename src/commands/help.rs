@@ -48,7 +48,7 @@ const COMMON_FLAGS: &str = "api-port node-name node-ip tls-san disable";
 const EXAMPLES: [(&str, &str); 13] = [
     (
         "pintle",
-        "pintle cluster create dev --private-files   # kubectl's current context
+        "pintle cluster create dev   # kubectl's current context
 pintle image import app:1                   # from Docker or Podman
 pintle status
 pintle cluster delete dev

@@ -21,7 +21,7 @@ use self::host_data::Sharing;
 use super::cgroup::Cgroup;
 use super::create::Placement;
 use super::state::{Cluster, Name, Node, Spec, StateDir};
-use super::{api, copy, join, node_links, rekey, relay};
+use super::{api, copy, join, node_links, private_files, rekey, relay};
 use crate::clients::store::store_status;
 use crate::host::progress::Progress;
 use crate::operations::backup::install::Installer;
@@ -68,6 +68,7 @@ impl CloneCluster {
             spec.ip_family = original.ip_family;
             spec.has_wireguard = original.has_wireguard;
             spec.has_private_files = true;
+            spec.kept_paths = Some(original.kept_paths.clone().unwrap_or_default());
             spec.node_size = original.node_size;
             spec.node_arguments.clone_from(&original.node_arguments);
             spec.mounts.clone_from(&original.mounts);
@@ -81,6 +82,9 @@ impl CloneCluster {
         };
         let build = async move |cluster: &mut Cluster| {
             let written = copy_store(&source, cluster).await?;
+            if source.spec.has_private_files && source.spec.kept_paths.is_none() {
+                private_files::keep(cluster, &written);
+            }
             copy_nodes(&source, cluster, &self.sharing, &written).await?;
             drop(source);
             relay::start(cluster).await?;
@@ -95,6 +99,19 @@ impl CloneCluster {
             .make(all, name, arguments, describe, build, out)
             .await
     }
+}
+
+/// The paths of nodes that the objects of a stopped cluster write to.
+pub(super) async fn written_paths(cluster: &Cluster) -> anyhow::Result<BTreeSet<PathBuf>> {
+    let scratch = cluster.home.path.join("scratch");
+    // An interrupted command may have left it.
+    sys::fs::remove_tree(&scratch)?;
+    std::fs::create_dir(&scratch)?;
+    let snapshot = snapshot_of_latest(cluster, &scratch).await;
+    let written =
+        snapshot.and_then(|it| host_data::written_paths(&Import::open(&it, Digest::Required)?));
+    sys::fs::remove_tree(&scratch)?;
+    written
 }
 
 /// Returns the paths of nodes that the copied objects write to.

@@ -54,8 +54,8 @@ pub(crate) struct Create {
     /// Mount a file or directory of the host in every node; repeatable
     #[arg(long, value_name = "HOST_PATH:NODE_PATH[:ro]")]
     mount: Vec<Mount>,
-    /// Keep what nodes and hostPath volumes write out of the host's directories, as --config and --mount do
-    #[arg(long)]
+    /// Hide home directories from the nodes, and keep what they write off the host; with false, pods can delete your files
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = clap::ArgAction::Set)]
     private_files: bool,
     /// Let this machine reach Services at their cluster IPs, and as SERVICE.NAMESPACE.NAME.pintle.internal
     #[arg(long)]
@@ -102,8 +102,8 @@ impl Create {
             return summary::write_plan(&name, &plan, out);
         }
         let describe = |spec: &mut Spec| {
-            spec.has_private_files =
-                self.private_files || self.config.is_some() || !self.mount.is_empty();
+            spec.has_private_files = self.private_files;
+            spec.kept_paths = Some(Vec::new());
             plan.describe(spec)?;
             plan.registry.reserve(all, spec)
         };

@@ -1,4 +1,4 @@
-//! `pintle cluster edit`. Ports change at once, and a node whose mounts or size change is restarted. If it does not
+//! `pintle cluster edit`. Ports change at once, and a node whose files, mounts or size change is restarted. If it does not
 //! come back, the whole change is undone.
 
 #[cfg(test)]
@@ -14,7 +14,7 @@ use super::addresses::{HostPort, Published};
 use super::mount_sources::MountSources;
 use super::state::{Cluster, Mount, Name, Node, Size, Spec, StateDir};
 use super::wait::{Grace, Timeout};
-use super::{api, lifecycle, machine, note, relay, summary};
+use super::{api, lifecycle, machine, note, private_files, relay, summary};
 
 #[derive(clap::Args)]
 pub(crate) struct Edit {
@@ -42,6 +42,9 @@ struct Changes {
     /// Let this machine reach Services at their cluster IPs, and by name
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     route_services: Option<bool>,
+    /// Hide home directories from the nodes, and keep what they write off the host; with false, pods can delete your files
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with = "node")]
+    private_files: Option<bool>,
     /// Mount a file or directory of the host in the nodes, which restarts them; repeatable
     #[arg(long, value_name = "HOST_PATH:NODE_PATH[:ro]")]
     mount: Vec<Mount>,
@@ -66,6 +69,9 @@ impl Edit {
         }
         let before = cluster.spec.clone();
         self.changes.apply(&mut cluster.spec)?;
+        if let Some(is_private) = self.changes.private_files {
+            private_files::choose(&mut cluster, is_private)?;
+        }
         let outdated = outdated_nodes(&cluster, &before)?;
         let mut guard = self.timeout.guard()?;
         let sources = MountSources::prepare(self.changes.mount.iter(), cluster.home.state_dir())?;
@@ -174,6 +180,9 @@ impl Changes {
         let remove =
             |mounts: &mut Vec<Mount>| mounts.extract_if(.., |it| it.node_path == path).count();
         let mut count = remove(&mut spec.mounts);
+        if let (Some(kept), None) = (&mut spec.kept_paths, &self.node) {
+            count += kept.extract_if(.., |it| it == path).count();
+        }
         ensure!(
             count == 0 || self.node.is_none(),
             "every node mounts {}: omit --node",
@@ -208,16 +217,19 @@ pub(crate) async fn add_node(
     Ok(node)
 }
 
-/// The running nodes whose mounts or size have changed.
+/// The running nodes whose files, mounts or size have changed.
 fn outdated_nodes(cluster: &Cluster, before: &Spec) -> anyhow::Result<Vec<Node>> {
     let spec = &cluster.spec;
+    let has_same_files = before.has_private_files == spec.has_private_files
+        && (!spec.has_private_files || before.kept_paths == spec.kept_paths);
     let mut outdated = Vec::new();
     for (old, new) in before.nodes.iter().zip(&spec.nodes) {
         let has_same_mounts = before.mounts_of(old).count() == spec.mounts_of(new).count()
             && before
                 .mounts_of(old)
                 .all(|mount| spec.mounts_of(new).any(|it| it == mount));
-        if (has_same_mounts && old.size == new.size) || cluster.home.init(new).is_none() {
+        let is_same = has_same_files && has_same_mounts && old.size == new.size;
+        if is_same || cluster.home.init(new).is_none() {
             continue;
         }
         cluster.check_running()?;

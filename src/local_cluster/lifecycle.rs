@@ -12,7 +12,8 @@ use super::cgroup::Cgroup;
 use super::state::{Cluster, DEFAULT_DIR, Home, Name, Node, StateDir};
 use super::wait::{self, Grace, Timeout};
 use super::{
-    api, boot_unit, environment, host, join, machine, note, program, registry, relay, service,
+    api, boot_unit, environment, host, join, machine, note, private_files, program, registry,
+    relay, service,
 };
 use crate::state::user_kubeconfig::UserKubeconfig;
 
@@ -76,6 +77,7 @@ impl Start {
 
 /// Starts and connects nodes of a running cluster. Waits for them, unless it lacks a majority of its servers.
 pub(crate) async fn start_nodes(cluster: &mut Cluster, nodes: &[Node]) -> anyhow::Result<()> {
+    private_files::settle(cluster).await?;
     for node in nodes {
         cluster.update(&node.name, |it| {
             (it.is_stopped, it.is_disconnected) = (false, false)

@@ -1,6 +1,6 @@
 //! A node's view of the file system. It is built in this order, in the node's mount namespace only:
 //!
-//! 1. the host's files, shared or behind a [`private_root`];
+//! 1. the host's files, shared or behind a [`private_root`] that lacks the [`homes`];
 //! 2. the node's own `/run`, `/proc`, `/sys` and [`etc`];
 //! 3. parts of its directory, such as `/var/lib`, and a clone's [`inherited`] copies;
 //! 4. the mounts that the user has [`requested`].
@@ -8,6 +8,7 @@
 //! The host sees none of these mounts, so removing or copying a node's directory never reaches through one.
 
 mod etc;
+mod homes;
 pub(crate) mod inherited;
 mod paths;
 mod private_root;
@@ -26,6 +27,7 @@ use rustix::mount::{
     mount_move, unmount,
 };
 
+pub(crate) use self::homes::Homes;
 pub(crate) use self::paths::{BIN_DIR, CONFIG, DATA_DIR, IMAGES_DIR};
 use self::paths::{OLD_SYS, PROGRAM_DIR};
 use self::requested::Requested;
@@ -55,7 +57,8 @@ pub(crate) fn set_up(cluster: &Cluster, node: &Node, cgroup: &Cgroup) -> anyhow:
     let unshared = unshared_paths(cluster, node);
 
     if cluster.spec.has_private_files {
-        private_root::enter(cluster, node, &etc).context("failed to set up private files")?;
+        private_root::enter(cluster, node, &etc)
+            .context("failed to set up private files, which --private-files=false does without")?;
     }
     mount_new("tmpfs", "/run", "mode=755")?;
     populate(&program).context("failed to write the node's files")?;
@@ -120,7 +123,7 @@ fn own_directories(cluster: &Cluster, node: &Node, program: &Path) -> anyhow::Re
         open(directory.join("lib"), "/var/lib")?,
         open(directory.join(CERTS), "/etc/containerd/certs.d")?,
     ];
-    if has_own_opt(cluster) {
+    if has_own_opt(cluster) && inherited::find(&directory, Path::new("/opt")).is_none() {
         trees.push(open(directory.join(OPT), "/opt")?);
     }
     trees.extend(inherited::open(&directory)?);

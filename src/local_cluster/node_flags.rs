@@ -59,6 +59,7 @@ pub(crate) fn paths(spec: &Spec, node: &Node) -> Vec<PathBuf> {
 /// The paths that arguments may refer to, also through Pintle's and the kubelet's config files.
 pub(crate) fn paths_in(arguments: &[String], working_dir: &Path) -> Vec<PathBuf> {
     let words = arguments.iter().flat_map(|it| it.split(['=', ',']));
+    let words = words.filter(|it| !it.is_empty());
     let mut paths: Vec<PathBuf> = words.map(|it| working_dir.join(it)).collect();
     let mut files = files_of(arguments, working_dir);
     files.extend(kubelet_file(arguments, working_dir));

@@ -119,7 +119,7 @@ fn locate(cluster: &Cluster, node: &Node, path: &Path) -> anyhow::Result<Locatio
 }
 
 /// Whether the node has the host's file at this path.
-fn is_shared(cluster: &Cluster, node: &Node, path: &Path) -> bool {
+pub(super) fn is_shared(cluster: &Cluster, node: &Node, path: &Path) -> bool {
     let mounts = cluster.spec.mounts_of(node);
     let around = mounts.filter(|it| path.starts_with(&it.node_path));
     if let Some(mount) = around.max_by_key(|it| it.node_path.as_os_str().len()) {

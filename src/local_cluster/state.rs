@@ -77,6 +77,10 @@ pub(crate) struct Spec {
     /// Whether what a node writes stays out of the host's directories.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) has_private_files: bool,
+    /// The paths in home directories that nodes with private files see, because pods had data there before those were
+    /// hidden. It is `None` until [`super::private_files`] has searched for them, as in a record of 0.1.3.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) kept_paths: Option<Vec<PathBuf>>,
     /// Whether the host has a route to the Services, and their names.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) routes_services: bool,
@@ -432,6 +436,7 @@ impl Spec {
             images: Vec::new(),
             has_context: false,
             has_private_files: false,
+            kept_paths: None,
             routes_services: false,
             mounts: Vec::new(),
             mirrors: BTreeMap::new(),

@@ -12,6 +12,14 @@ pub(super) fn write(spec: &Spec, out: &mut dyn Write) -> io::Result<()> {
     for published in &spec.published {
         writeln!(out, "{}", published.describe())?;
     }
+    if let Some(kept) = &spec.kept_paths {
+        if !spec.has_private_files {
+            writeln!(out, "Its nodes and pods can change this machine's files.")?;
+        }
+        for path in kept {
+            writeln!(out, "Every node reads {}.", path.display())?;
+        }
+    }
     for mount in &spec.mounts {
         writeln!(out, "Every node mounts {mount}.")?;
     }

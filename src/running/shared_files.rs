@@ -77,8 +77,8 @@ impl<P: Plugin> Plugin for SharedFiles<P> {
             for path in writable_paths(request.kind, object).difference(&before) {
                 if !self.unshared.iter().any(|it| path.starts_with(it)) {
                     request.warn(format!(
-                        "pods will write to {} on the host itself, which all nodes share; a cluster that is created \
-                         with --private-files gives each node its own",
+                        "pods will write to {} on the host itself, which all nodes share; `pintle cluster edit \
+                         NAME --private-files` gives each node its own",
                         path.display()
                     ));
                 }

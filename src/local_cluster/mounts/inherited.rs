@@ -1,4 +1,5 @@
-//! A node's copies of directories that the source of its clone shared with the host.
+//! A node's copies of directories that the source of its clone shared with the host, and the `/opt` that it had before
+//! it got private files.
 //!
 //! ```text
 //! inherited/<n>/path   where the node has it
@@ -23,6 +24,14 @@ pub(crate) fn add(node_dir: &Path, path: &Path) -> io::Result<PathBuf> {
     fs::create_dir_all(&entry)?;
     fs::write(entry.join("path"), path.as_os_str().as_bytes())?;
     Ok(entry.join("data"))
+}
+
+/// Where the node's copy at `path` is, or was about to be put.
+pub(crate) fn find(node_dir: &Path, path: &Path) -> Option<PathBuf> {
+    let is_at_path = |entry: &PathBuf| {
+        fs::read(entry.join("path")).is_ok_and(|it| it == path.as_os_str().as_bytes())
+    };
+    Some(entries(node_dir).find(is_at_path)?.join("data"))
 }
 
 pub(super) fn open(node_dir: &Path) -> anyhow::Result<Vec<Tree>> {

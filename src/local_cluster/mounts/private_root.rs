@@ -1,10 +1,12 @@
 //! The root of a node with private files: an overlay of each of the host's file systems, since one overlay does not
-//! reach across mount points. What cannot be overlaid is read-only or absent, and never shared.
+//! reach across mount points. What cannot be overlaid is read-only or absent, and never shared. The [`Homes`] are
+//! overlays of blank directories.
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -12,6 +14,7 @@ use rustix::io::Errno;
 use rustix::mount::{UnmountFlags, unmount};
 
 use super::etc;
+use super::homes::{self, Homes};
 use super::tree::{Tree, is_visible, mount_new};
 use super::upper::Upper;
 use crate::local_cluster::node_flags;
@@ -27,16 +30,30 @@ const OF_KERNEL: [&str; 4] = ["devtmpfs", "nsfs", "proc", "sysfs"];
 /// An overlay would keep a disk in use after the user has ejected it.
 const REMOVABLE: &str = "/media";
 
+/// What is below a node's own changes to a directory.
+#[derive(Clone, Copy, PartialEq)]
+enum Lower {
+    Host,
+    Blank,
+}
+
 /// Makes the overlays the root of this mount namespace, with the host's `/dev`, `/proc` and `/sys`.
 pub(super) fn enter(cluster: &Cluster, node: &Node, etc: &etc::Files<'_>) -> anyhow::Result<()> {
     let home = cluster.home.path.canonicalize()?;
     let node_dir = cluster.home.node_dir(node);
     let mut needed = node_flags::paths(&cluster.spec, node);
     needed.extend(["/etc", "/usr"].map(PathBuf::from));
-    let mut points = carried(sys::mount::table()?, &needed);
-    points.retain(|it| !it.starts_with(&home) && !etc.hides(it) && is_visible(it));
+    let of_host = carried(sys::mount::table()?, &needed);
 
     let mut upper = Upper::open(&node_dir)?;
+    let mut points = hide_homes(cluster, node, &upper)?;
+    for point in of_host {
+        let around = point.ancestors().find_map(|it| points.get(it));
+        if around != Some(&Lower::Blank) && !etc.hides(&point) && is_visible(&point) {
+            points.insert(point, Lower::Host);
+        }
+    }
+    points.retain(|it, _| !it.starts_with(&home));
     let own_etc = upper.directory(Path::new("/etc"))?;
     etc.write(&own_etc.context("the node's /etc is not a directory")?)?;
     upper.hide(Path::new(etc::CNI))?;
@@ -44,15 +61,18 @@ pub(super) fn enter(cluster: &Cluster, node: &Node, etc: &etc::Files<'_>) -> any
     upper.hide(&home)?;
     // Children first: the kernel objects to an upper directory inside one that is in use.
     let mut trees = Vec::new();
-    for point in points.iter().rev() {
-        let tree = private_view(&mut upper, point);
+    for (point, lower) in points.iter().rev() {
+        let tree = match lower {
+            Lower::Host => private_view(&mut upper, point),
+            Lower::Blank => blank_view(&mut upper, point),
+        };
         trees.extend(tree.with_context(|| format!("failed to overlay {}", point.display()))?);
     }
     for path in ["/dev", "/sys", "/proc"] {
         trees.push(Tree::of(Path::new(path), path)?);
     }
     let root = upper
-        .overlay(Path::new("/"))
+        .overlay(Path::new("/"), Path::new("/"))
         .context("failed to overlay /, which must not be an overlay of an overlay")?;
     pivot(&Tree::new(
         root.context("the node has no root")?,
@@ -91,6 +111,46 @@ fn carried(table: Vec<sys::mount::Mount>, needed: &[PathBuf]) -> Vec<PathBuf> {
     points
 }
 
+/// The home directories, and the directories in them that the node uses. Single files are copied to the blank layer.
+fn hide_homes(
+    cluster: &Cluster,
+    node: &Node,
+    upper: &Upper,
+) -> anyhow::Result<BTreeMap<PathBuf, Lower>> {
+    // Until the cluster has been searched, its pods may keep data there.
+    if cluster.spec.kept_paths.is_none() {
+        return Ok(BTreeMap::new());
+    }
+    let homes = Homes::of(cluster);
+    let mut points = BTreeMap::from_iter(homes.iter().map(|it| (it.clone(), Lower::Blank)));
+    for path in homes::used_paths(&cluster.spec, node) {
+        let failed = || format!("failed to give {} to the node", path.display());
+        // A relative path needs the working directory, and a file that the node is to write needs its own.
+        let parents = path.ancestors().skip(1).filter_map(|it| homes.locate(it));
+        for parent in parents.filter(|it| it.is_dir()) {
+            upper.blank(&parent).with_context(failed)?;
+        }
+        match homes.locate(&path) {
+            Some(found) if found.is_dir() => {
+                points.insert(found, Lower::Host);
+            }
+            Some(found) if found.is_file() => {
+                let directory = upper.blank(osutil::fs::parent(&found));
+                let name = found.file_name().unwrap_or_default();
+                let copied = directory.and_then(|it| fs::copy(&found, it.join(name)));
+                copied.with_context(failed)?;
+            }
+            _ => {}
+        }
+    }
+    Ok(points)
+}
+
+fn blank_view(upper: &mut Upper, point: &Path) -> anyhow::Result<Option<Tree>> {
+    let blank = upper.blank(point)?;
+    Ok(upper.overlay(point, &blank)?.map(|it| Tree::new(it, point)))
+}
+
 fn private_view(upper: &mut Upper, point: &Path) -> anyhow::Result<Option<Tree>> {
     let read_only = || Ok(Some(Tree::of(point, point)?.read_only()));
     if !point.is_dir() {
@@ -100,7 +160,7 @@ fn private_view(upper: &mut Upper, point: &Path) -> anyhow::Result<Option<Tree>>
             Ok(None)
         };
     }
-    match upper.overlay(point) {
+    match upper.overlay(point, point) {
         Ok(overlay) => Ok(overlay.map(|it| Tree::new(it, point))),
         Err(error) => match Errno::from_io_error(&error) {
             // FAT, for example, or overlays that are stacked too deep.

@@ -3,6 +3,7 @@
 //! ```text
 //! files/upper/<path>   one tree for all of the host's file systems, so it stays valid when the host's layout changes
 //! files/work/<n>       the work directory of each overlay
+//! files/blank/<path>   what the node has in place of a hidden directory of the host; made anew at each start
 //! files.img            holds `files` where the state directory's file system cannot, as in a container
 //! ```
 
@@ -31,6 +32,7 @@ const FEATURES_OFF: [&str; 4] = ["index", "metacopy", "redirect_dir", "xino"];
 pub(super) struct Upper {
     layer: PathBuf,
     work: PathBuf,
+    blank: PathBuf,
     overlays: usize,
 }
 
@@ -51,8 +53,12 @@ impl Upper {
             addons::ext4::mount(&image, &directory)?;
         }
         fs::create_dir_all(&layer)?;
+        let blank = directory.join("blank");
+        sys::fs::remove_tree(&blank)?;
+        fs::create_dir(&blank)?;
         Ok(Self {
             layer,
+            blank,
             work: directory.join("work"),
             overlays: 0,
         })
@@ -61,18 +67,13 @@ impl Upper {
     /// The layer's directory for one of the host. What is missing of it gets the host's owners and modes. There is none
     /// if the node has deleted it, or has put a file or a symlink in its way.
     pub(super) fn directory(&self, path: &Path) -> io::Result<Option<PathBuf>> {
-        let mut own = self.layer.clone();
-        let mut of_host = PathBuf::from("/");
-        for name in path.iter().skip(1) {
-            own.push(name);
-            of_host.push(name);
-            match own.symlink_metadata() {
-                Ok(found) if found.is_dir() => {}
-                Ok(_) => return Ok(None),
-                Err(_) => create_like(&own, &of_host)?,
-            }
-        }
-        Ok(Some(own))
+        directory_in(&self.layer, path)
+    }
+
+    /// An empty lower layer in place of a directory of the host. Unlike [`Self::hide`], it leaves no mark that would keep
+    /// the directory hidden from a later start.
+    pub(super) fn blank(&self, path: &Path) -> io::Result<PathBuf> {
+        directory_in(&self.blank, path)?.ok_or_else(|| io::ErrorKind::NotADirectory.into())
     }
 
     /// Keeps the host's files in a directory out of the node's sight.
@@ -83,8 +84,8 @@ impl Upper {
         Ok(())
     }
 
-    /// A detached overlay of the host's file system at `point`, unless the layer has no [`Self::directory`] for it.
-    pub(super) fn overlay(&mut self, point: &Path) -> io::Result<Option<OwnedFd>> {
+    /// A detached overlay of `lower` for the node's `point`, unless the layer has no [`Self::directory`] for that.
+    pub(super) fn overlay(&mut self, point: &Path, lower: &Path) -> io::Result<Option<OwnedFd>> {
         let Some(upper) = self.directory(point)? else {
             return Ok(None);
         };
@@ -93,7 +94,7 @@ impl Upper {
         fs::create_dir_all(&work)?;
         // By descriptor, as a path may contain the separators of mount options.
         let layers = [
-            ("lowerdir", File::open(point)?),
+            ("lowerdir", File::open(lower)?),
             ("upperdir", File::open(upper)?),
             ("workdir", File::open(work)?),
         ];
@@ -108,6 +109,21 @@ impl Upper {
         let flags = FsMountFlags::FSMOUNT_CLOEXEC;
         Ok(Some(fsmount(&overlay, flags, MountAttrFlags::empty())?))
     }
+}
+
+fn directory_in(layer: &Path, path: &Path) -> io::Result<Option<PathBuf>> {
+    let mut own = layer.to_owned();
+    let mut of_host = PathBuf::from("/");
+    for name in path.iter().skip(1) {
+        own.push(name);
+        of_host.push(name);
+        match own.symlink_metadata() {
+            Ok(found) if found.is_dir() => {}
+            Ok(_) => return Ok(None),
+            Err(_) => create_like(&own, &of_host)?,
+        }
+    }
+    Ok(Some(own))
 }
 
 fn holds_overlays(directory: &Path) -> anyhow::Result<bool> {
@@ -137,10 +153,11 @@ fn refuses_nested_layers(directory: &Path) -> io::Result<bool> {
     let mut probe = Upper {
         layer: root.join("upper"),
         work: root.join("work"),
+        blank: root.join("blank"),
         overlays: 0,
     };
     fs::create_dir_all(&probe.layer)?;
-    let mounted = probe.overlay(&root).map(drop);
+    let mounted = probe.overlay(&root, &root).map(drop);
     sys::fs::remove_tree(&root)?;
     Ok(mounted.is_err_and(|error| Errno::from_io_error(&error) == Some(Errno::LOOP)))
 }

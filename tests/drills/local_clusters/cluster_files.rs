@@ -147,11 +147,13 @@ fn every_server_audits_and_admits_as_the_patch_says() {
     create(&laptop, &example("audit"));
     laptop.cluster("node add kind --server");
     for server in ["server-1", "server-2"] {
-        let kubectl = harness::peers::kubectl().unwrap();
+        // The checkout may be in a home directory.
+        let kubectl = format!("kind/nodes/{server}/lib/kubectl");
+        let kubectl = laptop.state_dir().join(kubectl);
+        fs::copy(harness::peers::kubectl().unwrap(), kubectl).unwrap();
         let shell = format!("shell kind {server} --");
         laptop.cluster(&format!(
-            "{shell} {} create secret generic on-{server}",
-            kubectl.display()
+            "{shell} /var/lib/kubectl create secret generic on-{server}"
         ));
         let find =
             || laptop.try_cluster(&format!("{shell} grep on-{server} /var/log/api/audit.log"));

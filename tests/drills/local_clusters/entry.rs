@@ -114,7 +114,7 @@ fn commands_act_on_the_cluster_of_the_current_context() {
         return;
     };
     let user = laptop.user();
-    user.run("pintle cluster create dev --nodes 1 --private-files");
+    user.run("pintle cluster create dev --nodes 1");
     let status = user.run("pintle status 2>&1");
     assert!(
         status.starts_with("Using the local cluster dev"),

@@ -14,6 +14,10 @@ fn each_node_has_lasting_files_on_every_file_system_of_the_host() {
     let Some(laptop) = Laptop::isolated() else {
         return;
     };
+    let outside = laptop.outside();
+    let there = |script: &str| format!("cd {}\n{script}", outside.display());
+    let on_host = |laptop, script: &str| on_host(laptop, &there(script));
+    let on_node = |laptop, node: &str, script: &str| on_node(laptop, node, &there(script));
     on_host(
         &laptop,
         "mkdir 'a, b:c'; mount -t tmpfs -o mode=1777 none 'a, b:c'; ln -s 'a, b:c' disk
@@ -22,12 +26,13 @@ fn each_node_has_lasting_files_on_every_file_system_of_the_host() {
          mount -o remount,ro disk/inner; mount --bind -o ro /usr /usr",
     );
     let before = laptop.traces();
-    laptop.cluster("create dev --nodes 1 --private-files --image image.tar");
-    laptop.apply(&pod_with("db", "node-1", &laptop.home().join("disk/data")));
+    laptop.cluster("create dev --nodes 1 --image image.tar");
+    laptop.apply(&pod_with("db", "node-1", &outside.join("disk/data")));
     laptop.await_kubectl("exec db -- mkdir -v /data/row", "row");
     let write = "echo node | tee -a disk/file disk/inner/file /usr/local/bin/installed";
     on_node(&laptop, "dev node-1", write);
-    laptop.refused("shell dev -- truncate -s0 file", "Read-only");
+    let truncate = format!("shell dev -- truncate -s0 {}/file", outside.display());
+    laptop.refused(&truncate, "Read-only");
     assert_eq!(on_node(&laptop, "dev", "stat -Lc %a disk"), "1777\n");
     let look = "cat disk/file disk/inner/file file; ls disk";
     assert_eq!(on_host(&laptop, look), "host\nhost\nhost\nfile\ninner\n");
@@ -69,7 +74,7 @@ fn private_files_work_on_a_root_that_is_an_overlay() {
         export HOME=/job PATH=/job:$PATH PINTLE_CLUSTER_DIR=/job/clusters
         trap 'pintle cluster delete dev copy >&2' EXIT
         {
-            pintle cluster create dev --private-files --image image.tar
+            pintle cluster create dev --image image.tar
             kubectl apply --validate=false -f pod.json
             kubectl wait --for condition=Ready pod/db --timeout 60s
             kubectl exec db -- touch /data/first
@@ -89,11 +94,11 @@ fn private_files_work_on_a_root_that_is_an_overlay() {
 }
 
 #[test]
-fn a_plain_cluster_warns_of_a_host_path_and_its_clone_has_a_copy() {
+fn a_cluster_without_private_files_warns_of_a_host_path_and_its_clone_has_a_copy() {
     let Some(laptop) = Laptop::isolated() else {
         return;
     };
-    laptop.cluster("create old --image image.tar");
+    laptop.cluster("create old --private-files=false --image image.tar");
     let warnings = |name: &str, path: &Path| {
         let pod = pod_with(name, "server-1", path);
         fs::write(laptop.home().join("pod.json"), pod.to_string()).unwrap();
@@ -122,14 +127,14 @@ fn a_clone_writes_through_its_sources_mounts_only_on_request() {
     let Some(laptop) = Laptop::isolated() else {
         return;
     };
-    on_host(&laptop, "mkdir rows gone; touch rows/first gone/file");
+    on_host(&laptop, "mkdir rows; touch rows/first");
     laptop.cluster("create old --mount ./rows:/data --mount .:/all");
-    on_node(&laptop, "old", "rm -r gone; mkdir gone; touch gone/own");
+    on_node(&laptop, "old", "mkdir notes; touch notes/own");
 
     laptop.cluster("clone old new");
-    on_node(&laptop, "new", "mv /data/first /data/of-new; rm rows/first");
+    on_node(&laptop, "new", "mv /data/first /data/of-new");
     laptop.refused("shell new -- rm /all/rows/first", "Read-only");
-    assert_eq!(on_node(&laptop, "new", "ls gone"), "own\n");
+    assert_eq!(on_node(&laptop, "new", "ls notes"), "own\n");
     assert_eq!(on_host(&laptop, "ls rows"), "first\n");
 
     laptop.cluster("clone new third --share-mounts");
@@ -146,7 +151,7 @@ fn a_clone_opens_no_store_through_a_nodes_symlink() {
     let Some(laptop) = Laptop::isolated() else {
         return;
     };
-    laptop.cluster("create old --private-files");
+    laptop.cluster("create old");
     laptop.cluster("stop old");
     let member = format!(
         "{}/old/nodes/server-1/lib/pintle/store/member",
@@ -210,7 +215,7 @@ fn opt_is_private_when_a_config_file_disables_the_pod_network() {
         &laptop,
         "mount --bind -o ro /opt /opt; echo 'disable: [pod-network]' > node.yaml",
     );
-    laptop.cluster("create old -- --config node.yaml");
+    laptop.cluster("create old --private-files=false -- --config node.yaml");
     on_node(
         &laptop,
         "old",

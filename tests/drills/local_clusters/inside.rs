@@ -20,7 +20,7 @@ fn a_node_runs_and_keeps_its_own_static_pods_and_not_the_hosts() {
     let manifest = "/etc/kubernetes/manifests/web.json";
     let page = "exec web-server-1 -- cat /srv/index.html";
 
-    for flags in ["", " --private-files"] {
+    for flags in ["", " --private-files=false"] {
         laptop.cluster(&format!("create dev --image image.tar{flags}"));
         let pod = web_pod("web", "server-1");
         run(&laptop, "server-1", &format!("echo '{pod}' > {manifest}"));

@@ -188,6 +188,7 @@ fn a_local_cluster_of_the_last_release_starts_with_its_data() {
     run_database(&laptop, "db");
     laptop.apply(&pod_with("shared", "node-1", &laptop.home().join("shared")));
     laptop.await_kubectl("exec db -- mkdir -v /data/row", "row");
+    laptop.await_kubectl("exec shared -- mkdir -v /data/first", "first");
 
     // Its nodes and its relay still run the released binary.
     for command in [
@@ -206,12 +207,13 @@ fn a_local_cluster_of_the_last_release_starts_with_its_data() {
     cluster_with(&laptop, &released, "stop dev");
     laptop.cluster("start dev");
     has_data();
-    laptop.await_kubectl("exec shared -- mkdir -v /data/on-host", "on-host");
-    assert_eq!(on_host(&laptop, "ls shared"), "on-host\n");
+    laptop.await_kubectl("exec shared -- mv -v /data/first /data/second", "second");
+    assert_eq!(on_host(&laptop, "ls shared"), "first\n");
 
     laptop.cluster("stop dev");
     cluster_with(&laptop, &released, "start dev");
     has_data();
+    laptop.await_kubectl("exec shared -- ls /data", "second");
     laptop.cluster("delete dev");
     assert_eq!(laptop.traces(), before);
 }

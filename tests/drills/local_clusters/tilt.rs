@@ -31,7 +31,7 @@ fn tilt_builds_deploys_and_updates_an_application() {
     user.install("docker", Path::new("/usr/bin/docker"));
     let run = |script: &str| user.run(&format!("{ENVIRONMENT}; {script}"));
     start_docker();
-    run("pintle cluster create dev --private-files --nodes 1 --registry");
+    run("pintle cluster create dev --nodes 1 --registry");
 
     run(
         "docker build -t my-app .; pintle cluster load dev my-app; kubectl run loaded --image=my-app",

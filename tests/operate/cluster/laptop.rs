@@ -52,6 +52,11 @@ impl Laptop {
         self.directory.path()
     }
 
+    /// A scratch directory outside the home directory, which nodes therefore see.
+    pub(crate) fn outside(&self) -> &Path {
+        self.system.path()
+    }
+
     pub(crate) fn state_dir(&self) -> PathBuf {
         self.home().join("clusters")
     }

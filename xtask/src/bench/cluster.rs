@@ -71,33 +71,30 @@ pub(super) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
     };
     process::catch_interrupts()?;
 
-    let plain = Setup {
+    let private = Setup {
         label: "this build",
         host: &host,
         servers: 3,
         nodes: 2,
-        has_private_files: false,
+        has_private_files: true,
     };
     let baseline = Setup {
         label: release.version,
         host: &released,
-        ..plain
-    };
-    let private = Setup {
-        has_private_files: true,
-        ..plain
+        has_private_files: false,
+        ..private
     };
     let single = Setup {
         servers: 1,
         nodes: 0,
-        ..plain
+        ..private
     };
     let single_baseline = Setup {
         servers: 1,
         nodes: 0,
         ..baseline
     };
-    let setups = [baseline, private, plain, single_baseline, single];
+    let setups = [baseline, private, single_baseline, single];
     let ratio = compare(&setups, &kubectl, Duration::from_secs(options.idle))?;
 
     let mut out = std::io::stdout();
@@ -169,7 +166,6 @@ fn round(setup: &Setup<'_>, kubectl: &Path, idle: Duration) -> anyhow::Result<Ro
         format!("--image={}", host.directory.join("image.tar").display()),
     ];
     if setup.has_private_files {
-        flags.push("--private-files".to_owned());
         flags.push(format!("--mount={0}:{0}", directory.display()));
     }
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
