@@ -1,9 +1,8 @@
-//! The registry logins of a cluster's owner, for its nodes.
+//! The registry logins of a cluster's owner, for its nodes. They get none unless the owner has set `DOCKER_CONFIG`.
 //!
 //! A node's kubelet runs this binary as a Docker credential helper. That enters the host's namespaces, and reads the
 //! owner's files and runs the owner's helpers with the owner's rights. No login is copied, so a new one works at once.
 
-use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,7 +16,7 @@ use serde_json::json;
 
 use super::mounts::BIN_DIR;
 use super::note;
-use super::owner::Owner;
+use super::owner::{DOCKER_CONFIG, Owner};
 use super::state::{Cluster, Spec};
 use crate::operations::admin::block_on;
 
@@ -28,6 +27,10 @@ const OWNER_FILE: &str = "owner.json";
 const HELPER: &str = "pintle-host";
 /// The protocol's response for a registry without a login.
 const NOT_FOUND: &str = "credentials not found in native keychain";
+
+/// The kubelet adds it to the error of a pull that the registry has denied.
+const NOT_CHOSEN: &str =
+    "a local cluster uses your logins only if you start it with DOCKER_CONFIG, such as ~/.docker";
 
 /// Sets up the helper in the mount namespace of a node.
 pub(crate) fn install(spec: &Spec) -> anyhow::Result<()> {
@@ -108,41 +111,21 @@ fn find() -> anyhow::Result<Credentials> {
     let image = std::env::var(IMAGE_VARIABLE).context("only a kubelet runs this command")?;
     let record = fs::read(Path::new(CONFIG_DIR).join(OWNER_FILE))?;
     let owner: Owner = serde_json::from_slice(&record)?;
+    let directory = owner.variables.get(DOCKER_CONFIG).context(NOT_CHOSEN)?;
     let host = LocalHost::of_process()?.context("this is no node of a local cluster")?;
     host.enter()
         .context("failed to enter the host's namespaces")?;
-    let mut found = search(&owner, &image)?;
-    if found.auths.is_empty() && owner.uid != 0 && !owner.variables.contains_key("DOCKER_CONFIG") {
-        // Whoever is not in the group `docker` runs `sudo docker login`.
-        let mut root = Owner::current();
-        root.variables.remove("DOCKER_CONFIG");
-        let mut proxy = owner.variables;
-        proxy.retain(|name, _| name.to_uppercase().ends_with("_PROXY"));
-        root.variables.extend(proxy);
-        found.auths = search(&root, &image)?.auths;
-    }
-    Ok(found)
+    let paths = owner.run(|| files(Path::new(directory), &owner))?;
+    let config = DockerConfig::of_other_user(paths, owner.variables.clone());
+    owner.run(|| block_on(async { Ok(config.credentials(&image).await) }))?
 }
 
-fn search(user: &Owner, image: &str) -> anyhow::Result<Credentials> {
-    let paths = user.run(|| files(&user.variables))?;
-    let config = DockerConfig::of_other_user(paths, user.variables.clone());
-    user.run(|| block_on(async { Ok(config.credentials(image).await) }))?
-}
-
-/// The files of Docker and of Podman. `DOCKER_CONFIG` replaces the default ones, and withholds all if it is no directory.
-fn files(variables: &BTreeMap<String, String>) -> Vec<PathBuf> {
-    let below = |name: &str, path: &str| Some(Path::new(variables.get(name)?).join(path));
-    let mut files = vec![variables.get("REGISTRY_AUTH_FILE").map(PathBuf::from)];
-    match below("DOCKER_CONFIG", "config.json") {
-        None => files.extend([
-            below("HOME", ".docker/config.json"),
-            below("XDG_RUNTIME_DIR", "containers/auth.json"),
-            below("XDG_CONFIG_HOME", "containers/auth.json"),
-            below("HOME", ".config/containers/auth.json"),
-        ]),
-        Some(file) if !osutil::fs::parent(&file).is_dir() => files.clear(),
-        chosen => files.push(chosen),
+/// The files of Podman and of Docker. There are none if `DOCKER_CONFIG` is no directory.
+fn files(directory: &Path, owner: &Owner) -> Vec<PathBuf> {
+    if !directory.is_dir() {
+        return Vec::new();
     }
-    files.into_iter().flatten().collect()
+    let named = owner.variables.get("REGISTRY_AUTH_FILE").map(PathBuf::from);
+    let inside = ["config.json", "auth.json"].map(|name| directory.join(name));
+    named.into_iter().chain(inside).collect()
 }

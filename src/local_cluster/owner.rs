@@ -1,4 +1,4 @@
-//! The user who has created a cluster. Its nodes pull with that user's logins, and its registry runs as that user.
+//! The user who has created a cluster. Its registry runs as that user, and so does the lookup of the logins that it was given.
 
 #[cfg(test)]
 mod tests;
@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::caller::{self, Caller};
 
-/// The variable that chooses a cluster's logins, or withholds them.
-const DOCKER_CONFIG: &str = "DOCKER_CONFIG";
+/// The variable that gives a cluster logins, or withdraws them.
+pub(super) const DOCKER_CONFIG: &str = "DOCKER_CONFIG";
 /// The variables that name a file or a directory with logins.
 const LOCATIONS: [&str; 10] = [
     "AWS_CONFIG_FILE",
@@ -80,7 +80,7 @@ impl Owner {
     /// `DOCKER_CONFIG` always counts. Other variables do if they are the owner's and sudo has not replaced them.
     fn merged(saved: Option<Self>, current: Self, has_environment: bool) -> Option<Self> {
         let Some(mut owner) = saved else {
-            // A cluster of an earlier release gets logins only on request.
+            // A cluster of an earlier release needs an owner only for logins.
             let is_requested = current.variables.contains_key(DOCKER_CONFIG);
             return is_requested.then_some(current);
         };

@@ -17,6 +17,7 @@ use anyhow::Context;
 
 use super::mounts::{self, Homes, inherited};
 use super::node_links::{self, OPT};
+use super::owner::DOCKER_CONFIG;
 use super::state::{Cluster, Mount, Node, Propagation};
 use super::{clone, node_flags, note, relay};
 
@@ -35,7 +36,7 @@ pub(crate) async fn settle(cluster: &mut Cluster) -> anyhow::Result<()> {
         .any(|it| cluster.home.init(it).is_some())
     {
         note(&format!(
-            "The pods of {name} get your files until you stop and start it."
+            "The pods of {name} get your files and registry logins until you stop and start it."
         ));
         return Ok(());
     }
@@ -46,6 +47,13 @@ pub(crate) async fn settle(cluster: &mut Cluster) -> anyhow::Result<()> {
         "The nodes of {name} have private files: what they write stays in them, and they get your home directory only \
          through --mount. `pintle cluster edit {name} --private-files=false` lets them use all your files."
     ));
+    let owner = before.owner.as_ref();
+    if owner.is_some_and(|it| !it.variables.contains_key(DOCKER_CONFIG)) {
+        note(&format!(
+            "Its pods pull without your registry logins, unless you run `DOCKER_CONFIG=~/.docker pintle cluster start \
+             {name}`."
+        ));
+    }
     match written {
         Ok(written) => keep(cluster, &written),
         Err(error) => note(&format!(

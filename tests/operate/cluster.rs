@@ -1,6 +1,7 @@
 //! `pintle cluster`. Several servers, restarts and clones are in the drills.
 
 mod laptop;
+mod logins;
 mod private_files;
 mod service;
 

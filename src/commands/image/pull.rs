@@ -20,10 +20,6 @@ const BAR: &str = "{msg} {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}";
 pub(super) async fn pull(cri: &Cri, reference: &str) -> Result<String, Status> {
     let logins = environment::node_logins().unwrap_or_else(DockerConfig::of_user);
     let found = logins.credentials(reference).await;
-    if let Some(error) = &found.error {
-        // A failed write to stderr cannot be reported anywhere.
-        let _ = writeln!(std::io::stderr(), "pintle image: warning: {error}");
-    }
     let attempt = async |auth| {
         let request = PullImageRequest {
             image: Some(image(reference)),
@@ -49,6 +45,10 @@ pub(super) async fn pull(cri: &Cri, reference: &str) -> Result<String, Status> {
         never = show(cri, reference, &bar) => match never {},
     };
     bar.finish_and_clear();
+    if let (Err(_), Some(error)) = (&pulled, &found.error) {
+        // A failed write to stderr cannot be reported anywhere.
+        let _ = writeln!(std::io::stderr(), "pintle image: warning: {error}");
+    }
     pulled
 }
 

@@ -86,7 +86,7 @@ fn only_a_registry_on_the_hosts_loopback_redirects_there() {
 }
 
 #[test]
-fn pods_get_the_owners_logins_and_loaded_images() {
+fn pods_get_loaded_images_and_the_logins_that_the_owner_chooses() {
     let Some(laptop) = Laptop::isolated() else {
         return;
     };
@@ -100,18 +100,21 @@ fn pods_get_the_owners_logins_and_loaded_images() {
 
     Server::new(&laptop).listen("127.0.0.1:5000");
     let private = "localhost:5000/private:1";
-    run_pod(&laptop, "anonymous", private, "pull access denied");
+    run_pod(&laptop, "anonymous", private, "DOCKER_CONFIG");
     let login = json!({"auths": {"localhost:5000": {"auth": LOGIN}}});
-    for (name, sudo, file) in [
-        ("docker", "", "~/.docker/config.json"),
-        ("podman", "", "~/.config/containers/auth.json"),
-        ("root", "sudo", "~root/.docker/config.json"),
+    for (name, directory, file) in [
+        ("podman", ".config/containers", "auth.json"),
+        ("docker", ".docker", "config.json"),
     ] {
         user.run(&format!(
-            "{sudo} mkdir -p $(dirname {file}); echo '{login}' | {sudo} tee {file}"
+            "mkdir -p {directory}; echo '{login}' > {directory}/{file}"
+        ));
+        run_pod(&laptop, &format!("{name}-unasked"), private, "denied");
+        user.run(&format!(
+            "DOCKER_CONFIG={directory} pintle cluster start dev"
         ));
         run_pod(&laptop, name, private, "running");
-        user.run(&format!("{sudo} rm {file}"));
+        user.run(&format!("rm {directory}/{file}"));
     }
 
     user.run(r#"echo '{"credsStore": "ring"}' > .docker/config.json"#);
