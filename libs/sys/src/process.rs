@@ -49,17 +49,17 @@ pub fn fork() -> io::Result<Option<rustix::process::Pid>> {
 /// # Errors
 ///
 /// If a string has a NUL byte, or the kernel refuses.
-pub fn exec(path: &str, arguments: &[String], environment: &[String]) -> io::Result<Infallible> {
-    let convert = |all: &[String]| {
+pub fn exec(path: &str, arguments: &[String], environment: &[&[u8]]) -> io::Result<Infallible> {
+    let convert = |all: &[&[u8]]| {
         all.iter()
-            .map(|it| CString::new(it.as_str()))
+            .map(|it| CString::new(*it))
             .collect::<Result<Vec<_>, _>>()
     };
     let pointers =
         |all: &[CString]| Vec::from_iter(all.iter().map(|it| it.as_ptr()).chain([ptr::null()]));
     let (path, arguments, environment) = (
         CString::new(path)?,
-        convert(arguments)?,
+        convert(&Vec::from_iter(arguments.iter().map(String::as_bytes)))?,
         convert(environment)?,
     );
     let (argv, envp) = (pointers(&arguments), pointers(&environment));

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
 
-use crate::base::budget::{Budget, Exceeded};
-use crate::base::expand::expand;
+use crate::base::budget::Budget;
+use crate::base::expand::{self, expand_to_text};
 use crate::env::Variables;
 use crate::plan::{HASH, RESOURCES, amounts_in, hash};
 use crate::pod::{Member, PodExt};
@@ -46,7 +46,7 @@ pub struct ContainerInputs<'a> {
     pub filtered: bool,
 }
 
-/// Builds the CRI config of a container. A command line that would expand beyond its limit stays as it is written.
+/// Builds the CRI config of a container. A command line that cannot be expanded stays as it is written.
 #[must_use]
 pub fn config(pod: &Pod, member: &Member<'_>, inputs: ContainerInputs<'_>) -> cri::ContainerConfig {
     let container = &member.container;
@@ -70,7 +70,7 @@ pub fn config(pod: &Pod, member: &Member<'_>, inputs: ContainerInputs<'_>) -> cr
         envs: (inputs.variables.iter())
             .map(|(key, value)| cri::KeyValue {
                 key: key.clone(),
-                value: value.clone().into_bytes().into(),
+                value: value.clone().into(),
             })
             .collect(),
         mounts: inputs.mounts,
@@ -99,12 +99,12 @@ pub fn config(pod: &Pod, member: &Member<'_>, inputs: ContainerInputs<'_>) -> cr
 pub(crate) fn command_line(
     member: &Member<'_>,
     variables: &Variables,
-) -> Result<[Vec<String>; 2], Exceeded> {
+) -> Result<[Vec<String>; 2], expand::Error> {
     let mut budget = Budget::for_arguments();
-    let lookup = |name: &str| variables.get(name).map(String::as_str);
+    let lookup = |name: &str| variables.get(name).map(Vec::as_slice);
     let mut expanded = |list: &Option<Vec<String>>| {
         let list = list.iter().flatten();
-        list.map(|text| expand(text, &mut budget, lookup))
+        list.map(|text| expand_to_text(text, &mut budget, lookup))
             .collect::<Result<_, _>>()
     };
     Ok([

@@ -10,7 +10,6 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{ConfigMap, EnvVarSource, Pod, Secret, Service};
 pub(crate) use services::ServiceAddress;
 pub use services::variables as of_services;
@@ -43,8 +42,8 @@ pub struct Sources<'a> {
     pub allocatable: &'a List,
 }
 
-/// Environment variables by name.
-pub type Variables = BTreeMap<String, String>;
+/// Environment variables by name. A value from a Secret or a file may have any bytes.
+pub type Variables = BTreeMap<String, Vec<u8>>;
 
 /// Builds a container's environment.
 ///
@@ -75,11 +74,12 @@ pub(crate) fn variables_with_files(
         let prefix = source.prefix.as_deref().unwrap_or_default();
         let data = if let Some(from) = &source.config_map_ref {
             let map = config_map(sources.values, &from.name, from.optional)?;
-            map.and_then(|it| it.data.clone()).unwrap_or_default()
+            let data = map.and_then(|it| it.data.clone()).into_iter().flatten();
+            data.map(|(key, value)| (key, value.into_bytes())).collect()
         } else if let Some(from) = &source.secret_ref {
             let secret = secret(sources.values, &from.name, from.optional)?;
             let data = secret.and_then(|it| it.data.as_ref()).into_iter().flatten();
-            data.map(|(key, value)| (key.clone(), text(value)))
+            data.map(|(key, value)| (key.clone(), value.0.clone()))
                 .collect()
         } else {
             Variables::new()
@@ -103,25 +103,13 @@ pub(crate) fn variables_with_files(
             }
             (value, None) => {
                 let text = value.as_deref().unwrap_or_default();
-                let lookup = |name: &str| all.get(name).map(String::as_str);
+                let lookup = |name: &str| all.get(name).map(Vec::as_slice);
                 expand(text, &mut budget, lookup).map_err(exceeded)?
             }
         };
         all.insert(variable.name.clone(), value);
     }
     Ok(all)
-}
-
-/// The names of the variables whose value comes from a Secret and has lost bytes that are not UTF-8.
-pub(crate) fn altered<'a>(variables: &'a Variables, values: &Values) -> Vec<&'a str> {
-    let secrets = values.secrets.values().flatten();
-    let data = secrets.flat_map(|it| &it.data).flat_map(BTreeMap::values);
-    let binary = data.filter(|it| str::from_utf8(&it.0).is_err());
-    let replaced: Vec<String> = binary.map(text).collect();
-    let altered = variables
-        .iter()
-        .filter(|(_, value)| replaced.contains(value));
-    altered.map(|(name, _)| name.as_str()).collect()
 }
 
 fn fail(message: String) -> Failure {
@@ -135,7 +123,7 @@ fn resolve_value_from(
     source: &EnvVarSource,
     sources: &Sources<'_>,
     files: &mut EnvFiles<'_>,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<Vec<u8>>, Failure> {
     if let Some(from) = &source.file_key_ref {
         let value = files
             .get(from)
@@ -150,7 +138,7 @@ fn resolve_value_from(
     if let Some(field) = &source.field_ref {
         let value = downward_api::field(pod, &field.field_path, sources.ips, sources.host_ips);
         return value
-            .map(Some)
+            .map(|it| Some(it.into_bytes()))
             .ok_or_else(|| fail(format!("unsupported fieldPath: {}", field.field_path)));
     }
     if let Some(selector) = &source.resource_field_ref {
@@ -164,13 +152,13 @@ fn resolve_value_from(
             .map_or(&member.container, |other| &other.container);
         let defaults = downward_api::default_limits(pod, sources.allocatable);
         return downward_api::resource(selector, container, &defaults)
-            .map(Some)
+            .map(|it| Some(it.into_bytes()))
             .map_err(fail);
     }
     if let Some(from) = &source.config_map_key_ref {
         let map = config_map(sources.values, &from.name, from.optional)?;
         let value = map.and_then(|it| it.data.as_ref()?.get(&from.key).cloned());
-        return key(value, from.optional, || {
+        return key(value.map(String::into_bytes), from.optional, || {
             format!(
                 "couldn't find key {} in ConfigMap {}/{}",
                 from.key,
@@ -181,7 +169,7 @@ fn resolve_value_from(
     }
     if let Some(from) = &source.secret_key_ref {
         let secret = secret(sources.values, &from.name, from.optional)?;
-        let value = secret.and_then(|it| it.data.as_ref()?.get(&from.key).map(text));
+        let value = secret.and_then(|it| Some(it.data.as_ref()?.get(&from.key)?.0.clone()));
         return key(value, from.optional, || {
             format!(
                 "couldn't find key {} in Secret {}/{}",
@@ -197,10 +185,10 @@ fn resolve_value_from(
 }
 
 fn key(
-    value: Option<String>,
+    value: Option<Vec<u8>>,
     optional: Option<bool>,
     missing: impl Fn() -> String,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<Vec<u8>>, Failure> {
     match value {
         None if optional != Some(true) => Err(fail(missing())),
         value => Ok(value),
@@ -227,8 +215,4 @@ fn secret<'a>(
         None if optional != Some(true) => Err(fail(format!("secret {name:?} not found"))),
         secret => Ok(secret),
     }
-}
-
-fn text(bytes: &ByteString) -> String {
-    String::from_utf8_lossy(&bytes.0).into_owned()
 }

@@ -12,8 +12,8 @@ use crate::stream::Size;
 ///
 /// Version 1 added [`Request::Unrecorded`] and the mount namespace attached to [`Request::Run`]. Version 2 added
 /// AppArmor profiles, image volumes and user namespaces; older shims ignore these fields. Version 3 added external OCI
-/// runtimes, and version 4 hooks and the restrictions of mounts.
-pub(crate) const PROTOCOL: u32 = 4;
+/// runtimes, version 4 hooks and the restrictions of mounts, and version 5 variables that are not UTF-8.
+pub(crate) const PROTOCOL: u32 = 5;
 
 /// A shim's error for a container that it does not run. The server matches on it.
 pub(crate) const NOT_RUNNING: &str = "container is not running";

@@ -17,7 +17,7 @@ use proto::cri::{
     SupplementalGroupsPolicy,
 };
 
-use crate::spec::{Device, Process, Spec, User};
+use crate::spec::{Device, Process, Spec, User, Variable};
 use crate::{id, image};
 
 /// The inputs of a container's spec.
@@ -218,13 +218,8 @@ pub(crate) fn exec(first: &Process, command: Vec<String>, terminal: bool) -> Pro
     let mut process = first.clone();
     process.arguments = command;
     process.terminal = terminal;
-    if terminal
-        && !process
-            .environment
-            .iter()
-            .any(|one| one.starts_with("TERM="))
-    {
-        process.environment.push("TERM=xterm".to_owned());
+    if terminal && !process.environment.iter().any(|one| one.name() == "TERM") {
+        process.environment.push(Variable::new("TERM=xterm"));
     }
     process
 }

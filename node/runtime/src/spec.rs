@@ -147,8 +147,7 @@ pub(crate) struct Device {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Process {
     pub(crate) arguments: Vec<String>,
-    /// `NAME=value`.
-    pub(crate) environment: Vec<String>,
+    pub(crate) environment: Vec<Variable>,
     pub(crate) directory: String,
     pub(crate) user: User,
     pub(crate) terminal: bool,
@@ -163,6 +162,39 @@ pub(crate) struct Process {
     /// The mappings of the pod's user namespace, if it has one. `user` is relative to it.
     #[serde(default)]
     pub(crate) user_namespace: Option<IdMap>,
+}
+
+/// An entry of an environment, `NAME=value`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Variable {
+    Text(String),
+    /// One that is not UTF-8, for which JSON has no string.
+    Bytes(Vec<u8>),
+}
+
+impl Variable {
+    pub(crate) fn new(entry: impl Into<Vec<u8>>) -> Self {
+        String::from_utf8(entry.into())
+            .map_or_else(|error| Self::Bytes(error.into_bytes()), Self::Text)
+    }
+
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        match self {
+            Self::Text(text) => text.as_bytes(),
+            Self::Bytes(bytes) => bytes,
+        }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        let name = self.as_bytes().split(|it| *it == b'=').next();
+        str::from_utf8(name.unwrap_or_default()).unwrap_or_default()
+    }
+
+    /// `None` if the entry has no `=`.
+    pub(crate) fn value(&self) -> Option<&[u8]> {
+        self.as_bytes().get(self.name().len() + 1..)
+    }
 }
 
 /// The host IDs of a user namespace.

@@ -48,7 +48,7 @@ impl<'a> EnvFiles<'a> {
     }
 
     /// The selected value; `None` if the file or the key is missing.
-    pub(super) fn get(&mut self, selector: &FileKeySelector) -> Result<Option<String>, Error> {
+    pub(super) fn get(&mut self, selector: &FileKeySelector) -> Result<Option<Vec<u8>>, Error> {
         let Some(VolumeLocation::Path(volume)) = self.volumes.get(&selector.volume_name) else {
             return Err(Error::Volume);
         };
@@ -67,41 +67,48 @@ impl<'a> EnvFiles<'a> {
                     read => read?,
                 };
                 self.budget.spend(bytes.len())?;
-                new.insert(parse(&String::from_utf8_lossy(&bytes))?)
+                new.insert(parse(&bytes)?)
             }
         };
         Ok(variables.get(&selector.key).cloned())
     }
 }
 
-fn parse(text: &str) -> Result<Variables, Error> {
-    let (mut variables, mut rest) = (Variables::new(), text.trim_start());
+fn parse(text: &[u8]) -> Result<Variables, Error> {
+    let (mut variables, mut rest) = (Variables::new(), text.trim_ascii_start());
     while !rest.is_empty() {
-        let invalid =
-            move || Error::Syntax(text[..text.len() - rest.len()].matches('\n').count() + 1);
-        if !rest.starts_with('#') {
+        let before = &text[..text.len() - rest.len()];
+        let invalid = || Error::Syntax(before.split(|it| *it == b'\n').count());
+        if !rest.starts_with(b"#") {
             let (name, value, after) = entry(rest).ok_or_else(invalid)?;
             variables
-                .entry(name.to_owned())
+                .entry(String::from_utf8_lossy(name).into_owned())
                 .or_insert_with(|| value.to_owned());
             rest = after;
         }
-        let (trailer, next) = rest.split_once('\n').unwrap_or((rest, ""));
-        if trailer.trim_start().starts_with(|it| it != '#') {
+        let (trailer, next) = split_at_first(rest, b'\n').unwrap_or((rest, &[]));
+        if !matches!(trailer.trim_ascii_start(), [] | [b'#', ..]) {
             return Err(invalid());
         }
-        rest = next.trim_start();
+        rest = next.trim_ascii_start();
     }
     Ok(variables)
 }
 
 /// The name and the value at the start of `text`, and what follows them.
-fn entry(text: &str) -> Option<(&str, &str, &str)> {
-    let (name, rest) = text.split_once('=')?;
-    let rest = rest.trim_start_matches([' ', '\t']);
-    let (value, rest) = match rest.strip_prefix('\'') {
-        Some(quoted) => quoted.split_once('\'')?,
-        None => ("", rest),
+fn entry(text: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
+    let (name, mut rest) = split_at_first(text, b'=')?;
+    while let [b' ' | b'\t', after @ ..] = rest {
+        rest = after;
+    }
+    let (value, rest) = match rest.strip_prefix(b"'") {
+        Some(quoted) => split_at_first(quoted, b'\'')?,
+        None => (&[][..], rest),
     };
-    (!name.is_empty() && !name.contains('\n')).then_some((name.trim_end(), value, rest))
+    (!name.is_empty() && !name.contains(&b'\n')).then_some((name.trim_ascii_end(), value, rest))
+}
+
+fn split_at_first(text: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
+    let index = text.iter().position(|it| *it == separator)?;
+    Some((&text[..index], &text[index + 1..]))
 }

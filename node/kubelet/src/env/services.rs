@@ -98,7 +98,7 @@ fn service_variables(service: &Service, name: &str) -> Variables {
         return all;
     };
     let prefix = upper(name);
-    let mut set = |key: String, value: String| all.insert(key, value);
+    let mut set = |key: String, value: String| all.insert(key, value.into_bytes());
     set(format!("{prefix}_SERVICE_HOST"), ip.to_owned());
     set(format!("{prefix}_SERVICE_PORT"), first.port.to_string());
     for port in ports {

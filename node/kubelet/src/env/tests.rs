@@ -14,7 +14,7 @@ use crate::worker_state::Failure;
 fn environment(container: Value, services: &[Service]) -> Result<Variables, Failure> {
     let pod = pod(json!({ "containers": [container] }));
     let map = json!({ "data": { "color": "red", "size": "9" } });
-    let secret = json!({ "data": { "key": "czNjcjN0" } });
+    let secret = json!({ "data": { "key": "czNjcjN0", "raw": "gZJr" } });
     let values = Values {
         config_maps: [(
             "c".to_owned(),
@@ -64,7 +64,7 @@ fn variables_are_merged_from_all_sources_and_expand_earlier_ones() {
         ("P_size", "9"),
         ("SIZE", "9"),
     ];
-    let expected = expected.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let expected = expected.map(|(key, value)| (key.to_owned(), Vec::from(value)));
     assert_eq!(all, expected.into());
 }
 
@@ -124,7 +124,7 @@ fn services_become_environment_variables() {
         ("MY_DB_SERVICE_PORT", "80"),
         ("MY_DB_SERVICE_PORT_WEB_UI", "80"),
     ];
-    let expected = expected.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let expected = expected.map(|(key, value)| (key.to_owned(), Vec::from(value)));
     assert_eq!(all, expected.into());
 }
 
@@ -142,14 +142,17 @@ fn variables_that_double_fail_the_container() {
 }
 
 #[test]
-fn only_variables_from_binary_secrets_count_as_altered() {
-    let secret = json!({ "data": { "binary": "Yf8=", "text": "77+9" } });
-    let secret = Arc::new(serde_json::from_value(secret).unwrap());
-    let values = Values {
-        config_maps: Default::default(),
-        secrets: [("s".to_owned(), Some(secret))].into(),
-    };
-    let variables = [("BINARY", "a\u{fffd}"), ("TEXT", "\u{fffd}")];
-    let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    assert_eq!(super::altered(&variables.into(), &values), ["BINARY"]);
+fn the_bytes_of_a_secret_are_passed_on_unchanged() {
+    let container = json!({
+        "name": "a",
+        "envFrom": [{ "secretRef": { "name": "s" } }],
+        "env": [
+            { "name": "KEY", "valueFrom": { "secretKeyRef": { "name": "s", "key": "raw" } } },
+            { "name": "COPY", "value": "$(KEY)" },
+        ],
+    });
+    let all = environment(container, &[]).unwrap();
+    for name in ["raw", "KEY", "COPY"] {
+        assert_eq!(all[name], b"\x81\x92k", "{name}");
+    }
 }

@@ -19,8 +19,8 @@ use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::action::{self, Outcome};
-use crate::base::budget::{Budget, Exceeded};
-use crate::base::expand::expand;
+use crate::base::budget::Budget;
+use crate::base::expand::{self, expand_to_text};
 use crate::base::hooks::{Hooks, NoHooks};
 use crate::cri::Cri;
 use crate::events::Recorder;
@@ -42,7 +42,7 @@ enum ProbeError {
     #[error("{}", .0.message())]
     Runtime(#[from] tonic::Status),
     #[error(transparent)]
-    Command(#[from] Exceeded),
+    Command(#[from] expand::Error),
     #[error("the container has no port of that name")]
     Port,
     #[error("missing probe handler")]
@@ -345,13 +345,13 @@ impl ContainerProber {
 }
 
 /// The command of an exec probe. `$(NAME)` expands to the `value` that is written in the container's `env`.
-fn command(member: &Member<'_>, exec: &ExecAction) -> Result<Vec<String>, Exceeded> {
+fn command(member: &Member<'_>, exec: &ExecAction) -> Result<Vec<String>, expand::Error> {
     let variables = member.container.env.iter().flatten();
     let values: HashMap<&str, &str> = variables
         .map(|it| (it.name.as_str(), it.value.as_deref().unwrap_or_default()))
         .collect();
     let (words, mut budget) = (exec.command.iter().flatten(), Budget::for_arguments());
     words
-        .map(|word| expand(word, &mut budget, |name| values.get(name).copied()))
+        .map(|word| expand_to_text(word, &mut budget, |name| Some(values.get(name)?.as_bytes())))
         .collect()
 }

@@ -9,7 +9,7 @@ use proto::cri;
 
 use super::{VolumeLocation, VolumeLocations, external, mount};
 use crate::base::budget::Budget;
-use crate::base::expand::expand;
+use crate::base::expand::expand_to_text;
 use crate::env::Variables;
 use crate::pod::{Member, PodExt};
 use crate::worker_state::Failure;
@@ -207,10 +207,10 @@ fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String
     let path = match mount.sub_path_expr.as_deref() {
         Some(pattern) if !pattern.is_empty() => {
             let missing = std::cell::OnceCell::new();
-            let path = expand(pattern, &mut Budget::for_sub_path(), |name| {
-                let value = variables.get(name).map(String::as_str);
+            let path = expand_to_text(pattern, &mut Budget::for_sub_path(), |name| {
+                let value = variables.get(name).map(Vec::as_slice);
                 // An empty value would give the container the directories of all others.
-                if value.is_none_or(str::is_empty) {
+                if value.is_none_or(<[u8]>::is_empty) {
                     missing.get_or_init(|| name.to_owned());
                 }
                 value

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::plan::mounts::clean;
 use crate::rootless::in_user_namespace;
-use crate::spec::{Device, Hook, Mount, Propagation, Restrictions, Source, Spec};
+use crate::spec::{Device, Hook, Mount, Propagation, Restrictions, Source, Spec, Variable};
 
 /// The most variables, nodes, mounts, groups and hooks of one container, together.
 const MAX_EDITS: usize = 4096;
@@ -88,12 +88,12 @@ impl Edits {
 
     pub(crate) fn apply(self, spec: &mut Spec) {
         let process = &mut spec.process;
-        process.environment.retain(|it| {
-            !self
-                .environment
-                .contains_key(it.split('=').next().unwrap_or_default())
-        });
-        process.environment.extend(self.environment.into_values());
+        process
+            .environment
+            .retain(|it| !self.environment.contains_key(it.name()));
+        process
+            .environment
+            .extend(self.environment.into_values().map(Variable::Text));
         for gid in self.groups {
             if gid != 0 && !process.user.supplemental.contains(&gid) {
                 process.user.supplemental.push(gid);

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::spec::Spec;
+use crate::spec::{Spec, Variable};
 
 fn write(path: &Path, edits: &Value) {
     let spec = json!({"cdiVersion": "1.0.0", "kind": "a.test/gpu", "devices": [{"name": "0", "containerEdits": edits}]});
@@ -10,7 +10,7 @@ fn write(path: &Path, edits: &Value) {
 
 fn applied(directories: &[&Path]) -> Result<Spec, Error> {
     let mut spec = Spec::default();
-    spec.process.environment = vec!["MODE=pod".to_owned()];
+    spec.process.environment = vec![Variable::new("MODE=pod")];
     spec.process.user.name = "7:8".to_owned();
     resolve(&["a.test/gpu=0".to_owned()], directories)?.apply(&mut spec);
     Ok(spec)
@@ -35,7 +35,7 @@ devices:
 ";
     fs::write(directory.path().join("a.yaml"), text).unwrap();
     let spec = applied(&[directory.path()]).unwrap();
-    assert_eq!(spec.process.environment, ["MODE=own"]);
+    assert_eq!(spec.process.environment, [Variable::new("MODE=own")]);
     assert_eq!(spec.process.user.supplemental, [44]);
     let node = &spec.devices[0];
     assert_eq!(

@@ -14,7 +14,7 @@ use rustix::thread::{CapabilitySet, CapabilitySets};
 use super::users::UserNamespace;
 use super::{Failure, borrowed, explain, null, rootfs, terminal, user};
 use crate::message::InitResponse;
-use crate::spec::{Capabilities, IdMap, Identity, Process};
+use crate::spec::{Capabilities, IdMap, Identity, Process, Variable};
 use crate::wire;
 
 /// The most that is read of `/etc/passwd` and of `/etc/group`.
@@ -66,11 +66,12 @@ pub(super) fn run(
         ));
     }
     let mut environment = without_overridden(&process.environment);
-    if !environment.iter().any(|entry| entry.starts_with("HOME=")) {
-        environment.push(format!("HOME={}", user.home));
+    if !environment.iter().any(|entry| entry.name() == "HOME") {
+        environment.push(Variable::Text(format!("HOME={}", user.home)));
     }
     let name = process.arguments.first().ok_or("no command specified")?;
     let path = find(name, &environment)?;
+    let environment = Vec::from_iter(environment.iter().map(Variable::as_bytes));
     wire::send(socket, &InitResponse::Ready(user), &borrowed(&master))
         .map_err(|error| explain("notify", "the shim", error))?;
     drop(master);
@@ -83,13 +84,13 @@ pub(super) fn run(
 }
 
 /// Keeps the last entry of each variable.
-fn without_overridden(environment: &[String]) -> Vec<String> {
+fn without_overridden(environment: &[Variable]) -> Vec<Variable> {
     let mut names = BTreeSet::new();
     let last = environment
         .iter()
         .rev()
-        .filter(|entry| entry.split_once('=').is_some_and(|it| names.insert(it.0)));
-    let mut kept: Vec<String> = last.cloned().collect();
+        .filter(|entry| entry.value().is_some() && names.insert(entry.name()));
+    let mut kept: Vec<Variable> = last.cloned().collect();
     kept.reverse();
     kept
 }
@@ -216,7 +217,7 @@ fn each_capability(set: u64) -> impl Iterator<Item = CapabilitySet> {
 }
 
 /// Searches `PATH` for a program, with the errors of Go's `exec.LookPath`.
-fn find(name: &str, environment: &[String]) -> Result<String, Failure> {
+fn find(name: &str, environment: &[Variable]) -> Result<String, Failure> {
     let executable = |path: &str| -> io::Result<()> {
         let found = fs::metadata(path)?;
         if found.is_dir() {
@@ -237,8 +238,9 @@ fn find(name: &str, environment: &[String]) -> Result<String, Failure> {
             Err(error) => Err(format!("exec: {name:?}: {}", crate::text::os(&error))),
         };
     }
-    let path = environment.iter().find_map(|one| one.strip_prefix("PATH="));
-    let mut directories = path.unwrap_or_default().split(':');
+    let path = environment.iter().find(|one| one.name() == "PATH");
+    let path = String::from_utf8_lossy(path.and_then(Variable::value).unwrap_or_default());
+    let mut directories = path.split(':');
     directories
         .find_map(|directory| {
             let directory = if directory.is_empty() { "." } else { directory };

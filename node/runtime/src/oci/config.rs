@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Bundle, gvisor};
 use crate::plan::capabilities;
-use crate::spec::{Device, Identity, Mount, Process, Propagation, Source, Spec};
+use crate::spec::{Device, Identity, Mount, Process, Propagation, Source, Spec, Variable};
 
 pub(crate) const VERSION: &str = "1.0.2";
 
@@ -84,8 +84,8 @@ pub(crate) fn container(
 /// The first process of a container, or an exec process.
 pub(crate) fn process(process: &Process, user: &Identity, is_gvisor: bool) -> Value {
     let mut environment = process.environment.clone();
-    if !environment.iter().any(|entry| entry.starts_with("HOME=")) {
-        environment.push(format!("HOME={}", user.home));
+    if !environment.iter().any(|entry| entry.name() == "HOME") {
+        environment.push(Variable::Text(format!("HOME={}", user.home)));
     }
     let known = if is_gvisor {
         gvisor::CAPABILITIES

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use proto::cri::ContainerConfig;
 
 use crate::image;
+use crate::spec::Variable;
 
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -24,7 +25,7 @@ pub(super) fn of(
     config: &ContainerConfig,
     image: &image::Config,
     hostname: &str,
-) -> Result<Vec<String>, Error> {
+) -> Result<Vec<Variable>, Error> {
     if let Some(variable) = config.envs.iter().find(|it| it.key.contains('=')) {
         return Err(Error::Separator(variable.key.clone()));
     }
@@ -33,21 +34,22 @@ pub(super) fn of(
         defaults.push("TERM=xterm".to_owned());
     }
     let given = config.envs.iter();
-    let given = given.map(|one| format!("{}={}", one.key, String::from_utf8_lossy(&one.value)));
+    let given = given.map(|one| Variable::new([one.key.as_bytes(), b"=", &one.value].concat()));
+    let inherited = defaults.into_iter().chain(image.env.clone());
     let (mut all, mut positions) = (Vec::new(), HashMap::new());
-    for entry in defaults.into_iter().chain(image.env.clone()).chain(given) {
-        let name = entry.split('=').next().unwrap_or_default().to_owned();
+    for entry in inherited.map(Variable::Text).chain(given) {
+        let name = entry.name().to_owned();
         match *positions.entry(name).or_insert(all.len()) {
             index if index == all.len() => all.push(entry),
             index => all[index] = entry,
         }
     }
     // Like a missing `HOME`, an empty one becomes the user's home directory.
-    all.retain(|entry| entry.contains('=') && entry != "HOME=");
+    all.retain(|entry| entry.value().is_some() && entry.as_bytes() != b"HOME=");
     for entry in &all {
-        match entry.split('=').next().unwrap_or_default() {
+        match entry.name() {
             "" => return Err(Error::EmptyName),
-            name if entry.contains('\0') => return Err(Error::Nul(name.to_owned())),
+            name if entry.as_bytes().contains(&0) => return Err(Error::Nul(name.to_owned())),
             _ => {}
         }
     }

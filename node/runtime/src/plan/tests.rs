@@ -87,7 +87,9 @@ fn variables_of_the_pod_win_over_those_of_the_image() {
         ..Config::default()
     };
     let environment = plan(&config, image).unwrap().process.environment;
-    assert_eq!(environment, ["PATH=/x", "HOSTNAME=web", "A=pod=1"]);
+    // Every shim reads strings.
+    let sent = serde_json::to_string(&environment).unwrap();
+    assert_eq!(sent, r#"["PATH=/x","HOSTNAME=web","A=pod=1"]"#);
 }
 
 #[test]

@@ -71,6 +71,7 @@ impl Runtime {
             .ok_or_else(|| Error::not_found("image", &wanted))?;
         plan::check(&config, &image.config).map_err(Error::invalid)?;
         plan::users::check(&pod.config, &config).map_err(Error::invalid)?;
+        check_binary_variables(&pod, &config)?;
         let names = plan::capabilities::unknown(&plan::security(&config));
         if !names.is_empty() {
             let pod = pod.config.metadata.as_ref().map(|it| it.name.as_str());
@@ -310,6 +311,25 @@ fn oci_options(pod: &store::Pod, record: &store::Container) -> Result<oci::Optio
         seccomp: crate::seccomp::oci::profile(&security, pod.is_gvisor).map_err(Error::failed)?,
         privileged: security.privileged,
     })
+}
+
+/// Refuses a variable that is not UTF-8 where it would not arrive unchanged.
+fn check_binary_variables(pod: &store::Pod, config: &ContainerConfig) -> Result<(), Error> {
+    let mut variables = config.envs.iter();
+    let Some(binary) = variables.find(|it| str::from_utf8(&it.value).is_err()) else {
+        return Ok(());
+    };
+    let obstacle = if pod.is_external {
+        "an OCI runtime cannot pass on: mount the Secret as a volume, or use the runtime handler pintle"
+    } else if pod.protocol < 5 {
+        "the version of Pintle that started the pod cannot pass on: recreate the pod"
+    } else {
+        return Ok(());
+    };
+    Err(Error::failed(format!(
+        "environment variable {:?} is not UTF-8, which {obstacle}",
+        binary.key
+    )))
 }
 
 /// The AppArmor profile of a container, loaded and ready to be applied.

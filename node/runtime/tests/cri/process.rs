@@ -216,3 +216,19 @@ async fn long_paths_hide_nothing_of_the_writable_layer() {
     assert!(layer.used_bytes.unwrap().value >= 4 << 20, "{layer:?}");
     node.end().await;
 }
+
+#[tokio::test]
+async fn a_variable_that_is_not_utf_8_reaches_the_program_and_its_execs() {
+    let mut node = Node::start().await;
+    let pod = node.pod(node.pod_config("bytes")).await;
+    let mut config = shell("exec sleep 1000");
+    config.envs = vec![KeyValue {
+        key: "KEY".to_owned(),
+        value: b"\x81\x92k".to_vec().into(),
+    }];
+    let id = node.run(&pod, config).await;
+    let script =
+        r#"printf %s "$KEY" | od -An -tx1; tr '\0' '\n' </proc/1/environ | grep -cxF "KEY=$KEY""#;
+    assert_eq!(node.exec(&id, script).await.1, " 81 92 6b\n1\n");
+    node.end().await;
+}

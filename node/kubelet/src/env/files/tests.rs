@@ -2,9 +2,10 @@ use super::*;
 
 #[test]
 fn values_are_literal_and_may_span_lines() {
-    let parsed = parse("# it's a=b\n\n  A = '$HOME #\\n' # note\r\nB='x\ny'\nC=").unwrap();
-    let parsed: Vec<_> = parsed.iter().map(|(name, value)| [name, value]).collect();
-    assert_eq!(parsed, [["A", "$HOME #\\n"], ["B", "x\ny"], ["C", ""]]);
+    let parsed = parse(b"# it's a=b\n\n  A = '$HOME #\\n' # note\r\nB='x\n\xff'\nC=").unwrap();
+    let expected: [(&str, &[u8]); 3] = [("A", b"$HOME #\\n"), ("B", b"x\n\xff"), ("C", b"")];
+    let expected = expected.map(|(name, value)| (name.to_owned(), value.to_vec()));
+    assert_eq!(parsed, expected.into());
 }
 
 #[test]
@@ -12,7 +13,7 @@ fn other_forms_are_errors_with_their_line() {
     for entry in [
         "B=b", "B=\"b\"", "B='b''c'", "B='b'$C", "B='b", "='b'", "B\nC='c'",
     ] {
-        let parsed = parse(&format!("A='a'\n{entry}"));
+        let parsed = parse(format!("A='a'\n{entry}").as_bytes());
         assert!(
             matches!(parsed, Err(Error::Syntax(2))),
             "{entry}: {parsed:?}"
@@ -37,7 +38,7 @@ fn a_file_is_read_only_from_within_its_volume() {
             optional: None,
         })
     };
-    assert_eq!(get("inside").unwrap().as_deref(), Some("a"));
+    assert_eq!(get("inside").unwrap(), Some(b"a".to_vec()));
     assert_eq!(get("absent").unwrap(), None);
     assert!(get("link").is_err());
 }

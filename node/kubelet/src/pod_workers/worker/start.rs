@@ -273,19 +273,6 @@ impl Worker {
         };
         let mut variables =
             env::variables_with_files(pod, member, &sources, &locations).map_err(fail)?;
-        let altered = env::altered(&variables, &setup.values).join(", ");
-        if !altered.is_empty() {
-            let message = format!(
-                "Bytes that are not UTF-8 were replaced in {altered}: mount the Secret as a volume instead"
-            );
-            self.container_event(
-                pod,
-                member,
-                EventType::Warning,
-                "InvalidEnvironmentVariable",
-                &message,
-            );
-        }
         let devices = self.prepare_devices(pod, member).await.map_err(fail)?;
         devices.add_variables(&mut variables);
         let hosts = self.hosts(pod, &ips);

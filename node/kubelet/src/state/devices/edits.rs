@@ -16,7 +16,7 @@ impl Edits {
     pub(crate) fn add_variables(&self, variables: &mut Variables) {
         for (name, value) in self.0.iter().flat_map(|it| &it.envs) {
             let entry = variables.entry(name.clone());
-            entry.or_insert_with(|| value.clone());
+            entry.or_insert_with(|| value.clone().into_bytes());
         }
     }
 
