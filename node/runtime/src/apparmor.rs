@@ -6,6 +6,7 @@ use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Once;
 
 use proto::cri::LinuxContainerSecurityContext;
 use proto::cri::security_profile::ProfileType;
@@ -34,15 +35,50 @@ pub(crate) enum Error {
     LoadDefault(#[source] std::io::Error),
 }
 
-/// The name of the loaded profile that confines a container; `None` if it runs unconfined.
+/// The profile of a container.
+#[derive(Debug, PartialEq)]
+enum Wanted<'a> {
+    None,
+    /// It names none, so it gets [`DEFAULT`] if the node has that.
+    Implied,
+    Named(&'a str),
+}
+
+/// The name of the loaded profile that confines a container; `None` if it runs unconfined. `takes_default` is whether its
+/// pod can apply a profile that it has not asked for.
 ///
 /// # Errors
 ///
 /// If the container names a profile that cannot be enforced. It never runs without it.
-pub(crate) fn profile(security: &LinuxContainerSecurityContext) -> Result<Option<String>, Error> {
-    let Some(name) = requested(security)? else {
-        return Ok(None);
+pub(crate) fn profile(
+    security: &LinuxContainerSecurityContext,
+    takes_default: bool,
+) -> Result<Option<String>, Error> {
+    match wanted(security)? {
+        Wanted::Named(name) => load(name).map(Some),
+        Wanted::Implied if takes_default && may_confine() => Ok(default_if_available()),
+        Wanted::Implied | Wanted::None => Ok(None),
+    }
+}
+
+/// Whether the kernel has AppArmor, and this process may choose its children's profiles. A confined one passes its own on.
+fn may_confine() -> bool {
+    let own = fs::read_to_string("/proc/self/attr/apparmor/current");
+    own.is_ok_and(|it| it.trim() == "unconfined") && !crate::rootless::in_user_namespace()
+}
+
+fn default_if_available() -> Option<String> {
+    let warn = |error: &Error| {
+        static WARNED: Once = Once::new();
+        WARNED.call_once(
+            || tracing::warn!(%error, "containers that name no AppArmor profile get none"),
+        );
     };
+    load(DEFAULT).inspect_err(warn).ok()
+}
+
+/// Makes sure that the kernel has a profile, and returns its name.
+fn load(name: &str) -> Result<String, Error> {
     let enabled = fs::read_to_string("/sys/module/apparmor/parameters/enabled");
     if !enabled.is_ok_and(|enabled| enabled.starts_with('Y')) {
         return Err(Error::Disabled);
@@ -54,23 +90,25 @@ pub(crate) fn profile(security: &LinuxContainerSecurityContext) -> Result<Option
         }
         load_default().map_err(Error::LoadDefault)?;
     }
-    Ok(Some(name.to_owned()))
+    Ok(name.to_owned())
 }
 
 /// Reads the current field, or else the deprecated one. As with containerd, `RuntimeDefault` does not confine a
 /// privileged container.
-fn requested(security: &LinuxContainerSecurityContext) -> Result<Option<&str>, Error> {
+fn wanted(security: &LinuxContainerSecurityContext) -> Result<Wanted<'_>, Error> {
     let (kind, name) = match (&security.apparmor, security.apparmor_profile.as_str()) {
         (Some(profile), _) => (profile.profile_type(), profile.localhost_ref.as_str()),
+        (None, "") if !security.privileged => return Ok(Wanted::Implied),
         (None, "" | "unconfined") => (ProfileType::Unconfined, ""),
         (None, "runtime/default") => (ProfileType::RuntimeDefault, ""),
         (None, name) => (ProfileType::Localhost, name),
     };
     match (kind, name.strip_prefix("localhost/").unwrap_or(name)) {
-        (ProfileType::Unconfined, _) => Ok(None),
-        (ProfileType::RuntimeDefault, _) => Ok((!security.privileged).then_some(DEFAULT)),
+        (ProfileType::Unconfined, _) => Ok(Wanted::None),
+        (ProfileType::RuntimeDefault, _) if security.privileged => Ok(Wanted::None),
+        (ProfileType::RuntimeDefault, _) => Ok(Wanted::Named(DEFAULT)),
         (ProfileType::Localhost, "") => Err(Error::NoName),
-        (ProfileType::Localhost, name) => Ok(Some(name)),
+        (ProfileType::Localhost, name) => Ok(Wanted::Named(name)),
     }
 }
 

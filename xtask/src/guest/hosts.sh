@@ -128,10 +128,10 @@ apparmor() {
     pod chosen "$read" 'securityContext: {appArmorProfile: {type: Unconfined}}'
   } | create
   check 'a pod keeps its CPU limit without the memory controller' '90000 100000$' report plain
-  check "the host's profile does not attach in a pod" '^unconfined ' report plain
-  check 'a pod that names no profile may mount' '^unconfined$' report mounts
+  check "a pod gets the default profile, and not the host's" '^pintle-default-1 ' report plain
+  check 'a pod that names no profile may not mount' 'denied' report mounts
   check "the host's profile attaches in an Unconfined pod" 'Permission denied' report chosen
-  check "the host's profile does not attach in an exec" '^unconfined$' inside plain "$read"
+  check 'an exec gets the default profile' '^pintle-default-1 ' inside plain "$read"
   check 'the ignored memory limit gets an Event' memory kubectl get events --field-selector reason=LimitNotEnforced
   check 'the start names the memory controller' cgroup_enable=memory log
   check 'doctor names the memory controller' 'cgroups +warning.*cgroup_enable=memory' doctor

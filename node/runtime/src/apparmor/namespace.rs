@@ -1,4 +1,4 @@
-//! An empty AppArmor policy namespace, for containers that name no profile.
+//! An empty AppArmor policy namespace, for containers that name no profile on a node that lacks the default one.
 //!
 //! When an unconfined process executes a program, the kernel attaches the profile that its namespace has for that path,
 //! although the path is a container's and the profile was written for the host's program. In a namespace without profiles
@@ -20,9 +20,7 @@ const RESTRICTS_USER_NAMESPACES: &str = "/proc/sys/kernel/apparmor_restrict_unpr
 
 /// The label that puts a container into the namespace; `None` if it keeps the runtime's.
 pub(crate) fn label(security: &LinuxContainerSecurityContext) -> Option<String> {
-    // A confined runtime passes its profile on, and may not leave it.
-    let own = fs::read_to_string("/proc/self/attr/apparmor/current").ok()?;
-    if own.trim() != "unconfined" || crate::rootless::in_user_namespace() {
+    if !super::may_confine() {
         return None;
     }
     let is_restricted = fs::read(RESTRICTS_USER_NAMESPACES).is_ok_and(|it| it.starts_with(b"1"));

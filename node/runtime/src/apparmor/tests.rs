@@ -1,24 +1,35 @@
 use proto::cri::security_profile::ProfileType;
 use proto::cri::{LinuxContainerSecurityContext, SecurityProfile};
 
-use super::{DEFAULT, is_listed, requested};
+use super::{DEFAULT, Wanted, is_listed, wanted};
 
 #[test]
-fn the_current_field_takes_precedence_over_the_deprecated_one() {
+fn a_profile_follows_from_the_current_field_the_deprecated_one_or_the_default() {
     use ProfileType::{Localhost, RuntimeDefault, Unconfined};
     for (current, deprecated, privileged, expected) in [
-        (None, "", false, Ok(None)),
-        (None, "unconfined", false, Ok(None)),
-        (None, "runtime/default", false, Ok(Some(DEFAULT))),
-        (None, "localhost/web", false, Ok(Some("web"))),
-        (Some((Unconfined, "")), "localhost/web", false, Ok(None)),
-        (Some((RuntimeDefault, "")), "", false, Ok(Some(DEFAULT))),
-        (Some((RuntimeDefault, "")), "", true, Ok(None)),
+        (None, "", false, Ok(Wanted::Implied)),
+        (None, "", true, Ok(Wanted::None)),
+        (None, "unconfined", false, Ok(Wanted::None)),
+        (None, "runtime/default", false, Ok(Wanted::Named(DEFAULT))),
+        (None, "localhost/web", false, Ok(Wanted::Named("web"))),
+        (
+            Some((Unconfined, "")),
+            "localhost/web",
+            false,
+            Ok(Wanted::None),
+        ),
+        (
+            Some((RuntimeDefault, "")),
+            "",
+            false,
+            Ok(Wanted::Named(DEFAULT)),
+        ),
+        (Some((RuntimeDefault, "")), "", true, Ok(Wanted::None)),
         (
             Some((Localhost, "db")),
             "localhost/web",
             true,
-            Ok(Some("db")),
+            Ok(Wanted::Named("db")),
         ),
         (Some((Localhost, "")), "", false, Err(())),
     ] {
@@ -31,7 +42,7 @@ fn the_current_field_takes_precedence_over_the_deprecated_one() {
             privileged,
             ..LinuxContainerSecurityContext::default()
         };
-        assert_eq!(requested(&security).map_err(drop), expected, "{security:?}");
+        assert_eq!(wanted(&security).map_err(drop), expected, "{security:?}");
     }
 }
 

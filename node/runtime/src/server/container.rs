@@ -334,7 +334,9 @@ fn check_binary_variables(pod: &store::Pod, config: &ContainerConfig) -> Result<
 
 /// The AppArmor profile of a container, loaded and ready to be applied.
 fn apparmor_profile(pod: &store::Pod, config: &ContainerConfig) -> Result<Option<String>, Error> {
-    let profile = crate::apparmor::profile(&plan::security(config)).map_err(Error::failed)?;
+    let takes_default = pod.protocol >= 2 && !pod.is_gvisor;
+    let profile =
+        crate::apparmor::profile(&plan::security(config), takes_default).map_err(Error::failed)?;
     if profile.is_some() && pod.protocol < 2 {
         return Err(Error::failed(
             "the pod was started by a version of Pintle without AppArmor support: recreate the pod",

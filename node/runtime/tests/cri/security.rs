@@ -1,7 +1,6 @@
 //! Tests of users, capabilities, seccomp and masked paths.
 
 use std::os::unix::fs::MetadataExt as _;
-use std::pin::pin;
 use std::time::Duration;
 
 use proto::cri::security_profile::ProfileType;
@@ -147,9 +146,12 @@ async fn privileged_containers_may_do_everything() {
 }
 
 /// The kernel crashes if two starts create the AppArmor namespace at once, so this holds the lock as another node would.
-async fn assert_a_start_takes_the_namespace_lock(node: &mut Node, pod: &str) {
+async fn assert_a_start_takes_the_namespace_lock() {
+    // As in a container, the node has no list of profiles, and so no default one.
+    let mut node = Node::start_with("mount -t tmpfs none /sys/kernel/security", |_| {}).await;
+    let pod = node.pod(node.pod_config("namespace")).await;
     let config = secured("exec sleep 1000", LinuxContainerSecurityContext::default());
-    let id = node.create(pod, config).await;
+    let id = node.create(&pod, config).await;
     let lock = std::fs::File::open("/sys/kernel/security/apparmor/policy/.load").unwrap();
     lock.lock().unwrap();
     let inode = format!(":{} ", lock.metadata().unwrap().ino());
@@ -158,13 +160,14 @@ async fn assert_a_start_takes_the_namespace_lock(node: &mut Node, pod: &str) {
         let mut lines = locks.lines();
         lines.any(|line| line.contains("-> FLOCK") && line.contains(&inode))
     };
-    let mut start = pin!(node.start_container(&id));
+    let mut start = Box::pin(node.start_container(&id));
     while !has_waiter() {
         let started = tokio::time::timeout(Duration::from_millis(20), &mut start).await;
         assert!(started.is_err(), "the start did not wait: {started:?}");
     }
     drop(lock);
     start.await.unwrap();
+    node.end().await;
 }
 
 #[tokio::test]
@@ -194,15 +197,19 @@ async fn an_apparmor_profile_is_enforced_or_refused() {
             echo 1 >/proc/sys/kernel/shm_rmid_forced && echo x >/f && ping -c1 127.0.0.1 >/dev/null
             sleep 1000 & kill $! && echo allowed";
         let expected = "pintle-default-1 (enforce)\n".repeat(2) + "denied\nallowed\n";
-        // The first container loads the profile that the second one names.
+        // The first container loads the profile that the last one names.
+        let mut unnamed = default.clone();
+        let linux = unnamed.linux.as_mut().unwrap();
+        linux.security_context.as_mut().unwrap().apparmor = None;
         for config in [
+            unnamed,
             default,
             confined(ProfileType::Localhost, "pintle-default-1"),
         ] {
             let id = node.run(&pod, config).await;
             assert_eq!(node.exec(&id, script).await.1, expected);
         }
-        assert_a_start_takes_the_namespace_lock(&mut node, &pod).await;
+        assert_a_start_takes_the_namespace_lock().await;
     } else {
         refused.push(default);
     }
