@@ -10,7 +10,7 @@ use super::dynamic::{DynamicPlugin, Plugins};
 use super::optional::event_rate_limit::{self, EventRateLimit};
 use super::optional::node_selector::{self, PodNodeSelector};
 use super::optional::toleration_restriction::{self, PodTolerationRestriction};
-use super::optional::{auto_provision, image_policy, owner_references};
+use super::optional::{auto_provision, external_ip_restriction, image_policy, owner_references};
 use super::plugin::{Lookup, Plugin};
 use super::privileged::DenyPrivileged;
 use super::quota::ResourceQuota;
@@ -91,7 +91,7 @@ const fn absent(name: &'static str, is_default: bool) -> PluginEntry {
 }
 
 /// All plugins in execution order (Kubernetes' `AllOrderedPlugins`).
-static KNOWN: [PluginEntry; 39] = [
+static KNOWN: [PluginEntry; 40] = [
     off(optional::always_admit::NAME, || {
         Box::new(optional::always_admit::AlwaysAdmit)
     }),
@@ -168,6 +168,9 @@ static KNOWN: [PluginEntry; 39] = [
     off(optional::external_ips::NAME, || {
         Box::new(optional::external_ips::DenyServiceExternalIPs)
     }),
+    off(external_ip_restriction::NAME, || {
+        Box::new(external_ip_restriction::ExternalIpRestriction)
+    }),
     on(pod_topology::NAME, || {
         Box::new(pod_topology::PodTopologyLabels)
     }),
@@ -204,7 +207,7 @@ pub struct Chain {
     dynamic: Plugins,
     absent: Vec<&'static str>,
     provisions_namespaces: bool,
-    /// Whether a built-in plugin is enabled other than the default ones and `NodeRestriction`.
+    /// Whether a built-in plugin is enabled other than the default ones and those of `pintle up`.
     has_optional: bool,
 }
 
@@ -243,7 +246,8 @@ impl Chain {
             absent: Vec::new(),
             provisions_namespaces: has(enabled, auto_provision::NAME),
             has_optional: wanted.clone().any(|known| {
-                known.make.is_some() && !known.is_default && known.name != node_restriction::NAME
+                let of_up = [node_restriction::NAME, external_ip_restriction::NAME];
+                known.make.is_some() && !known.is_default && !of_up.contains(&known.name)
             }),
         };
         for known in wanted {

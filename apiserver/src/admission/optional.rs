@@ -8,6 +8,7 @@ pub(super) mod auto_provision;
 pub(super) mod event_rate_limit;
 pub mod exists;
 pub mod extended_resources;
+pub(super) mod external_ip_restriction;
 pub mod external_ips;
 pub(super) mod image_policy;
 pub(super) mod node_selector;

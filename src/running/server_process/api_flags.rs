@@ -43,6 +43,7 @@ impl UpFlags {
             "--allow-privileged=true".to_owned(),
             "--authorization-mode=Node,RBAC".to_owned(),
             "--enable-admission-plugins=NodeRestriction".to_owned(),
+            "--enable-admission-plugins=ExternalIPRestriction".to_owned(),
             format!("--service-cluster-ip-range={services}"),
             file("client-ca-file", &pki.ca.cert),
             file("tls-cert-file", &self.serving_certificate(pki)),

@@ -146,12 +146,14 @@ impl ServerArgs {
         mut own: Vec<String>,
     ) -> anyhow::Result<(apiserver::flags::Options, Vec<String>)> {
         let given = &self.api_server_args();
-        let disables = |arg: &RoleArg| {
-            let mut plugins = arg.value.iter().flat_map(|list| list.split(','));
-            arg.name == "disable-admission-plugins" && plugins.any(|name| name == "NodeRestriction")
-        };
-        if given.iter().any(disables) {
-            own.retain(|flag| flag != "--enable-admission-plugins=NodeRestriction");
+        let disabling = given
+            .iter()
+            .filter(|it| it.name == "disable-admission-plugins");
+        for plugin in disabling
+            .flat_map(|it| &it.value)
+            .flat_map(|it| it.split(','))
+        {
+            own.retain(|flag| flag.strip_prefix("--enable-admission-plugins=") != Some(plugin));
         }
         if given.iter().any(|arg| arg.name == "authorization-config") {
             own.retain(|flag| name_of(flag) != "authorization-mode");

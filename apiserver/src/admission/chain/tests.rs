@@ -51,7 +51,7 @@ fn plugin_order_is_independent_of_flag_order() {
 fn twenty_five_are_on_by_default_and_node_restriction_is_not() {
     assert_eq!(Chain::defaults().count(), 25);
     assert!(!Chain::defaults().any(|name| name == "NodeRestriction"));
-    assert_eq!(Chain::known().len(), 39);
+    assert_eq!(Chain::known().len(), 40);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use super::always_pull::AlwaysPullImages;
 use super::anti_affinity::LimitPodHardAntiAffinityTopology;
 use super::exists::NamespaceExists;
 use super::extended_resources::ExtendedResourceToleration;
+use super::external_ip_restriction::ExternalIpRestriction;
 use super::external_ips::DenyServiceExternalIPs;
 use crate::admission::fixture::{Cluster, creates_pod, namespace, rejection, request_for};
 use crate::admission::request::Operation;
@@ -53,6 +54,19 @@ fn rejects_new_external_ips() {
     assert!(check(&["1.2.3.4"]).is_ok());
     assert!(check(&[]).is_ok());
     assert!(check(&["1.2.3.4", "5.6.7.8"]).is_err());
+}
+
+#[test]
+fn a_new_external_ip_takes_a_permission_for_the_whole_cluster() {
+    let service = |ips: &[&str]| json!({"spec": {"externalIPs": ips}});
+    let mut update =
+        request_for(Operation::Update, "", "services", "Service").over(service(&["192.0.2.1"]));
+    update.may = |it| !it.namespace.is_empty() || it.name == "192.0.2.2";
+    let none = Cluster::default();
+    let check = |ips: &[&str]| update.validate(&ExternalIpRestriction, &service(ips), &none);
+    assert!(check(&["192.0.2.1", "192.0.2.2"]).is_ok());
+    let (code, message) = rejection(check(&["192.0.2.2", "192.0.2.3"]));
+    assert!(code == 403 && message.contains("192.0.2.3"), "{message}");
 }
 
 #[test]
