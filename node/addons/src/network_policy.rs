@@ -25,6 +25,7 @@ mod received;
 mod ruleset;
 pub mod sandboxes;
 mod selection;
+mod senders;
 mod source;
 mod subscription;
 mod table;
@@ -47,6 +48,7 @@ use reconcile::{Controller, Error, FailureLog, call, run::until};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use crate::annotations::NodeAnnotations;
 use crate::blocking;
 use crate::informer::{Changes, Informer};
 use crate::switches::Switches;
@@ -65,6 +67,8 @@ use selection::Selections;
 use source::{Policies, PolicyMap, Source, View};
 pub use subscription::Subscription;
 
+/// The Node annotation that says, as a JSON string, why the node cannot enforce policies completely.
+pub const PROBLEM_ANNOTATION: &str = "pintle.io/network-policy-problem";
 /// How often the tables are checked, since `nft flush ruleset` removes them, and a failed sync is retried.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a new pod waits for each step before it gets an Event.
@@ -76,6 +80,7 @@ pub struct Enforcer {
     dns: IpAddr,
     kubelet: Option<Client>,
     runtime: Option<Box<dyn Runtime>>,
+    annotations: NodeAnnotations,
     changes: Changes,
     gate: Mutex<Gate>,
 }
@@ -98,6 +103,8 @@ struct Desired {
     /// Whether the first address groups have arrived.
     has_groups: bool,
     sandboxes: Vec<Sandbox>,
+    /// Whether the runtime has not responded, so that the ports of new pods are unknown.
+    lacks_sandboxes: bool,
 }
 
 impl Enforcer {
@@ -109,6 +116,7 @@ impl Enforcer {
             dns,
             kubelet: None,
             runtime: None,
+            annotations: NodeAnnotations::default(),
             changes: Changes::default(),
             gate: Mutex::default(),
         }
@@ -125,6 +133,13 @@ impl Enforcer {
     #[must_use]
     pub fn with_runtime(mut self, runtime: impl Runtime + 'static) -> Self {
         self.runtime = Some(Box::new(runtime));
+        self
+    }
+
+    /// Reports in [`PROBLEM_ANNOTATION`].
+    #[must_use]
+    pub fn with_annotations(mut self, annotations: NodeAnnotations) -> Self {
+        self.annotations = annotations;
         self
     }
 
@@ -151,8 +166,8 @@ impl Enforcer {
                     "failed to apply NetworkPolicies in time: see the node's log".to_owned(),
                 );
             };
-            if outcome.is_ok() {
-                return Ok(());
+            if let Ok(outcome) = outcome {
+                return outcome.map_err(|gap| gap.to_string());
             }
         }
     }
@@ -193,14 +208,22 @@ impl Enforcer {
                 self.changes.wait(Some(remaining)).await;
                 continue;
             }
+            let checks_senders = desired.ruleset.checks_senders;
+            if checks_senders {
+                let forgers = blocking(bridge::forgers).await;
+                report_forgers(&forgers, &desired.sandboxes, &mut warnings);
+            }
             self.report(&desired.ruleset, &desired.policies, &mut warnings);
             let synced = kernel.sync(desired.ruleset).await;
             failures.track("apply NetworkPolicies", &self.node, &synced);
-            match synced {
-                Ok(()) => admit(due, &desired.sandboxes, &kernel).await,
-                Err(_) => self.gate.lock().waiting.extend(due),
+            let problem = kernel.gap().map(|gap| gap.to_string());
+            self.annotations.set(PROBLEM_ANNOTATION, problem.as_ref());
+            if synced.is_ok() && !desired.lacks_sandboxes {
+                admit(due, &desired.sandboxes, &kernel).await;
+            } else {
+                self.gate.lock().waiting.extend(due);
             }
-            let is_idle = synced.is_ok() && !was_isolating && kernel.isolation.is_empty();
+            let is_idle = synced.is_ok() && !was_isolating && !checks_senders;
             self.changes
                 .wait((!is_idle).then_some(CHECK_INTERVAL))
                 .await;
@@ -260,6 +283,7 @@ impl Enforcer {
             .selections
             .watch_for(&pods, &view.policies, &details.client, &self.changes);
         let settled = details.settled_addresses(&pods, &view.policies);
+        let may_exist = view.policies.may_exist();
         let policies = details.selections.select(&mut pods, view.policies);
         let namespaces = details.namespaces_of(&pods);
         let has_groups = view.groups.is_some();
@@ -268,13 +292,24 @@ impl Enforcer {
         let mut ruleset = blocking(move || cluster.ruleset(&listed)).await;
         let running = sandboxes.as_deref();
         sandboxes::keep_isolated(&mut ruleset, before, &settled, running);
-        ruleset.ports = details.last_sandboxes.ports(&ruleset.isolation(), running);
-        let sandboxes = sandboxes.unwrap_or_default();
+        let is_exempt = |name: &str| {
+            let labels = labels_of(&details.namespaces, name);
+            labels.is_some_and(|it| {
+                it.get(senders::EXEMPTION_LABEL)
+                    .is_some_and(|it| it == "true")
+            })
+        };
+        ruleset.ports = details
+            .last_sandboxes
+            .ports(&ruleset.isolation(), running, is_exempt);
+        ruleset.checks_senders = may_exist || !ruleset.is_empty();
+        ruleset.is_bridge_unfiltered = !bridge::is_filtered();
         Desired {
             ruleset,
             policies,
             has_groups,
-            sandboxes,
+            lacks_sandboxes: sandboxes.is_none(),
+            sandboxes: sandboxes.unwrap_or_default(),
         }
     }
 
@@ -351,13 +386,7 @@ impl Details {
 
     /// The labels of the namespaces that have a peer on this node.
     fn namespaces_of(&self, pods: &[Arc<PodInfo>]) -> BTreeMap<String, Arc<Labels>> {
-        let with_labels = |name: &str| {
-            let key = Key {
-                namespace: String::new(),
-                name: name.to_owned(),
-            };
-            self.namespaces.get(&key).map(|labels| (key.name, labels))
-        };
+        let with_labels = |name: &str| Some((name.to_owned(), labels_of(&self.namespaces, name)?));
         let names = pods.iter().map(|it| &*it.namespace);
         names
             .chain([DNS_NAMESPACE])
@@ -388,9 +417,47 @@ async fn list_policies(client: &Client, namespace: &str) -> Result<Listed, Error
         .collect())
 }
 
+fn labels_of(namespaces: &Informer<Labels>, name: &str) -> Option<Arc<Labels>> {
+    namespaces.get(&Key {
+        namespace: String::new(),
+        name: name.to_owned(),
+    })
+}
+
+/// Records an Event for the pod at each of these ports.
+fn report_forgers(ports: &[String], sandboxes: &[Sandbox], warnings: &mut Warnings) {
+    let is_forger = |it: &&Sandbox| it.port.as_ref().is_some_and(|it| ports.contains(it));
+    for sandbox in sandboxes.iter().filter(is_forger) {
+        let object = ObjectReference {
+            api_version: Some("v1".to_owned()),
+            kind: Some("Pod".to_owned()),
+            namespace: Some(sandbox.pod.namespace.clone()),
+            name: Some(sandbox.pod.name.clone()),
+            uid: Some(sandbox.uid.clone()),
+            ..ObjectReference::default()
+        };
+        let message = format!(
+            "Dropped packets that were not plain IP from the pod's own address, since they could pass \
+             NetworkPolicies. A pod that routes has to masquerade, unless it has no egress policy and its namespace \
+             has the label {}=true",
+            senders::EXEMPTION_LABEL
+        );
+        warnings.add(&object, "ForgedSource", message);
+    }
+}
+
 /// Lets the pods start that the rules cover.
 async fn admit(due: Vec<Waiter>, sandboxes: &[Sandbox], kernel: &Kernel) {
     for waiter in due {
+        let is_isolated = waiter
+            .pod
+            .ips
+            .iter()
+            .any(|ip| kernel.isolation.contains(*ip));
+        if let Some(gap) = kernel.gap().filter(|_| is_isolated) {
+            let _ = waiter.done.send(Err(gap));
+            continue;
+        }
         // The kubelet asks again for each container, and then the connections are the pod's own.
         let unused = sandboxes
             .iter()
@@ -403,6 +470,6 @@ async fn admit(due: Vec<Waiter>, sandboxes: &[Sandbox], kernel: &Kernel) {
             }
         }
         // A pod that has stopped waiting needs no response.
-        let _ = waiter.done.send(());
+        let _ = waiter.done.send(Ok(()));
     }
 }

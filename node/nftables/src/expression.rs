@@ -52,6 +52,8 @@ impl From<String> for SetUse {
 /// A header of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Header {
+    /// The Ethernet header, with a VLAN tag if the frame had one.
+    Link = 0,
     /// The network (IP) header.
     Network = 1,
     /// The transport header: TCP, UDP or SCTP.
@@ -239,7 +241,6 @@ const RANDOM_FULLY: u32 = 16;
 pub(crate) enum Prologue {
     Direction,
     SocketUser,
-    EtherType,
 }
 
 /// Where a rule stores the first register after its steps.
@@ -257,7 +258,6 @@ impl Prologue {
         let (name, key) = match self {
             Self::Direction => ("ct", 1),     // NFT_CT_DIRECTION
             Self::SocketUser => ("meta", 10), // NFT_META_SKUID
-            Self::EtherType => ("meta", 1),   // NFT_META_PROTOCOL
         };
         write_named(out, name, |out| {
             out.u32(1, Register(0).number());

@@ -6,6 +6,14 @@ use crate::expression::{CtKey, FibKey, Header, MetaKey, Register};
 /// A value that a rule can match: a packet or conntrack field, or a generated number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field {
+    /// `ether saddr`
+    SourceMac,
+    /// `ether type`
+    EtherType,
+    /// `arp saddr ip`
+    ArpSender,
+    /// `icmpv6 taddr`: the address that a neighbor advertisement is about.
+    NeighborTarget,
     /// `ip saddr`
     Ip4Source,
     /// `ip daddr`
@@ -87,10 +95,12 @@ impl Field {
     pub fn length(self) -> usize {
         match self {
             Self::Protocol | Self::Family => 1,
-            Self::SourcePort | Self::DestinationPort | Self::OriginalPort => 2,
+            Self::SourcePort | Self::DestinationPort | Self::OriginalPort | Self::EtherType => 2,
+            Self::SourceMac => 6,
             Self::Ip6Source
             | Self::Ip6Destination
             | Self::OriginalDestination6
+            | Self::NeighborTarget
             | Self::InputInterface
             | Self::OutputInterface => 16,
             _ => 4,
@@ -100,6 +110,12 @@ impl Field {
     /// The expression that loads it.
     #[must_use]
     pub fn load(self, to: Register) -> Expression {
+        let link = |offset| Expression::Payload {
+            to,
+            header: Header::Link,
+            offset,
+            length: self.length(),
+        };
         let network = |offset| Expression::Payload {
             to,
             header: Header::Network,
@@ -124,6 +140,10 @@ impl Field {
             original: true,
         };
         match self {
+            Self::SourceMac => link(6),
+            Self::EtherType => link(12),
+            Self::ArpSender => network(14),
+            Self::NeighborTarget => transport(8),
             Self::Ip4Source => network(12),
             Self::Ip4Destination => network(16),
             Self::Ip6Source => network(8),

@@ -61,7 +61,7 @@ pub use batch::Batch;
 pub use expression::{Expression, Register, SetUse};
 pub use field::Field;
 pub use list::{FilterChain, filter_chains, generation};
-pub use list::{addresses_in, bridge_table_exists};
+pub use list::{addresses_in, bridge_table_exists, interfaces_in_bridge_table};
 pub use prefix::{InvalidPrefix, Prefix};
 pub use rewrite::apply;
 pub use rule::Rule;

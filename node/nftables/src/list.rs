@@ -71,18 +71,19 @@ pub fn filter_chains(family: Family) -> Result<Vec<FilterChain>, Error> {
 ///
 /// As [`generation`].
 pub fn addresses_in(table: &Table, set: &str) -> Result<Vec<IpAddr>, Error> {
-    let mut names = Writer::default();
-    names.text(1, &table.name);
-    names.text(2, set);
-    let parse = |content: &[u8]| {
-        let elements = read(find(content, 3)?);
-        let keys = elements.filter_map(|(_, element)| address(find(find(element, 1)?, 1)?));
-        Some(keys.collect::<Vec<_>>())
-    };
-    match query(GET_ELEMENTS, DUMP, table.family as u8, &names.0, parse) {
-        Err(Error::Socket(Errno::NOENT)) => Ok(Vec::new()),
-        parts => Ok(parts?.concat()),
-    }
+    keys(table.family as u8, &table.name, set, address)
+}
+
+/// The keys of a set of interface names in a table of the `bridge` family; none if it does not exist.
+///
+/// # Errors
+///
+/// As [`generation`].
+pub fn interfaces_in_bridge_table(table: &str, set: &str) -> Result<Vec<String>, Error> {
+    keys(BRIDGE, table, set, |key| {
+        let name = key.split(|it| *it == 0).next()?;
+        String::from_utf8(name.to_vec()).ok()
+    })
 }
 
 /// Whether the `bridge` family has a table of this name.
@@ -96,6 +97,26 @@ pub fn bridge_table_exists(name: &str) -> Result<bool, Error> {
     match query(GET_TABLE, 0, BRIDGE, &names.0, |_| Some(())) {
         Err(Error::Socket(Errno::NOENT)) => Ok(false),
         found => Ok(!found?.is_empty()),
+    }
+}
+
+fn keys<T>(
+    family: u8,
+    table: &str,
+    set: &str,
+    parse_key: impl Fn(&[u8]) -> Option<T>,
+) -> Result<Vec<T>, Error> {
+    let mut names = Writer::default();
+    names.text(1, table);
+    names.text(2, set);
+    let parse = |content: &[u8]| {
+        let elements = read(find(content, 3)?);
+        let keys = elements.filter_map(|(_, element)| parse_key(find(find(element, 1)?, 1)?));
+        Some(keys.collect::<Vec<_>>())
+    };
+    match query(GET_ELEMENTS, DUMP, family, &names.0, parse) {
+        Err(Error::Socket(Errno::NOENT)) => Ok(Vec::new()),
+        parts => Ok(parts?.into_iter().flatten().collect()),
     }
 }
 

@@ -41,13 +41,6 @@ impl Rule {
         Self::starting_with(Prologue::SocketUser, uid.into())
     }
 
-    /// A rule for a `bridge` table that matches the frames of one IP family.
-    #[must_use]
-    pub fn of_frames(ipv6: bool) -> Self {
-        let ether_type: u16 = if ipv6 { 0x86dd } else { 0x0800 };
-        Self::starting_with(Prologue::EtherType, ether_type.into())
-    }
-
     fn starting_with(prologue: Prologue, value: Value) -> Self {
         let rule = Self {
             prologue: Some(prologue),
@@ -157,6 +150,12 @@ impl Rule {
             network,
             Comparison::Different,
         )
+    }
+
+    /// Matches if a field has an address outside `network`.
+    #[must_use]
+    pub fn not_within(self, field: Field, network: &Prefix) -> Self {
+        self.within(field, network, Comparison::Different)
     }
 
     fn within(self, field: Field, network: &Prefix, by: Comparison) -> Self {

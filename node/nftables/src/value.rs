@@ -21,6 +21,12 @@ impl Value {
         Self(bytes)
     }
 
+    /// An Ethernet address.
+    #[must_use]
+    pub fn mac(address: [u8; 6]) -> Self {
+        Self(address.to_vec())
+    }
+
     /// Concatenates values.
     #[must_use]
     pub fn join(parts: impl IntoIterator<Item = Self>) -> Self {
@@ -145,6 +151,8 @@ pub enum Type {
     Ip4,
     /// An IPv6 address.
     Ip6,
+    /// An Ethernet address.
+    Mac,
     /// An IP protocol number.
     Protocol,
     /// A port.
@@ -162,6 +170,7 @@ impl Type {
         match self {
             Self::Ip4 | Self::Mark | Self::Number => 4,
             Self::Ip6 | Self::Interface => 16,
+            Self::Mac => 6,
             Self::Protocol => 1,
             Self::Port => 2,
         }
@@ -173,6 +182,7 @@ impl Type {
             Self::Number => 4,
             Self::Ip4 => 7,
             Self::Ip6 => 8,
+            Self::Mac => 9,
             Self::Protocol => 12,
             Self::Port => 13,
             Self::Mark => 19,

@@ -83,8 +83,9 @@ pub(crate) fn start(
     let ports = ports.with_secondary(port_owners, node.secondary_address);
     let mut controllers: Vec<Arc<dyn Controller>> = vec![volumes.clone(), Arc::new(ports)];
     let enforcer = may_enforce_policies.then(|| {
-        let enforcer =
-            Enforcer::new(node.name.clone(), services.dns()).with_kubelet(kubelet.clone());
+        let enforcer = Enforcer::new(node.name.clone(), services.dns())
+            .with_kubelet(kubelet.clone())
+            .with_annotations(annotations.clone());
         // The kubelet fails on an invalid endpoint.
         Arc::new(match kubelet::cri::Cri::new(&node.endpoint()) {
             Ok(cri) => enforcer.with_runtime(Sandboxes::new(cri)),
@@ -94,6 +95,7 @@ pub(crate) fn start(
     match &enforcer {
         Some(enforcer) => controllers.push(enforcer.clone()),
         None => {
+            annotations.set(network_policy::PROBLEM_ANNOTATION, None::<&String>);
             tokio::task::spawn_blocking(|| {
                 if let Err(error) = network_policy::cleanup() {
                     tracing::warn!(%error, "failed to remove the rules of NetworkPolicies");

@@ -1,6 +1,6 @@
 //! Finds the bridge port of a pod sandbox, which CRI does not tell.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::net::IpAddr;
 
 use futures::TryStreamExt as _;
@@ -15,13 +15,22 @@ pub(super) const CNI_BRIDGE: &str = "cni0";
 /// The host's interfaces at one moment.
 #[derive(Default)]
 pub(super) struct BridgePorts {
-    names: HashSet<String>,
+    handle: Option<Handle>,
+    by_name: HashMap<String, Link>,
     /// The ports of the CNI bridge, by the addresses of their other ends.
     by_address: HashMap<IpAddr, Vec<String>>,
 }
 
+/// A pod's port on its bridge.
+#[derive(Clone)]
+pub(super) struct Port {
+    pub(super) name: String,
+    /// The MAC address of the pod's end.
+    pub(super) peer_mac: Option<[u8; 6]>,
+}
+
 /// An interface of the host.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Link {
     index: u32,
     name: String,
@@ -29,6 +38,7 @@ struct Link {
     /// The index of a veth's other end, in `peer_namespace`.
     peer: Option<u32>,
     peer_namespace: Option<i32>,
+    mac: Option<[u8; 6]>,
 }
 
 impl BridgePorts {
@@ -41,7 +51,11 @@ impl BridgePorts {
         let links = handle.link().get().execute().map_ok(Link::of);
         let links: Vec<Link> = links.try_collect().await?;
         let mut ports = Self {
-            names: links.iter().map(|it| it.name.clone()).collect(),
+            handle: Some(handle.clone()),
+            by_name: links
+                .iter()
+                .map(|it| (it.name.clone(), it.clone()))
+                .collect(),
             by_address: HashMap::new(),
         };
         let Some(bridge) = links.iter().find(|it| it.name == CNI_BRIDGE) else {
@@ -58,14 +72,16 @@ impl BridgePorts {
 
     /// `built_in` is the name that the port would have on the built-in bridge. An address that two pods have given
     /// themselves identifies neither.
-    pub(super) fn find(&self, built_in: &str, address: IpAddr) -> Option<String> {
-        if self.names.contains(built_in) {
-            return Some(built_in.to_owned());
-        }
-        match self.by_address.get(&address)?.as_slice() {
-            [only] => Some(only.clone()),
+    pub(super) async fn find(&self, built_in: &str, address: IpAddr) -> Option<Port> {
+        let by_address = || match self.by_address.get(&address)?.as_slice() {
+            [only] => self.by_name.get(only),
             _ => None,
-        }
+        };
+        let link = self.by_name.get(built_in).or_else(by_address)?;
+        Some(Port {
+            name: link.name.clone(),
+            peer_mac: link.peer_mac(self.handle.as_ref()?).await,
+        })
     }
 }
 
@@ -81,10 +97,18 @@ impl Link {
                 LinkAttribute::Controller(index) => link.bridge = Some(index),
                 LinkAttribute::Link(index) => link.peer = Some(index),
                 LinkAttribute::LinkNetNsId(id) => link.peer_namespace = Some(id),
+                LinkAttribute::Address(bytes) => link.mac = bytes.try_into().ok(),
                 _ => {}
             }
         }
         link
+    }
+
+    async fn peer_mac(&self, handle: &Handle) -> Option<[u8; 6]> {
+        let mut request = handle.link().get().match_index(self.peer?);
+        request.message_mut().attributes = vec![LinkAttribute::IfNetnsId(self.peer_namespace?)];
+        let messages: Vec<_> = request.execute().try_collect().await.ok()?;
+        Self::of(messages.into_iter().next()?).mac
     }
 
     async fn peer_addresses(&self, handle: &Handle) -> Result<Vec<IpAddr>, rtnetlink::Error> {
@@ -112,7 +136,7 @@ async fn a_port_is_found_by_its_name_or_by_an_address_that_one_pod_has() {
     let network = "ip link add cni0 type bridge
         for pod in 1 2; do
             ip netns add pod$pod
-            ip link add port$pod master cni0 type veth peer name eth0 netns pod$pod
+            ip link add port$pod master cni0 type veth peer name eth0 address 02:00:00:00:00:07 netns pod$pod
             for address in 10.0.0.$pod fd00::$pod 10.0.0.9; do ip -n pod$pod address add $address dev eth0; done
         done";
     harness::netns::script(network).unwrap();
@@ -124,7 +148,12 @@ async fn a_port_is_found_by_its_name_or_by_an_address_that_one_pod_has() {
         ("absent", "10.0.0.3", None),
         ("absent", "10.0.0.9", None),
     ] {
-        let found = ports.find(built_in, address.parse().unwrap());
-        assert_eq!(found.as_deref(), expected, "{address}");
+        let found = ports.find(built_in, address.parse().unwrap()).await;
+        let expected = expected.map(|name| (name.to_owned(), Some([2, 0, 0, 0, 0, 7])));
+        assert_eq!(
+            found.map(|it| (it.name, it.peer_mac)),
+            expected,
+            "{address}"
+        );
     }
 }

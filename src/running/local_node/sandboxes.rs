@@ -13,7 +13,7 @@ use reconcile::informer::Key;
 use tokio::sync::Mutex;
 use tonic::{Code, Status};
 
-use super::bridge_ports::BridgePorts;
+use super::bridge_ports::{BridgePorts, Port};
 
 /// A runtime that hangs delays each change of a policy by this much.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ pub(super) struct Sandboxes {
     /// By sandbox ID. They take a call for each sandbox, and do not change.
     addresses: Mutex<HashMap<String, Vec<IpAddr>>>,
     /// The bridge ports that have been found, by sandbox ID.
-    ports: Mutex<HashMap<String, String>>,
+    ports: Mutex<HashMap<String, Port>>,
     failures: FailureLog,
 }
 
@@ -73,7 +73,9 @@ impl Sandboxes {
                     on_host = Some(self.read_ports().await);
                 }
                 let built_in = runtime::network::bridge_port(&sandbox.id);
-                port = on_host.as_ref().and_then(|it| it.find(&built_in, ips[0]));
+                if let Some(on_host) = &on_host {
+                    port = on_host.find(&built_in, ips[0]).await;
+                }
                 ports.extend(port.clone().map(|it| (sandbox.id.clone(), it)));
             }
             let metadata = sandbox.metadata.unwrap_or_default();
@@ -84,7 +86,8 @@ impl Sandboxes {
                 },
                 uid: metadata.uid,
                 ips,
-                port,
+                mac: port.as_ref().and_then(|it| it.peer_mac),
+                port: port.map(|it| it.name),
                 has_containers: in_use.contains(&sandbox.id),
             });
         }

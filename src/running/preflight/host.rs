@@ -95,7 +95,7 @@ pub(crate) fn modules(subject: &Subject<'_>) -> Vec<Check> {
             "br_netfilter",
             Path::new("/proc/sys/net/bridge").exists(),
             false,
-            "pods may not reach Service endpoints on their own node",
+            "pods may not reach Service endpoints on their own node, and those that a NetworkPolicy isolates do not start",
         ),
     ];
     if subject.up.node.is_embedded() {

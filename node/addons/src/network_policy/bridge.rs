@@ -7,17 +7,15 @@
 //! IP prerouting ─▶ bridge forward, for each copy ────────▶ IP forward
 //! "flooded"        "open", or an isolated pod's number     accept, or ingress-<pod IP>
 //! ```
-//! A pod that is isolated for egress may also send only from its own address, by which its policies are found.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use nftables::{
-    Batch, Chain, Element, Field, Hook, Prefix, Rule, Set, Table, Type, Value, Verdict,
-};
+use nftables::{Batch, Chain, Element, Field, Hook, Rule, Set, Table, Type, Value, Verdict};
 
 use super::ruleset::Ruleset;
-use super::table::{BRIDGES, FLOODED_CHAIN, LINK_LOCAL, group_packets, pod_chain, table};
+use super::senders;
+use super::table::{BRIDGES, FLOODED_CHAIN, group_packets, pod_chain, table};
 
 /// After conntrack in an IP table, and before `br_netfilter` in a bridge table.
 const PRIORITY: i32 = -150;
@@ -29,7 +27,7 @@ pub(super) fn remove(batch: &mut Batch, ipv6: bool) {
 
 /// Completes the batch of [`super::table::batch`].
 pub(super) fn write(batch: &mut Batch, ruleset: &Ruleset, ipv6: bool) {
-    if !ruleset.isolates(ipv6) {
+    if !is_needed(ruleset, ipv6) {
         return remove(batch, ipv6);
     }
     // While the ports are not known, the bridge's table stays and goes on checking sources.
@@ -49,22 +47,43 @@ pub(super) fn write(batch: &mut Batch, ruleset: &Ruleset, ipv6: bool) {
             .collect()
     };
     let isolation = ruleset.isolation();
+    let ingress = ports_of(&isolation.ingress);
     batch.in_bridge_table(name(ipv6), |batch, bridge| {
         batch.rewrite_table(bridge);
-        check_sources(batch, bridge, &ports_of(&isolation.egress), ipv6);
+        if !ipv6 {
+            senders::check(batch, bridge, PRIORITY, &ports.senders);
+        }
+        if ruleset.is_bridge_unfiltered {
+            separate(batch, bridge, &ingress, &ports_of(&isolation.egress));
+        }
     });
-    sort_copies(
-        batch,
-        &ports_of(&isolation.ingress),
-        ports.only_open.as_ref(),
-        ipv6,
-    );
+    if ruleset.isolates(ipv6) {
+        sort_copies(batch, &ingress, ports.only_open.as_ref(), ipv6);
+    }
+}
+
+/// Whether the ruleset needs this family's table. That of IPv4 checks the senders of both.
+pub(super) fn is_needed(ruleset: &Ruleset, ipv6: bool) -> bool {
+    ruleset.isolates(ipv6) || (ruleset.checks_senders && !ipv6)
 }
 
 /// Whether the table is gone that [`write()`] makes of this ruleset. It blocks.
 pub(super) fn is_missing(ruleset: &Ruleset, ipv6: bool) -> bool {
-    let is_needed = ruleset.isolates(ipv6) && ruleset.ports.is_some();
-    is_needed && !nftables::bridge_table_exists(name(ipv6)).unwrap_or(false)
+    let is_written = is_needed(ruleset, ipv6) && ruleset.ports.is_some();
+    is_written && !nftables::bridge_table_exists(name(ipv6)).unwrap_or(false)
+}
+
+/// Whether the kernel shows bridged packets to the IP tables.
+pub(super) fn is_filtered() -> bool {
+    ["iptables", "ip6tables"].into_iter().all(|tables| {
+        std::fs::read_to_string(format!("/proc/sys/net/bridge/bridge-nf-call-{tables}"))
+            .is_ok_and(|it| it.trim() != "0")
+    })
+}
+
+/// The ports whose frames were lately dropped as forged. It blocks.
+pub(super) fn forgers() -> Vec<String> {
+    nftables::interfaces_in_bridge_table(name(false), senders::FORGERS).unwrap_or_default()
 }
 
 struct Port {
@@ -137,36 +156,17 @@ fn sort_copies(
     );
 }
 
-/// An IPv6 socket needs no privilege to choose any source address.
-fn check_sources(batch: &mut Batch, bridge: &Table, isolated: &[Port], ipv6: bool) {
-    let (address, source) = if ipv6 {
-        (Type::Ip6, Field::Ip6Source)
-    } else {
-        (Type::Ip4, Field::Ip4Source)
-    };
-    batch.add_chain(
-        bridge,
-        &Chain::filter("sources", Hook::Prerouting, PRIORITY),
-    );
-    let senders = Set::new("senders", &[Type::Interface]);
-    let owners = Set::new("owners", &[Type::Interface, address]);
-    batch.add_set(bridge, &senders);
-    batch.add_set(bridge, &owners);
-    for port in isolated {
-        batch.add_elements(bridge, &senders, &[Element::new(port.name.clone())]);
-        batch.add_elements(
-            bridge,
-            &owners,
-            &[Element::new((port.name.clone(), port.address))],
-        );
+/// Without `br_netfilter` no policy sees what one pod of the bridge sends to another, so isolated pods get none of it.
+fn separate(batch: &mut Batch, bridge: &Table, ingress: &[Port], egress: &[Port]) {
+    let chain = "unfiltered";
+    batch.add_chain(bridge, &Chain::filter(chain, Hook::Forward, PRIORITY));
+    for (field, ports) in [
+        (Field::OutputInterface, ingress),
+        (Field::InputInterface, egress),
+    ] {
+        for port in ports {
+            let rule = Rule::new().is(field, port.name.clone());
+            batch.add_rule(bridge, chain, &rule.count().drop());
+        }
     }
-    let mut forged = Rule::of_frames(ipv6)
-        .is_in(&[Field::InputInterface], "senders")
-        .is_not_in(&[Field::InputInterface, source], "owners");
-    if ipv6 {
-        // The IP table admits only neighbor discovery from these.
-        let link_local: Prefix = LINK_LOCAL.parse().expect("the CIDR is valid");
-        forged = forged.not_from(&link_local);
-    }
-    batch.add_rule(bridge, "sources", &forged.count().drop());
 }

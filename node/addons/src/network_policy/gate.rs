@@ -14,6 +14,7 @@ use reconcile::informer::Key;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::kernel::Gap;
 use super::model::PodInfo;
 use super::source::Policies;
 
@@ -35,7 +36,7 @@ pub(super) struct Gate {
 pub(super) struct Waiter {
     listed: Option<Listed>,
     pub(super) pod: Arc<PodInfo>,
-    pub(super) done: oneshot::Sender<()>,
+    pub(super) done: oneshot::Sender<Result<(), Gap>>,
 }
 
 impl Gate {
@@ -44,7 +45,7 @@ impl Gate {
         &mut self,
         pod: Arc<PodInfo>,
         listed: Option<Listed>,
-    ) -> oneshot::Receiver<()> {
+    ) -> oneshot::Receiver<Result<(), Gap>> {
         let is_reused = |old: &PodInfo| old.ips.iter().any(|ip| pod.ips.contains(ip));
         self.announced.retain(|_, (_, old)| !is_reused(old));
         self.announced

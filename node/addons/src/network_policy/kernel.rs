@@ -14,6 +14,22 @@ use crate::blocking;
 /// The kernel may have no `bridge` family at all, so its tables are retried less often than the others.
 const BRIDGE_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
+/// Why the node cannot enforce policies completely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Gap {
+    #[error(
+        "NetworkPolicies do not see the traffic between the node's pods, so isolated pods do not start, and running \
+         ones are cut off from the node's other pods: run `modprobe br_netfilter`, and leave \
+         net.bridge.bridge-nf-call-iptables and -ip6tables at 1, or give up policies with --disable network-policy"
+    )]
+    BridgeNetfilter,
+    #[error(
+        "the node cannot check its pods' source addresses, so pods that a NetworkPolicy isolates do not start: use a \
+         kernel with nftables' bridge family, or give up policies with --disable network-policy"
+    )]
+    BridgeFamily,
+}
+
 pub(super) struct Kernel {
     /// `None` if the rules are not known.
     applied: Option<Arc<Ruleset>>,
@@ -71,6 +87,16 @@ impl Kernel {
         Ok(())
     }
 
+    /// What the applied rules lack. Pods that are on no bridge need neither.
+    pub(super) fn gap(&self) -> Option<Gap> {
+        let applied = self.applied.as_ref()?;
+        let ports = applied.ports.as_ref()?;
+        if applied.is_bridge_unfiltered && !ports.isolated.is_empty() {
+            return Some(Gap::BridgeNetfilter);
+        }
+        (self.bridge_failed.is_some() && !ports.senders.is_empty()).then_some(Gap::BridgeFamily)
+    }
+
     /// Established connections pass the policies, so a new pod must not inherit those of its address's former owner.
     pub(super) async fn forget_connections(&self, address: IpAddr) {
         if let Err(error) = blocking(move || nftables::conntrack::delete_of(address)).await {
@@ -91,7 +117,9 @@ impl Kernel {
         for ipv6 in [false, true] {
             let ruleset = ruleset.clone();
             let repaired = blocking(move || {
-                if (has_failed && ruleset.isolates(ipv6)) || bridge::is_missing(&ruleset, ipv6) {
+                if (has_failed && bridge::is_needed(&ruleset, ipv6))
+                    || bridge::is_missing(&ruleset, ipv6)
+                {
                     return apply_with_bridge(&ruleset, ipv6);
                 }
                 Ok(())
@@ -120,7 +148,7 @@ impl Kernel {
         };
         let ruleset = desired.clone();
         blocking(move || nftables::apply(&table::batch(&ruleset, ipv6))).await?;
-        if !desired.is_empty() {
+        if bridge::is_needed(desired, ipv6) {
             self.on_bridge_failure(&error);
         }
         Ok(())

@@ -30,6 +30,10 @@ pub(super) struct Ruleset {
     pub(super) missing: BTreeSet<String>,
     /// `None` if no sandbox is known.
     pub(super) ports: Option<BridgePorts>,
+    /// Whether a pod of any node may be isolated, so that [`super::senders`] applies.
+    pub(super) checks_senders: bool,
+    /// Whether packets between pods of the bridge miss the IP tables.
+    pub(super) is_bridge_unfiltered: bool,
 }
 
 /// Where the pods are on their bridge.
@@ -39,6 +43,17 @@ pub(super) struct BridgePorts {
     pub(super) isolated: BTreeMap<IpAddr, String>,
     /// If `isolated` may be incomplete, the ports that are known not to be isolated for ingress.
     pub(super) only_open: Option<BTreeSet<String>>,
+    /// The pod at each port.
+    pub(super) senders: BTreeMap<String, Sender>,
+}
+
+/// The addresses of a pod on the bridge.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Sender {
+    pub(super) ips: Vec<IpAddr>,
+    pub(super) mac: Option<[u8; 6]>,
+    /// Whether it may send only from these.
+    pub(super) is_checked: bool,
 }
 
 /// The isolated addresses.
@@ -74,6 +89,10 @@ pub(super) struct Allowed {
 pub(super) type Range = (bool, u128, u128);
 
 impl Isolation {
+    pub(super) fn contains(&self, ip: IpAddr) -> bool {
+        self.ingress.contains(&ip) || self.egress.contains(&ip)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.ingress.is_empty() && self.egress.is_empty()
     }

@@ -14,7 +14,7 @@ use async_trait::async_trait;
 use reconcile::informer::Key;
 
 use super::model::PodInfo;
-use super::ruleset::{BridgePorts, Isolation, Resolved, Ruleset};
+use super::ruleset::{BridgePorts, Isolation, Resolved, Ruleset, Sender};
 
 /// The container runtime, as the enforcer needs it.
 #[async_trait]
@@ -34,6 +34,8 @@ pub struct Sandbox {
     pub ips: Vec<IpAddr>,
     /// The name of its port, if it has been found on a bridge.
     pub port: Option<String>,
+    /// The MAC address at the other end of that port.
+    pub mac: Option<[u8; 6]>,
     /// Whether a container runs in it.
     pub has_containers: bool,
 }
@@ -82,20 +84,22 @@ impl RunningPods {
 }
 
 impl LastSandboxes {
-    /// `listed` is `None` while the runtime does not respond.
+    /// `listed` is `None` while the runtime does not respond. `is_exempt` takes the name of a namespace.
     pub(super) fn ports(
         &mut self,
         isolation: &Isolation,
         listed: Option<&[Sandbox]>,
+        is_exempt: impl Fn(&str) -> bool,
     ) -> Option<BridgePorts> {
         if let Some(listed) = listed {
             self.0 = listed.to_vec();
         }
-        if self.0.is_empty() || isolation.is_empty() {
+        if self.0.is_empty() {
             return None;
         }
         let mut isolated = BTreeMap::new();
         let mut open = BTreeSet::new();
+        let mut senders = BTreeMap::new();
         let mut is_complete = listed.is_some();
         for sandbox in &self.0 {
             let is_open = !sandbox.ips.iter().any(|ip| isolation.ingress.contains(ip));
@@ -107,11 +111,20 @@ impl LastSandboxes {
             if is_open {
                 open.insert(port.clone());
             }
+            // Egress policies are found by the source address.
+            let is_confined = sandbox.ips.iter().any(|ip| isolation.egress.contains(ip));
+            let sender = Sender {
+                ips: sandbox.ips.clone(),
+                mac: sandbox.mac,
+                is_checked: is_confined || !is_exempt(&sandbox.pod.namespace),
+            };
+            senders.insert(port.clone(), sender);
         }
-        isolated.retain(|ip, _| isolation.ingress.contains(ip) || isolation.egress.contains(ip));
+        isolated.retain(|ip, _| isolation.contains(*ip));
         Some(BridgePorts {
             isolated,
             only_open: (!is_complete).then_some(open),
+            senders,
         })
     }
 }

@@ -26,7 +26,7 @@ pub(super) const FLOODED_CHAIN: &str = "flooded";
 pub(super) const LINK_LOCAL: &str = "fe80::/10";
 /// `RTN_BROADCAST`
 const BROADCAST: u32 = 3;
-const ICMPV6: u8 = 58;
+pub(super) const ICMPV6: u8 = 58;
 /// The ICMPv6 types of neighbor solicitations and advertisements, and of the multicast reports that they depend on,
 /// each with the hop limit that keeps it on the link.
 const NEIGHBOR_DISCOVERY: [(u8, u8); 4] = [(135, 255), (136, 255), (131, 1), (143, 1)];

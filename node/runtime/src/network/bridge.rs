@@ -207,7 +207,8 @@ async fn forward(ranges: &[Prefix]) -> Result<(), Error> {
             .await;
         if !loaded.is_ok_and(|status| status.success()) {
             tracing::warn!(
-                "br_netfilter is missing: pods may not reach Service endpoints on the same node"
+                "br_netfilter is missing: pods may not reach Service endpoints on the same node, and those that a \
+                 NetworkPolicy isolates do not start"
             );
         }
     }

@@ -19,6 +19,7 @@ fn sandbox(uid: &str, number: u8) -> Sandbox {
         uid: uid.to_owned(),
         ips: vec![address(number)],
         port: Some(uid.to_owned()),
+        mac: None,
         has_containers: true,
     }
 }
@@ -82,18 +83,32 @@ fn only_known_ports_stay_open_while_an_isolated_one_may_be_missing() {
         egress: BTreeSet::new(),
     };
     let mut last = LastSandboxes::default();
-    assert_eq!(last.ports(&isolation, None), None);
+    assert_eq!(last.ports(&isolation, None, |_| false), None);
 
     let mut sandboxes = [sandbox("guarded", 2), sandbox("open", 3)];
-    let listed = last.ports(&isolation, Some(&sandboxes)).unwrap();
+    let listed = last.ports(&isolation, Some(&sandboxes), |_| false).unwrap();
     assert_eq!(listed.isolated[&address(2)], "guarded");
     assert_eq!(listed.only_open, None);
 
-    let remembered = last.ports(&isolation, None).unwrap();
+    let remembered = last.ports(&isolation, None, |_| false).unwrap();
     assert_eq!(remembered.isolated, listed.isolated);
     assert_eq!(remembered.only_open, Some(["open".to_owned()].into()));
 
     sandboxes[0].port = None;
-    let partial = last.ports(&isolation, Some(&sandboxes)).unwrap();
+    let partial = last.ports(&isolation, Some(&sandboxes), |_| false).unwrap();
     assert_eq!(partial.only_open, remembered.only_open);
+}
+
+#[test]
+fn an_exempt_namespace_does_not_free_a_pod_that_is_isolated_for_egress() {
+    let isolation = Isolation {
+        ingress: BTreeSet::new(),
+        egress: [address(2)].into(),
+    };
+    let sandboxes = [sandbox("jailed", 2), sandbox("router", 3)];
+    for (is_exempt, expected) in [(false, [true, true]), (true, [true, false])] {
+        let ports = LastSandboxes::default().ports(&isolation, Some(&sandboxes), |_| is_exempt);
+        let senders = ports.unwrap().senders.into_values();
+        assert_eq!(Vec::from_iter(senders.map(|it| it.is_checked)), expected);
+    }
 }
