@@ -31,6 +31,8 @@ const FIELD_MANAGER: &str = "pintle-load-balancer";
 const GATEWAY_LABEL: &str = "pintle.io/gateway-address";
 /// Requests addresses of the pool, separated by commas.
 const IPS_ANNOTATION: &str = "pintle.io/load-balancer-ips";
+/// The older form of `loadBalancerSourceRanges`.
+const RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 /// The most ports of all Services, so that a node's report fits the 256 KiB that its annotations share.
 const MAX_PORTS: usize = 10_000;
 
@@ -107,12 +109,11 @@ impl Balancer {
     pub(crate) fn of(service: Service) -> Self {
         let is_gateway = service.metadata.namespace.as_deref() == Some("kube-system")
             && service.labels().contains_key(GATEWAY_LABEL);
-        let listed = service
-            .annotations()
-            .get(IPS_ANNOTATION)
-            .map_or("", String::as_str);
-        let listed = listed.split(',').map(str::trim).filter(|it| !it.is_empty());
-        let requested_ips = listed.map(str::to_owned).collect();
+        let [requested_ips, annotated_ranges] = [IPS_ANNOTATION, RANGES_ANNOTATION].map(|key| {
+            let listed = service.annotations().get(key).map_or("", String::as_str);
+            let listed = listed.split(',').map(str::trim).filter(|it| !it.is_empty());
+            Vec::from_iter(listed.map(str::to_owned))
+        });
         let reference = service.object_ref(&());
         let spec = service.spec.unwrap_or_default();
         let ingress = service.status.and_then(|it| it.load_balancer?.ingress);
@@ -132,7 +133,10 @@ impl Balancer {
             created: service.metadata.creation_timestamp.map(|it| it.0),
             is_foreign: spec.load_balancer_class.is_some() || !(is_ours || ingress.is_empty()),
             is_gateway,
-            source_ranges: spec.load_balancer_source_ranges.unwrap_or_default(),
+            source_ranges: spec
+                .load_balancer_source_ranges
+                .filter(|it| !it.is_empty())
+                .unwrap_or(annotated_ranges),
             requested_ips,
             ports: ports.collect(),
             is_local: spec.external_traffic_policy.as_deref() == Some("Local"),

@@ -5,6 +5,7 @@
 //! same rule it adds its further addresses, such as a VPN's, to the built-in load balancers.
 
 mod host;
+mod owners;
 #[cfg(test)]
 mod tests;
 
@@ -22,20 +23,34 @@ use crate::routes::VXLAN_PORT;
 use crate::service::{Port, Service};
 use crate::source::{Machines, ServiceInputs, Source};
 use host::Host;
+pub use owners::HostPortSource;
+use owners::{Owners, PortId};
 
 /// What the `externalIPs` and load balancer addresses of Services may not take, beside the ports that programs on the
 /// node listen on.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Reserved {
     ports: Vec<u16>,
     networks: Vec<Prefix>,
+    host_ports: Option<HostPortSource>,
 }
 
 impl Reserved {
     /// `ports` are Pintle's TCP ports, which it may not have opened yet. `networks` are the Service and pod CIDRs.
     #[must_use]
     pub fn new(ports: Vec<u16>, networks: Vec<Prefix>) -> Self {
-        Self { ports, networks }
+        Self {
+            ports,
+            networks,
+            host_ports: None,
+        }
+    }
+
+    /// Also reserves the host ports that pods had before a Service, from node ports too.
+    #[must_use]
+    pub fn with_host_ports(mut self, source: HostPortSource) -> Self {
+        self.host_ports = Some(source);
+        self
     }
 }
 
@@ -48,6 +63,10 @@ struct Decision {
     /// Further load balancer addresses.
     aliases: Vec<IpAddr>,
     exclusions: Exclusions,
+    /// The node ports that pods had first.
+    lost: BTreeSet<PortId>,
+    /// The ports that pods have asked for later.
+    contested: BTreeSet<PortId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -56,17 +75,20 @@ enum Cause {
     Reserved,
     #[error("a program on the node listens there")]
     InUse,
+    #[error("a pod had it first, as its host port")]
+    HostPort,
     #[error("the address is in the Service or pod CIDR")]
     ClusterNetwork,
 }
 
-/// The Services with external addresses, and what is withheld from them.
+/// The Services with external addresses or node ports, and what is withheld from them.
 pub(crate) struct Guard {
     reserved: Reserved,
     node: String,
     events: Recorder,
     failures: FailureLog,
     host: Host,
+    owners: Owners,
     machines: Arc<Machines>,
     exposed: BTreeMap<Key, (Arc<Service>, Decision)>,
     /// Limits the aliases, as it does node ports.
@@ -83,6 +105,7 @@ impl Guard {
             events: Recorder::on_node(client, "kube-proxy", node),
             failures: FailureLog::default(),
             host: Host::default(),
+            owners: Owners::default(),
             machines: Arc::default(),
             exposed: BTreeMap::new(),
         }
@@ -99,6 +122,9 @@ impl Guard {
     ) {
         let is_stale = self.track(changed, is_all) || is_due;
         if self.exposed.is_empty() {
+            if is_all || self.owners.has_services() {
+                self.refresh_owners().await;
+            }
             return;
         }
         if is_stale {
@@ -109,6 +135,7 @@ impl Guard {
         let machines = source.machines(&self.node);
         if is_stale || !Arc::ptr_eq(&machines, &self.machines) {
             self.machines = machines;
+            self.refresh_owners().await;
             let allowed = crate::node_ports::resolve(&self.node_ports_at, &source.node_ips());
             for key in self.review(&allowed) {
                 // Not the source's Service, which may be newer than the one that was reviewed.
@@ -126,11 +153,31 @@ impl Guard {
                 let service = Arc::make_mut(service);
                 service.excluded = decision.exclusions.keys().copied().collect();
                 service.balancer_ips.extend(&decision.aliases);
+                service.contested.clone_from(&decision.contested);
+                for port in &mut service.ports {
+                    port.node_port
+                        .take_if(|it| decision.lost.contains(&(port.protocol, *it)));
+                }
             }
         }
     }
 
-    /// Returns whether a Service with external addresses is new or different.
+    async fn refresh_owners(&mut self) {
+        let Some(source) = &self.reserved.host_ports else {
+            return;
+        };
+        let services = self.exposed.values();
+        let wanted = services.flat_map(|it| ports_on_node(&it.0, &self.machines, &self.host));
+        let wanted = wanted.collect();
+        let recorded = self.owners.refresh(source, &wanted).await;
+        self.failures.track(
+            "record the owners of the ports of node",
+            &self.node,
+            &recorded,
+        );
+    }
+
+    /// Returns whether an exposed Service is new or different.
     fn track(&mut self, changed: &BTreeMap<Key, ServiceInputs>, is_all: bool) -> bool {
         if is_all {
             self.exposed.retain(|key, _| changed.contains_key(key));
@@ -155,6 +202,7 @@ impl Guard {
             reserved: &self.reserved,
             machines: &self.machines,
             host: &self.host,
+            owners: &self.owners,
         };
         let services = self.exposed.values().map(|it| &*it.0);
         let (spare, mut affected) = (view.spare_addresses(services, allowed), Vec::new());
@@ -163,7 +211,7 @@ impl Guard {
             if decision == *known {
                 continue;
             }
-            if let Some(message) = describe(&decision.exclusions, &self.node) {
+            for (reason, message) in decision.events(&self.node) {
                 let object = ObjectReference {
                     api_version: Some("v1".to_owned()),
                     kind: Some("Service".to_owned()),
@@ -173,7 +221,7 @@ impl Guard {
                     ..ObjectReference::default()
                 };
                 self.events
-                    .record_ref(object, EventType::Warning, "PortUnavailable", message);
+                    .record_ref(object, EventType::Warning, reason, message);
             }
             *known = decision;
             affected.push(key.clone());
@@ -196,6 +244,7 @@ struct View<'a> {
     reserved: &'a Reserved,
     machines: &'a Machines,
     host: &'a Host,
+    owners: &'a Owners,
 }
 
 impl View<'_> {
@@ -250,9 +299,17 @@ impl View<'_> {
                 .filter(|port| self.exclusion(ip, port, origin).is_some());
             exclusions.extend(taken.map(|port| ((ip, port.protocol, port.port), None)));
         }
+        let wanted = ports_on_node(service, self.machines, self.host);
         Decision {
             aliases,
             exclusions,
+            lost: node_ports(service)
+                .filter(|it| self.owners.is_a_pods(*it))
+                .collect(),
+            contested: wanted
+                .into_iter()
+                .filter(|it| self.owners.is_contested(*it))
+                .collect(),
         }
     }
 
@@ -301,8 +358,10 @@ impl View<'_> {
                 Origin::BuiltInBalancer => self.host.listens_everywhere(port.protocol, port.port),
                 _ => self.host.listens_at(port.protocol, address),
             };
+            let is_a_pods = self.owners.is_a_pods_at(port.protocol, address);
             let cause = is_reserved.then_some(Cause::Reserved);
-            return cause.or(is_in_use.then_some(Cause::InUse)).map(Some);
+            let cause = cause.or(is_in_use.then_some(Cause::InUse));
+            return cause.or(is_a_pods.then_some(Cause::HostPort)).map(Some);
         }
         if machines.internal.contains(&ip) {
             return (is_reserved || origin != Origin::BuiltInBalancer).then_some(None);
@@ -317,22 +376,65 @@ impl View<'_> {
     }
 }
 
-/// The message of the Event.
+impl Decision {
+    /// The reasons and messages of its Events.
+    fn events(&self, node: &str) -> impl Iterator<Item = (&'static str, String)> {
+        let lost = self.lost.first().map(|port| {
+            let (port, cause) = (port_name(*port), Cause::HostPort);
+            format!("Node {node} does not forward the node port {port}: {cause}")
+        });
+        let contested = self.contested.first().map(|port| {
+            let port = port_name(*port);
+            format!(
+                "A pod on node {node} does not get its host port {port}: this Service had it first"
+            )
+        });
+        let unavailable = describe(&self.exclusions, node).into_iter().chain(lost);
+        let unavailable = unavailable.map(|it| ("PortUnavailable", it));
+        unavailable.chain(contested.map(|it| ("HostPortUnavailable", it)))
+    }
+}
+
+fn node_ports(service: &Service) -> impl Iterator<Item = PortId> {
+    let ports = service.ports.iter();
+    ports.filter_map(|it| Some((it.protocol, it.node_port?)))
+}
+
+/// The ports that a Service asks for at the node's own addresses.
+fn ports_on_node(service: &Service, machines: &Machines, host: &Host) -> Vec<PortId> {
+    let mut ips = service.external_ips.iter().chain(&service.balancer_ips);
+    let is_here = ips.any(|ip| machines.own.contains(ip))
+        || service
+            .external_ips
+            .iter()
+            .any(|ip| host.addresses.contains(ip));
+    let ports = service.ports.iter().filter(|_| is_here);
+    ports
+        .map(|it| (it.protocol, it.port))
+        .chain(node_ports(service))
+        .collect()
+}
+
+fn port_name((protocol, port): PortId) -> String {
+    match protocol {
+        TCP => format!("TCP/{port}"),
+        UDP => format!("UDP/{port}"),
+        _ => format!("SCTP/{port}"),
+    }
+}
+
+/// The message of the Event about external addresses.
 fn describe(exclusions: &Exclusions, node: &str) -> Option<String> {
     let mut causes = exclusions
         .iter()
         .filter_map(|(key, it)| Some((*key, (*it)?)));
     let ((ip, protocol, port), cause) = causes.next()?;
-    let protocol = match protocol {
-        TCP => "TCP",
-        UDP => "UDP",
-        _ => "SCTP",
-    };
+    let port = port_name((protocol, port));
     let more = match causes.count() {
         0 => String::new(),
         count => format!(" (and {count} more)"),
     };
     Some(format!(
-        "Node {node} does not forward port {protocol}/{port} of {ip}: {cause}{more}"
+        "Node {node} does not forward port {port} of {ip}: {cause}{more}"
     ))
 }

@@ -22,10 +22,11 @@ pub(crate) enum Map {
     NoEndpointIps,
     NoEndpointPorts,
     FirewallIps,
+    FirewallPorts,
 }
 
 impl Map {
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::ClusterIps,
         Self::Hairpins,
         Self::ServiceIps,
@@ -33,6 +34,7 @@ impl Map {
         Self::NoEndpointIps,
         Self::NoEndpointPorts,
         Self::FirewallIps,
+        Self::FirewallPorts,
     ];
 
     pub(crate) fn name(self) -> &'static str {
@@ -44,6 +46,7 @@ impl Map {
             Self::NoEndpointIps => "no-endpoint-services",
             Self::NoEndpointPorts => "no-endpoint-nodeports",
             Self::FirewallIps => "firewall-ips",
+            Self::FirewallPorts => "firewall-nodeports",
         }
     }
 
@@ -52,7 +55,7 @@ impl Map {
         match self {
             Self::ClusterIps => Set::new(self.name(), &[ip]),
             Self::Hairpins => Set::new(self.name(), &[ip, ip]),
-            Self::NodePorts | Self::NoEndpointPorts => {
+            Self::NodePorts | Self::NoEndpointPorts | Self::FirewallPorts => {
                 Set::verdicts(self.name(), &[Type::Protocol, Type::Port])
             }
             _ => Set::verdicts(self.name(), &[ip, Type::Protocol, Type::Port]),

@@ -53,7 +53,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::endpoint::NodeTopology;
 use crate::guard::Guard;
-pub use crate::guard::Reserved;
+pub use crate::guard::{HostPortSource, Reserved};
 use crate::health::Health;
 pub use crate::local_dns::LocalDns;
 pub use crate::node_watch::pause_for_nodes;

@@ -186,6 +186,9 @@ impl OnePort<'_> {
             self.map_node_port(service_rules, Map::NoEndpointPorts, &no_endpoints);
         }
         self.firewall(service_rules, &balancers);
+        if chosen(outside).is_empty() {
+            self.keep_from_host_ports(service_rules, &external);
+        }
         self.datagrams(service_rules, internal.iter().chain(&external));
     }
 
@@ -303,7 +306,9 @@ impl OnePort<'_> {
 
     fn firewall(&self, service_rules: &mut ServiceRules, balancers: &[IpAddr]) {
         let ranges = &self.service.source_ranges;
-        if ranges.is_empty() || balancers.is_empty() {
+        // An outside load balancer sends to the node port, perhaps from an address of its own.
+        let covers_node_port = self.port.node_port.is_some() && !self.service.has_outside_balancer;
+        if ranges.is_empty() || (balancers.is_empty() && !covers_node_port) {
             return;
         }
         let ours = ranges.iter().filter(|range| range.is_ipv6() == self.ipv6);
@@ -313,12 +318,22 @@ impl OnePort<'_> {
         rules.push(Rule::new().drop());
         let chain = format!("firewall-{}", self.name);
         service_rules.chains.insert(chain.clone(), rules);
-        self.map_addresses(
-            service_rules,
-            Map::FirewallIps,
-            balancers,
-            &Verdict::Goto(chain),
-        );
+        let verdict = Verdict::Goto(chain);
+        self.map_addresses(service_rules, Map::FirewallIps, balancers, &verdict);
+        if covers_node_port {
+            self.map_node_port(service_rules, Map::FirewallPorts, &verdict);
+        }
+    }
+
+    /// Without an endpoint a packet is not translated here, and would reach a pod's host port of the same number.
+    fn keep_from_host_ports(&self, service_rules: &mut ServiceRules, external: &[IpAddr]) {
+        let is_contested = |port| self.service.contested.contains(&(self.port.protocol, port));
+        if is_contested(self.port.port) {
+            self.map_addresses(service_rules, Map::FirewallIps, external, &Verdict::Drop);
+        }
+        if self.port.node_port.is_some_and(is_contested) {
+            self.map_node_port(service_rules, Map::FirewallPorts, &Verdict::Drop);
+        }
     }
 
     fn datagrams<'a>(

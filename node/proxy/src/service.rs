@@ -11,6 +11,8 @@ use nftables::Prefix;
 const EXTERNAL_PAIRS_MAX: usize = 65_536;
 /// The field manager of the add-on that gives LoadBalancer Services the nodes' addresses.
 const BUILT_IN_BALANCER: &str = "pintle-load-balancer";
+/// The older form of `loadBalancerSourceRanges`, which Kubernetes leaves to the load balancer.
+const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 
 /// The relevant fields of a Service. Services without addresses of their own have no ports here: nothing is to be done
 /// for them.
@@ -22,11 +24,15 @@ pub(crate) struct Service {
     pub(crate) balancer_ips: Vec<IpAddr>,
     /// Whether the add-on has written `balancer_ips`.
     pub(crate) has_built_in_balancer: bool,
+    /// Whether it has a class, or another controller has written its status.
+    pub(crate) has_outside_balancer: bool,
     /// Whether it has a `loadBalancerIP`.
     pub(crate) requests_balancer_ip: bool,
     /// The external addresses, protocols and ports that [`crate::guard`] withholds.
     pub(crate) excluded: BTreeSet<(IpAddr, u8, u16)>,
-    /// For Events; only if it has external addresses.
+    /// The protocols and ports that it had on this node before a pod asked for them as host ports.
+    pub(crate) contested: BTreeSet<(u8, u16)>,
+    /// For Events; only if it is exposed.
     pub(crate) uid: Option<String>,
     /// `loadBalancerSourceRanges`; empty allows all clients.
     pub(crate) source_ranges: Vec<Prefix>,
@@ -104,6 +110,7 @@ impl Service {
         let ingress = ingress
             .and_then(|balancer| balancer.ingress)
             .unwrap_or_default();
+        let has_ingress = !ingress.is_empty();
         // With `ipMode: Proxy`, traffic must pass through the load balancer.
         let balancer_ips = ingress
             .into_iter()
@@ -168,12 +175,21 @@ impl Service {
             });
             service.uid = object.metadata.uid;
         }
+        service.has_outside_balancer =
+            spec.load_balancer_class.is_some() || (has_ingress && !service.has_built_in_balancer);
+        if balanced && !service.has_outside_balancer && service.source_ranges.is_empty() {
+            let annotations = object.metadata.annotations.unwrap_or_default();
+            let listed = annotations.get(SOURCE_RANGES).map_or("", String::as_str);
+            service.source_ranges = listed.split(',').filter_map(source_range).collect();
+        }
         service
     }
 
-    /// Whether it has external addresses.
+    /// Whether it has external addresses or node ports.
     pub(crate) fn is_exposed(&self) -> bool {
-        !self.external_ips.is_empty() || !self.balancer_ips.is_empty()
+        !self.external_ips.is_empty()
+            || !self.balancer_ips.is_empty()
+            || self.ports.iter().any(|it| it.node_port.is_some())
     }
 }
 

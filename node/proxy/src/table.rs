@@ -4,7 +4,7 @@
 //! Names match Kubernetes' kube-proxy, so that its tools and this proxy recognize each other's rules. Hooks and priorities:
 //!
 //! ```text
-//! prerouting, output ─ -110 ─▶ firewall-ips: load balancer source ranges
+//! prerouting, output ─ -110 ─▶ firewall-ips, firewall-nodeports: load balancer source ranges
 //!                    ─ -100 ─▶ services: cluster IPs, external IPs, load balancers, node ports ─▶ an endpoint
 //! input, forward, output ─ 0 ─▶ addresses without endpoints: rejected or dropped
 //! postrouting ─ 100 ─▶ masquerade marked packets and hairpin traffic
@@ -252,7 +252,7 @@ impl State {
         }
         let by_ip = Rule::new().verdict_by(&ip, Map::ServiceIps.name());
         batch.add_rule(table, SERVICES, &by_ip);
-        for rule in self.node_port_rules() {
+        for rule in self.node_port_rules(&Rule::new()) {
             let rule = rule.verdict_by(&port, Map::NodePorts.name());
             batch.add_rule(table, SERVICES, &rule);
         }
@@ -263,6 +263,10 @@ impl State {
             batch.add_chain(table, &Chain::filter(&filter, hook, early));
             let allowed = new().verdict_by(&ip, Map::FirewallIps.name());
             batch.add_rule(table, &filter, &allowed);
+            for rule in self.node_port_rules(&new()) {
+                let allowed = rule.verdict_by(&port, Map::FirewallPorts.name());
+                batch.add_rule(table, &filter, &allowed);
+            }
             let nat = format!("nat-{name}");
             batch.add_chain(table, &Chain::nat(&nat, hook, priority::DSTNAT));
             batch.add_rule(table, &nat, &Rule::new().jump(SERVICES));
@@ -276,8 +280,7 @@ impl State {
             let no_endpoints = new().verdict_by(&ip, Map::NoEndpointIps.name());
             batch.add_rule(table, name, &no_endpoints);
             if hook == Hook::Input {
-                for rule in self.node_port_rules() {
-                    let rule = rule.has(Field::State, Field::NEW);
+                for rule in self.node_port_rules(&new()) {
                     let rule = rule.verdict_by(&port, Map::NoEndpointPorts.name());
                     batch.add_rule(table, name, &rule);
                 }
@@ -317,16 +320,16 @@ impl State {
         Some(rule.mark(MASQUERADE))
     }
 
-    /// The rules that match the addresses with node ports, which never include loopback.
-    fn node_port_rules(&self) -> Vec<Rule> {
+    /// The continuations of a rule that match the addresses with node ports, which never include loopback.
+    fn node_port_rules(&self, start: &Rule) -> Vec<Rule> {
         let mut rules: Vec<Rule> = self
             .ours(&self.settings.node_ports_at)
-            .map(|network| Rule::new().to(network).to_this_host())
+            .map(|network| start.clone().to(network).to_this_host())
             .collect();
         if self.settings.node_ports_at.is_empty() {
             let loopback = if self.ipv6 { "::1/128" } else { "127.0.0.0/8" };
             let loopback = loopback.parse().expect("it is a network");
-            rules.push(Rule::new().not_to(&loopback).to_this_host());
+            rules.push(start.clone().not_to(&loopback).to_this_host());
         }
         rules
     }

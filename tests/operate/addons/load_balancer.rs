@@ -61,6 +61,9 @@ fn services_get_the_addresses_of_the_nodes_whose_ports_are_free() {
     await_response(at(&node, 81), "", "/cgi-bin/client", "10.99.1.254");
     server.await_kubectl(&addresses("restricted"), &both);
     wait_until(|| TcpStream::connect_timeout(&at(&node, 82), Duration::from_secs(1)).is_err());
+    let node_port = server.kubectl("get service restricted -o jsonpath={.spec.ports[0].nodePort}");
+    let node_port = at(&node, node_port.parse().unwrap());
+    wait_until(|| TcpStream::connect_timeout(&node_port, Duration::from_secs(1)).is_err());
     server.await_kubectl(&addresses("udp"), &both);
     let is_forwarded = || {
         let socket = UdpSocket::bind("0.0.0.0:0").unwrap();

@@ -13,13 +13,13 @@ use rtnetlink::packet_route::address::AddressMessage;
 use crate::netlink;
 
 /// How long a port stays a program's after its socket is gone, so that a restart does not lose it.
-const GRACE_PERIOD: Duration = Duration::from_secs(30);
+pub(super) const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// `TCP_LISTEN`, and `TCP_CLOSE`, which is the state of a UDP socket without a peer.
 const TCP_LISTENING: &str = "0A";
 const UDP_LISTENING: &str = "07";
 
 /// A protocol and a local address.
-type Listener = (u8, SocketAddr);
+pub(super) type Listener = (u8, SocketAddr);
 
 #[derive(Default)]
 pub(super) struct Host {
@@ -58,7 +58,7 @@ impl Host {
 }
 
 /// An IPv6 socket usually takes IPv4 too.
-fn wildcards(port: u16) -> impl Iterator<Item = SocketAddr> {
+pub(super) fn wildcards(port: u16) -> impl Iterator<Item = SocketAddr> {
     let ips: [IpAddr; 2] = [Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
     ips.into_iter().map(move |ip| SocketAddr::new(ip, port))
 }

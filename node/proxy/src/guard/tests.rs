@@ -30,7 +30,11 @@ fn outcome(origin: Origin, ip: &str, port: u16) -> Option<Option<Cause>> {
     host.addresses = [OWN, SECOND].map(|it| it.parse().unwrap()).into();
     let listeners = ["[::]:22", "192.0.2.1:8080"].map(|it| (TCP, it.parse().unwrap()));
     host.observe(listeners.into(), Instant::now());
+    let mut owners = Owners::default();
+    let host_port = (TCP, "0.0.0.0:443".parse().unwrap());
+    owners.observe(vec![host_port], &BTreeSet::new(), Instant::now());
     let view = View {
+        owners: &owners,
         reserved: &Reserved::new(vec![10250], vec!["10.96.0.0/12".parse().unwrap()]),
         machines: &Machines {
             own: [OWN.parse().unwrap()].into(),
@@ -77,6 +81,7 @@ fn services_get_only_free_ports_of_the_clusters_machines() {
         (OtherBalancer, OTHER_NODE, 22, left_to_its_node),
         (BuiltInBalancer, OWN, 8080, forwarded),
         (BuiltInBalancer, OWN, 22, in_use),
+        (BuiltInBalancer, OWN, 443, Some(Some(Cause::HostPort))),
         (BuiltInBalancer, OTHER_NODE, 80, forwarded),
         (BuiltInBalancer, OTHER_NODE, 6443, left_to_its_node),
     ] {
@@ -93,6 +98,33 @@ fn a_program_that_restarts_keeps_its_port() {
     assert!(host.listens_at(TCP, address));
     host.observe(BTreeSet::new(), start + Duration::from_secs(60));
     assert!(!host.listens_at(TCP, address));
+}
+
+#[tokio::test]
+async fn the_first_owner_of_a_port_keeps_it_across_a_reboot() {
+    let directory = tempfile::tempdir().unwrap();
+    let refresh = async |owners: &mut Owners, pods: &'static [u16], services: &[u16]| {
+        let listener = |port: &u16| (TCP, SocketAddr::from(([0; 4], *port)));
+        let source = HostPortSource {
+            list: Arc::new(move || pods.iter().map(listener).collect()),
+            record: directory.path().join("owners"),
+        };
+        let wanted = services.iter().map(|it| (TCP, *it)).collect();
+        owners.refresh(&source, &wanted).await.unwrap();
+        [1, 2].map(|port| owners.is_a_pods((TCP, port)))
+    };
+    let mut owners = Owners::default();
+    refresh(&mut owners, &[1], &[2]).await;
+    assert_eq!(refresh(&mut owners, &[1, 2], &[1, 2]).await, [true, false]);
+
+    let mut rebooted = Owners::default();
+    assert_eq!(refresh(&mut rebooted, &[2], &[1, 2]).await, [true, false]);
+    assert!(rebooted.is_contested((TCP, 2)));
+
+    let later = Instant::now() + Duration::from_secs(600);
+    let waiting = (TCP, "0.0.0.0:2".parse().unwrap());
+    rebooted.observe(vec![waiting], &[(TCP, 1)].into(), later);
+    assert!(!rebooted.is_a_pods((TCP, 1)) && rebooted.is_a_pods((TCP, 2)));
 }
 
 #[test]

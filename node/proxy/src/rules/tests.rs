@@ -160,6 +160,43 @@ fn source_ranges_restrict_load_balancers() {
 }
 
 #[test]
+fn source_ranges_cover_the_node_port_unless_the_balancer_is_outside() {
+    let fields = json!({"f:status": {"f:loadBalancer": {"f:ingress": {}}}});
+    let address = json!([{"ip": "192.0.2.1"}]);
+    for (class, manager, ingress, is_covered) in [
+        (None, "pintle-load-balancer", &address, true),
+        (None, "kubectl", &json!([]), true),
+        (None, "cloud", &address, false),
+        (None, "cloud", &json!([{"hostname": "lb.example"}]), false),
+        (Some("example.com/other"), "kubectl", &json!([]), false),
+    ] {
+        let object = json!({
+            "metadata": {"managedFields": [{"manager": manager, "fieldsV1": fields}]},
+            "spec": {"type": "LoadBalancer", "clusterIP": "10.96.0.1", "loadBalancerClass": class, "ports": [{"port": 80, "nodePort": 30080}]},
+            "status": {"loadBalancer": {"ingress": ingress}},
+        });
+        let (mut by_field, mut by_annotation) = (object.clone(), object);
+        by_field["spec"]["loadBalancerSourceRanges"] = json!(["198.51.100.0/24"]);
+        by_annotation["metadata"]["annotations"] = json!({"service.beta.kubernetes.io/load-balancer-source-ranges": "198.51.100.0/24, fd01::/16"});
+        for object in [by_field, by_annotation] {
+            let service = Service::of(serde_json::from_value(object.clone()).unwrap());
+            let rules = service_rules("default/web", &service, [], &Settings::default(), false);
+            let chain = leads(&rules, Map::FirewallPorts, None);
+            assert_eq!(chain.starts_with("firewall-"), is_covered, "{object}");
+        }
+    }
+}
+
+#[test]
+fn a_port_without_endpoints_is_not_left_to_a_host_port() {
+    let mut service = service(&json!({}));
+    service.contested = [(6, 80), (6, 30080)].into();
+    let rules = service_rules("default/web", &service, [], &Settings::default(), false);
+    assert_eq!(leads(&rules, Map::FirewallPorts, None), DROP);
+    assert_eq!(leads(&rules, Map::FirewallIps, Some("203.0.113.5")), DROP);
+}
+
+#[test]
 fn session_affinity_keeps_a_clients_endpoint() {
     let sticky = json!({
         "sessionAffinity": "ClientIP",

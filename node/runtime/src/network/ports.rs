@@ -1,7 +1,7 @@
 //! nftables rules for the bridge network: masquerading (SNAT) of outbound pod traffic, and DNAT for host ports.
 //!
 //! ```text
-//! prerouting, output ─ -100 ─▶ host ports: to this node, at a port that a pod has ─▶ that pod
+//! prerouting, output ─ -99 ─▶ host ports: to this node, at a port that a pod has ─▶ that pod
 //! postrouting ─ 100 ─▶ masquerade traffic that leaves the cluster, or whose replies would bypass the node
 //! prerouting ─ -300 ─▶ block pod traffic to the node's loopback addresses, and pods' router advertisements
 //! ```
@@ -31,6 +31,8 @@ const HOST_IP_MAP: &str = "host-ports-at";
 const MASQUERADE_MARK: u32 = 0x2000;
 /// The priority before conntrack, where replies to loopback clients are still addressed to the bridge.
 const RAW: i32 = -300;
+/// After kube-proxy, which leaves out the ports that a pod had first. At one priority the newer chain would win.
+const AFTER_SERVICES: i32 = priority::DSTNAT + 1;
 const ICMPV6: u8 = 58;
 /// The ICMPv6 types of router advertisements and redirects.
 const ROUTER_MESSAGES: [u8; 2] = [134, 137];
@@ -205,7 +207,7 @@ impl Rules {
         batch.add_elements(table, &host_ip_map, &some);
         let loopback: Prefix = "127.0.0.0/8".parse().expect("the CIDR is valid");
         for (chain, hook) in [("prerouting", Hook::Prerouting), ("output", Hook::Output)] {
-            batch.add_chain(table, &Chain::nat(chain, hook, priority::DSTNAT));
+            batch.add_chain(table, &Chain::nat(chain, hook, AFTER_SERVICES));
             let to_local = Rule::new().to_this_host();
             if hook == Hook::Prerouting {
                 batch.add_rule(
