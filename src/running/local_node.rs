@@ -19,7 +19,7 @@ pub(crate) mod lasting_data;
 pub(crate) mod node;
 pub(crate) mod node_config;
 pub(crate) mod node_name;
-mod node_network;
+pub(crate) mod node_network;
 pub(crate) mod offline;
 mod other_nodes;
 pub(crate) mod pod_cidr;

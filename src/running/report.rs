@@ -2,6 +2,7 @@
 
 mod addresses;
 mod nodes;
+mod pod_addresses;
 mod releases;
 mod servers;
 mod volumes;
@@ -178,7 +179,13 @@ impl Report {
             report.scheduler = holder(&client, SCHEDULER).await?;
             Addresses::read(&client, &nodes).await
         };
-        let read = call::within(API_TIMEOUT, read).await;
+        let mut read = call::within(API_TIMEOUT, read).await;
+        if read.is_ok() {
+            match pod_addresses::problems(&client, &report.nodes, API_TIMEOUT).await {
+                Ok(problems) => report.problems.extend(problems),
+                Err(error) => read = Err(error),
+            }
+        }
         read.map_err(|error| {
             anyhow::anyhow!("failed to read from this server's API server: {error}")
         })

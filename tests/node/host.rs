@@ -57,6 +57,12 @@ fn down_removes_only_what_the_cluster_owns() {
 }
 
 #[test]
+fn the_network_is_safe_by_default() {
+    let text = include_str!("host/network.txt");
+    run("the_network_is_safe_by_default", text);
+}
+
+#[test]
 fn the_command_line_leads_to_the_running_cluster() {
     let text = include_str!("host/command-line.txt");
     run("the_command_line_leads_to_the_running_cluster", text);

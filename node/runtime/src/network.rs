@@ -15,7 +15,7 @@ mod range;
 #[cfg(test)]
 mod tests;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -103,12 +103,42 @@ impl Settings {
     /// The number of pods on the built-in bridge, by the state on disk; `None` if it has never had one.
     #[must_use]
     pub fn bridged_pods(&self) -> Option<usize> {
-        let addresses = self
-            .state
-            .exists()
-            .then(|| Addresses::open(&self.state).ok())??;
+        let addresses = self.addresses()?;
         addresses.has_been_used().then(|| addresses.pods().len())
     }
+
+    /// The pods on other networks than the built-in bridge, by the state on disk.
+    #[must_use]
+    pub fn plugin_pods(&self) -> Vec<PluginPod> {
+        cni::plugin_pods(self)
+    }
+
+    /// The protocol numbers and addresses of the host ports on the built-in bridge, by the state on disk.
+    #[must_use]
+    pub fn host_ports(&self) -> Vec<(u8, SocketAddr)> {
+        let addresses = self.addresses();
+        let pods = addresses.iter().flat_map(|it| it.pods().values());
+        let mapped = pods.flat_map(|it| &it.ports).filter(|it| it.host_port != 0);
+        let listener = |port: &Port| {
+            let ip = port.host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+            (ports::number(port.protocol), (ip, port.host_port).into())
+        };
+        mapped.map(listener).collect()
+    }
+
+    fn addresses(&self) -> Option<Addresses> {
+        let open = || Addresses::open(&self.state).ok();
+        self.state.exists().then(open)?
+    }
+}
+
+/// A pod that CNI plugins have attached.
+#[derive(Clone, Debug)]
+pub struct PluginPod {
+    /// The name of its CNI network.
+    pub network: String,
+    /// Its addresses.
+    pub addresses: Vec<IpAddr>,
 }
 
 /// The inputs of a pod's network setup.

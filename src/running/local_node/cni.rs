@@ -1,8 +1,8 @@
 //! The choice between the built-in bridge and CNI plugins for the embedded runtime.
 //!
-//! Uninstalled clusters leave files in `/etc/cni/net.d` whose plugins or daemons are gone. So without a flag that
-//! directory is used only where it is known to work. The choice holds until the next start: two networks would give the
-//! same addresses to different pods.
+//! Podman and uninstalled clusters leave files in `/etc/cni/net.d`, so it takes a flag to use that directory. Only a node
+//! whose pods already depend on it goes on without one. The choice holds until the next start: two networks would give
+//! the same addresses to different pods.
 
 #[cfg(test)]
 mod tests;
@@ -10,10 +10,14 @@ mod tests;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
+use nftables::Prefix;
 use runtime::network::{BUILT_IN_PLUGIN, Mode, Settings};
 use serde_json::Value;
 
 pub(super) const HOST_DIR: &str = "/etc/cni/net.d";
+/// A file in the data directory: without a flag, the node runs on a plugin with a daemon. It outlasts the pods.
+const KEPT: &str = "runtime/keeps-cni-plugin";
 
 /// The reference plugins that create a pod's interface and need no daemon.
 const STANDALONE: [&str; 5] = ["bridge", "ipvlan", "macvlan", "ptp", "vlan"];
@@ -25,6 +29,8 @@ pub(super) struct PodNetwork {
     pub(crate) mode: Mode,
     /// With the built-in bridge, only for the plugins that are chained to it.
     pub(super) conf_dir: PathBuf,
+    /// Whether it uses plugins although no flag says so.
+    is_kept: bool,
 }
 
 impl PodNetwork {
@@ -32,23 +38,70 @@ impl PodNetwork {
         Self {
             mode: Mode::Auto,
             conf_dir: HOST_DIR.into(),
+            is_kept: false,
         }
     }
 
     /// `flag` is `--cni-conf-dir`, and `is_replaced` whether the cluster has `--disable pod-network`.
-    pub(crate) fn choose(flag: Option<PathBuf>, is_replaced: bool, runtime: &Settings) -> Self {
-        let is_bridge = !is_replaced && uses_bridge(flag.as_deref(), Path::new(HOST_DIR), runtime);
-        if !is_bridge && !is_replaced && flag.is_none() {
-            tracing::warn!(
-                directory = HOST_DIR,
-                "using the host's CNI configuration instead of the built-in bridge; to ignore it, pass an empty \
-                 directory as --cni-conf-dir"
-            );
+    pub(crate) fn choose(
+        flag: Option<PathBuf>,
+        is_replaced: bool,
+        data_dir: &Path,
+        runtime: &Settings,
+        pod_ranges: &[Prefix],
+    ) -> anyhow::Result<Self> {
+        let (host_dir, marker) = (Path::new(HOST_DIR), data_dir.join(KEPT));
+        let is_kept = flag.is_none()
+            && !is_replaced
+            && depends_on(host_dir, runtime, pod_ranges, marker.exists());
+        let is_lasting = is_kept && first_config(host_dir).is_some_and(|it| !needs_no_daemon(&it));
+        match (is_lasting, marker.exists()) {
+            (true, false) => fs::write(&marker, ""),
+            (false, true) => fs::remove_file(&marker),
+            _ => Ok(()),
         }
-        Self {
-            mode: if is_bridge { Mode::Bridge } else { Mode::Cni },
+        .with_context(|| format!("failed to update {}", marker.display()))?;
+        let is_named = flag
+            .as_deref()
+            .is_some_and(|it| !stands_for_bridge(it, host_dir, runtime));
+        let uses_plugins = is_replaced || is_named || is_kept;
+        Ok(Self {
+            mode: if uses_plugins {
+                Mode::Cni
+            } else {
+                Mode::Bridge
+            },
             conf_dir: flag.unwrap_or_else(|| HOST_DIR.into()),
+            is_kept,
+        })
+    }
+
+    /// What the administrator has to decide, for `pintle status`.
+    pub(super) fn problem(&self, runtime: &Settings) -> Option<String> {
+        let directory = self.conf_dir.display();
+        if self.is_kept {
+            return Some(format!(
+                "its pods use the CNI configuration in {directory}, although no flag says so: pass --cni-conf-dir \
+                 {directory}, or remove that configuration and reboot"
+            ));
         }
+        if self.mode != Mode::Bridge {
+            return None;
+        }
+        if let Some(pod) = runtime.plugin_pods().first() {
+            return Some(format!(
+                "it still has pods on the CNI network {:?}: delete them so that they return on the built-in bridge, \
+                 or pass --cni-conf-dir {directory}",
+                pod.network
+            ));
+        }
+        let mut files = self.other_configs().into_iter();
+        let file = files.find(|it| read(it).is_some_and(|it| is_cluster_plugin(&it, runtime)))?;
+        Some(format!(
+            "the CNI plugin of {} is installed, but pods use the built-in bridge: start the servers with --disable \
+             pod-network, or remove that file",
+            file.display()
+        ))
     }
 
     /// Whether the pods depend on Pintle for routes to other nodes. Plugins with a daemon bring their own.
@@ -86,20 +139,30 @@ pub(super) fn check_encryptable(directory: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn uses_bridge(flag: Option<&Path>, host_dir: &Path, runtime: &Settings) -> bool {
-    let directory = flag.unwrap_or(host_dir);
-    let (files, bridged_pods) = (configs(directory), runtime.bridged_pods());
-    if files.iter().any(|file| is_chain(file)) {
-        return true;
+/// Whether the directory that `--cni-conf-dir` names leaves the pods to the built-in bridge.
+fn stands_for_bridge(directory: &Path, host_dir: &Path, runtime: &Settings) -> bool {
+    let files = configs(directory);
+    // Clusters pass an empty directory to ignore the host's.
+    let is_no_wait = || runtime.bridged_pods().is_some() || !configs(host_dir).is_empty();
+    files.iter().any(|file| is_chain(file)) || (files.is_empty() && is_no_wait())
+}
+
+/// Whether the node cannot leave the plugins of a directory: the bridge would give out the addresses of running pods, or
+/// lack what a plugin's daemon does on all other nodes.
+fn depends_on(directory: &Path, runtime: &Settings, pod_ranges: &[Prefix], was_kept: bool) -> bool {
+    if runtime.bridged_pods().unwrap_or(0) > 0 || configs(directory).iter().any(|it| is_chain(it)) {
+        return false;
     }
-    if flag.is_some() {
-        // An empty directory is also the way to ignore the host's.
-        return files.is_empty() && (bridged_pods.is_some() || !configs(host_dir).is_empty());
+    let Some(config) = first_config(directory) else {
+        return false;
+    };
+    let pods = runtime.plugin_pods();
+    if !needs_no_daemon(&config) {
+        return was_kept || !pods.is_empty();
     }
-    // Running pods and new ones must share a network.
-    let has_attached_pods = !configs(&runtime.state.join("cni")).is_empty();
-    let works = |config| has_attached_pods || is_standalone(&config, &runtime.cni_bin_dirs);
-    bridged_pods.unwrap_or(0) > 0 || !first_config(directory).is_some_and(works)
+    let own = pods.iter().filter(|it| config["name"] == *it.network);
+    own.flat_map(|it| &it.addresses)
+        .any(|ip| pod_ranges.iter().any(|it| it.contains(*ip)))
 }
 
 /// Whether a file chains plugins to the built-in bridge.
@@ -109,14 +172,16 @@ fn is_chain(file: &Path) -> bool {
         && read(file).is_none_or(|it| first_type(&it) == Some(BUILT_IN_PLUGIN))
 }
 
-/// Whether a `.conf` or `.conflist` needs no daemon, and all its plugins are installed.
-fn is_standalone(config: &Value, bin_dirs: &[PathBuf]) -> bool {
-    let is_installed = |name: &str| bin_dirs.iter().any(|dir| dir.join(name).is_file());
-    needs_no_daemon(config)
-        && plugins(config).iter().all(|plugin| {
-            plugin["type"].as_str().is_some_and(is_installed)
-                && plugin["ipam"]["type"].as_str().is_none_or(is_installed)
-        })
+/// Whether a `.conf` or `.conflist` is that of an installed plugin with a daemon, which no other program would leave.
+fn is_cluster_plugin(config: &Value, runtime: &Settings) -> bool {
+    let is_installed = |name: &str| {
+        runtime
+            .cni_bin_dirs
+            .iter()
+            .any(|it| it.join(name).is_file())
+    };
+    !needs_no_daemon(config)
+        && first_type(config).is_some_and(|it| it != "loopback" && is_installed(it))
 }
 
 fn needs_no_daemon(config: &Value) -> bool {

@@ -57,9 +57,9 @@ pub(super) fn start(
         }));
     };
     let own = node_config.pods.to_string();
-    let others = PRIVATE_NETWORKS
-        .iter()
-        .filter(|_| !node_config.has_own_bridge());
+    let has_other_pods =
+        !node_config.has_own_bridge() || !node_config.runtime_network().plugin_pods().is_empty();
+    let others = PRIVATE_NETWORKS.iter().filter(|_| has_other_pods);
     let networks = others.copied().chain(own.split(','));
     let networks = networks.filter_map(|it| it.parse().ok()).collect();
     let (id, stop) = (node_config.id, stop.clone());

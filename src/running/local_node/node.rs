@@ -18,7 +18,7 @@ use apiserver::server::Server;
 use kube::Client;
 use proxy::firewall::Firewall;
 use proxy::uplink::Uplink;
-use proxy::{Proxy, Reserved};
+use proxy::{HostPortSource, Proxy, Reserved};
 use reconcile::supervise;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -36,6 +36,8 @@ use crate::state::settings::service_cidr::ServiceCidr;
 /// Hard eviction thresholds. The Kubernetes default of 10% free disk is more than many healthy laptops have.
 const DEFAULT_EVICTION_HARD: &str =
     "memory.available<100Mi,nodefs.available<1Gi,nodefs.inodesFree<1%,pid.available<5%";
+/// A file in the data directory: which ports Services had before pods.
+const PORT_OWNERS: &str = "runtime/port-owners.json";
 /// How often the start checks whether the embedded runtime listens.
 pub(super) const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -49,6 +51,11 @@ impl NodeConfig {
     /// Whether Pintle gives the pods their addresses.
     pub(crate) fn has_own_bridge(&self) -> bool {
         self.network.mode == runtime::network::Mode::Bridge
+    }
+
+    /// The network settings of the embedded runtime, by which its state is read.
+    pub(super) fn runtime_network(&self) -> runtime::network::Settings {
+        runtime(&self.data_dir, self.id).network
     }
 
     /// The kubelet's HTTPS port.
@@ -200,19 +207,25 @@ pub(crate) fn start(
         node_config.shutdown.subscribe(),
     );
     standard_paths::take(node_config, &mut config);
-    if node_config.has_own_bridge() {
-        let reporting = node_network::report_ignored_plugins(node_config.clone(), client.clone());
-        tokio::spawn(stop.clone().run_until_cancelled_owned(reporting));
-    }
     let (server, mut context) = match role {
         Role::Server(own) => (Some(own.server), own.agents),
         Role::Worker(annotations) => (None, worker_context(proxy.clone(), annotations)),
     };
+    let annotations = context.annotations.clone();
+    let reporting = node_network::report_plugins(node_config.clone(), client.clone(), annotations);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(reporting));
     context.reserved_ports.push(config.settings.port);
-    let reserved = Reserved::new(
+    let mut reserved = Reserved::new(
         context.reserved_ports.clone(),
         [services.networks(), pods.networks()].concat(),
     );
+    if node_config.has_own_bridge() {
+        let network = node_config.runtime_network();
+        reserved = reserved.with_host_ports(HostPortSource {
+            list: Arc::new(move || network.host_ports()),
+            record: node_config.data_dir.join(PORT_OWNERS),
+        });
+    }
     let (owners, reader, name) = (
         context.port_owners.clone(),
         client.clone(),

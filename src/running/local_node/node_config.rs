@@ -296,8 +296,10 @@ impl NodeFlags {
             PodNetwork::choose(
                 flag,
                 replaced.has(Addon::PodNetwork),
+                &data_dir,
                 &super::node::runtime(&data_dir, id).network,
-            )
+                &pods.networks(),
+            )?
         } else {
             PodNetwork::of_external_runtime()
         };

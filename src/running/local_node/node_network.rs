@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use addons::annotations::NodeAnnotations;
 use anyhow::Context as _;
 use k8s_openapi::api::core::v1::{Node, ObjectReference};
 use kube::{Api, Client};
@@ -17,6 +18,8 @@ use super::daemons;
 use super::node_config::NodeConfig;
 use crate::state::settings::addons::Addon;
 
+/// The Node annotation with the problem of its CNI configuration, as a JSON string.
+pub(crate) const PROBLEM_ANNOTATION: &str = "pintle.io/pod-network-problem";
 /// How often the CNI configuration is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// A file in the node's state directory: the nftables table `kube-proxy` is no longer Pintle's.
@@ -112,20 +115,25 @@ async fn route(node: NodeConfig, client: Client, stop: CancellationToken) {
     }
 }
 
-/// On a node with the built-in bridge, reports each CNI configuration that is ignored.
-pub(super) async fn report_ignored_plugins(node: NodeConfig, client: Client) {
+/// Reports each CNI configuration that is ignored, and keeps [`PROBLEM_ANNOTATION`] up to date.
+pub(super) async fn report_plugins(node: NodeConfig, client: Client, annotations: NodeAnnotations) {
     let (events, mut reported) = (
         Recorder::on_node(&client, "kubelet", &node.name),
         Vec::new(),
     );
+    let runtime = node.runtime_network();
     loop {
+        annotations.set(PROBLEM_ANNOTATION, node.network.problem(&runtime).as_ref());
+        if !node.has_own_bridge() {
+            return;
+        }
         let files = node.network.other_configs();
         if let Some(file) = files
             .iter()
             .find(|it| !reported.contains(*it))
             .map(|it| it.display())
         {
-            let remedy = "to use it, start the servers with --disable pod-network";
+            let remedy = "to use it, start this node with --cni-conf-dir, or the servers with --disable pod-network";
             tracing::warn!(%file, "ignoring the host's CNI configuration and using the built-in bridge; {remedy}");
             let object = ObjectReference {
                 kind: Some("Node".to_owned()),

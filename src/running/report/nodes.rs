@@ -6,11 +6,13 @@ mod tests;
 use std::collections::BTreeSet;
 
 use addons::local_volume::{self, Volume};
+use addons::network_policy;
 use reconcile::call::{array, text};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::operations::join_token::objects::annotation;
+use crate::running::local_node::node_network;
 use crate::running::node_bootstrap::duplicate;
 use crate::state::release::Release;
 
@@ -24,8 +26,9 @@ pub(crate) struct NodeState {
     pub(crate) version: String,
     #[serde(skip)]
     pub(super) release: Option<Release>,
+    /// The problems of its volumes and its network, as it reports them.
     #[serde(skip)]
-    volume_problems: Vec<String>,
+    reported: Vec<String>,
     /// The addresses of its machines, if it has two.
     #[serde(skip)]
     duplicates: Option<String>,
@@ -38,6 +41,15 @@ impl NodeState {
         let address = of_type("/status/addresses", "InternalIP");
         let has =
             |kind| of_type("/status/conditions", kind).is_some_and(|it| it["status"] == "True");
+        let mut reported = local_volume::reported_problems(node);
+        for key in [
+            node_network::PROBLEM_ANNOTATION,
+            network_policy::PROBLEM_ANNOTATION,
+        ] {
+            reported.extend(
+                annotation(node, key).and_then(|it| serde_json::from_str::<String>(it).ok()),
+            );
+        }
         Self {
             name: text(node, "/metadata/name").to_owned(),
             is_ready: has("Ready"),
@@ -45,7 +57,7 @@ impl NodeState {
             address: address.map_or("", |it| text(it, "/address")).to_owned(),
             version: text(node, "/status/nodeInfo/kubeletVersion").to_owned(),
             release: Release::of_node(node),
-            volume_problems: local_volume::reported_problems(node),
+            reported,
             duplicates: annotation(node, duplicate::ANNOTATION).map(str::to_owned),
         }
     }
@@ -55,8 +67,8 @@ impl NodeState {
         let not_ready = (!self.is_ready).then(|| format!("node {name} is not ready"));
         let short = (self.has_disk_pressure)
             .then(|| format!("node {name} is short of disk space, and evicts pods"));
-        let volumes = self.volume_problems.iter();
-        let volumes = volumes.map(move |problem| format!("node {name}: {problem}"));
+        let reported = self.reported.iter();
+        let reported = reported.map(move |problem| format!("node {name}: {problem}"));
         let duplicated = self.duplicates.as_ref().map(|addresses| {
             format!(
                 "node {name} runs on two machines, {addresses}, as after a disk was cloned: stop pintle on the one \
@@ -67,7 +79,7 @@ impl NodeState {
             .into_iter()
             .chain(duplicated)
             .chain(short)
-            .chain(volumes)
+            .chain(reported)
     }
 }
 

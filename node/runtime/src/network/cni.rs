@@ -19,9 +19,11 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Error, Mode, NO_CNI, Pod, Settings, netns};
+use super::{Error, Mode, NO_CNI, PluginPod, Pod, Settings, netns};
 use config::{List, kind};
 
+/// The directory, in the state, with a file for each attached pod.
+const ATTACHMENTS: &str = "cni";
 /// The CNI version that introduced `STATUS` and `GC`.
 const STATUS_SINCE: &str = "1.1.0";
 /// How long the result of CNI `STATUS` is cached.
@@ -45,9 +47,28 @@ struct Attachment {
     result: Option<Value>,
 }
 
+/// The attached pods, without those whose plugins are chained to the built-in bridge.
+pub(super) fn plugin_pods(settings: &Settings) -> Vec<PluginPod> {
+    let files = fs::read_dir(settings.state.join(ATTACHMENTS));
+    let read = |file: fs::DirEntry| {
+        let Attachment { list, result } =
+            serde_json::from_slice(&fs::read(file.path()).ok()?).ok()?;
+        (!list.starts_with_bridge()).then(|| PluginPod {
+            network: list.name,
+            addresses: result.as_ref().map(call::addresses).unwrap_or_default(),
+        })
+    };
+    files
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(read)
+        .collect()
+}
+
 impl Cni {
     pub(super) fn open(settings: &Settings, mode: Mode) -> Result<Self, Error> {
-        let pods = settings.state.join("cni");
+        let pods = settings.state.join(ATTACHMENTS);
         fs::create_dir_all(&pods).map_err(Error::io("create", &pods))?;
         Ok(Self {
             configuration: settings.cni_conf_dir.clone(),
