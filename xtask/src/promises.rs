@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 
-use self::list::Offered;
 use crate::{cargo, run_visibly, test_binaries};
 
 const LISTS: &str = "xtask/promised";

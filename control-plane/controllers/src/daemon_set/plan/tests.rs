@@ -1,4 +1,3 @@
-use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 
 use super::*;
@@ -25,7 +24,7 @@ fn nodes(names: &[&str]) -> Vec<Arc<Node>> {
 }
 
 /// `node hash ready`, such as `a 1 True`.
-fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
+fn pods(all: &[&str]) -> Vec<Arc<PodSummary>> {
     let pod = |text: &&str| {
         let parts: Vec<_> = text.split(' ').collect();
         let pod = json!({
@@ -34,13 +33,13 @@ fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
             "status": {"phase": if parts[2] == "Failed" { "Failed" } else { "Running" },
                        "conditions": [{"type": "Ready", "status": parts[2]}]},
         });
-        Arc::new(serde_json::from_value(pod).unwrap())
+        Arc::new(PodSummary::from_json(&pod))
     };
     all.iter().map(pod).collect()
 }
 
-fn shown(plan: &Plan) -> (String, String) {
-    let mut deleted: Vec<_> = plan.delete.iter().map(|pod| pod.name_any()).collect();
+fn shown(plan: &PodActions) -> (String, String) {
+    let mut deleted: Vec<_> = plan.delete.iter().map(|pod| pod.name.clone()).collect();
     deleted.sort();
     (plan.create.join(" "), deleted.join(" "))
 }
@@ -50,7 +49,7 @@ fn each_eligible_node_gets_one_pod() {
     let spec = spec(json!({"maxUnavailable": 1}));
     let (nodes, now) = (nodes(&["a", "b", "c", "x"]), Timestamp::UNIX_EPOCH);
     let pods = pods(&["a 1 True", "a 2 True", "b 1 Failed", "x 1 True"]);
-    let state = DaemonSetState::new(&spec, &nodes, &pods, "1", now);
+    let state = DaemonSetView::new(&spec, &nodes, &pods, "1", now);
     let expected = ("c".to_owned(), "a-2-True b-1-Failed x-1-True".to_owned());
     assert_eq!(shown(&state.missing_and_surplus()), expected);
     let status = state.status(None, Some(1));
@@ -115,7 +114,7 @@ fn a_rolling_update_stays_within_its_bounds() {
         ),
     ] {
         let (spec, pods) = (spec(rolling.clone()), pods(&existing));
-        let state = DaemonSetState::new(&spec, &nodes, &pods, "2", Timestamp::UNIX_EPOCH);
+        let state = DaemonSetView::new(&spec, &nodes, &pods, "2", Timestamp::UNIX_EPOCH);
         assert!(
             state.missing_and_surplus().is_empty(),
             "{rolling} {existing:?}"

@@ -1,14 +1,13 @@
-use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 
 use super::*;
 
-fn pods(ready: &[bool]) -> Vec<Arc<Pod>> {
+fn pods(ready: &[bool]) -> Vec<Arc<PodSummary>> {
     let pod = |(at, ready): (usize, &bool)| {
         let ready = if *ready { "True" } else { "False" };
         let pod = json!({"metadata": {"name": at.to_string()},
                          "status": {"conditions": [{"type": "Ready", "status": ready}]}});
-        Arc::new(serde_json::from_value(pod).unwrap())
+        Arc::new(PodSummary::from_json(&pod))
     };
     ready.iter().enumerate().map(pod).collect()
 }
@@ -47,7 +46,7 @@ fn healthy_pods_beyond_the_minimum_may_be_disrupted() {
         ),
         (json!({"maxUnavailable": 1}), vec![], 0, 0, 0),
     ] {
-        let (status, _) = status(
+        let (status, _) = compute_status(
             &budget(spec.clone(), json!({})),
             &pods(&ready),
             expected,
@@ -67,7 +66,7 @@ fn an_evicted_pod_counts_as_disrupted_until_a_timeout() {
             json!({"disruptedPods": {"0": at}}),
         )
     };
-    let (soon, next) = status(
+    let (soon, next) = compute_status(
         &evicted("2026-01-01T00:00:00Z"),
         &pods(&[true, true]),
         2,
@@ -78,7 +77,7 @@ fn an_evicted_pod_counts_as_disrupted_until_a_timeout() {
         (Some(1), Some(0))
     );
     assert_eq!(next, Some(Duration::from_secs(61)));
-    let (later, next) = status(
+    let (later, next) = compute_status(
         &evicted("2025-12-31T00:00:00Z"),
         &pods(&[true, true]),
         2,

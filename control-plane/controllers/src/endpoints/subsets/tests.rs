@@ -1,16 +1,15 @@
-use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 
 use super::*;
 
-fn pod(name: &str, ready: &str, port: &str) -> Arc<Pod> {
+fn pod(name: &str, ready: &str, port: &str) -> Arc<PodSummary> {
     let pod = json!({
         "metadata": {"name": name, "namespace": "n", "uid": name},
         "spec": {"nodeName": "node", "containers": [{"name": "c", "ports": [{"name": port, "containerPort": 8080}]}]},
         "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": ready}],
                    "podIPs": [{"ip": format!("10.0.0.{name}")}]},
     });
-    Arc::new(serde_json::from_value(pod).unwrap())
+    Arc::new(PodSummary::from_json(&pod))
 }
 
 #[test]
@@ -24,7 +23,7 @@ fn addresses_are_grouped_by_ports_and_readiness() {
         pod("1", "True", "web"),
         pod("4", "True", "x"),
     ];
-    let subsets = of(&service, &pods);
+    let subsets = build(&service, &pods);
     let shown: Vec<_> = subsets
         .all
         .iter()
@@ -63,5 +62,5 @@ fn addresses_are_grouped_by_ports_and_readiness() {
         pods[1].clone(),
         pods[0].clone(),
     ];
-    assert_eq!(of(&service, &same), subsets);
+    assert_eq!(build(&service, &same), subsets);
 }

@@ -1,4 +1,3 @@
-use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 
 use super::*;
@@ -11,19 +10,18 @@ fn the_first_matching_rule_decides() {
         {"action": "FailIndex", "onExitCodes": {"operator": "NotIn", "values": [1]}},
     ]}}))
     .unwrap();
-    let pod = |name: &str, code: i32, disrupted: bool| -> Pod {
+    let pod = |name: &str, code: i32, disrupted: bool| -> PodSummary {
         let conditions = if disrupted {
             json!([{"type": "DisruptionTarget", "status": "True"}])
         } else {
             json!([])
         };
-        serde_json::from_value(json!({
+        PodSummary::from_json(&json!({
             "metadata": {"name": "p", "namespace": "n"},
             "status": {"phase": "Failed", "conditions": conditions, "containerStatuses": [
                 {"name": name, "image": "", "imageID": "", "ready": false, "restartCount": 0,
                  "state": {"terminated": {"exitCode": code}}}]},
         }))
-        .unwrap()
     };
     let message =
         "Container main for pod n/p failed with exit code 42 matching FailJob rule at index 1";
@@ -36,7 +34,7 @@ fn the_first_matching_rule_decides() {
         (pod("other", 42, false), Failure::FailsIndex),
         (pod("main", 1, false), Failure::Counts),
     ] {
-        assert_eq!(judge(&spec, &pod), expected);
+        assert_eq!(evaluate(&spec, &pod), expected);
     }
 }
 

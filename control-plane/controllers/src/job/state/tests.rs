@@ -2,6 +2,7 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::pod_summary::Annotations;
 use jiff::SignedDuration;
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ fn job(more: Value, status: Value) -> Job {
 }
 
 /// Pods from `uid phase index`; a trailing `-` means that the finalizer has been removed.
-fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
+fn pods(all: &[&str]) -> Vec<Arc<PodSummary>> {
     let pod = |text: &&str| {
         let parts: Vec<_> = text.trim_end_matches('-').split(' ').collect();
         let finalizers = if text.ends_with('-') {
@@ -37,9 +38,13 @@ fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
             pod["metadata"]["annotations"]["batch.kubernetes.io/job-completion-index"] =
                 json!(index);
         }
-        Arc::new(serde_json::from_value(pod).unwrap())
+        Arc::new(PodSummary::from_json(&pod))
     };
     all.iter().map(pod).collect()
+}
+
+fn annotations(pod: &Pod) -> Annotations {
+    PodSummary::from_json(&json!(pod)).annotations
 }
 
 fn now() -> Timestamp {
@@ -57,7 +62,7 @@ fn active_pods_follow_parallelism_and_completions() {
         (vec!["a Failed", "b Failed", "c Running"], 0, 1),
     ] {
         let (job, pods) = (job(json!({}), json!({})), pods(&existing));
-        let actions = JobState::new(&job, &pods, now()).actions();
+        let actions = JobView::new(&job, &pods, now()).actions();
         assert_eq!(
             (actions.create.len(), actions.delete.len()),
             (created, deleted),
@@ -69,7 +74,7 @@ fn active_pods_follow_parallelism_and_completions() {
 #[test]
 fn each_pod_is_counted_once() {
     let mut job = job(json!({"completions": 1}), json!({}));
-    let (status, released) = JobState::new(&job, &pods(&["a Succeeded"]), now()).status();
+    let (status, released) = JobView::new(&job, &pods(&["a Succeeded"]), now()).status();
     assert_eq!(released.len(), 1);
     assert_eq!(status.succeeded, None);
     let waiting = status.uncounted_terminated_pods.clone().unwrap();
@@ -78,12 +83,12 @@ fn each_pod_is_counted_once() {
     job.status = Some(status.clone());
     // Nothing changes until the finalizer is removed.
     assert_eq!(
-        JobState::new(&job, &pods(&["a Succeeded"]), now())
+        JobView::new(&job, &pods(&["a Succeeded"]), now())
             .status()
             .0,
         status
     );
-    let (status, released) = JobState::new(&job, &pods(&["a Succeeded-"]), now()).status();
+    let (status, released) = JobView::new(&job, &pods(&["a Succeeded-"]), now()).status();
     assert!(released.is_empty());
     assert_eq!(status.succeeded, Some(1));
     assert!(find(&status, "Complete").is_some() && status.completion_time.is_some());
@@ -93,15 +98,15 @@ fn each_pod_is_counted_once() {
 fn a_job_fails_beyond_its_backoff_limit() {
     let mut job = job(json!({}), json!({"failed": 1}));
     let existing = pods(&["a Failed", "b Running"]);
-    let verdict = JobState::new(&job, &existing, now()).verdict().unwrap();
+    let verdict = JobView::new(&job, &existing, now()).verdict().unwrap();
     assert_eq!(
         (verdict.is_success, &*verdict.reason),
         (false, "BackoffLimitExceeded")
     );
-    let (status, released) = JobState::new(&job, &existing, now()).status();
+    let (status, released) = JobView::new(&job, &existing, now()).status();
     assert_eq!(released.len(), 2);
     job.status = Some(status);
-    let (status, _) = JobState::new(&job, &pods(&["a Failed-"]), now()).status();
+    let (status, _) = JobView::new(&job, &pods(&["a Failed-"]), now()).status();
     assert_eq!(status.failed, Some(3));
     assert!(find(&status, "Failed").is_some());
 }
@@ -113,12 +118,12 @@ fn each_index_gets_one_pod() {
         json!({"completedIndexes": "0"}),
     );
     let pods = pods(&["a Running 1", "b Running 1"]);
-    let state = JobState::new(&job, &pods, now());
+    let state = JobView::new(&job, &pods, now());
     assert_eq!(state.actions().delete.len(), 1);
-    let state = JobState::new(&job, &pods[..1], now());
+    let state = JobView::new(&job, &pods[..1], now());
     let created = state.actions().create;
     assert_eq!(created.len(), 1);
-    assert_eq!(pod::index(&created[0]), Some(2));
+    assert_eq!(annotations(&created[0]).completion_index, Some(2));
     assert_eq!(created[0].metadata.generate_name.as_deref(), Some("j-2-"));
     let variable = &created[0].spec.as_ref().unwrap().containers[0]
         .env
@@ -133,16 +138,16 @@ fn indexes_fail_independently() {
                       "parallelism": 3, "completions": 2});
     let job = job(spec, json!({}));
     let once = pods(&["a Failed 0", "b Succeeded 1"]);
-    let actions = JobState::new(&job, &once, now()).actions();
-    assert_eq!(pod::failures(&actions.create[0]), (1, 0));
+    let actions = JobView::new(&job, &once, now()).actions();
+    assert_eq!(annotations(&actions.create[0]).index_failures, (1, 0));
     // The failed pod is kept until its replacement carries the failure count.
-    let (_, released) = JobState::new(&job, &once, now()).status();
+    let (_, released) = JobView::new(&job, &once, now()).status();
     assert_eq!(released.len(), 1);
-    let mut twice = actions.create[0].clone();
-    twice.metadata.uid = Some("c".to_owned());
-    twice.status = once[0].status.clone();
-    let twice = [Arc::new(twice), once[1].clone()];
-    let verdict = JobState::new(&job, &twice, now()).verdict().unwrap();
+    let mut twice = json!(actions.create[0]);
+    twice["metadata"]["uid"] = json!("c");
+    twice["status"] = json!({"phase": "Failed"});
+    let twice = [Arc::new(PodSummary::from_json(&twice)), once[1].clone()];
+    let verdict = JobView::new(&job, &twice, now()).verdict().unwrap();
     assert_eq!(verdict.reason, "FailedIndexes");
 }
 
@@ -169,7 +174,7 @@ fn the_backoff_grows_with_failures() {
 fn a_suspended_job_has_no_pods_and_counts_none() {
     let job = job(json!({"suspend": true}), json!({}));
     let pods = pods(&["a Running"]);
-    let state = JobState::new(&job, &pods, now());
+    let state = JobView::new(&job, &pods, now());
     let actions = state.actions();
     assert!(actions.is_uncounted && actions.delete.len() == 1);
     let (status, _) = state.status();
@@ -185,11 +190,11 @@ fn suspension_restarts_the_deadline() {
     let status = json!({"startTime": "2025-01-01T00:00:00Z", "conditions": [{"type": "Suspended", "status": "True"}]});
     let suspended = job(json!({"suspend": true}), status.clone());
     assert_eq!(
-        JobState::new(&suspended, &[], now()).status().0.start_time,
+        JobView::new(&suspended, &[], now()).status().0.start_time,
         None
     );
     let resumed = job(json!({"activeDeadlineSeconds": 20}), status);
-    let state = JobState::new(&resumed, &[], now());
+    let state = JobView::new(&resumed, &[], now());
     assert_eq!(state.verdict(), None);
     assert_eq!(state.actions().next, Some(Duration::from_secs(20)));
     assert_eq!(state.status().0.start_time.unwrap().0, now());

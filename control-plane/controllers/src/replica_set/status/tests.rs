@@ -1,4 +1,3 @@
-use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 
 use super::*;
@@ -13,12 +12,12 @@ fn set(status: serde_json::Value) -> ReplicaSet {
     .unwrap()
 }
 
-fn pod(labels: serde_json::Value, ready: Option<&str>) -> Arc<Pod> {
+fn pod(labels: serde_json::Value, ready: Option<&str>) -> Arc<PodSummary> {
     let ready =
         ready.map(|since| json!({"type": "Ready", "status": "True", "lastTransitionTime": since}));
     let conditions: Vec<_> = ready.into_iter().collect();
     let pod = json!({"metadata": {"labels": labels}, "status": {"conditions": conditions}});
-    Arc::new(serde_json::from_value(pod).unwrap())
+    Arc::new(PodSummary::from_json(&pod))
 }
 
 #[test]
@@ -30,7 +29,7 @@ fn pods_are_counted_by_labels_readiness_and_availability() {
         pod(full, Some("2026-01-01T00:00:55Z")),
         pod(json!({"a": "b"}), None),
     ];
-    let status = status(&set(json!({"replicas": 0})), &pods, Some(1), None, now);
+    let status = compute(&set(json!({"replicas": 0})), &pods, Some(1), None, now);
     assert_eq!(
         serde_json::to_value(&status).unwrap(),
         json!({"replicas": 3, "readyReplicas": 2, "availableReplicas": 1, "fullyLabeledReplicas": 2,
@@ -41,12 +40,12 @@ fn pods_are_counted_by_labels_readiness_and_availability() {
 #[test]
 fn a_failure_is_reported_until_a_reconcile_succeeds() {
     let now = Timestamp::UNIX_EPOCH;
-    let first = status(&set(json!({"replicas": 0})), &[], None, Some("quota"), now);
+    let first = compute(&set(json!({"replicas": 0})), &[], None, Some("quota"), now);
     let reported = first.conditions.clone().unwrap();
     assert_eq!(reported[0].reason.as_deref(), Some("FailedCreate"));
     assert_eq!(reported[0].message.as_deref(), Some("quota"));
     let failed = set(serde_json::to_value(&first).unwrap());
-    let again = status(&failed, &[], None, Some("other"), now);
+    let again = compute(&failed, &[], None, Some("other"), now);
     assert_eq!(again.conditions, first.conditions);
-    assert_eq!(status(&failed, &[], None, None, now).conditions, None);
+    assert_eq!(compute(&failed, &[], None, None, now).conditions, None);
 }

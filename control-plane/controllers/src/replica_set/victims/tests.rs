@@ -1,12 +1,10 @@
-use k8s_openapi::api::core::v1::Pod;
-use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use super::*;
 
 const NOW: &str = "2026-01-02T00:00:00Z";
 
-fn pod(name: &str, more: &[(&str, Value)]) -> Arc<Pod> {
+fn pod(name: &str, more: &[(&str, Value)]) -> Arc<PodSummary> {
     let mut pod = json!({
         "metadata": {"name": name, "uid": name, "annotations": {}, "creationTimestamp": "2026-01-01T00:00:00Z"},
         "spec": {"nodeName": name, "containers": []},
@@ -16,16 +14,16 @@ fn pod(name: &str, more: &[(&str, Value)]) -> Arc<Pod> {
     for (pointer, value) in more {
         *pod.pointer_mut(pointer).unwrap() = value.clone();
     }
-    Arc::new(serde_json::from_value(pod).unwrap())
+    Arc::new(PodSummary::from_json(&pod))
 }
 
 /// The name of the pod that is deleted first, in either input order.
-fn first(a: &Arc<Pod>, b: &Arc<Pod>, related: &[Arc<Pod>]) -> String {
+fn first(a: &Arc<PodSummary>, b: &Arc<PodSummary>, related: &[Arc<PodSummary>]) -> String {
     let now = NOW.parse().unwrap();
-    let one = choose(&[a.clone(), b.clone()], related, 1, now);
-    let other = choose(&[b.clone(), a.clone()], related, 1, now);
-    assert_eq!(one[0].name_any(), other[0].name_any());
-    one[0].name_any()
+    let one = select(&[a.clone(), b.clone()], related, 1, now);
+    let other = select(&[b.clone(), a.clone()], related, 1, now);
+    assert_eq!(one[0].name, other[0].name);
+    one[0].name.clone()
 }
 
 #[test]
@@ -62,7 +60,7 @@ fn the_least_valuable_pods_are_deleted_first() {
 #[test]
 fn the_ranking_is_a_total_order() {
     // A mix of equal and similar ready times, with varying restart counts.
-    let pods: Vec<Arc<Pod>> = (0..200)
+    let pods: Vec<Arc<PodSummary>> = (0..200)
         .map(|at| {
             let since = format!("2026-01-01T23:{:02}:00Z", at * 7 % 60);
             let status = json!({
@@ -76,11 +74,11 @@ fn the_ranking_is_a_total_order() {
         })
         .collect();
     let now = NOW.parse().unwrap();
-    let names = |pods: &[Arc<Pod>]| -> Vec<String> {
-        let chosen = choose(pods, &[], pods.len(), now);
-        chosen.iter().map(|pod| pod.name_any()).collect()
+    let names = |pods: &[Arc<PodSummary>]| -> Vec<String> {
+        let chosen = select(pods, &[], pods.len(), now);
+        chosen.iter().map(|pod| pod.name.clone()).collect()
     };
-    let turned: Vec<Arc<Pod>> = pods.iter().rev().cloned().collect();
+    let turned: Vec<Arc<PodSummary>> = pods.iter().rev().cloned().collect();
     assert_eq!(names(&pods), names(&turned));
 }
 

@@ -1,6 +1,8 @@
+use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 
 use super::*;
+use crate::object::Object as _;
 
 fn set(scaled: &str, deleted: &str) -> StatefulSet {
     serde_json::from_value(json!({
@@ -26,7 +28,7 @@ fn claim_owners_follow_the_retention_policy() {
         ("Delete", "Delete", "s-2", Some("s-2")),
     ] {
         let (set, pod) = (set(scaled, deleted), pod(name));
-        let claim = of(&set, &pod).remove(0);
+        let claim = for_pod(&set, pod.metadata()).remove(0);
         assert_eq!(claim.name_any(), format!("data-{name}"));
         assert_eq!(claim.labels()["a"], "b");
         let owner = claim
@@ -34,8 +36,11 @@ fn claim_owners_follow_the_retention_policy() {
             .first()
             .map(|owner| owner.uid.clone());
         assert_eq!(owner.as_deref(), expected, "{scaled} {deleted} {name}");
-        assert_eq!(owned(&set, &pod, &claim), None);
+        assert_eq!(with_retention_owner(&set, pod.metadata(), &claim), None);
         let other = self::set("Retain", "Retain");
-        assert_eq!(owned(&other, &pod, &claim).is_some(), expected.is_some());
+        assert_eq!(
+            with_retention_owner(&other, pod.metadata(), &claim).is_some(),
+            expected.is_some()
+        );
     }
 }

@@ -20,7 +20,7 @@ fn revision(name: &str) -> ControllerRevision {
 }
 
 /// Pods from `ordinal revision state`, where the state is `ready`, `bad`, `to_delete` or `failed`.
-fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
+fn pods(all: &[&str]) -> Vec<Arc<PodSummary>> {
     let pod = |text: &&str| {
         let parts: Vec<_> = text.split(' ').collect();
         let name = format!("s-{}", parts[0]);
@@ -34,19 +34,23 @@ fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
         if parts[2] == "ending" {
             pod["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
         }
-        Arc::new(serde_json::from_value(pod).unwrap())
+        Arc::new(PodSummary::from_json(&pod))
     };
     all.iter().map(pod).collect()
 }
 
 fn steps(set: &StatefulSet, existing: &[&str]) -> String {
     let (old, new, pods) = (revision("old"), revision("new"), pods(existing));
-    let steps = StatefulSetState::new(set, [&old, &new], &pods, Timestamp::UNIX_EPOCH).steps();
+    let steps = StatefulSetView::new(set, [&old, &new], &pods, Timestamp::UNIX_EPOCH).steps();
     let shown = steps.iter().filter_map(|step| match step {
-        Step::Create(pod) => Some(format!("+{}:{}", pod.name_any(), pod::revision(pod))),
-        Step::Delete(pod) => Some(format!("-{}", pod.name_any())),
-        Step::Correct(pod) => Some(format!("~{}", pod.name_any())),
-        Step::Claims(_) => None,
+        PodAction::Create(pod) => Some(format!(
+            "+{}:{}",
+            pod.name_any(),
+            pod.labels()[history::HASH]
+        )),
+        PodAction::Delete(pod) => Some(format!("-{}", pod.name)),
+        PodAction::Correct(pod) => Some(format!("~{}", pod.name)),
+        PodAction::Claims(_) => None,
     });
     shown.collect::<Vec<_>>().join(" ")
 }
@@ -118,14 +122,14 @@ fn updates_proceed_from_the_highest_ordinal_to_the_partition() {
 fn the_status_counts_revisions_until_all_have_the_new_one() {
     let (set, old, new) = (set(2, json!({})), revision("old"), revision("new"));
     let half = pods(&["0 old ready", "1 new ready"]);
-    let status = StatefulSetState::new(&set, [&old, &new], &half, Timestamp::UNIX_EPOCH).status();
+    let status = StatefulSetView::new(&set, [&old, &new], &half, Timestamp::UNIX_EPOCH).status();
     assert_eq!(
         (status.current_replicas, status.updated_replicas),
         (Some(1), Some(1))
     );
     assert_eq!(status.current_revision.as_deref(), Some("old"));
     let all = pods(&["0 new ready", "1 new ready"]);
-    let status = StatefulSetState::new(&set, [&old, &new], &all, Timestamp::UNIX_EPOCH).status();
+    let status = StatefulSetView::new(&set, [&old, &new], &all, Timestamp::UNIX_EPOCH).status();
     assert_eq!(
         (status.current_replicas, status.updated_replicas),
         (Some(2), Some(2))
