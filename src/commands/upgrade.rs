@@ -6,11 +6,13 @@
 //! ```
 
 mod addresses;
+mod affected;
 mod binary;
 mod checks;
 mod launch;
 mod ready;
 mod record;
+mod settings;
 mod systemctl;
 
 use std::io::Write;
@@ -40,6 +42,9 @@ pub(crate) struct Upgrade {
     /// The new pintle binary; it is copied over the one that runs
     #[arg(group = "action")]
     binary: Option<PathBuf>,
+    /// Change nothing, but list what the new defaults of this binary would affect, and exit with 1 if there is any
+    #[arg(long, group = "action")]
+    check: bool,
     /// Go back to the binary that the last upgrade has replaced
     #[arg(long, group = "action")]
     rollback: bool,
@@ -49,6 +54,9 @@ pub(crate) struct Upgrade {
     /// Go on although the cluster has problems, another machine should go first, or the binary is older
     #[arg(long)]
     force: bool,
+    /// Go on although new defaults affect objects or settings, which are listed
+    #[arg(long, conflicts_with_all = ["check", "rollback", "finalize"])]
+    accept_new_defaults: bool,
     /// Time for the machine to become ready
     #[arg(long, default_value = "5m", value_parser = gocompat::duration::parse_non_negative)]
     timeout: Duration,
@@ -69,6 +77,9 @@ impl Upgrade {
             "{} is not the data directory of a server or node",
             data_dir.display()
         );
+        if self.check {
+            return admin::block_on(self.only_check(out));
+        }
         let _lock = record::lock(data_dir)?;
         // The restarted process outlives this command, and must not hold its caller's pipes and locks.
         sys::process::close_descriptors_on_exec()?;
@@ -79,6 +90,26 @@ impl Upgrade {
                 None => self.finish(out).await,
             }
         })
+    }
+
+    async fn only_check(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let to = Release::own();
+        let count = self.list_affected(to, out).await?;
+        ensure!(count == 0, "the new defaults of {to} affect the above");
+        Ok(writeln!(
+            out,
+            "The new defaults of {to} affect nothing that this machine can see."
+        )?)
+    }
+
+    /// Prints what the new defaults of a release affect, and returns how many changes that is.
+    async fn list_affected(&self, to: Release, out: &mut dyn Write) -> anyhow::Result<usize> {
+        let pid = Lock::holder(&self.admin.data_dir)
+            .context("pintle is not running here: start its present release")?;
+        let from = binary::release(Path::new(&format!("/proc/{pid}/exe")))?;
+        let found = affected::find(&self.admin, pid, from, to).await?;
+        affected::write(&found, out)?;
+        Ok(found.len())
     }
 
     async fn upgrade(&self, source: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -94,11 +125,20 @@ impl Upgrade {
             return Ok(writeln!(out, "This machine runs that binary already.")?);
         }
         checks::not_finalized(&self.admin, to).await?;
+        let accepted = self.list_affected(to, out).await.and_then(|count| {
+            ensure!(
+                count == 0 || self.accept_new_defaults,
+                "the new defaults of {to} affect the above: apply the remedies that you need, and pass \
+                 --accept-new-defaults"
+            );
+            Ok(())
+        });
         self.heed([
+            accepted,
             checks::not_older(from, to),
             checks::is_healthy(&self.admin).await,
             checks::has_turn(&self.admin, to).await,
-            checks::keeps_backup_settings(data_dir, to),
+            checks::keeps_settings(data_dir, to),
             addresses::check(&self.admin, to).await,
         ])?;
         warn_of_moves(to);
@@ -148,7 +188,7 @@ impl Upgrade {
         };
         self.heed([
             quorum,
-            checks::keeps_backup_settings(data_dir, record.from),
+            checks::keeps_settings(data_dir, record.from),
             addresses::check(&self.admin, record.from).await,
         ])?;
         warn_of_moves(record.from);

@@ -21,7 +21,8 @@ use file::Setting;
 
 /// The ID of `--config`.
 pub(crate) const ID: &str = "pintle-config";
-const VARIABLE: &str = "PINTLE_CONFIG";
+/// The variable that names the file.
+pub(crate) const VARIABLE: &str = "PINTLE_CONFIG";
 const DATA_DIR: &str = "data-dir";
 
 /// Adds `--config` to the root command, and to each command that has `--data-dir`.

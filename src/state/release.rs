@@ -22,6 +22,8 @@ pub(crate) struct InvalidRelease(String);
 impl Release {
     /// The last release that does not say what it is. Machines that are silent count as this one.
     pub(crate) const UNRECORDED: Self = Self([0, 1, 2]);
+    /// The last release whose defaults put compatibility before safety.
+    pub(crate) const BEFORE_SAFE_DEFAULTS: Self = Self([0, 1, 3]);
 
     /// That of this binary.
     pub(crate) fn own() -> Self {

@@ -2,6 +2,8 @@
 //!
 //! The restart test takes the same steps from a copy of this build, so it cannot find an incompatibility.
 
+mod defaults;
+
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -138,7 +140,7 @@ fn three_servers_and_a_node_go_forward_back_and_forward_again() {
     one.kubectl("wait --for=condition=Ready pods --all --timeout=2m");
     let containers = CONTAINERS.replace(" one three two", "");
     let before = one.kubectl(&containers);
-    // The release has no `pintle upgrade`, so this build runs the command.
+    // As the manual says, the new binary runs the command.
     let command = |machine: &Machine, argument: &str| {
         result(
             output(

@@ -24,7 +24,7 @@ pub(crate) enum Build {
 }
 
 /// The oldest first.
-pub(crate) const RELEASES: [Release; 3] = [
+pub(crate) const RELEASES: [Release; 4] = [
     Release {
         version: "0.1.0",
         commit: "565fbf1b2f91e7d25a528c05f032db57a3298838",
@@ -36,6 +36,10 @@ pub(crate) const RELEASES: [Release; 3] = [
     Release {
         version: "0.1.2",
         commit: "3188665f2c479f64a5b11a71f77154663ee51a53",
+    },
+    Release {
+        version: "0.1.3",
+        commit: "1e08476e181ca32df4fda5b77fecf2ed2548decb",
     },
 ];
 

@@ -25,13 +25,15 @@ const OF_A_CLUSTER: &[Tests] = &[
     ("drills", "upgrade::three_servers_with_pods"),
     ("drills", "a_node_of_the_last_release_has_dns"),
 ];
-/// For the last release. The others have no local clusters, and going back to them needs `pintle down`.
+/// For the last release, the only one that a cluster can go back to without further steps.
 const OF_THE_LAST_RELEASE: &[Tests] = &[
     (
         "drills",
         "upgrade::three_servers_and_a_node_go_forward_back",
     ),
     ("drills", "a_local_cluster_of_the_last_release"),
+    ("drills", "upgrade::defaults"),
+    ("operate", "protections_survive_an_upgrade_from_the_last"),
 ];
 
 /// The options of `cargo xtask upgrade`.

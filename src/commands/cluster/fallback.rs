@@ -134,6 +134,7 @@ fn check_allowed(invocation: &Invocation, cluster: &Cluster) -> anyhow::Result<(
     let words = invocation.words.join(" ");
     let on_node = format!("shell {name} NODE -- pintle {words} ...");
     let named = match invocation.words[..] {
+        ["upgrade"] if invocation.has("check") => return Ok(()),
         ["upgrade"] if !invocation.has("finalize") => bail!(
             "the local cluster {name} runs the binary that starts it: run `pintle cluster stop {name}`, \
              then `pintle cluster start {name}` with the other binary"

@@ -7,6 +7,7 @@ use anyhow::{Context as _, bail, ensure};
 use reconcile::call::{self, text};
 use tokio::time::{Instant, sleep};
 
+use super::settings::Settings;
 use crate::operations::admin::Admin;
 use crate::operations::cluster_record::{self, member_key};
 use crate::operations::members::{self, Role};
@@ -15,7 +16,7 @@ use crate::running::node_bootstrap::own_node;
 use crate::running::report::Report;
 use crate::running::role_label;
 use crate::state::cluster_record::LocalCopy;
-use crate::state::data_dir::{self, membership::Membership};
+use crate::state::data_dir::{self, lock::Lock, membership::Membership};
 use crate::state::release::Release;
 
 /// A server looks at the record every ten seconds.
@@ -107,34 +108,55 @@ pub(super) async fn keeps_quorum(admin: &Admin) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Release 0.1.2 goes by its flags alone, and this one remembers those for snapshots. So without them it would stop
-/// encrypting and uploading, and delete what its default retention does not keep.
-pub(super) fn keeps_backup_settings(data_dir: &Path, release: Release) -> anyhow::Result<()> {
-    let copy = LocalCopy::of_present_cluster(data_dir).filter(|_| release <= Release::UNRECORDED);
-    let Some(own) = copy.as_ref().and_then(LocalCopy::own) else {
+/// An earlier release goes by its flags where this one remembers them. Without them it would drop protections, stop
+/// encrypting and uploading, or delete what its default retention does not keep.
+pub(super) fn keeps_settings(data_dir: &Path, release: Release) -> anyhow::Result<()> {
+    let copy = LocalCopy::of_present_cluster(data_dir)
+        .filter(|_| release <= Release::BEFORE_SAFE_DEFAULTS);
+    let Some((copy, own)) = copy.as_ref().and_then(|it| Some((it, it.own()?))) else {
         return Ok(());
     };
-    let named = own
-        .arguments
-        .iter()
-        .map(|it| it.strip_prefix("--config=").unwrap_or(it));
-    let files = named.filter(|it| it.ends_with(".yaml") || it.ends_with(".yml"));
-    let given = String::from_iter(files.filter_map(|it| std::fs::read_to_string(it).ok()))
-        + &own.arguments.join(" ");
-    let settings = [
-        ("/recipients", "snapshot-recipient"),
-        ("/retention", "snapshot-retention"),
-        ("/s3/bucket", "s3-bucket"),
-        ("/snapshotDir", "snapshot-dir"),
-    ];
-    let is_lost = |(field, flag): &(&str, &str)| {
-        own.snapshots.pointer(field).is_some_and(|it| !it.is_null()) && !given.contains(flag)
+    ensure!(
+        !copy.record.is_copy,
+        "release {release} would write this restored copy's backups over the original's: run `pintle snapshot take-over` first"
+    );
+    let given = match Lock::holder(data_dir) {
+        Some(pid) => Settings::of_process(pid),
+        None => Settings::of(own.arguments.clone(), Path::new("")),
     };
-    let lost = Vec::from_iter(settings.into_iter().filter(is_lost).map(|it| it.1));
+    let given = given.context("failed to read the server's settings")?;
+    // With the last release that forgets each.
+    let of_snapshots = [
+        (
+            "/interval",
+            "snapshot-interval",
+            Release::BEFORE_SAFE_DEFAULTS,
+        ),
+        (
+            "/pointInTimeRestore",
+            "point-in-time-restore",
+            Release::BEFORE_SAFE_DEFAULTS,
+        ),
+        ("/recipients", "snapshot-recipient", Release::UNRECORDED),
+        ("/retention", "snapshot-retention", Release::UNRECORDED),
+        ("/s3/bucket", "s3-bucket", Release::UNRECORDED),
+        ("/snapshotDir", "snapshot-dir", Release::UNRECORDED),
+    ];
+    let is_set = |field| {
+        own.snapshots
+            .pointer(field)
+            .is_some_and(|it| !it.is_null() && *it != false)
+    };
+    let forgotten = of_snapshots
+        .into_iter()
+        .filter(|it| release <= it.2 && is_set(it.0));
+    let protections = own.protections();
+    let flags = forgotten.map(|it| it.1).chain(protections.kept_names());
+    let lost = Vec::from_iter(flags.filter(|it| !given.has(it)));
     ensure!(
         lost.is_empty(),
-        "release {release} does not remember --{}, and would keep fewer or less protected snapshots: restart the \
-         server with them first",
+        "release {release} does not remember --{}, and would protect the cluster or its snapshots less: put them into \
+         the server's configuration first",
         lost.join(", --")
     );
     Ok(())

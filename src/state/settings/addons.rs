@@ -135,6 +135,11 @@ pub(crate) fn check_directory(flag: &str, path: Option<&Path>) -> anyhow::Result
     }
 }
 
+/// Whether releases up to 0.1.3 gave this cluster's classes without a `type` sparse images.
+pub(crate) fn gave_sparse_images(data_dir: &Path) -> bool {
+    !std::fs::read_to_string(data_dir.join(MARKER)).is_ok_and(|it| it == MARKER_TEXT)
+}
+
 /// Enables the add-ons by default if the cluster is new.
 pub(crate) fn settle(data_dir: &Path) -> anyhow::Result<()> {
     if !crate::state::data_dir::is_new_cluster(data_dir) {
