@@ -23,6 +23,7 @@ mod node_load;
 mod operator;
 mod power;
 mod problems;
+mod protections;
 mod removal;
 mod roles;
 mod servers;

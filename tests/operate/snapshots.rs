@@ -28,16 +28,20 @@ pub(crate) fn refused(machine: &Machine, arguments: &[&str], expected: &str) {
     assert_eq!(messages.count(), 1, "{error}");
 }
 
-fn stored(machine: &Machine, key: &str) -> String {
-    machine.pintle(&[
+pub(crate) fn stored(machine: &Machine, key: &str) -> String {
+    etcdctl(machine, &["get", key])
+}
+
+/// Runs etcdctl on a server's store.
+pub(crate) fn etcdctl(machine: &Machine, arguments: &[&str]) -> String {
+    let connection = [
         "etcdctl",
         "--endpoints=https://127.0.0.1:2379",
         "--cacert=pintle-data/pki/etcd/ca.crt",
         "--cert=pintle-data/pki/apiserver-etcd-client.crt",
         "--key=pintle-data/pki/apiserver-etcd-client.key",
-        "get",
-        key,
-    ])
+    ];
+    machine.pintle(&[&connection, arguments].concat())
 }
 
 #[test]
