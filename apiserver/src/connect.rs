@@ -12,7 +12,6 @@ mod container;
 pub(crate) mod dial;
 pub(crate) mod forward;
 pub(crate) mod headers;
-mod instance;
 mod links;
 mod location;
 pub(crate) mod pass;
@@ -27,13 +26,13 @@ use http::Response;
 use http::request::Parts;
 
 pub use dial::Kubelets;
-pub use instance::{INSTANCE_HEADER, Instance};
 use location::Location;
 
 use crate::cache::Cache;
 use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
+use crate::instance::Instance;
 use crate::serve::Body;
 
 /// A request for a connect subresource.
@@ -87,7 +86,7 @@ where
     let location = Location::of(cache, kubelets, info, query)?;
     let node = location.as_ref().and_then(|it| it.node.as_deref());
     if let Some((instance, node)) = kubelets.instance.as_ref().zip(node) {
-        instance.check_followed_by(cache, node)?;
+        check_follows(cache, node, instance)?;
         instance.name_in(&mut parts.headers);
     }
     match (&*info.subresource, location) {
@@ -121,6 +120,17 @@ fn transport_error(error: impl Into<String>) -> Status {
     Status {
         code: 500,
         ..Status::failure(api::status::Reason::Unknown, error)
+    }
+}
+
+/// Refuses a node whose last heartbeat went to the original of this copy. Nodes up to release 0.1.3 obey any server.
+fn check_follows(cache: &Cache, node: &str, instance: &Instance) -> Result<()> {
+    let key = format!("kube-node-lease/{node}");
+    match cache.bucket("leases").get(&key) {
+        Some(lease) if lease.revision <= instance.copied_at => Err(transport_error(format!(
+            "node {node} has not reported to this cluster since its restore, and may belong to the original"
+        ))),
+        _ => Ok(()),
     }
 }
 

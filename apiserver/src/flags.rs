@@ -56,7 +56,7 @@ pub struct Options {
     pub accepts_tunnels: bool,
     /// What tells this cluster from its restored copies.
     #[arg(skip)]
-    pub instance: Option<crate::connect::Instance>,
+    pub instance: Option<crate::instance::Instance>,
     /// External authenticators and authorizers.
     #[command(flatten)]
     pub auth: auth::AuthFlags,

@@ -31,6 +31,7 @@ pub mod flags;
 mod flow_control;
 pub mod go;
 pub mod health;
+pub mod instance;
 pub mod issuer;
 pub mod kind;
 pub mod local;

@@ -7,11 +7,11 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::Instance;
 use super::location::{self, Location, TlsMode};
 use crate::cache::Cache;
 use crate::endpoint_socket;
 use crate::flags::Flags;
+use crate::instance::Instance;
 
 /// The timeout for establishing a connection.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(30);

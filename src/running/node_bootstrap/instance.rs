@@ -1,8 +1,8 @@
-//! A node obeys only the servers of the [instance](apiserver::connect::Instance) that it follows.
+//! A node obeys only the servers of the [instance](apiserver::instance::Instance) that it follows.
 
 use std::time::Duration;
 
-use apiserver::connect::{INSTANCE_HEADER, Instance};
+use apiserver::instance::{INSTANCE_HEADER, Instance};
 use apiserver::storage::Route;
 use http::{HeaderMap, Request, StatusCode};
 use kube::Client;

@@ -5,10 +5,6 @@
 
 use http::{HeaderMap, HeaderValue};
 
-use super::transport_error;
-use crate::cache::Cache;
-use crate::fault::Result;
-
 /// The header that names a server's instance.
 pub const INSTANCE_HEADER: &str = "pintle-instance";
 
@@ -24,16 +20,5 @@ pub struct Instance {
 impl Instance {
     pub(crate) fn name_in(&self, headers: &mut HeaderMap) {
         headers.insert(INSTANCE_HEADER, self.name.clone());
-    }
-
-    /// Refuses a node whose last heartbeat went to the original. Nodes up to release 0.1.3 obey any server.
-    pub(super) fn check_followed_by(&self, cache: &Cache, node: &str) -> Result<()> {
-        let key = format!("kube-node-lease/{node}");
-        match cache.bucket("leases").get(&key) {
-            Some(lease) if lease.revision <= self.copied_at => Err(transport_error(format!(
-                "node {node} has not reported to this cluster since its restore, and may belong to the original"
-            ))),
-            _ => Ok(()),
-        }
     }
 }
