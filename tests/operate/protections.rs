@@ -277,6 +277,7 @@ impl Protected {
         server.apply(OBJECTS);
         let join_token = create(&server, &[]);
         outsider.start(&["join", "--token", &join_token]);
+        server.await_kubectl("get nodes -o name", "node/removed");
         outsider.stop();
         outsider.shell("cp pintle-data/pki/kubelet.kubeconfig removed");
         let account_token = wait_for_ok("a token", || server.try_kubectl("create token default"));
