@@ -221,6 +221,6 @@ pub(super) fn avoiding(range: Prefix, services: ServiceCidr, routes: &[Route]) -
     unused.unwrap_or(range)
 }
 
-fn slash_16(first: u8, second: u8) -> Prefix {
+pub(super) fn slash_16(first: u8, second: u8) -> Prefix {
     Prefix::new(Ipv4Addr::new(first, second, 0, 0).into(), 16).expect("16 is a prefix length")
 }

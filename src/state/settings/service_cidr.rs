@@ -11,6 +11,7 @@ use std::str::FromStr;
 use anyhow::ensure;
 use nftables::Prefix;
 
+use super::cluster_cidr::slash_16;
 use super::record;
 use crate::host::ip_family::{self, Family, PerFamily};
 use crate::host::machine::Route;
@@ -66,6 +67,28 @@ pub(crate) fn default_range(family: Family) -> Prefix {
         Family::V6 => "fd00:10:96::/112",
     };
     text.parse().expect("the defaults are CIDRs")
+}
+
+/// `range` or, if the host has an IPv4 network there, the first private /16 that neither the host nor `pods` use. Those
+/// within the default range come first, since manifests count on its first addresses.
+pub(super) fn avoiding(range: Prefix, pods: Option<PerFamily<Prefix>>, routes: &[Route]) -> Prefix {
+    let is_free = |range: Prefix| {
+        ServiceCidr(PerFamily::single(range))
+            .clashes(routes)
+            .is_empty()
+    };
+    if range.is_ipv6() || is_free(range) {
+        return range;
+    }
+    let has_pods = |range: Prefix| {
+        pods.and_then(|it| it.get(Family::V4))
+            .is_some_and(|it| it.contains(range.address()) || range.contains(it.address()))
+    };
+    let candidates = (96..=111).map(|second| slash_16(10, second));
+    let mut candidates = candidates.chain((16..=30).rev().map(|second| slash_16(172, second)));
+    candidates
+        .find(|it| is_free(*it) && !has_pods(*it))
+        .unwrap_or(range)
 }
 
 impl Default for ServiceCidr {

@@ -71,14 +71,17 @@ impl NetworkFlags {
         } else {
             old.families()
         })?;
-        let mut services = self.service_cidr.unwrap_or_else(|| {
-            ServiceCidr(families.map(|it| {
-                old.services
-                    .0
-                    .get(it)
-                    .unwrap_or(service_cidr::default_range(it))
-            }))
-        });
+        let default = |family: Family| {
+            let range = old.services.0.get(family);
+            let range = range.unwrap_or(service_cidr::default_range(family));
+            match is_new && !has_ca {
+                true => service_cidr::avoiding(range, self.cluster_cidr, host.routes),
+                false => range,
+            }
+        };
+        let mut services = self
+            .service_cidr
+            .unwrap_or_else(|| ServiceCidr(families.map(default)));
         let default = |family: Family| match old.pods.ranges.get(family) {
             Some(range) if has_ca => range,
             range => {
@@ -155,6 +158,15 @@ impl NetworkFlags {
             tracing::warn!(
                 "this machine has a network within {usual}, so pods get addresses from {pods}; \
                  --cluster-cidr chooses the range of a new cluster"
+            );
+        }
+        let (usual, services) = (old.services.0.get(Family::V4), chosen.services);
+        if let Some(usual) = usual.filter(|it| {
+            self.service_cidr.is_none() && services.0.get(Family::V4).is_some_and(|new| new != *it)
+        }) {
+            tracing::warn!(
+                "this machine has a network within {usual}, so Services get addresses from {services}; \
+                 --service-cidr chooses the range of a new cluster"
             );
         }
         if pods != old.pods {

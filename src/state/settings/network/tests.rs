@@ -223,3 +223,31 @@ fn unusable_cidrs_are_refused() {
         assert!(parse_ranges(text).is_err(), "{text}");
     }
 }
+
+#[test]
+fn a_new_cluster_keeps_its_services_out_of_the_hosts_networks() {
+    for (flags, network, expected) in [
+        ("", "192.168.1.0/24 eth0", "10.96.0.0/12"),
+        ("", "10.100.0.0/24 eth0", "10.96.0.0/16"),
+        ("", "10.96.0.0/24 eth0", "10.97.0.0/16"),
+        ("", "10.0.0.0/8 tun0 via", "172.30.0.0/16"),
+        (
+            "--cluster-cidr=172.30.0.0/17",
+            "10.0.0.0/8 eth0",
+            "172.29.0.0/16",
+        ),
+        (
+            "--service-cidr=10.96.0.0/12",
+            "10.100.0.0/24 eth0",
+            "10.96.0.0/12",
+        ),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        settle(directory.path(), flags, &[network]);
+        assert_eq!(
+            read(directory.path()).services.to_string(),
+            expected,
+            "{network}"
+        );
+    }
+}
