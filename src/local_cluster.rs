@@ -45,7 +45,7 @@ pub(crate) mod node_links;
 pub(crate) mod nodes;
 mod owner;
 mod plan;
-mod private_files;
+pub(crate) mod private_files;
 mod process;
 mod program;
 mod ranges;

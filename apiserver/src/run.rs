@@ -95,6 +95,22 @@ pub fn configure(arguments: Vec<String>) -> Result<(Options, unenforced::Warning
     parse(arguments).map_err(|error| error.to_string())
 }
 
+/// Checks the admission plugins and their files, which [`configure`] leaves to the start.
+///
+/// # Errors
+/// A plugin is unknown, or its configuration is invalid.
+pub fn check_admission(options: &Options) -> Result<(), Failure> {
+    let flags = &options.flags;
+    let mut config =
+        crate::admission::config::Config::read(options.admission_control_config_file.as_deref())?;
+    Chain::new(
+        &flags.enable_admission_plugins,
+        &flags.disable_admission_plugins,
+    )?
+    .with_config(&mut config)?;
+    Ok(())
+}
+
 fn parse(
     arguments: Vec<impl Into<OsString> + Clone>,
 ) -> Result<(Options, unenforced::Warnings), clap::Error> {

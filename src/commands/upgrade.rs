@@ -98,7 +98,7 @@ impl Upgrade {
         ensure!(count == 0, "the new defaults of {to} affect the above");
         Ok(writeln!(
             out,
-            "The new defaults of {to} affect nothing that this machine can see."
+            "The new defaults of {to} affect no object or flag that this server or node can see."
         )?)
     }
 

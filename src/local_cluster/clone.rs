@@ -101,13 +101,13 @@ impl CloneCluster {
     }
 }
 
-/// The paths of nodes that the objects of a stopped cluster write to.
+/// The paths of nodes that the objects of a cluster write to.
 pub(super) async fn written_paths(cluster: &Cluster) -> anyhow::Result<BTreeSet<PathBuf>> {
     let scratch = cluster.home.path.join("scratch");
     // An interrupted command may have left it.
     sys::fs::remove_tree(&scratch)?;
     std::fs::create_dir(&scratch)?;
-    let snapshot = snapshot_of_latest(cluster, &scratch).await;
+    let snapshot = snapshot_of(cluster, &scratch).await;
     let written =
         snapshot.and_then(|it| host_data::written_paths(&Import::open(&it, Digest::Required)?));
     sys::fs::remove_tree(&scratch)?;
@@ -118,11 +118,7 @@ pub(super) async fn written_paths(cluster: &Cluster) -> anyhow::Result<BTreeSet<
 async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<BTreeSet<PathBuf>> {
     let installer = Installer::begin(&cluster.home.data_dir(cluster.first_server()))?;
     let scratch = installer.scratch();
-    let is_running = source.servers().any(|it| source.home.init(it).is_some());
-    let snapshot = match is_running {
-        true => snapshot_of_leader(source, &scratch).await?,
-        false => snapshot_of_latest(source, &scratch).await?,
-    };
+    let snapshot = snapshot_of(source, &scratch).await?;
     let database =
         Import::open(&snapshot, Digest::Required).context("failed to read the snapshot")?;
     let files = ClusterFiles::read(&node_links::data_dir(source, source.first_server())?)?;
@@ -130,6 +126,13 @@ async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<BTree
     let written = host_data::written_paths(&database)?;
     installer.install(&database, files, &rekey::is_omitted)?;
     Ok(written)
+}
+
+async fn snapshot_of(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
+    match source.servers().any(|it| source.home.init(it).is_some()) {
+        true => snapshot_of_leader(source, scratch).await,
+        false => snapshot_of_latest(source, scratch).await,
+    }
 }
 
 async fn snapshot_of_leader(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {

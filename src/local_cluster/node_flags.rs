@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use super::state::{Cluster, Node, Spec};
 use super::{node_files, node_links};
 use crate::state::config;
+use crate::state::config::unparsed::{effective, files_of, given};
 use crate::state::settings::addons::Addon;
 use crate::state::settings::addons::replaced::{RECORD, Replaced};
 
@@ -129,42 +130,12 @@ pub(crate) fn name_of(flag: &str) -> &str {
     flag.split_once('=').map_or(flag, |(name, _)| name)
 }
 
-/// A flag's values on the command line, or else in the last config file that has it.
-fn effective(arguments: &[String], working_dir: &Path, flag: &str) -> Vec<String> {
-    let values = given(arguments, flag);
-    if !values.is_empty() {
-        return values;
-    }
-    let mut files = files_of(arguments, working_dir).into_iter();
-    let last = files.rfind(|file| config::peek_keys(file).iter().any(|key| key == flag));
-    last.map(|it| config::peek(&it, flag)).unwrap_or_default()
-}
-
 fn argument(key: &str, value: &str) -> String {
     format!("--{key}={}", value.trim_end_matches('\n'))
-}
-
-fn files_of(arguments: &[String], working_dir: &Path) -> Vec<PathBuf> {
-    let files = given(arguments, "config");
-    files.iter().map(|it| working_dir.join(it)).collect()
 }
 
 fn kubelet_file(arguments: &[String], working_dir: &Path) -> Option<PathBuf> {
     let flags = effective(arguments, working_dir, "kubelet-arg");
     let flag = flags.iter().find(|it| name_of(it) == "config")?;
     Some(working_dir.join(flag.split_once('=')?.1))
-}
-
-fn given(arguments: &[String], flag: &str) -> Vec<String> {
-    let flag = format!("--{flag}");
-    let mut values = Vec::new();
-    let mut arguments = arguments.iter();
-    while let Some(argument) = arguments.next() {
-        match argument.split_once('=') {
-            Some((name, value)) if name == flag => values.push(value.to_owned()),
-            None if *argument == flag => values.extend(arguments.next().cloned()),
-            _ => {}
-        }
-    }
-    values
 }

@@ -43,17 +43,7 @@ pub(crate) async fn settle(cluster: &mut Cluster) -> anyhow::Result<()> {
     // The host follows some symlinks to a store only while it shares its files.
     let written = clone::written_paths(cluster).await;
     choose(cluster, true)?;
-    note(&format!(
-        "The nodes of {name} have private files: what they write stays in them, and they get your home directory only \
-         through --mount. `pintle cluster edit {name} --private-files=false` lets them use all your files."
-    ));
-    let owner = before.owner.as_ref();
-    if owner.is_some_and(|it| !it.variables.contains_key(DOCKER_CONFIG)) {
-        note(&format!(
-            "Its pods pull without your registry logins, unless you run `DOCKER_CONFIG=~/.docker pintle cluster start \
-             {name}`."
-        ));
-    }
+    notices(cluster).iter().for_each(|it| note(it));
     match written {
         Ok(written) => keep(cluster, &written),
         Err(error) => note(&format!(
@@ -61,6 +51,32 @@ pub(crate) async fn settle(cluster: &mut Cluster) -> anyhow::Result<()> {
         )),
     }
     relay::apply(cluster, &before).await
+}
+
+/// What [`settle`] will change at the next start, each with its remedy.
+pub(crate) async fn pending(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
+    if cluster.spec.kept_paths.is_some() {
+        return Ok(Vec::new());
+    }
+    let written = clone::written_paths(cluster).await?;
+    let hidden = hidden(cluster, &written).map(|it| path_notice(cluster, it));
+    Ok(notices(cluster).into_iter().chain(hidden).collect())
+}
+
+fn notices(cluster: &Cluster) -> Vec<String> {
+    let name = &cluster.home.name;
+    let mut notices = vec![format!(
+        "The nodes of {name} get private files: what they write stays in them, and they get your home directory only \
+         through --mount. `pintle cluster edit {name} --private-files=false` lets them use all your files."
+    )];
+    let owner = cluster.spec.owner.as_ref();
+    if owner.is_some_and(|it| !it.variables.contains_key(DOCKER_CONFIG)) {
+        notices.push(format!(
+            "Its pods pull without your registry logins, unless you run `DOCKER_CONFIG=~/.docker pintle cluster start \
+             {name}`."
+        ));
+    }
+    notices
 }
 
 /// Turns private files on or off in a record that the caller saves.
@@ -83,24 +99,34 @@ pub(crate) fn choose(cluster: &mut Cluster, is_private: bool) -> anyhow::Result<
 /// Records those of the paths that pods have `written` to which would be hidden.
 pub(crate) fn keep(cluster: &mut Cluster, written: &BTreeSet<PathBuf>) {
     let (homes, mut kept) = (Homes::of(cluster), Vec::new());
-    let nodes = cluster.spec.nodes.iter();
-    let unshared = Vec::from_iter(nodes.map(|it| mounts::unshared_paths(cluster, it)));
-    for path in written.iter().filter(|it| it.exists()) {
-        let covers = |paths: &Vec<PathBuf>| paths.iter().any(|it| path.starts_with(it));
-        if unshared.iter().all(covers) || mounts::check(&mount_of(path)).is_err() {
-            continue;
-        }
-        note(&format!(
-            "What pods write to {0} stays in their node. To use this machine's files instead, run `pintle cluster edit \
-             {1} --mount {0}:{0}`.",
-            path.display(),
-            cluster.home.name
-        ));
+    for path in hidden(cluster, written) {
+        note(&path_notice(cluster, path));
         if homes.locate(path).is_some() {
             kept.push(path.clone());
         }
     }
     cluster.spec.kept_paths = Some(kept);
+}
+
+fn hidden<'a>(
+    cluster: &Cluster,
+    written: &'a BTreeSet<PathBuf>,
+) -> impl Iterator<Item = &'a PathBuf> + use<'a> {
+    let nodes = cluster.spec.nodes.iter();
+    let unshared = Vec::from_iter(nodes.map(|it| mounts::unshared_paths(cluster, it)));
+    written.iter().filter(move |path| {
+        let covers = |paths: &Vec<PathBuf>| paths.iter().any(|it| path.starts_with(it));
+        path.exists() && !unshared.iter().all(covers) && mounts::check(&mount_of(path)).is_ok()
+    })
+}
+
+fn path_notice(cluster: &Cluster, path: &Path) -> String {
+    format!(
+        "What pods write to {0} stays in their node. To use this machine's files instead, run `pintle cluster edit \
+         {1} --mount {0}:{0}`.",
+        path.display(),
+        cluster.home.name
+    )
 }
 
 fn keep_opt(node_dir: &Path) -> io::Result<()> {

@@ -209,6 +209,7 @@ impl Report {
         let is_rotating = Rotation::is_unfinished(&admin.data_dir).unwrap_or(true);
         self.problems
             .extend(self.recorded.key_problems(is_rotating));
+        self.problems.extend(self.recorded.protection_problems());
         if !self.recorded.servers.values().any(|it| it.backs_up_volumes) {
             self.volumes.retain(|it| it.last_backup.is_some());
         }

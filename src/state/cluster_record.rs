@@ -13,6 +13,7 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::config::unparsed;
 use super::data_dir::CLUSTER_RECORD;
 use super::key_digests::KeyDigests;
 use super::release::Release;
@@ -157,6 +158,26 @@ impl ClusterRecord {
         }
     }
 
+    /// One message for each server that lacks protections of the others, since a client may choose its server.
+    pub(crate) fn protection_problems(&self) -> Vec<String> {
+        let recorded = self
+            .servers
+            .values()
+            .filter_map(|it| Some((&it.name, it.protections.as_ref()?)));
+        let all = BTreeSet::from_iter(recorded.clone().flat_map(|it| it.1.enforced()));
+        let problem = |(name, protections): (&String, &Protections)| {
+            let own = protections.enforced();
+            let lacking = Vec::from_iter(all.difference(&own).map(String::as_str)).join(", --");
+            (!lacking.is_empty()).then(|| {
+                format!(
+                    "the API server of {name} lacks the --{lacking} of other servers: give all of them the same \
+                     --kube-apiserver-arg, and restart them"
+                )
+            })
+        };
+        recorded.filter_map(problem).collect()
+    }
+
     /// One message for each pair of servers whose keys keep them from working together. During a rotation their
     /// signing keys may differ.
     pub(crate) fn key_problems(&self, is_rotating: bool) -> Vec<String> {
@@ -186,29 +207,25 @@ impl ClusterRecord {
 impl ServerRecord {
     /// For a server of an earlier release, those that its arguments and shared flags show.
     pub(crate) fn protections(&self) -> Protections {
-        const FLAG: &str = "--kube-apiserver-arg=";
         if let Some(recorded) = &self.protections {
             return recorded.clone();
         }
-        let parse = |text: &str| text.strip_prefix(FLAG)?.parse::<RoleArg>().ok();
-        let mut words = self.arguments.iter();
-        let mut given = Vec::new();
-        while let Some(word) = words.next() {
-            given.extend(match FLAG.strip_suffix('=') == Some(word) {
-                true => words.next().and_then(|it| it.parse().ok()),
-                false => parse(word),
-            });
-        }
-        let shared = self
-            .shared_flags
-            .iter()
-            .filter_map(|(flag, value)| parse(&format!("{flag}={value}")));
+        let given = unparsed::given(&self.arguments, "kube-apiserver-arg");
+        let given = Vec::from_iter(given.iter().filter_map(|it| it.parse().ok()));
+        let shared = self.shared_flags.iter().filter_map(|(flag, value)| {
+            let name = flag.strip_prefix("--kube-apiserver-arg=")?;
+            format!("{name}={value}").parse::<RoleArg>().ok()
+        });
         // These have the placeholder of a path, but also cover a config file.
         let (files, shared): (Vec<_>, Vec<_>) =
             shared.partition(|it| it.value.as_deref() == Some("FILE"));
         let mut protections = Protections::default().with(&shared).with(&given);
         for file in files {
             protections.require(&file.name);
+        }
+        // A list on the command line replaces that of a config file.
+        if given.is_empty() {
+            protections.unread_configs = unparsed::given(&self.arguments, "config");
         }
         protections
     }

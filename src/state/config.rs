@@ -7,6 +7,7 @@
 mod file;
 #[cfg(test)]
 mod tests;
+pub(crate) mod unparsed;
 mod yaml;
 
 pub(crate) use yaml::decode;

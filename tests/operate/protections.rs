@@ -151,6 +151,16 @@ fn protections_survive_a_joining_server() {
         &create(&server, &["--role=server"]),
     ]);
     cluster.check(&joining);
+
+    joining.stop();
+    up(&mut joining, &["--kube-apiserver-arg=anonymous-auth="]);
+    wait_for_ok("the difference", || {
+        let status = server.try_shell(&format!(
+            "{} status 2>&1 || echo failed",
+            server.program.display()
+        ))?;
+        has(status.clone(), "two lacks the --anonymous-auth").and(has(status, "failed"))
+    });
 }
 
 #[test]
@@ -176,6 +186,36 @@ fn protections_survive_a_restore_of_an_earlier_snapshot_and_on_a_new_machine() {
     up(&mut new, &[]);
     new.pintle(&["snapshot", "take-over"]);
     cluster.check(&new);
+}
+
+#[test]
+fn protections_that_came_after_a_restore_survive_its_undo() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut server = network.machine("one", 0);
+    let snapshot = network.directory().join("snapshot").display().to_string();
+    up(&mut server, &[]);
+    server.pintle(&["snapshot", "save", &snapshot]);
+    server.stop();
+    server.pintle(&["snapshot", "restore", &snapshot]);
+    up(
+        &mut server,
+        &["--wireguard", "--kube-apiserver-arg=anonymous-auth=false"],
+    );
+    let read = |server: &Machine, file: &str| {
+        fs::read_to_string(server.data_dir().join(file)).unwrap_or_default()
+    };
+    wait_until(|| read(&server, "pintle.cluster").contains("anonymous-auth"));
+    server.stop();
+    server.pintle(&["snapshot", "restore", "--undo"]);
+    up(&mut server, &[]);
+    has(read(&server, "pki/wireguard"), "enabled").unwrap();
+    has(
+        server.shell(&format!("curl -ks {}/healthz", server.url())),
+        "Unauthorized",
+    )
+    .unwrap();
 }
 
 #[test]
@@ -209,14 +249,15 @@ fn protections_survive_an_import() {
     let mut new = network.machine("new", 0);
     let pki = format!("--pki-dir={}/pki", source.display());
     let import = ["import", "--snapshot", &database, &pki];
-    let missing = [
-        &import[..],
-        &["--kube-apiserver-arg=audit-policy-file=/none"],
-    ]
-    .concat();
-    let error = new.try_pintle(&missing).unwrap_err();
-    assert!(error.contains("/none does not exist"), "{error}");
-    assert!(!new.data_dir().exists());
+    for (flag, cause) in [
+        ("audit-policy-file=/none", "/none does not exist"),
+        ("authentication-config=/none", "/none does not exist"),
+        ("enable-admission-plugins=Nope", "is unknown"),
+    ] {
+        let error = new.try_pintle(&[&import[..], &["--kube-apiserver-arg", flag]].concat());
+        has(error.unwrap_err(), cause).unwrap();
+        assert!(!new.data_dir().exists());
+    }
     new.pintle(&import);
     up(&mut new, &[]);
     cluster.may_refuse_uploads = true;

@@ -16,7 +16,8 @@ use crate::host::container::init;
 use crate::host::{output_owner, sudo};
 use crate::local_cluster::current::{self, Current};
 use crate::local_cluster::state::{Cluster, Node};
-use crate::local_cluster::{api, machine, node_links, visit};
+use crate::local_cluster::{api, machine, node_links, private_files, visit};
+use crate::operations::admin;
 use crate::running::locate::Invocation;
 
 /// How the command goes on.
@@ -88,6 +89,17 @@ pub(crate) fn direct(invocation: &Invocation, arguments: &[OsString]) -> anyhow:
     let code = init::stand_in_for(|| Ok(children))?;
     if invocation.words == ["keys", "rotate"] {
         api::renew_kubeconfig(&cluster).context("failed to renew the kubectl context")?;
+    }
+    if invocation.words == ["upgrade"] {
+        // Only the host knows these.
+        let pending = admin::block_on(private_files::pending(&cluster))?;
+        for notice in &pending {
+            writeln!(std::io::stdout(), "{notice}\n")?;
+        }
+        ensure!(
+            pending.is_empty(),
+            "the next start of {name} changes the above"
+        );
     }
     Ok(Next::Exit(code))
 }

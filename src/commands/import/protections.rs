@@ -1,12 +1,14 @@
 //! Carries the old cluster's protections over, in the record of the new one.
 
-use anyhow::{Context as _, ensure};
+use std::path::Path;
+
+use anyhow::{Context as _, anyhow, ensure};
 use bytes::Bytes;
 
 use super::contents::Contents;
 use crate::operations::backup::install::Edit;
 use crate::state::cluster_record::KEY;
-use crate::state::settings::protections::{Protections, is_protective};
+use crate::state::settings::protections::{Protections, is_path, is_protective};
 use crate::state::settings::role_args::{RoleArg, ServerArgs};
 
 /// Omits keys of the snapshot, and adds the record.
@@ -15,7 +17,8 @@ pub(super) struct Recording<'a> {
     record: Bytes,
 }
 
-/// The protections of the `old` API server's flags, as the user's `overrides` change them.
+/// The protections of the `old` API server's flags, as the user's `overrides` change them, and the arguments of `pintle up`
+/// for those that have to be given at each start.
 ///
 /// # Errors
 /// A server could not start with them on this machine.
@@ -23,7 +26,7 @@ pub(super) fn carry_over(
     old: &[RoleArg],
     overrides: &[RoleArg],
     contents: &Contents,
-) -> anyhow::Result<Protections> {
+) -> anyhow::Result<(Protections, Vec<String>)> {
     for RoleArg { name, .. } in overrides {
         ensure!(
             is_protective(name),
@@ -42,34 +45,51 @@ pub(super) fn carry_over(
         .with(overrides)
         .with(&[encryption]);
     protections.has_plugin_policies = contents.has_plugin_policies();
-    let required = protections.required().map(|name| RoleArg {
-        name: name.to_owned(),
-        value: None,
-    });
-    let roles = ServerArgs::default();
-    roles.put_into_effect(protections.kept(&Vec::from_iter(required))?);
-    roles.api_server(Vec::new()).context(
+    let repeated = repeated(&protections, old, overrides);
+    check(&protections, &repeated).context(
         "the old API server has a protective flag that cannot be carried over: replace it with --kube-apiserver-arg",
     )?;
-    Ok(protections)
+    let flags = repeated
+        .iter()
+        .map(|it| format!("--kube-apiserver-arg={it}"));
+    let network = protections
+        .has_plugin_policies
+        .then(|| "--disable=pod-network".to_owned());
+    Ok((protections, flags.chain(network).collect()))
 }
 
-/// The arguments of `pintle up` for the protections that have to be given at each start.
-pub(super) fn arguments(protections: &Protections, old: &[RoleArg]) -> Vec<String> {
+/// The flags that have to be given at each start.
+fn repeated(protections: &Protections, old: &[RoleArg], overrides: &[RoleArg]) -> Vec<RoleArg> {
     let required = Vec::from_iter(protections.required());
     let is_needed = |flag: &&RoleArg| {
         let of_webhook =
             flag.name.starts_with("authorization-") && required.contains(&"authorization-mode");
         of_webhook || required.contains(&flag.name.as_str())
     };
-    let flags = old
+    let remaining = old
         .iter()
+        .filter(|it| overrides.iter().all(|new| new.name != it.name));
+    remaining
+        .chain(overrides)
         .filter(is_needed)
-        .map(|it| format!("--kube-apiserver-arg={it}"));
-    let network = protections
-        .has_plugin_policies
-        .then(|| "--disable=pod-network".to_owned());
-    flags.chain(network).collect()
+        .cloned()
+        .collect()
+}
+
+/// Reads the flags and their files as a start would.
+fn check(protections: &Protections, repeated: &[RoleArg]) -> anyhow::Result<()> {
+    for RoleArg { name, value } in repeated.iter().filter(|it| is_path(&it.name)) {
+        let path = value.as_deref().unwrap_or_default();
+        ensure!(Path::new(path).exists(), "--{name}: {path} does not exist");
+    }
+    let required = protections.required().map(|name| RoleArg {
+        name: name.to_owned(),
+        value: None,
+    });
+    let roles = ServerArgs::default();
+    roles.put_into_effect(protections.kept(&Vec::from_iter(required))?);
+    let (options, _) = roles.api_server(Vec::new())?;
+    apiserver::run::check_admission(&options).map_err(|error| anyhow!(error))
 }
 
 impl<'a> Recording<'a> {

@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use super::contents::{API_SERVICE, Contents, KUBEADM_CONFIG, NODES, SERVICE_CIDR};
 use super::protections;
+use crate::state::config::unparsed;
 use crate::state::settings::cluster_cidr::ClusterCidr;
 use crate::state::settings::imported::DEFAULT_ISSUER;
 use crate::state::settings::protections::{Protections, is_path, is_protective};
@@ -151,9 +152,8 @@ impl Settings {
             .all("encryption-provider-config")
             .last()
             .map(PathBuf::from);
-        let protections =
+        let (protections, arguments) =
             protections::carry_over(&api.role_args(), &overrides.kube_apiserver_arg, contents)?;
-        let arguments = protections::arguments(&protections, &api.role_args());
         Ok(Self {
             protections,
             arguments,
@@ -203,20 +203,20 @@ impl Flags {
     fn of_pod(pod: &Value) -> Self {
         let words = ["/spec/containers/0/command", "/spec/containers/0/args"];
         let words = words.into_iter().flat_map(|pointer| array(pod, pointer));
-        let flags = words.filter_map(|word| word.as_str()?.strip_prefix("--"));
-        let pairs = flags.map(|flag| flag.split_once('=').unwrap_or((flag, "true")));
+        let words = Vec::from_iter(words.filter_map(Value::as_str));
         let flag = |(name, value): (&str, &str)| {
-            let outside = on_host(pod, value).filter(|_| is_path(name));
-            (name.to_owned(), outside.unwrap_or_else(|| value.to_owned()))
+            let name = normalized(name);
+            let outside = on_host(pod, value).filter(|_| is_path(&name));
+            (name, outside.unwrap_or_else(|| value.to_owned()))
         };
-        Self(pairs.map(flag).collect())
+        Self(unparsed::pairs(&words).into_iter().map(flag).collect())
     }
 
     /// They are a map up to kubeadm's v1beta3, and a list since v1beta4.
     fn of_extra_args(args: &Value) -> Self {
         let pair = |name: &str, value: &Value| {
             (
-                name.to_owned(),
+                normalized(name),
                 value.as_str().unwrap_or_default().to_owned(),
             )
         };
@@ -266,6 +266,11 @@ impl Flags {
         }
         names
     }
+}
+
+/// Kubernetes' programs take underscores for dashes.
+fn normalized(name: &str) -> String {
+    name.replace('_', "-")
 }
 
 /// Where the host has a file that a static pod names.

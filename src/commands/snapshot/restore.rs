@@ -156,7 +156,7 @@ impl Restore {
     fn go_back(&self, installer: Installer, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let name = replacement::predecessor(data_dir)?;
-        undo::check(self, &name)?;
+        undo::prepare(self, &name)?;
         if self.dry_run {
             return Ok(writeln!(
                 out,

@@ -18,6 +18,7 @@ use crate::running::role_label;
 use crate::state::cluster_record::LocalCopy;
 use crate::state::data_dir::{self, lock::Lock, membership::Membership};
 use crate::state::release::Release;
+use crate::state::settings::protections::gives_up;
 
 /// A server looks at the record every ten seconds.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(25);
@@ -151,14 +152,21 @@ pub(super) fn keeps_settings(data_dir: &Path, release: Release) -> anyhow::Resul
         .into_iter()
         .filter(|it| release <= it.2 && is_set(it.0));
     let protections = own.protections();
-    let flags = forgotten.map(|it| it.1).chain(protections.kept_names());
-    let lost = Vec::from_iter(flags.filter(|it| !given.has(it)));
+    let of_api_server = given.api_server();
+    let is_omitted = |name: &&str| of_api_server.iter().all(|it| it.name != *name);
+    let mut lost = Vec::from_iter(forgotten.map(|it| it.1).filter(|it| !given.has(it)));
+    lost.extend(protections.kept_names().filter(is_omitted));
     ensure!(
         lost.is_empty(),
         "release {release} does not remember --{}, and would protect the cluster or its snapshots less: put them into \
          the server's configuration first",
         lost.join(", --")
     );
+    if let Some(flag) = of_api_server.iter().find(|it| gives_up(it)) {
+        bail!(
+            "release {release} takes no empty value: remove --kube-apiserver-arg={flag} from the server's configuration first"
+        );
+    }
     Ok(())
 }
 

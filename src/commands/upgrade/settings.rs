@@ -3,11 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::state::config;
+use crate::state::config::{self, unparsed};
+use crate::state::settings::role_args::RoleArg;
 
-/// The words of a command line and its config files. The files are read as they are now, so what was written there
-/// counts before the restart.
-pub(super) struct Settings(String);
+/// A command line and its config files. The files are read as they are now, so what was written there counts before the
+/// restart.
+pub(super) struct Settings {
+    arguments: Vec<String>,
+    directory: PathBuf,
+}
 
 impl Settings {
     pub(super) fn of_process(pid: u32) -> io::Result<Self> {
@@ -15,51 +19,71 @@ impl Settings {
         let read =
             |name| fs::read(process.join(name)).map(|it| String::from_utf8_lossy(&it).into_owned());
         let (arguments, variables) = (read("cmdline")?, read("environ")?);
-        let named = variables
-            .split('\0')
-            .filter_map(|it| it.strip_prefix(config::VARIABLE)?.strip_prefix('='));
-        let named = named
-            .filter(|it| !it.is_empty())
-            .map(|it| format!("--config={it}"));
-        let arguments = arguments.split('\0').map(str::to_owned).chain(named);
-        Self::of(arguments.collect(), &process.join("cwd"))
+        let mut arguments = Vec::from_iter(arguments.split_terminator('\0').map(str::to_owned));
+        if unparsed::given(&arguments, "config").is_empty() {
+            let variables = variables.split('\0').filter_map(|it| it.split_once('='));
+            let named = variables.filter(|it| it.0 == config::VARIABLE && !it.1.is_empty());
+            arguments.extend(named.map(|it| format!("--config={}", it.1)));
+        }
+        Self::of(arguments, &process.join("cwd"))
     }
 
     /// Relative paths start from `directory`.
-    pub(super) fn of(mut words: Vec<String>, directory: &Path) -> io::Result<Self> {
-        let separate = words
-            .windows(2)
-            .filter(|it| it[0] == "--config")
-            .map(|it| it[1].as_str());
-        let files = separate.chain(words.iter().filter_map(|it| it.strip_prefix("--config=")));
-        let contents: io::Result<Vec<_>> = files.map(|it| fs::read(directory.join(it))).collect();
-        for content in contents? {
-            // Parsed, so that comments do not count.
-            words.extend(goyaml::read(&content).map(|it| it.value.to_string()));
+    pub(super) fn of(arguments: Vec<String>, directory: &Path) -> io::Result<Self> {
+        for file in unparsed::files_of(&arguments, directory) {
+            fs::File::open(file)?;
         }
-        Ok(Self(words.join(" ")))
+        let directory = directory.to_owned();
+        Ok(Self {
+            arguments,
+            directory,
+        })
     }
 
-    /// Whether a flag or a value is given.
-    pub(super) fn has(&self, word: &str) -> bool {
-        let mut words = self
-            .0
-            .split(|it: char| !it.is_alphanumeric() && !"-/.".contains(it));
-        words.any(|it| it.trim_start_matches('-') == word)
+    /// Whether a flag is given, and not as a switch that is off.
+    pub(super) fn has(&self, flag: &str) -> bool {
+        let is_off =
+            |it: &String| ["false", "no", "off"].contains(&it.trim().to_lowercase().as_str());
+        self.values(flag).last().is_some_and(|it| !is_off(it))
+    }
+
+    /// Whether `--enable` or `--disable` names an add-on.
+    pub(super) fn switches(&self, addon: &str) -> bool {
+        let lists = [self.values("enable"), self.values("disable")].concat();
+        lists
+            .iter()
+            .flat_map(|it| it.split(','))
+            .any(|it| it == addon)
+    }
+
+    /// The flags for the API server.
+    pub(super) fn api_server(&self) -> Vec<RoleArg> {
+        let flags = self.values("kube-apiserver-arg");
+        flags.iter().filter_map(|it| it.parse().ok()).collect()
+    }
+
+    fn values(&self, flag: &str) -> Vec<String> {
+        unparsed::effective(&self.arguments, &self.directory, flag)
     }
 }
 
 #[test]
-fn a_setting_is_a_whole_word_of_the_arguments_or_a_config_file() {
+fn only_the_settings_in_effect_count() {
     let directory = tempfile::tempdir().unwrap();
-    let config = "# no-snapshot-encryption: true\ncni-conf-dir: /a\n";
-    fs::write(directory.path().join("no-node.yaml"), config).unwrap();
-    let arguments = ["--disable=dns,pod-network", "--config", "no-node.yaml"].map(str::to_owned);
-    let settings = Settings::of(arguments.into(), directory.path()).unwrap();
-    for word in ["disable", "pod-network", "cni-conf-dir"] {
-        assert!(settings.has(word), "{word}");
+    let config = "# s3-bucket: a\nno-snapshot-encryption: false\ncni-conf-dir: /a\ndisable: [dns]\n\
+                  kube-apiserver-arg: [anonymous-auth=false]\n";
+    fs::write(directory.path().join("no-node"), config).unwrap();
+    let arguments =
+        "--disable=pod-network,gateway --config no-node --kube-apiserver-arg --v=2 --wireguard";
+    let arguments = arguments.split(' ').map(str::to_owned).collect();
+    let settings = Settings::of(arguments, directory.path()).unwrap();
+    assert!(settings.has("cni-conf-dir") && settings.has("wireguard"));
+    for flag in ["no-node", "s3-bucket", "no-snapshot-encryption"] {
+        assert!(!settings.has(flag), "{flag}");
     }
-    for word in ["no-node", "network", "no-snapshot-encryption"] {
-        assert!(!settings.has(word), "{word}");
-    }
+    assert!(settings.switches("pod-network") && !settings.switches("dns"));
+    assert_eq!(
+        Vec::from_iter(settings.api_server().iter().map(|it| it.to_string())),
+        ["v=2"]
+    );
 }

@@ -2,9 +2,10 @@
 
 use apiserver::storage::Route;
 
-use super::UpFlags;
+use super::{UpFlags, arguments};
 use crate::operations::cluster_record::{self, Error, member_key};
 use crate::state::cluster_record::{LocalCopy, ServerRecord};
+use crate::state::config::{self, unparsed};
 use crate::state::settings::addons::Addon;
 use crate::state::settings::protections::{Lost, Protections, gives_up};
 
@@ -18,7 +19,13 @@ impl UpFlags {
                 // `pintle upgrade --finalize` takes the entries out of the store for a moment.
                 let copied = copy.as_ref().and_then(|it| it.record.servers.get(&member));
                 let own = stored.record.servers.get(&member).or(copied);
-                own.map_or_else(|| stored.record.protections(), ServerRecord::protections)
+                let own =
+                    own.map_or_else(|| stored.record.protections(), ServerRecord::protections);
+                // `snapshot restore --undo` brings back a store that knows nothing of the time in between.
+                match copy.filter(|it| !stored.record.has_had(it.record.epoch)) {
+                    Some(later) => later.record.protections().or(own),
+                    None => own,
+                }
             }
             (Err(_), Some(copy)) => copy.record.protections(),
             // Its remedy needs a running server.
@@ -31,7 +38,11 @@ impl UpFlags {
     }
 
     /// Adds the `recorded` protections that the flags omit, and returns those that the server has with them.
-    pub(crate) fn keep(&self, mut recorded: Protections) -> anyhow::Result<Protections> {
+    pub(crate) fn keep(&self, recorded: Protections) -> anyhow::Result<Protections> {
+        let arguments = arguments::of_up(std::env::args_os().skip(1));
+        let has_config = !unparsed::given(&arguments, "config").is_empty()
+            || std::env::var_os(config::VARIABLE).is_some_and(|it| !it.is_empty());
+        let mut recorded = recorded.with_configs(has_config)?;
         let (roles, addons) = (&self.server.roles, &self.server.addons);
         if recorded.has_plugin_policies {
             let is_built_in = addons

@@ -78,3 +78,29 @@ fn the_protections_of_a_server_of_0_1_3_survive_a_restore() {
     }});
     assert_eq!(serde_json::json!(restored.protections()), expected);
 }
+
+#[test]
+fn the_config_file_of_a_server_of_0_1_3_is_read_or_asked_for() {
+    let directory = tempfile::tempdir().unwrap();
+    let config = directory.path().join("config.yaml");
+    let mut record = record();
+    let server = record.servers.values_mut().next().unwrap();
+    server.arguments = vec![format!("--config={}", config.display())];
+    let refusal = record
+        .protections()
+        .with_configs(false)
+        .unwrap_err()
+        .to_string();
+    assert!(
+        refusal.contains("config.yaml, which does not exist"),
+        "{refusal}"
+    );
+    assert_eq!(
+        record.protections().with_configs(true).unwrap(),
+        Default::default()
+    );
+
+    std::fs::write(config, "kube-apiserver-arg: [anonymous-auth=false, v=2]").unwrap();
+    let read = record.protections().with_configs(false).unwrap();
+    assert_eq!(Vec::from_iter(read.kept_names()), ["anonymous-auth"]);
+}

@@ -8,12 +8,13 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 use super::role_args::RoleArg;
+use crate::state::config;
 
 /// The flags whose values add up if they are repeated.
 const LISTS: [&str; 3] = [
@@ -32,6 +33,9 @@ pub(crate) struct Protections {
     /// Whether an imported cluster has network policies that only its CNI plugin enforces.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_plugin_policies: bool,
+    /// The config files of servers of release 0.1.3, which has not recorded the flags in them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unread_configs: Vec<String>,
 }
 
 /// Why a server cannot go on with a protection.
@@ -52,6 +56,11 @@ pub(crate) enum Lost {
          plugin, or --enable pod-network to give those policies up"
     )]
     PluginPolicies,
+    #[error(
+        "a server of release 0.1.3 may have had protective flags of the API server in {0}, which does not exist: name \
+         a copy with --config, or pass --config /dev/null if it had none"
+    )]
+    Config(String),
 }
 
 /// What an omitted flag leads to.
@@ -88,7 +97,36 @@ impl Protections {
             self.api_server.entry(name).or_insert(value);
         }
         self.has_plugin_policies |= other.has_plugin_policies;
+        self.unread_configs.extend(other.unread_configs);
         self
+    }
+
+    /// Adds those of the unread config files. A server that `has_config` of its own needs no other.
+    pub(crate) fn with_configs(mut self, has_config: bool) -> Result<Self, Lost> {
+        for path in std::mem::take(&mut self.unread_configs) {
+            if !has_config && !Path::new(&path).exists() {
+                return Err(Lost::Config(path));
+            }
+            let flags = config::peek(path.as_ref(), "kube-apiserver-arg");
+            let flags = Vec::from_iter(flags.iter().filter_map(|it| it.parse().ok()));
+            self = Self::default().with(&flags).or(self);
+        }
+        Ok(self)
+    }
+
+    /// What all servers must have in common: flags without their paths and limits, and each admission plugin.
+    pub(crate) fn enforced(&self) -> BTreeSet<String> {
+        let mut enforced = BTreeSet::new();
+        for (name, value) in &self.api_server {
+            if name == "enable-admission-plugins" {
+                let plugins = value.iter().flat_map(|it| it.split(','));
+                let added = plugins.filter(|it| *it != "NodeRestriction");
+                enforced.extend(added.map(|it| format!("{name}={it}")));
+            } else if !name.starts_with("audit-") || name == "audit-policy-file" {
+                enforced.insert(name.clone());
+            }
+        }
+        enforced
     }
 
     /// The flags that have to be given at each start.

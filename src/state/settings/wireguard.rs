@@ -69,6 +69,15 @@ pub(crate) fn keep_later(files: ClusterFiles, data_dir: &Path) -> ClusterFiles {
     files.with(NAME, format!("{present}\n"))
 }
 
+/// As [`keep_later`], for the files of a cluster that was `replaced` and is about to return.
+pub(crate) fn hand_over(data_dir: &Path, replaced: &Path) -> anyhow::Result<()> {
+    let present = Setting::read(data_dir).unwrap_or_default();
+    if present <= Setting::read(replaced).unwrap_or_default() {
+        return Ok(());
+    }
+    present.record(replaced)
+}
+
 impl Setting {
     pub(super) fn read(data_dir: &Path) -> anyhow::Result<Self> {
         let durable = record::read(&data_dir.join(RECORD), Self::from_str)?;

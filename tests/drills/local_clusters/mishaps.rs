@@ -190,6 +190,19 @@ fn a_local_cluster_of_the_last_release_starts_with_its_data() {
     laptop.await_kubectl("exec db -- mkdir -v /data/row", "row");
     laptop.await_kubectl("exec shared -- mkdir -v /data/first", "first");
 
+    let checked = output(
+        laptop
+            .command(harness::binary("pintle").unwrap())
+            .args(["upgrade", "--check"]),
+        DEADLINE,
+    )
+    .unwrap();
+    let listed = String::from_utf8_lossy(&checked.stdout);
+    assert!(
+        !checked.status.success() && listed.contains("/shared stays in their node"),
+        "{checked:?}"
+    );
+
     // Its nodes and its relay still run the released binary.
     for command in [
         "start dev",

@@ -28,6 +28,28 @@ fn flags_come_from_a_manifest_or_either_form_of_extra_args() {
 }
 
 #[test]
+fn a_flag_is_read_in_each_spelling_that_the_api_server_takes() {
+    let command = [
+        "kube-apiserver",
+        "--anonymous_auth=false",
+        "--audit-log-path",
+        "-",
+        "--tls-min-version",
+        "VersionTLS13",
+    ];
+    let pod = Flags::of_pod(&json!({"spec": {"containers": [{"command": command}]}}));
+    let read = Vec::from_iter(pod.role_args().iter().map(|it| it.to_string()));
+    assert_eq!(
+        read,
+        [
+            "anonymous-auth=false",
+            "audit-log-path=-",
+            "tls-min-version=VersionTLS13"
+        ]
+    );
+}
+
+#[test]
 fn a_file_is_named_as_the_host_has_it() {
     let pod = json!({"spec": {
         "containers": [{

@@ -16,6 +16,7 @@ use crate::state::data_dir::MEMBER;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::replacement::REPLACED;
 use crate::state::key_digests::KeyDigests;
+use crate::state::settings::wireguard;
 
 /// The name of the [`Baseline`] in the restored member's directory.
 const FILE: &str = "pintle.restored-access";
@@ -36,19 +37,28 @@ impl Baseline {
     }
 }
 
-/// Checks that the cluster which was replaced at the time `name` may return.
-pub(super) fn check(flags: &Restore, name: &str) -> anyhow::Result<()> {
+/// Checks that the cluster which was replaced at the time `name` may return, and gives it the present setting of WireGuard.
+pub(super) fn prepare(flags: &Restore, name: &str) -> anyhow::Result<()> {
     let data_dir = &flags.admin.data_dir;
     let replaced = data_dir.join(REPLACED).join(name);
     if cluster_of(data_dir)? != cluster_of(&replaced)? {
         return Ok(());
     }
+    check_access(flags, name, &replaced)?;
+    if flags.dry_run {
+        return Ok(());
+    }
+    wireguard::hand_over(data_dir, &replaced)
+}
+
+fn check_access(flags: &Restore, name: &str, replaced: &Path) -> anyhow::Result<()> {
+    let data_dir = &flags.admin.data_dir;
     let recorded = fs::read(data_dir.join(MEMBER).join(FILE)).unwrap_or_default();
     let baseline = match serde_json::from_slice(&recorded) {
         Ok(baseline) => baseline,
         // A restore of release 0.1.3 has recorded none.
         Err(_) => Baseline {
-            keys: KeyDigests::of(&ClusterFiles::read(&replaced)?),
+            keys: KeyDigests::of(&ClusterFiles::read(replaced)?),
             tokens: BTreeSet::new(),
         },
     };

@@ -81,8 +81,9 @@ impl Objects {
 
     pub(super) fn affected(&self, data_dir: &Path, settings: &Settings) -> Vec<Affected> {
         let is_off = |addon: &str| self.addons[addon] == "disabled";
-        let begins_to_enforce =
-            is_off("network-policy") && !is_off("pod-network") && !settings.has("network-policy");
+        let begins_to_enforce = is_off("network-policy")
+            && !is_off("pod-network")
+            && !settings.switches("network-policy");
         let mut found = Vec::new();
         if begins_to_enforce {
             found.extend(self.policies.iter().map(|it| Affected::new(
