@@ -11,6 +11,8 @@ pub(crate) mod install;
 pub(crate) mod join;
 pub(crate) mod keys;
 pub(crate) mod kubeconfig;
+pub(crate) mod kubectl;
+pub(crate) mod other_tools;
 pub(crate) mod rootless;
 pub(crate) mod server;
 pub(crate) mod service;

@@ -18,7 +18,7 @@ mod clients;
 
 mod host;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io::{IsTerminal as _, Write};
 use std::path::Path;
 use std::process::ExitCode;
@@ -29,9 +29,11 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use commands::cluster::fallback::{self, Next};
 use commands::{
     cluster, completion, doctor, down, help, image, import, install, join, keys, kubeconfig,
-    rootless, server, service, snapshot, status, token, up, upgrade, version, volume,
+    kubectl, other_tools, rootless, server, service, snapshot, status, token, up, upgrade, version,
+    volume,
 };
 use host::{container, sudo};
+use running::local_node::daemons;
 use running::locate::{self, Invocation, Location};
 use running::{roles, systemd, up_flags};
 use state::config;
@@ -90,6 +92,8 @@ enum Command {
     Rootless(rootless::Rootless),
     /// Print the administrator's kubeconfig, or merge it into yours
     Kubeconfig(kubeconfig::Kubeconfig),
+    /// Run kubectl on this machine's cluster, and download it if it is missing
+    Kubectl(kubectl::Kubectl),
     /// Print a shell's completion script
     Completion(completion::Completion),
     /// Print the versions of Pintle and of the APIs that it serves
@@ -103,20 +107,21 @@ fn main() -> ExitCode {
     let called = arguments
         .first()
         .and_then(|name| Path::new(name).file_name());
-    if let Some(role) = called.and_then(roles::find) {
+    if let Some(role) = called.and_then(find_role) {
         return role.run(arguments);
     }
     if let Some(code) = called.and_then(|it| local_cluster::systemctl::run(it, &arguments)) {
         return code;
     }
-    if let Some(role) = arguments.get(1).and_then(|name| roles::find(name)) {
+    if let Some(role) = arguments.get(1).and_then(|name| find_role(name)) {
         arguments.remove(0);
         return role.run(arguments);
     }
-    let cli = match parse_and_locate(arguments) {
-        Ok(cli) => cli,
+    let matches = match parse_and_locate(arguments) {
+        Ok(matches) => matches,
         Err(code) => return code,
     };
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match cli.command.unwrap_or(Command::Up(cli.up)) {
         Command::Up(_) | Command::Join(_) if container::init::is_first() => {
             let again = container::init::pintle(std::env::args_os().skip(1));
@@ -144,6 +149,7 @@ fn main() -> ExitCode {
         Command::Import(import) => end("import", import.run(&mut std::io::stdout())),
         Command::Image(image) => end("image", image.run(&mut std::io::stdout())),
         Command::Kubeconfig(it) => end("kubeconfig", it.run(&mut std::io::stdout())),
+        Command::Kubectl(it) => end("kubectl", it.run(&Invocation::of(&matches))),
         Command::Completion(it) => end("completion", it.run(command(), &mut std::io::stdout())),
         Command::Version(version) => {
             let command = Cli::command();
@@ -151,6 +157,12 @@ fn main() -> ExitCode {
             end("version", version.run(own, &mut std::io::stdout()))
         }
     }
+}
+
+/// The table of roles is below the node, whose image has them, so the node's own process for DNS and the gateway is not in it.
+fn find_role(name: &OsStr) -> Option<&'static roles::Role> {
+    const DAEMON: roles::Role = roles::without_thread(daemons::ROLE, daemons::run);
+    roles::find(name).or((name == daemons::ROLE).then_some(&DAEMON))
 }
 
 /// Reads the command line that follows `rootless`, so that a mistake in it is reported before namespaces are made.
@@ -162,9 +174,11 @@ fn run_rootless(rootless: &rootless::Rootless) -> anyhow::Result<ExitCode> {
         Command::Up(up) => Purpose::Up {
             api_port: up.server.api_port,
         },
-        Command::Cluster(_) | Command::Join(_) | Command::Service(_) | Command::Rootless(_) => {
-            Purpose::Unsupported
-        }
+        Command::Cluster(_)
+        | Command::Kubectl(_)
+        | Command::Join(_)
+        | Command::Service(_)
+        | Command::Rootless(_) => Purpose::Unsupported,
         _ => Purpose::Other,
     })
 }
@@ -187,28 +201,32 @@ fn configure(arguments: Vec<OsString>) -> anyhow::Result<(clap::Command, Vec<OsS
 
 /// Reads the command line and the config files, and finds the cluster. Exits after printing help or a usage error.
 /// Returns an exit code if it has printed another error, or if another process has run the command.
-fn parse_and_locate(arguments: Vec<OsString>) -> Result<Cli, ExitCode> {
+fn parse_and_locate(arguments: Vec<OsString>) -> Result<clap::ArgMatches, ExitCode> {
     let (command, arguments) = configure(arguments).map_err(|error| {
         let _ = writeln!(std::io::stderr(), "pintle: {error:#}");
         ExitCode::from(2)
     })?;
-    let matches = command.clone().get_matches_from(&arguments);
+    let parsed = command.clone().try_get_matches_from(&arguments);
+    let matches = parsed.unwrap_or_else(|error| other_tools::with_tip(error, &arguments).exit());
     let name = matches.subcommand_name().unwrap_or("up");
+    // It only needs credentials, which it finds by itself.
+    if name == "kubectl" {
+        return Ok(matches);
+    }
     let next = direct(&Invocation::of(&matches), arguments);
-    let matches = match next.map_err(|error| end(name, Err(error)))? {
-        Next::Unchanged => matches,
-        Next::Exit(code) => return Err(code),
+    match next.map_err(|error| end(name, Err(error)))? {
+        Next::Unchanged => Ok(matches),
+        Next::Exit(code) => Err(code),
         Next::Run {
             arguments,
             data_dir,
-        } => locate::with_default(command, &data_dir).get_matches_from(arguments),
-    };
-    Ok(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+        } => Ok(locate::with_default(command, &data_dir).get_matches_from(arguments)),
+    }
 }
 
 /// Directs a command to the cluster that it acts on.
 fn direct(invocation: &Invocation, mut arguments: Vec<OsString>) -> anyhow::Result<Next> {
-    match locate::cluster(invocation)? {
+    match locate::cluster(invocation, local_cluster::current::is_running)? {
         Location::Directory(data_dir) => {
             if std::io::stderr().is_terminal() {
                 let shown = data_dir.display();

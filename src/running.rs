@@ -2,6 +2,7 @@
 
 pub(crate) mod control_plane;
 pub(crate) mod greeting;
+pub(crate) mod instance;
 pub(crate) mod local_node;
 pub(crate) mod locate;
 pub(crate) mod metrics;

@@ -27,13 +27,9 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/tools
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          cache: false
       # The runner's kernel has AppArmor, so the runtime's tests load profiles.
       - run: |
           apt-get update
-          apt-get install --yes apparmor kmod python3-venv
+          apt-get install --yes apparmor kmod
           mount -t securityfs securityfs /sys/kernel/security
       - run: .ci/run

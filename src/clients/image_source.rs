@@ -8,6 +8,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use reconcile::call::array;
+use runtime::image::qualified_name;
+use serde_json::Value;
 use tempfile::NamedTempFile;
 
 use crate::host::caller::Caller;
@@ -16,6 +19,8 @@ use crate::host::caller::Caller;
 const ENGINES: [&str; 2] = ["docker", "podman"];
 /// An argument with one of these endings is never taken for an image name.
 const ARCHIVE_SUFFIXES: [&str; 6] = [".tar", ".tgz", ".gz", ".zst", ".xz", ".oci"];
+/// As many as the engines print of an image's ID.
+const MIN_ID_DIGITS: usize = 12;
 
 /// Why an argument yields no archive.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +52,8 @@ pub(crate) enum Error {
 pub(crate) enum Archive {
     Given(PathBuf),
     Copied(NamedTempFile),
+    /// What Docker or Podman has saved for this name.
+    Saved(NamedTempFile, String),
 }
 
 impl Archive {
@@ -82,8 +89,29 @@ impl Archive {
     pub(crate) fn path(&self) -> &Path {
         match self {
             Self::Given(path) => path,
-            Self::Copied(file) => file.path(),
+            Self::Copied(file) | Self::Saved(file, _) => file.path(),
         }
+    }
+
+    /// The name that was typed, if the archive lacks it. Podman saves `app:1` as `localhost/app:1`, and neither engine
+    /// saves a name with a digest.
+    pub(crate) fn lost_name(&self) -> Option<String> {
+        let Self::Saved(file, typed) = self else {
+            return None;
+        };
+        let digits = typed.trim_start_matches("sha256:");
+        if digits.len() >= MIN_ID_DIGITS && digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+            return None;
+        }
+        let mut archive = tar::Archive::new(file.reopen().ok()?);
+        let mut entries = archive.entries_with_seek().ok()?.flatten();
+        let manifest =
+            entries.find(|it| it.path().is_ok_and(|path| path.ends_with("manifest.json")))?;
+        let [image]: [Value; 1] = serde_json::from_reader(manifest).ok()?;
+        let name = qualified_name(typed).ok()?;
+        let mut tags = array(&image, "/RepoTags").iter().filter_map(Value::as_str);
+        let is_kept = tags.any(|tag| qualified_name(tag).is_ok_and(|it| it == name));
+        (!is_kept).then_some(name)
     }
 }
 
@@ -118,7 +146,7 @@ fn image_name(argument: &Path) -> Option<&str> {
     argument.to_str().filter(|text| {
         !text.starts_with(['/', '.', '-'])
             && !ARCHIVE_SUFFIXES.iter().any(|end| text.ends_with(end))
-            && runtime::image::qualified_name(text).is_ok()
+            && qualified_name(text).is_ok()
     })
 }
 
@@ -170,7 +198,9 @@ fn save(name: &str, engines: Vec<Engine>, dir: &Path) -> Result<Archive, Error> 
         let output = file.as_file().try_clone().map_err(copy_error(name, dir))?;
         let program = engine.command.get_program().display().to_string();
         let cause = match engine.save(name, output) {
-            Ok(ended) if ended.status.success() => return Ok(Archive::Copied(file)),
+            Ok(ended) if ended.status.success() => {
+                return Ok(Archive::Saved(file, name.to_owned()));
+            }
             Ok(ended) => {
                 let stderr = String::from_utf8_lossy(&ended.stderr);
                 let last = stderr.trim().lines().last();

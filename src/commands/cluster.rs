@@ -19,7 +19,8 @@ use crate::local_cluster::{
 };
 use crate::operations::admin::block_on;
 
-const EXAMPLES: &str = "Without root, these commands ask for it through sudo.
+const EXAMPLES: &str = "Without root, these commands ask for it through sudo. The clusters are in
+/var/lib/pintle-clusters, or where --state-dir or PINTLE_CLUSTER_DIR says.
 
 Examples:
   pintle cluster create dev --servers 3 --nodes 2 --publish 8080:80
@@ -33,7 +34,7 @@ Examples:
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Clusters {
     /// Directory that holds all local clusters
-    #[arg(long, global = true, value_name = "DIR", env = current::DIR_VARIABLE, default_value = state::DEFAULT_DIR)]
+    #[arg(long, global = true, hide = true, value_name = "DIR", env = current::DIR_VARIABLE, default_value = state::DEFAULT_DIR)]
     state_dir: PathBuf,
     #[command(subcommand)]
     action: Action,

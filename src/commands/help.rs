@@ -21,7 +21,7 @@ const COMMAND_COLUMN: usize = 14;
 /// Headings, and the commands under them. The last takes all others.
 const COMMANDS: [(&str, &str); 4] = [
     ("Run a cluster", "up down cluster rootless service"),
-    ("Use it", "kubeconfig image status doctor"),
+    ("Use it", "kubectl kubeconfig image status doctor"),
     (
         "Operate it",
         "token join server keys snapshot volume upgrade import",
@@ -45,7 +45,7 @@ const FLAGS: [(&str, &str); 7] = [
 const COMMON_FLAGS: &str = "api-port node-name node-ip tls-san disable";
 
 /// Commands and their examples.
-const EXAMPLES: [(&str, &str); 13] = [
+const EXAMPLES: [(&str, &str); 14] = [
     (
         "pintle",
         "pintle cluster create dev   # kubectl's current context
@@ -69,6 +69,11 @@ sudo pintle down --purge --data-dir /var/lib/pintle",
         "kubeconfig",
         "sudo pintle kubeconfig --merge
 sudo pintle kubeconfig --context lab --server https://192.0.2.10:6443",
+    ),
+    (
+        "kubectl",
+        "pintle kubectl get nodes
+pintle kubectl --data-dir /var/lib/pintle apply -f app.yaml",
     ),
     (
         "image",

@@ -38,6 +38,7 @@ enum Action {
         files: Vec<PathBuf>,
     },
     /// List images
+    #[command(alias = "list")]
     Ls,
     /// Pull an image from its registry, with the credentials of `docker login`
     Pull {
@@ -51,7 +52,7 @@ enum Action {
         references: Vec<String>,
     },
     /// Make an image of this binary that runs every role, and import it or write it to a file
-    #[command(name = "self")]
+    #[command(name = "self", hide = true)]
     Own(own::Own),
 }
 
@@ -81,8 +82,16 @@ impl Image {
 
                 for file in files {
                     let archive = Archive::open(file, &node.temp_dir)?;
-                    let name = name.as_deref().unwrap_or_default();
-                    import(&node, archive.path(), name, out).await?;
+                    import(
+                        &node,
+                        archive.path(),
+                        name.as_deref().unwrap_or_default(),
+                        out,
+                    )
+                    .await?;
+                    if let Some(lost) = archive.lost_name().filter(|_| name.is_none()) {
+                        import(&node, archive.path(), &lost, out).await?;
+                    }
                 }
             }
             Action::Own(_) => {}

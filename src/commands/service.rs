@@ -63,6 +63,7 @@ enum Action {
         grace: GraceFlags,
     },
     /// Stop this machine's node and its pods gracefully; the service runs this at shutdown
+    #[command(hide = true)]
     StopPods,
 }
 

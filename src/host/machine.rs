@@ -127,7 +127,7 @@ pub(crate) fn check() -> anyhow::Result<()> {
 pub(crate) fn check_root() -> anyhow::Result<()> {
     if !rustix::process::geteuid().is_root() {
         bail!(
-            "running pods requires root: use sudo (`{} ...`) or `pintle rootless up`, or pass --no-node to run only the control plane",
+            "running pods requires root: use sudo (`{} ...`), `pintle cluster create dev`, which asks for it, or `pintle rootless up`, or pass --no-node to run only the control plane",
             crate::host::shell::sudo_pintle()
         );
     }

@@ -23,7 +23,6 @@ use super::container::init;
 /// It follows the command's first word, so that a sudoers rule for `pintle cluster *` matches.
 const FLAG: &str = "--caller=";
 const FLAG_POSITION: usize = 2;
-const PROMPT: &str = "--prompt=Local clusters need root. [sudo] password for %p: ";
 /// The caller's variables that root's process gets, in either case. `HOME` and `PATH` stay root's.
 const KEPT: [&str; 8] = [
     "CONTAINER_HOST",
@@ -55,14 +54,14 @@ enum Error {
 /// Runs this process's command line as root, and returns its exit code.
 pub(crate) fn run_again() -> anyhow::Result<ExitCode> {
     let program = env::current_exe().context("failed to find this binary")?;
-    let asking = way_to_ask();
+    let asking = way_to_ask("Local clusters need root.");
     let mut arguments: Vec<OsString> = env::args_os().collect();
     for argument in arguments.iter_mut().take_while(|it| *it != "--") {
         *argument = with_own_descriptor(argument);
     }
     let flag = format!("{FLAG}{}", std::process::id());
     arguments.insert(FLAG_POSITION, flag.into());
-    let mut command = sudo(asking, &program);
+    let mut command = sudo(asking.as_deref(), &program);
     command.args(&arguments[1..]);
     let code = init::stand_in_for(|| {
         let child = command.spawn().map_err(Error::Start)?;
@@ -91,6 +90,12 @@ pub(crate) fn restore_environment(arguments: &[OsString]) -> anyhow::Result<()> 
     Err(command.exec()).context("failed to execute pintle again")
 }
 
+/// This program as root, for the caller's arguments. The prompt for a password begins with `reason`.
+pub(crate) fn pintle(reason: &str) -> anyhow::Result<Command> {
+    let program = env::current_exe().context("failed to find this binary")?;
+    Ok(sudo(way_to_ask(reason).as_deref(), &program))
+}
+
 fn sudo(asking: Option<&str>, program: &Path) -> Command {
     let mut command = Command::new("sudo");
     command.args([asking.unwrap_or("--non-interactive"), "--"]);
@@ -99,14 +104,14 @@ fn sudo(asking: Option<&str>, program: &Path) -> Command {
 }
 
 /// The flag with which sudo can ask for a password. In a background job, the question would suspend it.
-fn way_to_ask() -> Option<&'static str> {
+fn way_to_ask(reason: &str) -> Option<String> {
     let is_in_foreground = File::open("/dev/tty")
         .is_ok_and(|terminal| rustix::termios::tcgetpgrp(terminal) == Ok(getpgrp()));
     if is_in_foreground {
-        return Some(PROMPT);
+        return Some(format!("--prompt={reason} [sudo] password for %p: "));
     }
     let helper = env::var_os("SUDO_ASKPASS").filter(|path| !path.is_empty());
-    helper.map(|_| "--askpass")
+    helper.map(|_| "--askpass".to_owned())
 }
 
 /// Whether a failure was sudo's own, which has the same exit code as the command's.

@@ -10,24 +10,17 @@ mod node_data;
 
 use std::collections::BTreeSet;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Context;
-use apiserver::storage::route;
 use store::snapshot::{Digest, Import};
-use tokio::sync::watch;
 
 use self::host_data::Sharing;
 use super::cgroup::Cgroup;
 use super::create::Placement;
 use super::state::{Cluster, Name, Node, Spec, StateDir};
-use super::{api, copy, join, node_links, private_files, rekey, relay};
-use crate::clients::store::store_status;
-use crate::host::progress::Progress;
+use super::{copy, join, node_links, private_files, rekey, relay, store_snapshot};
 use crate::operations::backup::install::Installer;
-use crate::operations::backup::save::download;
-use crate::running::server_process::store::{Store, tls_flags};
-use crate::state::data_dir;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 
 #[derive(clap::Args)]
@@ -101,123 +94,18 @@ impl CloneCluster {
     }
 }
 
-/// The paths of nodes that the objects of a cluster write to.
-pub(super) async fn written_paths(cluster: &Cluster) -> anyhow::Result<BTreeSet<PathBuf>> {
-    let scratch = cluster.home.path.join("scratch");
-    // An interrupted command may have left it.
-    sys::fs::remove_tree(&scratch)?;
-    std::fs::create_dir(&scratch)?;
-    let snapshot = snapshot_of(cluster, &scratch).await;
-    let written =
-        snapshot.and_then(|it| host_data::written_paths(&Import::open(&it, Digest::Required)?));
-    sys::fs::remove_tree(&scratch)?;
-    written
-}
-
 /// Returns the paths of nodes that the copied objects write to.
 async fn copy_store(source: &Cluster, cluster: &Cluster) -> anyhow::Result<BTreeSet<PathBuf>> {
     let installer = Installer::begin(&cluster.home.data_dir(cluster.first_server()))?;
     let scratch = installer.scratch();
-    let snapshot = snapshot_of(source, &scratch).await?;
+    let snapshot = store_snapshot::snapshot_of(source, &scratch).await?;
     let database =
         Import::open(&snapshot, Digest::Required).context("failed to read the snapshot")?;
     let files = ClusterFiles::read(&node_links::data_dir(source, source.first_server())?)?;
     let files = rekey::files(&files, &scratch.join("keys"))?;
-    let written = host_data::written_paths(&database)?;
+    let written = store_snapshot::written_in(&database)?;
     installer.install(&database, files, &rekey::is_omitted)?;
     Ok(written)
-}
-
-async fn snapshot_of(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
-    match source.servers().any(|it| source.home.init(it).is_some()) {
-        true => snapshot_of_leader(source, scratch).await,
-        false => snapshot_of_latest(source, scratch).await,
-    }
-}
-
-async fn snapshot_of_leader(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
-    let name = &source.home.name;
-    source.check_running()?;
-    anyhow::ensure!(
-        source.has_quorum(),
-        "a majority of {name}'s servers is down: run `pintle cluster start {name}` or `pintle cluster stop {name}`"
-    );
-    // An interrupted clone may have left it frozen.
-    Cgroup::of(&source.home)?.thaw();
-    loop {
-        for server in source.reachable_servers() {
-            let data_dir = node_links::data_dir(source, server)?;
-            let url = api::store_url(source, server);
-            let status = store_status(&data_dir, &url).await;
-            if status.is_ok_and(|it| {
-                it.header
-                    .is_some_and(|header| header.member_id == it.leader)
-            }) {
-                let path = scratch.join("snapshot.db");
-                download(join::store(source, server)?, &path, &Progress::shown()).await?;
-                return Ok(path);
-            }
-        }
-        tokio::time::sleep(super::wait::POLL_INTERVAL * 10).await;
-    }
-}
-
-/// The snapshot of the stopped server that has come furthest. Each store is opened on a copy, as its only member.
-async fn snapshot_of_latest(source: &Cluster, scratch: &Path) -> anyhow::Result<PathBuf> {
-    let mut snapshots = Vec::new();
-    for server in source.servers() {
-        let data_dir = node_links::data_dir(source, server)?;
-        let store = scratch.join(&server.name);
-        let member =
-            node_links::on_host(source, server, Path::new("pintle").join(data_dir::MEMBER))?;
-        if !member.exists() {
-            continue;
-        }
-        copy::tree(&member, &store.join("member")).await?;
-        // Opening the copy would write through it.
-        anyhow::ensure!(
-            !node_links::any_below(&store)?,
-            "the store of {} contains a symlink: run `pintle cluster start {}` before you clone it",
-            server.name,
-            source.home.name
-        );
-        let any = "https://127.0.0.1:0";
-        let own = vec![
-            format!("--name={}", server.name),
-            format!("--data-dir={}", store.display()),
-            "--force-new-cluster".to_owned(),
-            format!("--listen-client-urls={any}"),
-            format!("--advertise-client-urls={any}"),
-            format!("--listen-peer-urls={any}"),
-        ];
-        let (stop, stopped) = watch::channel(false);
-        let Store {
-            serving, routes, ..
-        } = Store::start(&[own, tls_flags(&data_dir)].concat(), stopped)?;
-        let path = store.with_extension("db");
-        let saving = async {
-            let saved =
-                async { download(route::to_own(routes.await?), &path, &Progress::shown()).await };
-            let saved = saved.await;
-            // The store may have failed already.
-            let _ = stop.send(true);
-            saved
-        };
-        let (served, saved) = tokio::join!(serving, saving);
-        served
-            .and(saved)
-            .with_context(|| format!("failed to read the store of {}", server.name))?;
-        let mut revision = 0;
-        for record in Import::open(&path, Digest::Required)?.records() {
-            revision = revision.max(record?.main);
-        }
-        snapshots.push((revision, path));
-    }
-    let (_, path) = snapshots
-        .into_iter()
-        .max()
-        .context("no server has a store")?;
-    Ok(path)
 }
 
 /// Copies images, volumes and files as of one instant, so that they are as after a power cut.

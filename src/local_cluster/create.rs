@@ -16,8 +16,8 @@ use super::registry::RegistryFlags;
 use super::state::{Cluster, MAX_SERVERS, Mount, Name, Size, Spec, StateDir};
 use super::wait::{TimedOut, Timeout};
 use super::{
-    api, boot_unit, environment, file, host, images, join, lifecycle, machine, note, relay,
-    routing, space, summary,
+    api, boot_unit, environment, file, host, images, join, kind_classes, lifecycle, machine, note,
+    relay, routing, space, summary,
 };
 use crate::state::user_kubeconfig::{UserKubeconfig, next_step};
 
@@ -55,7 +55,7 @@ pub(crate) struct Create {
     #[arg(long, value_name = "HOST_PATH:NODE_PATH[:ro]")]
     mount: Vec<Mount>,
     /// Hide home directories from the nodes, and keep what they write off the host; with false, pods can delete your files
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = clap::ArgAction::Set)]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", hide_short_help = true, action = clap::ArgAction::Set)]
     private_files: bool,
     /// Let this machine reach Services at their cluster IPs, and as SERVICE.NAMESPACE.NAME.pintle.internal
     #[arg(long)]
@@ -115,6 +115,11 @@ impl Create {
             let (client, nodes) = (join::found(cluster).await?, cluster.spec.nodes.clone());
             join::begin(cluster, &nodes[0], &nodes[1..]).await?;
             join::finish(cluster, &client, &nodes).await?;
+            if self.config.is_some() {
+                kind_classes::install(&client)
+                    .await
+                    .context("failed to set up kind's classes")?;
+            }
             plan.registry.announce(cluster, &client).await
         };
         let placement = Placement {

@@ -14,8 +14,8 @@ pub(crate) const DIR_VARIABLE: &str = "PINTLE_CLUSTER_DIR";
 /// What kubectl's current context leads to.
 pub(crate) enum Current {
     Local(Box<Cluster>),
-    /// It looks like a local cluster, and only root can tell.
-    Hidden,
+    /// It looks like a local cluster, of this name if the context has kept it, and only root can tell.
+    Hidden(Option<String>),
     /// Another cluster, or none.
     Other,
 }
@@ -29,10 +29,10 @@ pub(crate) fn find() -> anyhow::Result<Current> {
     let directory = env::var_os(DIR_VARIABLE).filter(|path| !path.is_empty());
     let directory = directory.map_or_else(|| DEFAULT_DIR.into(), PathBuf::from);
     if !rustix::process::geteuid().is_root() {
-        let home = directory.join(target.merged_as.unwrap_or_default());
+        let home = directory.join(target.merged_as.as_deref().unwrap_or_default());
         return Ok(match fs::metadata(home) {
             Err(error) if error.kind() != io::ErrorKind::PermissionDenied => Current::Other,
-            _ => Current::Hidden,
+            _ => Current::Hidden(target.merged_as),
         });
     }
     let all = StateDir::new(&directory)?;
@@ -45,6 +45,15 @@ pub(crate) fn find() -> anyhow::Result<Current> {
     // Stopped clusters may have the same port as the one that kubectl reaches.
     let found = matching.max_by_key(|cluster| cluster.home.relay().is_some());
     Ok(found.map(Box::new).map_or(Current::Other, Current::Local))
+}
+
+/// Whether the current context is a local cluster that runs, as far as this user can tell.
+pub(crate) fn is_running() -> bool {
+    match find() {
+        Ok(Current::Local(cluster)) => cluster.home.relay().is_some(),
+        Ok(Current::Hidden(name)) => name.is_some(),
+        _ => false,
+    }
 }
 
 /// The names for a shell's completion. Without the right to read the state directory, they come from the kubeconfig.

@@ -18,7 +18,7 @@ const LATEST_HINT: &str = "If its registry has this name too, pods use that imag
 #[derive(clap::Args)]
 pub(crate) struct Load {
     /// Name of the cluster
-    #[arg(value_name = "NAME")]
+    #[arg(value_name = "NAME", value_parser = parse_cluster)]
     cluster: Name,
     /// Archive files, `-` for standard input, or names of images in Docker or Podman
     #[arg(required = true, value_name = "SOURCE")]
@@ -80,9 +80,13 @@ pub(crate) async fn add(
     let path = directory.join(number.to_string());
     // An interrupted load may have left one.
     sys::fs::remove_tree(&path)?;
-    match image_source::Archive::open(source, &directory)? {
+    let archive = image_source::Archive::open(source, &directory)?;
+    let lost_name = archive.lost_name().filter(|_| name.is_none());
+    match archive {
         image_source::Archive::Given(given) => copy::tree(&given, &path).await?,
-        image_source::Archive::Copied(file) => drop(file.persist(&path)?),
+        image_source::Archive::Copied(file) | image_source::Archive::Saved(file, _) => {
+            drop(file.persist(&path)?)
+        }
     }
     osutil::fs::sync(&path)?;
     spec.images.push(Archive {
@@ -90,6 +94,19 @@ pub(crate) async fn add(
         name,
         references: Vec::new(),
     });
+    // A record gives an archive its own names or one other, so both take two.
+    if lost_name.is_some() {
+        let number = number + 1;
+        let link = directory.join(number.to_string());
+        sys::fs::remove_tree(&link)?;
+        std::fs::hard_link(&path, link)?;
+        osutil::fs::sync(&directory)?;
+        spec.images.push(Archive {
+            number,
+            name: lost_name,
+            references: Vec::new(),
+        });
+    }
     Ok(())
 }
 
@@ -149,4 +166,9 @@ fn prune(cluster: &mut Cluster, number: u64) -> anyhow::Result<()> {
         sys::fs::remove_tree(&cluster.home.images_dir().join(archive.number.to_string()))?;
     }
     Ok(())
+}
+
+fn parse_cluster(text: &str) -> Result<Name, &'static str> {
+    text.parse()
+        .map_err(|_| "the cluster's name goes first, as in `pintle cluster load dev my-app:1`")
 }

@@ -22,7 +22,7 @@ pub(crate) struct Start {
     /// Name of the cluster
     name: Name,
     /// Start only the nodes that you have not stopped, and leave the kubeconfig alone; for an init system
-    #[arg(long)]
+    #[arg(long, hide = true)]
     resume: bool,
     #[command(flatten)]
     timeout: Timeout,

@@ -19,7 +19,7 @@ use super::mounts::{self, Homes, inherited};
 use super::node_links::{self, OPT};
 use super::owner::DOCKER_CONFIG;
 use super::state::{Cluster, Mount, Node, Propagation};
-use super::{clone, node_flags, note, relay};
+use super::{node_flags, note, relay, store_snapshot};
 
 /// Symlinks count from a data directory down to `volumes/<PV>` and `store/member`. Those below may be the pods'.
 const LINK_DEPTH: usize = 2;
@@ -41,7 +41,7 @@ pub(crate) async fn settle(cluster: &mut Cluster) -> anyhow::Result<()> {
         return Ok(());
     }
     // The host follows some symlinks to a store only while it shares its files.
-    let written = clone::written_paths(cluster).await;
+    let written = store_snapshot::written_paths(cluster).await;
     choose(cluster, true)?;
     notices(cluster).iter().for_each(|it| note(it));
     match written {
@@ -58,7 +58,7 @@ pub(crate) async fn pending(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
     if cluster.spec.kept_paths.is_some() {
         return Ok(Vec::new());
     }
-    let written = clone::written_paths(cluster).await?;
+    let written = store_snapshot::written_paths(cluster).await?;
     let hidden = hidden(cluster, &written).map(|it| path_notice(cluster, it));
     Ok(notices(cluster).into_iter().chain(hidden).collect())
 }

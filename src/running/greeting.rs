@@ -10,7 +10,6 @@ use crate::state::admin_kubeconfig;
 pub(crate) const READY: &str = "Kubernetes is ready at";
 /// What precedes the path of the kubeconfig.
 pub(crate) const EXPORT: &str = "export KUBECONFIG=";
-const KUBECTL_DOWNLOAD: &str = "https://kubernetes.io/docs/tasks/tools/";
 
 /// The text that begins with the line that scripts wait for. `resource` is what kubectl is to list first.
 pub(crate) fn next_steps(url: &str, data_dir: &Path, resource: &str) -> String {
@@ -26,13 +25,10 @@ pub(crate) fn next_steps(url: &str, data_dir: &Path, resource: &str) -> String {
         false => format!("    {export}\n    kubectl get {resource}"),
     };
     if !shell::has_program("kubectl") {
-        let whose = if shell::is_under_sudo() {
-            "sudo's "
-        } else {
-            ""
-        };
-        text +=
-            &format!("\n\nkubectl is not on {whose}PATH; to install it, see {KUBECTL_DOWNLOAD}");
+        // It asks for sudo itself, and runs kubectl as the user.
+        let kubectl = command("kubectl", data_dir);
+        let kubectl = kubectl.trim_start_matches("sudo ");
+        text += &format!("\n\nIf you have no kubectl, `{kubectl} get {resource}` downloads it.");
     }
     text
 }

@@ -3,6 +3,7 @@
 //! `./pintle-data` comes first, then the installed service's (see [`crate::state::config`]), then that of the cluster which runs
 //! on this machine, that is, in this network namespace. Only the caller's own processes count: a data directory can name
 //! programs to run, so root must not adopt one from another user. What finds none of these may act on a local cluster.
+//! So may a command that needs a running cluster, if nothing runs in `./pintle-data`.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -105,13 +106,27 @@ enum Access {
     Creates,
 }
 
-/// Finds the command's cluster, and checks that the command may read its data directory.
-pub(crate) fn cluster(invocation: &Invocation) -> Result<Location, Error> {
+/// Finds the command's cluster, and checks that the command may read its data directory. `has_local` tells whether
+/// kubectl's current context is a local cluster that runs.
+pub(crate) fn cluster(
+    invocation: &Invocation,
+    has_local: impl FnOnce() -> bool,
+) -> Result<Location, Error> {
     let leaf = invocation.flags;
     let access = access(&invocation.words, leaf);
     let (Some(access), Ok(Some(path))) = (access, leaf.try_get_one::<PathBuf>(FLAG)) else {
         return Ok(Location::AsGiven);
     };
+    let is_named = path != Path::new(DEFAULT)
+        || leaf.value_source(FLAG) != Some(ValueSource::DefaultValue)
+        || !config::files(leaf).is_empty();
+    // Pintle has asked for sudo to reach a local cluster, and not one of root's own servers.
+    let is_for_local =
+        Caller::get().is_some_and(Caller::has_environment) && access != Access::Creates;
+    if !is_named && (is_for_local || (needs_running(invocation) && is_stopped(path) && has_local()))
+    {
+        return Ok(Location::Missing);
+    }
     if access != Access::Optional && is_denied(path) {
         return Err(Error::Denied(path.clone()));
     }
@@ -124,15 +139,8 @@ pub(crate) fn cluster(invocation: &Invocation) -> Result<Location, Error> {
         }
         return Ok(Location::Rootless);
     }
-    let is_named = path != Path::new(DEFAULT)
-        || leaf.value_source(FLAG) != Some(ValueSource::DefaultValue)
-        || !config::files(leaf).is_empty();
     if is_named || access == Access::Creates || path.symlink_metadata().is_ok() {
         return Ok(Location::AsGiven);
-    }
-    // Pintle has asked for sudo to reach a local cluster, and not one of root's own servers.
-    if Caller::get().is_some_and(Caller::has_environment) {
-        return Ok(Location::Missing);
     }
     let mut found = match access {
         Access::Node => Vec::new(),
@@ -179,7 +187,8 @@ fn access(words: &[&str], flags: &ArgMatches) -> Option<Access> {
         ["doctor"] => Access::Optional,
         ["image" | "volume", ..] => Access::Node,
         [
-            "down" | "keys" | "kubeconfig" | "server" | "snapshot" | "status" | "token" | "upgrade",
+            "down" | "keys" | "kubeconfig" | "kubectl" | "server" | "snapshot" | "status" | "token"
+            | "upgrade",
             ..,
         ] => Access::Cluster,
         _ => return None,
@@ -193,6 +202,20 @@ fn connects_to_node(invocation: &Invocation) -> bool {
         ["status" | "image" | "keys", ..] | ["server", "list"] | ["snapshot", "save" | "take-over"]
     );
     always || invocation.has("pod")
+}
+
+/// Whether a command can do nothing with a stopped cluster. Those that change keys or tokens never look further.
+fn needs_running(invocation: &Invocation) -> bool {
+    invocation.words == ["kubectl"]
+        || (connects_to_node(invocation)
+            && !matches!(invocation.words[..], ["keys", ..] | [_, "take-over"]))
+}
+
+fn is_stopped(data_dir: &Path) -> bool {
+    match is_denied(data_dir) {
+        true => claim::running_node().is_none(),
+        false => data_dir.exists() && Lock::holder(data_dir).is_none(),
+    }
 }
 
 /// Whether the directory or its files are closed to this process.

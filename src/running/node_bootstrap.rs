@@ -9,7 +9,6 @@ pub(crate) mod discovery;
 pub(crate) mod duplicate;
 pub(crate) mod epoch;
 pub(crate) mod failover;
-pub(crate) mod instance;
 pub(crate) mod network;
 pub(crate) mod own_node;
 pub(crate) mod removal;

@@ -3,15 +3,32 @@
 mod contents;
 mod oci;
 
-use std::io::BufWriter;
+use std::io::{self, BufWriter};
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use indicatif::ProgressBar;
+use runtime::image::OwnImage;
 use tempfile::NamedTempFile;
 
 use contents::Contents;
+
+pub(crate) const VERSIONED_NAME: &str = concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"));
+
+/// The image for a node's runtime, which builds it for the first pod that names it.
+pub(crate) fn on_demand() -> OwnImage {
+    OwnImage {
+        names: ["localhost/pintle:latest", VERSIONED_NAME]
+            .map(str::to_owned)
+            .into(),
+        write: |file, names| {
+            let contents =
+                Contents::find().map_err(|error| io::Error::other(format!("{error:#}")))?;
+            oci::write(&contents, names, &[], BufWriter::new(file))
+        },
+    }
+}
 
 /// Writes the archive to a temporary file in `dir`. `arguments` are the default ones of its entry point.
 pub(crate) fn write(

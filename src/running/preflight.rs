@@ -104,7 +104,7 @@ impl Subject<'_> {
         let mut checks = Vec::new();
         if self.has_node() {
             checks.extend([
-                host::privileges(),
+                host::privileges(self),
                 host::cgroups(),
                 network::owner(self),
                 network::name(self),

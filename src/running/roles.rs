@@ -7,17 +7,30 @@ use std::process::ExitCode;
 pub(crate) const HELP: &str =
     "Roles (`pintle ROLE [FLAGS]`), with the flags of the programs that they replace:
   etcd, etcdctl, etcdutl, kube-apiserver, kube-controller-manager,
-  kube-scheduler, kubelet, kube-proxy
-Pintle's own roles: runtime (CRI), hollow-nodes (simulated nodes)";
+  kube-scheduler, kubelet, kube-proxy";
 
 /// A program name and its entry point.
 pub(crate) struct Role {
     name: &'static str,
     run: fn(Vec<OsString>) -> ExitCode,
+    has_allocator_thread: bool,
 }
 
 const fn role(name: &'static str, run: fn(Vec<OsString>) -> ExitCode) -> Role {
-    Role { name, run }
+    Role {
+        name,
+        run,
+        has_allocator_thread: true,
+    }
+}
+
+/// Pods have a process each, which has little memory to give back. A daemon must be confined before it has a thread.
+pub(crate) const fn without_thread(name: &'static str, run: fn(Vec<OsString>) -> ExitCode) -> Role {
+    Role {
+        name,
+        run,
+        has_allocator_thread: false,
+    }
 }
 
 /// The roles that replace an etcd or Kubernetes program.
@@ -38,13 +51,9 @@ const OWN: [Role; 2] = [
     role("hollow-nodes", hollow::run::run),
 ];
 
-/// The roles that only Pintle starts: for each pod and container, for DNS and the gateway, and in the test pod of `doctor`.
-const INTERNAL: [Role; 3] = [
-    role(
-        crate::running::local_node::daemons::ROLE,
-        crate::running::local_node::daemons::run,
-    ),
-    role(runtime::shim::ROLE, runtime::shim::run),
+/// The roles that only Pintle starts: for each pod and container, and in the test pod of `doctor`.
+const INTERNAL: [Role; 2] = [
+    without_thread(runtime::shim::ROLE, runtime::shim::run),
     role(crate::host::probe::ROLE, crate::host::probe::run),
 ];
 
@@ -66,13 +75,7 @@ impl Role {
 
     /// Runs the role; the first argument is the program name.
     pub(crate) fn run(&self, arguments: Vec<OsString>) -> ExitCode {
-        // Pods have a process each, which has little to give back. A daemon must be confined before it has a thread.
-        if ![
-            runtime::shim::ROLE,
-            crate::running::local_node::daemons::ROLE,
-        ]
-        .contains(&self.name)
-        {
+        if self.has_allocator_thread {
             allocator::start_background_thread();
         }
         (self.run)(arguments)

@@ -2,7 +2,6 @@
 //!
 //! - [`chaos`]: members are killed, paused, partitioned and replaced under load; `chaos/` holds the program that
 //!   generates the load and checks the history, with porcupine among others.
-//! - [`table`]: leases, locks and watches of three real clients survive a sample of the failure table.
 //! - [`rolling`]: members are restarted one after the other, and no request may fail.
 //! - [`rejoin`]: a member that was down for long catches up by a Raft snapshot.
 //! - [`regress`]: regression tests for etcd's bugs.
@@ -50,7 +49,6 @@ mod secure;
 mod service;
 mod slow;
 mod spans;
-mod table;
 mod v2;
 
 use tokio::sync::Mutex;

@@ -16,13 +16,13 @@ const FORMATS: [&str; 3] = ["simple", "extended", "json"];
 /// The server that both clients talk to.
 pub(crate) fn server() -> PathBuf {
     let named = std::env::var_os("PINTLE_TEST_SECOND_ETCD").map(PathBuf::from);
-    named.unwrap_or_else(|| "/usr/bin/etcd".into())
+    named.unwrap_or_else(|| harness::peers::etcd_of_api_2().unwrap())
 }
 
 /// etcdctl 3.4.
 pub(crate) fn real_client() -> Client {
     let named = std::env::var_os("PINTLE_TEST_SECOND_ETCDCTL").map(PathBuf::from);
-    Client::Real(named.unwrap_or_else(|| "/usr/bin/etcdctl".into()))
+    Client::Real(named.unwrap_or_else(|| harness::peers::etcdctl_of_api_2().unwrap()))
 }
 
 fn ours() -> Side {

@@ -11,6 +11,7 @@ mod daily;
 mod feed;
 mod heal;
 mod host;
+mod kubectl;
 mod leaks;
 mod lesson;
 mod readme;

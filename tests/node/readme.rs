@@ -2,10 +2,11 @@
 //!
 //! A script named `cargo` lets `./try` find the binary under test in place of a build. Images that would come from Docker Hub
 //! are imported first, with busybox standing in for them. `cargo xtask test install` covers `cargo install` and
-//! `cargo xtask package`, and tests/drills/pages.rs the local cluster.
+//! `cargo xtask package`, and `cargo xtask test first-day` the real build for an ordinary user.
 
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use harness::{eventually, netns};
@@ -15,6 +16,7 @@ use crate::up::{LIMIT, tail};
 const README: &str = include_str!("../../README.md");
 const PINTLE: &str = "./try";
 const CARGO: &str = r#"#!/bin/sh
+[ "$1" != --version ] || exec echo cargo 1.99.0
 mkdir -p target/quick
 for program in pintle etcd etcdctl; do ln -sf "$PINTLE" "target/quick/$program"; done
 "#;
@@ -43,11 +45,13 @@ impl Terminals {
         fs::create_dir(&bin).unwrap();
         fs::write(bin.join("cargo"), CARGO).unwrap();
         fs::set_permissions(bin.join("cargo"), fs::Permissions::from_mode(0o755)).unwrap();
-        fs::copy(
-            concat!(env!("CARGO_MANIFEST_DIR"), "/try"),
-            dir.path().join("try"),
-        )
-        .unwrap();
+        for file in ["try", "Cargo.toml"] {
+            fs::copy(
+                Path::new(env!("CARGO_MANIFEST_DIR")).join(file),
+                dir.path().join(file),
+            )
+            .unwrap();
+        }
         let kubectl = harness::peers::kubectl().unwrap();
         std::os::unix::fs::symlink(kubectl, bin.join("kubectl")).unwrap();
         let server = None;
@@ -111,11 +115,13 @@ fn the_quick_start_works() {
     if !netns::isolate("readme::the_quick_start_works").unwrap() {
         return;
     }
-    let [up, commands] = ["Run it", "Run a pod"].map(blocks).concat()[..] else {
-        panic!("expected two blocks");
+    let [up, store, commands, down] = ["Run it", "Run a pod"].map(blocks).concat()[..] else {
+        panic!("expected four blocks");
     };
     let mut terminals = Terminals::new();
     terminals.serve(up, " is ready after ");
+    let printed = terminals.run(store);
+    assert!(printed.contains("foo\nbar\n"), "{printed}");
     let words = commands.split_whitespace();
     for image in words.filter_map(|word| word.strip_prefix("--image=")) {
         harness::image::write_web_server(terminals.dir.path(), image, "Welcome").unwrap();
@@ -123,6 +129,7 @@ fn the_quick_start_works() {
     }
     let printed = terminals.run(commands);
     assert!(printed.contains("Welcome"), "{printed}");
+    terminals.run(down);
     // The first snapshot is taken after two minutes.
     let left = terminals.run("[ ! -e pintle-data ] || ls -A pintle-data");
     assert!(matches!(left.as_str(), "" | "snapshots\n"), "{left}");
@@ -158,29 +165,45 @@ fn the_readme_is_short_and_has_no_untested_block() {
 }
 
 #[test]
-fn what_is_missing_is_named_before_the_build() {
+fn all_that_is_missing_is_named_before_the_build() {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/try");
-    for (user, absent, command, message) in [
-        ("1000", "", "up", "a node needs root"),
-        ("1000", "cc", "etcd", "no C compiler"),
-        ("0", "cargo", "up", "cargo is not on PATH"),
+    for (cargo, command, expected) in [
+        (
+            "",
+            "up",
+            &["Rust 1.90 or later: install", "a C compiler", "sudo, since"][..],
+        ),
+        (
+            "cargo 1.63.0",
+            "etcd",
+            &["in place of cargo 1.63.0", "a C compiler"],
+        ),
     ] {
         let bin = tempfile::tempdir().unwrap();
-        for program in ["dirname", "readlink", "uname", "id", "cargo", "cc"] {
-            let output = if program == "id" { user } else { "Linux" };
+        for program in ["dirname", "readlink", "sed", "uname"] {
+            std::os::unix::fs::symlink(
+                Path::new("/usr/bin").join(program),
+                bin.path().join(program),
+            )
+            .unwrap();
+        }
+        for (program, output) in [("id", "1000"), ("cargo", cargo)]
+            .iter()
+            .filter(|it| !it.1.is_empty())
+        {
             let path = bin.path().join(program);
-            if program != absent {
-                fs::write(&path, format!("#!/bin/sh\necho {output}\n")).unwrap();
-                fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
-            }
+            fs::write(&path, format!("#!/bin/sh\necho {output}\n")).unwrap();
+            fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
         }
         let ended = Command::new(script)
             .arg(command)
+            .env_clear()
             .env("PATH", bin.path())
             .output()
             .unwrap();
         let stderr = String::from_utf8_lossy(&ended.stderr);
-        assert!(stderr.contains(message), "{stderr}");
+        assert!(expected.iter().all(|it| stderr.contains(it)), "{stderr}");
+        assert_eq!(stderr.matches("\n  - ").count(), expected.len(), "{stderr}");
         assert_eq!(ended.status.code(), Some(1));
         assert!(ended.stdout.is_empty(), "cargo was started");
     }

@@ -371,6 +371,15 @@ suites:
     shards:
       - {minutes: 3, run: cargo xtask test install}
 
+  - name: first-day
+    is-build: true
+    needs: [root, apt-get, rustup]
+    sources: [code, pages, try]
+    shards:
+      - {name: debian-12, minutes: 1, run: cargo xtask test first-day bookworm}
+      - {name: debian-13, minutes: 1, run: cargo xtask test first-day trixie}
+      - {name: gate, minutes: 1, run: cargo xtask test first-day bookworm --gate}
+
   - name: seeded-store
     needs: [root, go]
     setup: package

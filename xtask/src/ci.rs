@@ -1,15 +1,17 @@
 //! `cargo xtask ci`: the gate.
 //!
 //! ```text
-//! format ─┬▶ tools ─▶ build (Rust) ─┬▶ elections ─▶ tests
-//!         └▶ peers (Go) ────────────┼▶ clippy, at the lowest priority
-//!                                   └▶ scripts ─▶ guards, likewise
+//! packages ─▶ tools ─▶ format ─┬▶ build (Rust) ─┬▶ elections ─▶ tests
+//!                              └▶ peers (Go) ───┼▶ clippy, at the lowest priority
+//!                                               └▶ scripts ─▶ guards, likewise
 //! ```
 //!
 //! Tests that depend on elections mostly wait, and run before the heavy ones. The linters use the CPU time that they
 //! leave. Each step is a process of its own, so that its CPU time can be recorded.
 
 mod nextest;
+mod notice;
+mod owner;
 mod times;
 
 use std::panic::resume_unwind;
@@ -22,9 +24,10 @@ use anyhow::{Context as _, ensure};
 use clap::ValueEnum;
 
 use self::nextest::Selection;
+use self::owner::Owner;
 use crate::partition::Partition;
 use crate::{
-    cargo, codegen, lint, needs, peers, promises, run_visibly, say, structure, test_binaries,
+    cargo, codegen, lint, peers, process, promises, run_visibly, say, structure, test_binaries,
 };
 
 /// The options of `cargo xtask ci`.
@@ -37,16 +40,21 @@ pub(crate) struct Options {
     #[arg(long, value_name = "K/N")]
     partition: Option<Partition>,
     /// Run only this step; the earlier ones must have run
-    #[arg(long, conflicts_with_all = ["long", "partition"])]
+    #[arg(long)]
     step: Option<Step>,
+    /// The run before sudo has said what the gate gets
+    #[arg(long, hide = true)]
+    announced: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Step {
-    Format,
+    Packages,
     Tools,
+    Format,
     Build,
     Peers,
+    Clients,
     Elections,
     Tests,
     Clippy,
@@ -57,7 +65,7 @@ enum Step {
 /// Steps that run in this order, with a niceness.
 type Sequence = (&'static [Step], u8);
 
-const BUILDS: [Sequence; 2] = [(&[Step::Tools, Step::Build], 0), (&[Step::Peers], 0)];
+const BUILDS: [Sequence; 2] = [(&[Step::Build], 0), (&[Step::Peers], 0)];
 
 /// The linters are two sequences, since each has long stretches that use only one core.
 const CHECKS: [Sequence; 3] = [
@@ -76,88 +84,108 @@ const COMPILER_SETTINGS: [(&str, &str); 2] = [
 /// Runs all checks and tests, and prints where the time went.
 pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     if let Some(step) = options.step {
-        return step.run(workspace);
+        return step.run(workspace, options);
     }
-    needs::require("the gate", &["root", "cc", "make", "git", "go", "python3"])
-        .context("failed to start; `cargo xtask quick` needs only a C compiler")?;
-    crate::run_quietly(Command::new("python3").args(["-c", "import ensurepip"]))
-        .context("the gate needs Python's venv module: on Debian, install python3-venv")?;
+    if !options.announced {
+        notice::give(workspace)?;
+    }
+    if !peers::is_root()? {
+        return owner::run_again_as_root("--announced");
+    }
+    // After Ctrl-C, root's files still have to be handed over.
+    process::catch_interrupts()?;
+    let owner = Owner::of(workspace)?;
     let start = Instant::now();
     times::clear(workspace)?;
-    let outcome = run_steps(workspace, options);
+    let gate = Gate { workspace, owner };
+    let outcome = gate.run_steps(options).and(gate.hand_over());
     say(&times::report(workspace))?;
     outcome?;
     say(&format!("== passed after {} s", start.elapsed().as_secs()))
 }
 
-fn run_steps(workspace: &Path, options: &Options) -> anyhow::Result<()> {
-    Step::Format.spawn(workspace, 0)?;
-    side_by_side(workspace, &BUILDS)?;
-    if options.long {
-        peers::compile_clients(workspace)?;
+struct Gate<'a> {
+    workspace: &'a Path,
+    /// The user who has started it through sudo.
+    owner: Option<Owner>,
+}
+
+impl Gate<'_> {
+    fn run_steps(&self, options: &Options) -> anyhow::Result<()> {
+        self.spawn(Step::Packages, 0)?;
+        self.hand_over()?;
+        self.spawn(Step::Tools, 0)?;
+        self.spawn(Step::Format, 0)?;
+        self.side_by_side(&BUILDS)?;
+        if options.long {
+            self.spawn(Step::Clients, 0)?;
+            return self.side_by_side(&[(&[Step::Elections, Step::Tests], 0)]);
+        }
+        if options.partition.is_some() {
+            return self.side_by_side(&[(&[Step::Elections, Step::Tests, Step::Guards], 0)]);
+        }
+        self.side_by_side(&CHECKS)
     }
-    if options.long || options.partition.is_some() {
-        let [elections, others] = [true, false].map(|has_elections| {
-            let selection = Selection {
-                is_long: options.long,
-                has_elections,
-            };
-            nextest::run(workspace, selection, options.partition)
-        });
-        let guards = if options.long {
-            Ok(())
-        } else {
-            Step::Guards.run(workspace)
+
+    fn hand_over(&self) -> anyhow::Result<()> {
+        self.owner.as_ref().map_or(Ok(()), Owner::take_files)
+    }
+
+    /// Steps run also after one has failed.
+    fn side_by_side(&self, sequences: &[Sequence]) -> anyhow::Result<()> {
+        let failures = |&(steps, niceness): &Sequence| -> Vec<String> {
+            let errors = steps
+                .iter()
+                .filter_map(|step| self.spawn(*step, niceness).err());
+            errors.map(|error| format!("{error:#}")).collect()
         };
-        return elections.and(others).and(guards);
+        let all: Vec<String> = thread::scope(|scope| {
+            let threads = Vec::from_iter(sequences.iter().map(|it| scope.spawn(|| failures(it))));
+            let joined = threads.into_iter().map(ScopedJoinHandle::join);
+            joined
+                .flat_map(|result| result.unwrap_or_else(|panic| resume_unwind(panic)))
+                .collect()
+        });
+        ensure!(all.is_empty(), "{}", all.join("\n"));
+        Ok(())
     }
-    side_by_side(workspace, &CHECKS)
-}
 
-/// Steps run also after one has failed.
-fn side_by_side(workspace: &Path, sequences: &[Sequence]) -> anyhow::Result<()> {
-    let failures = |&(steps, niceness): &Sequence| -> Vec<String> {
-        let errors = steps
-            .iter()
-            .filter_map(|step| step.spawn(workspace, niceness).err());
-        errors.map(|error| format!("{error:#}")).collect()
-    };
-    let all: Vec<String> = thread::scope(|scope| {
-        let threads = Vec::from_iter(sequences.iter().map(|it| scope.spawn(|| failures(it))));
-        let joined = threads.into_iter().map(ScopedJoinHandle::join);
-        joined
-            .flat_map(|result| result.unwrap_or_else(|panic| resume_unwind(panic)))
-            .collect()
-    });
-    ensure!(all.is_empty(), "{}", all.join("\n"));
-    Ok(())
-}
-
-impl Step {
-    /// Runs the step in a child process, and records its times.
-    fn spawn(self, workspace: &Path, niceness: u8) -> anyhow::Result<()> {
-        let value = self.to_possible_value().expect("no step is hidden");
+    /// Runs a step in a child process, and records its times.
+    fn spawn(&self, step: Step, niceness: u8) -> anyhow::Result<()> {
+        process::check_interrupt()?;
+        let value = step.to_possible_value().expect("no step is hidden");
         let name = value.get_name();
+        let mut command = Command::new(self.workspace.join(".config/timed.sh"));
+        command.args(["nice", "-n", &niceness.to_string()]);
+        if let Some(owner) = &self.owner {
+            owner.prepare(&mut command, step.needs_root());
+        }
         // The build may replace this program's file, and then `current_exe` names a deleted one.
-        let xtask = std::env::args_os()
-            .next()
-            .context("failed to find this program")?;
-        let status = Command::new(workspace.join(".config/timed.sh"))
-            .args(["nice", "-n", &niceness.to_string()])
-            .arg(xtask)
-            .args(["ci", "--step", name])
+        let status = command
+            .args(std::env::args_os())
+            .args(["--step", name])
             .envs(
-                self.runs_compilers()
+                step.runs_compilers()
                     .then_some(COMPILER_SETTINGS)
                     .into_iter()
                     .flatten(),
             )
             .env("PINTLE_TIMED", name)
-            .env("PINTLE_TIMES", workspace.join(times::STEPS))
+            .env("PINTLE_TIMES", self.workspace.join(times::STEPS))
             .status()
             .with_context(|| format!("failed to start the step {name}"))?;
         ensure!(status.success(), "`cargo xtask ci --step {name}` failed");
         Ok(())
+    }
+}
+
+impl Step {
+    /// `Scripts` shares Go's caches with the tests that run beside it.
+    fn needs_root(self) -> bool {
+        matches!(
+            self,
+            Self::Packages | Self::Elections | Self::Tests | Self::Scripts
+        )
     }
 
     fn runs_compilers(self) -> bool {
@@ -167,27 +195,31 @@ impl Step {
         )
     }
 
-    fn run(self, workspace: &Path) -> anyhow::Result<()> {
+    fn run(self, workspace: &Path, options: &Options) -> anyhow::Result<()> {
         match self {
             Self::Format => lint::format(workspace),
+            Self::Packages => peers::debian::provide(workspace),
             Self::Tools => {
-                peers::install_packages()?;
+                lint::install_components()?;
                 nextest::install(workspace).map(drop)
             }
             Self::Build => {
                 let mut build = cargo();
                 build.args(test_binaries::programs());
-                build.args(["--tests", "--example", "flags"]);
+                build
+                    .args(test_binaries::tests())
+                    .args(["--example", "flags"]);
                 run_visibly(build.current_dir(workspace))?;
                 nextest::list_binaries(workspace)
             }
             Self::Peers => peers::build_programs(workspace),
+            Self::Clients => peers::compile_clients(workspace),
             Self::Elections | Self::Tests => {
                 let selection = Selection {
-                    is_long: false,
+                    is_long: options.long,
                     has_elections: matches!(self, Self::Elections),
                 };
-                nextest::run(workspace, selection, None)
+                nextest::run(workspace, selection, options.partition)
             }
             Self::Clippy => lint::clippy(workspace),
             Self::Scripts => lint::changed_scripts(workspace),

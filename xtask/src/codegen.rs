@@ -24,6 +24,7 @@ const COMMANDS: &[&str] = &[
     "cluster edit",
     "rootless",
     "kubeconfig",
+    "kubectl",
     "join",
     "token create",
     "token list",

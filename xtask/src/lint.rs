@@ -14,6 +14,20 @@ use crate::{cargo, conda, run_quietly, run_visibly};
 /// `--all-targets` leaves out the test targets that are not part of the gate; `--test *` adds them.
 const CLIPPY: [&str; 5] = ["clippy", "--workspace", "--all-targets", "--test", "*"];
 
+/// Whether the toolchain has rustfmt and clippy, which rustup's minimal profile lacks.
+pub(crate) fn has_components() -> bool {
+    ["fmt", "clippy"]
+        .iter()
+        .all(|tool| run_quietly(cargo().args([tool, "--version"])).is_ok())
+}
+
+pub(crate) fn install_components() -> anyhow::Result<()> {
+    if has_components() {
+        return Ok(());
+    }
+    run_visibly(Command::new("rustup").args(["component", "add", "rustfmt", "clippy"]))
+}
+
 /// Checks the formatting of all Rust code.
 pub(crate) fn format(workspace: &Path) -> anyhow::Result<()> {
     let arguments = ["fmt", "--all", "--check"];

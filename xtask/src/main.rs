@@ -11,6 +11,7 @@ mod conda;
 mod conformance;
 mod critest;
 mod expected;
+mod first_day;
 mod fuzz;
 mod guest;
 mod images;
@@ -50,7 +51,7 @@ use command::{run_quietly, run_visibly};
 /// Development tasks of Pintle.
 #[derive(Parser)]
 enum Task {
-    /// Run the gate: install what it needs, then build, lint and test
+    /// Run the gate: get what it lacks, then build, lint and test; it asks for sudo
     Ci(ci::Options),
     /// Run the tests that need neither root, Go nor Debian packages
     Quick,
@@ -105,6 +106,7 @@ enum Task {
 
 fn main() -> anyhow::Result<()> {
     let workspace = workspace();
+    peers::go::put_on_path(&workspace)?;
     match Task::parse() {
         Task::Ci(options) => ci::run(&workspace, &options),
         Task::Quick => quick::run(&workspace),
@@ -114,7 +116,8 @@ fn main() -> anyhow::Result<()> {
         Task::Fuzz(options) => fuzz::run(&workspace, &options),
         Task::Lint => {
             lint::format(&workspace)?;
-            peers::install_packages()?;
+            peers::debian::provide(&workspace)?;
+            peers::go::provide(&workspace)?;
             lint::run(&workspace)
         }
         Task::Fix => lint::fix(&workspace),

@@ -3,17 +3,20 @@
 //! - etcd, etcdctl and etcdutl of the release that Pintle follows, built from the Go module in
 //!   `tests/peers` into `target/peers/bin`;
 //! - kubectl of the Kubernetes version whose API is served, from the Go module in `tests/peers/kube`;
-//! - Debian packages: etcd and etcdctl 3.4, which also speak the v2 API; the protobuf compiler, which the Rust client's
-//!   build needs; containerd, and busybox for images; a DNS server and client; network and process tools; shellcheck.
+//! - [Debian's packages](debian), and [Go](go) if the machine's is missing or too old.
 //!
 //! A build is stamped with its module's `go.mod` and `go.sum`, so a second run does nothing.
+
+pub(crate) mod debian;
+pub(crate) mod go;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 
+pub(crate) use self::debian::install;
 use crate::say;
 
 /// The Go packages, and the binary names that the tests expect.
@@ -64,45 +67,8 @@ const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitV
 /// two thirds of the time.
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
-/// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 32] = [
-    ("/usr/bin/etcd", "etcd-server"),
-    ("/usr/bin/etcdctl", "etcd-client"),
-    ("/usr/bin/protoc", "protobuf-compiler"),
-    ("/usr/include/google/protobuf", "libprotobuf-dev"),
-    ("/usr/sbin/dnsmasq", "dnsmasq-base"),
-    ("/usr/sbin/ip", "iproute2"),
-    ("/usr/sbin/nft", "nftables"),
-    ("/usr/sbin/iptables", "iptables"),
-    ("/usr/bin/wireguard-go", "wireguard-go"),
-    ("/usr/bin/dig", "bind9-dnsutils"),
-    ("/usr/sbin/nginx", "nginx-light"),
-    ("/usr/bin/curl", "curl"),
-    ("/usr/bin/openssl", "openssl"),
-    ("/usr/bin/strace", "strace"),
-    ("/usr/bin/xz", "xz-utils"),
-    ("/usr/bin/jq", "jq"),
-    ("/usr/bin/faketime", "faketime"),
-    ("/usr/bin/age", "age"),
-    ("/usr/bin/restic", "restic"),
-    ("/usr/bin/shellcheck", "shellcheck"),
-    ("/usr/bin/readelf", "binutils"),
-    ("/usr/bin/slirp4netns", "slirp4netns"),
-    ("/usr/bin/newuidmap", "uidmap"),
-    ("/usr/bin/pgrep", "procps"),
-    ("/usr/bin/sudo", "sudo"),
-    ("/usr/sbin/mkfs.ext4", "e2fsprogs"),
-    ("/usr/sbin/mkfs.xfs", "xfsprogs"),
-    // Other packages have a busybox that needs libraries.
-    ("/usr/share/doc/busybox-static", "busybox-static"),
-    ("/usr/bin/containerd", "containerd"),
-    ("/usr/sbin/runc", "runc"),
-    ("/usr/bin/runsc", "runsc"),
-    ("/usr/lib/cni/bridge", "containernetworking-plugins"),
-];
-
 /// The error for a missing Go toolchain.
-const NO_GO: &str = "failed to start `go`: install Go 1.26 or newer";
+const NO_GO: &str = "failed to start `go`: run `cargo xtask peers`";
 
 /// Builds the real API server, which takes several minutes.
 pub(crate) fn api_server(workspace: &Path) -> anyhow::Result<()> {
@@ -225,7 +191,7 @@ pub(crate) fn directory(workspace: &Path) -> anyhow::Result<PathBuf> {
 
 /// Installs whatever is missing.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
-    install_packages()?;
+    debian::provide(workspace)?;
     build_programs(workspace)
 }
 
@@ -235,6 +201,7 @@ pub(crate) fn build_programs(workspace: &Path) -> anyhow::Result<()> {
         workspace.join("tests/peers"),
         workspace.join("target/peers"),
     );
+    go::provide(workspace)?;
     build(&modules, &out, &BINARIES, &[])?;
     build(&modules.join("kube"), &out, &KUBERNETES, &UNMEASURED)
 }
@@ -259,7 +226,12 @@ pub(crate) fn compile_clients(workspace: &Path) -> anyhow::Result<()> {
 
 /// The environment variables of tests.
 pub(crate) fn test_environment(workspace: &Path) -> anyhow::Result<Vec<(&'static str, String)>> {
-    let mut environment = vec![("GOFLAGS", flags_for_tests()?)];
+    let path = format!(
+        "{}:{}",
+        debian::programs_dir(workspace).display(),
+        std::env::var("PATH")?
+    );
+    let mut environment = vec![("GOFLAGS", flags_for_tests()?), ("PATH", path)];
     // The peers are in this directory wherever cargo builds to.
     if std::env::var_os("PINTLE_PEERS_DIR").is_none() {
         let peers = workspace.join("target/peers/bin");
@@ -320,49 +292,9 @@ fn build(
     fs::write(&stamp, wanted).with_context(|| format!("write {}", stamp.display()))
 }
 
-/// Installs the Debian packages that the gate needs.
-pub(crate) fn install_packages() -> anyhow::Result<()> {
-    install(&PACKAGES)
-}
-
-/// Takes files with the Debian package that each comes from, and installs the packages whose files are missing.
-pub(crate) fn install(packages: &[(&str, &str)]) -> anyhow::Result<()> {
-    let missing: Vec<&str> = packages
-        .iter()
-        .filter(|(file, _)| !Path::new(file).exists())
-        .map(|(_, package)| *package)
-        .collect();
-    if missing.is_empty() {
-        return Ok(());
-    }
-    let command = format!("apt-get install -y {}", missing.join(" "));
-    say(&format!("missing: {command}"))?;
-    if !is_root()? {
-        bail!("only root can install packages: run `sudo {command}`, then this again");
-    }
-    // Some packages recommend much that tests do not need: wireguard-tools would bring a kernel.
-    let install = [&["install", "-y", "--no-install-recommends"][..], &missing].concat();
-    // The lists may be older than the packages on the mirror, so a failure to fetch them is fatal.
-    for arguments in [&["update"][..], &install] {
-        let mut apt = Command::new("apt-get");
-        apt.env("DEBIAN_FRONTEND", "noninteractive").args(arguments);
-        let status = apt.status().with_context(|| format!("start `{command}`"))?;
-        ensure!(
-            status.success(),
-            "apt-get {} failed ({status})",
-            arguments.join(" ")
-        );
-    }
-    Ok(())
-}
-
 /// Whether this process runs as root.
 pub(crate) fn is_root() -> anyhow::Result<bool> {
-    let id = Command::new("id")
-        .arg("-u")
-        .output()
-        .context("start `id`")?;
-    Ok(id.stdout.trim_ascii() == b"0")
+    Ok(rustix::process::geteuid().is_root())
 }
 
 #[test]

@@ -7,7 +7,8 @@ use anyhow::ensure;
 
 use crate::test_target::{build_programs, cargo_test};
 use crate::{
-    apps, cargo, conda, critest, install, operators, peers, results, run_visibly, rust_version,
+    apps, cargo, conda, critest, first_day, install, operators, peers, results, run_visibly,
+    rust_version,
 };
 
 /// The conda-forge package that has kubeadm and the kubelet.
@@ -18,8 +19,10 @@ const SERVER_PACKAGE: &str = "kubernetes-server=1.34.3";
 const SOAK: &str = "soak::";
 const WIREGUARD_GO: (&str, &str) = ("/usr/bin/wireguard-go", "wireguard-go");
 /// Files that the drills need, and the Debian package each comes from.
-const DRILL_PACKAGES: [(&str, &str); 9] = [
+const DRILL_PACKAGES: [(&str, &str); 10] = [
     WIREGUARD_GO,
+    // The nodes of local clusters run the machine's.
+    ("/usr/bin/busybox", "busybox-static"),
     ("/lib/systemd/systemd", "systemd"),
     ("/usr/bin/docker-registry", "docker-registry"),
     ("/usr/bin/skopeo", "skopeo"),
@@ -95,6 +98,8 @@ pub(crate) enum Suite {
     Benches,
     /// The README's commands with Pintle installed from a git URL, from the .deb and by install.sh (as root)
     Install,
+    /// README's commands for an ordinary user in a minimal Debian, with a build from nothing (as root)
+    FirstDay(first_day::Options),
     /// `cargo check` of the product with the oldest supported Rust, from conda-forge
     RustVersion,
     /// Tests of the gate, one at a time and without its timeouts, for the variables that make them longer
@@ -133,6 +138,7 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
     match suite {
         Suite::Critest => return critest::run(workspace),
         Suite::Apps(options) => return apps::run(workspace, options),
+        Suite::FirstDay(options) => return first_day::run(workspace, options),
         Suite::RustVersion => return rust_version::run(workspace),
         Suite::Apiextensions { pattern } => {
             return operators::run(workspace, &operators::APIEXTENSIONS, pattern);
@@ -163,6 +169,7 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
         }
         Suite::Critest
         | Suite::Apps(_)
+        | Suite::FirstDay(_)
         | Suite::RustVersion
         | Suite::Apiextensions { .. }
         | Suite::ControllerRuntime { .. }

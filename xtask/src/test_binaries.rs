@@ -1,4 +1,4 @@
-//! The selection of Pintle's programs that every test build shares.
+//! The selection of Pintle's programs and tests that every test build shares.
 
 /// The programs that tests start.
 const PROGRAMS: [&str; 6] = [
@@ -15,4 +15,14 @@ const PROGRAMS: [&str; 6] = [
 pub(crate) fn programs() -> impl Iterator<Item = &'static str> {
     let programs = PROGRAMS.into_iter().flat_map(|name| ["--bin", name]);
     ["build", "--workspace"].into_iter().chain(programs)
+}
+
+/// Cargo's arguments for the gate's tests. The named ones have `test = false`, so that a plain `cargo test` needs no root.
+pub(crate) fn tests() -> impl Iterator<Item = &'static str> {
+    let suites = [
+        "compat", "crash", "e2e", "etcdctl", "kube", "node", "operate", "store",
+    ];
+    ["--tests"]
+        .into_iter()
+        .chain(suites.into_iter().flat_map(|name| ["--test", name]))
 }

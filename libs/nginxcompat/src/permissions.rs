@@ -13,6 +13,8 @@ pub const SHARE_HOSTS_WITH: &str = "pintle.io/share-hosts-with";
 pub const SHARED_HOSTS: &str = "pintle.io/shared-hosts";
 /// On the same class: `host=namespace` for each host that several namespaces claim.
 pub const HOST_OWNERS: &str = "pintle.io/host-owners";
+/// On the same class: with `true` it serves Ingresses without a class for as long as no other IngressClass exists.
+pub const DEFAULT_IF_ALONE: &str = "pintle.io/default-if-alone";
 /// On the Service of the servers' addresses: [`PortOwners`] as JSON.
 pub const PORT_OWNERS: &str = "pintle.io/port-owners";
 

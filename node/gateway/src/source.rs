@@ -244,7 +244,7 @@ impl Source {
             .collect();
         // Like the API server, which gives a new Ingress the newest default class.
         let default = own
-            .filter(|it| it.1.is_default)
+            .filter(|it| it.1.is_default || (it.1.is_default_if_alone && classes.len() == 1))
             .rev()
             .max_by_key(|it| it.1.created);
         snapshot.default_class = default.map(|it| it.0.name.clone());

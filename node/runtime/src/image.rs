@@ -16,6 +16,7 @@ mod layer;
 pub mod layer_cache;
 pub mod local_host;
 mod manifest;
+mod own;
 mod progress;
 mod reference;
 mod registry;
@@ -40,6 +41,7 @@ pub use error::Error;
 use layer::Layer;
 use local_host::LocalHost;
 use manifest::Platform;
+pub use own::OwnImage;
 pub use progress::Progress;
 use progress::Pulls;
 pub use reference::qualified_name;
@@ -59,6 +61,8 @@ pub struct Settings {
     pub registries: Option<PathBuf>,
     /// References of images that are reported as pinned, so that the kubelet never garbage collects them.
     pub pinned: Vec<String>,
+    /// An image that is built here instead of pulled.
+    pub own: Option<OwnImage>,
 }
 
 /// The node's image store. Clones share it.
@@ -75,6 +79,8 @@ struct Inner {
     machine: Platform,
     pending_layers: Mutex<PendingLayer>,
     pulls: Pulls,
+    /// The ID of [`Settings::own`], once this process has built it.
+    own_id: tokio::sync::Mutex<Option<String>>,
 }
 
 /// Layers that are being unpacked, or wait for the rest of their image, by digest and source. Concurrent pulls wait for
@@ -146,6 +152,7 @@ impl Images {
                 machine: manifest::host_platform(),
                 pending_layers: Mutex::default(),
                 pulls: Pulls::default(),
+                own_id: tokio::sync::Mutex::default(),
             }),
         })
     }
@@ -200,7 +207,7 @@ impl Images {
     ///
     /// If the archive is invalid or corrupt, or on an I/O error.
     pub async fn import(&self, path: &Path) -> Result<Vec<String>, Error> {
-        self.import_selected(path, Archive::images).await
+        self.import_selected(path, true, Archive::images).await
     }
 
     /// Imports an archive's only image under this name. An archive without an image is imported as a root file system,
@@ -211,16 +218,17 @@ impl Images {
     /// As [`Images::import`], and if the name is invalid or there are several images.
     pub async fn import_as(&self, path: &Path, name: &str) -> Result<Vec<String>, Error> {
         let name = Reference::parse(name)?;
-        self.import_selected(path, move |archive, machine| {
+        self.import_selected(path, true, move |archive, machine| {
             Ok(vec![archive.image(machine, name)?])
         })
         .await
     }
 
-    /// Imports the images that `find` selects from an archive.
+    /// Imports the images that `find` selects from an archive. Garbage collection spares them if `is_pinned`.
     async fn import_selected(
         &self,
         path: &Path,
+        is_pinned: bool,
         find: impl FnOnce(&Archive, &Platform) -> Result<Vec<ArchivedImage>, Error> + Send + 'static,
     ) -> Result<Vec<String>, Error> {
         let this = self.clone();
@@ -233,7 +241,7 @@ impl Images {
         .await?;
         let mut names = Vec::new();
         for image in images {
-            names.extend(self.take(&archive, image).await?);
+            names.extend(self.take(&archive, image, is_pinned).await?);
         }
         Ok(names)
     }
@@ -242,6 +250,7 @@ impl Images {
         &self,
         archive: &Arc<Archive>,
         image: ArchivedImage,
+        is_pinned: bool,
     ) -> Result<Vec<String>, Error> {
         let layers: Vec<Arc<Layer>> = stream::iter(image.layers)
             .map(|packed| {
@@ -259,8 +268,8 @@ impl Images {
         let record = ImageRecord {
             names: names.iter().cloned().chain(digests).collect(),
             size: image.size,
-            imported: true,
-            imported_tags: names.iter().cloned().collect(),
+            imported: is_pinned,
+            imported_tags: names.iter().filter(|_| is_pinned).cloned().collect(),
             ..ImageRecord::default()
         };
         let id = self.record(image.config, layers, record).await?;

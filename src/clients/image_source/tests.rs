@@ -54,3 +54,34 @@ fn the_first_engine_that_has_the_image_saves_it() {
     assert!(matches!(error, Error::NoEngine(_)), "{error}");
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
 }
+
+#[test]
+fn a_typed_name_that_the_engine_drops_is_found() {
+    let dir = tempfile::tempdir().unwrap();
+    let pinned = format!("example.com/app@sha256:{}", "0".repeat(64));
+    for (typed, tags, lost) in [
+        ("app:1", r#"["app:1"]"#, None),
+        ("app:1", r#"["docker.io/library/app:1"]"#, None),
+        (
+            "app:1",
+            r#"["localhost/app:1"]"#,
+            Some("docker.io/library/app:1"),
+        ),
+        (
+            "app",
+            r#"["localhost/app:latest"]"#,
+            Some("docker.io/library/app:latest"),
+        ),
+        (&pinned, "null", Some(&pinned[..])),
+        ("0123456789ab", "null", None),
+    ] {
+        fs::write(
+            dir.path().join("manifest.json"),
+            format!(r#"[{{"RepoTags": {tags}}}]"#),
+        )
+        .unwrap();
+        let saving = engine(&format!("tar -C {} -c manifest.json", dir.path().display()));
+        let archive = save(typed, vec![saving], dir.path()).unwrap();
+        assert_eq!(archive.lost_name().as_deref(), lost, "{typed} {tags}");
+    }
+}

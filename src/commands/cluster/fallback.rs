@@ -7,7 +7,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use rustix::fs::Access;
 use rustix::process::{WaitOptions, waitpid};
 
@@ -35,9 +35,13 @@ pub(crate) enum Next {
 
 /// Finds the cluster and names it. A child process may return from here too, inside a node.
 pub(crate) fn direct(invocation: &Invocation, arguments: &[OsString]) -> anyhow::Result<Next> {
+    let is_down = invocation.words == ["down"];
     let cluster = match current::find()? {
         Current::Local(cluster) => cluster,
-        Current::Hidden => return sudo::run_again().map(Next::Exit),
+        // A script's clean-up must not wait for a password.
+        Current::Hidden(Some(name)) if is_down => return Err(not_stopped(&name, invocation)),
+        Current::Hidden(None) if is_down => return Ok(Next::Unchanged),
+        Current::Hidden(_) => return sudo::run_again().map(Next::Exit),
         Current::Other => return Ok(Next::Unchanged),
     };
     check_allowed(invocation, &cluster)?;
@@ -151,7 +155,7 @@ fn check_allowed(invocation: &Invocation, cluster: &Cluster) -> anyhow::Result<(
             "the local cluster {name} runs the binary that starts it: run `pintle cluster stop {name}`, \
              then `pintle cluster start {name}` with the other binary"
         ),
-        ["down"] if invocation.has("purge") => format!("delete {name}"),
+        ["down"] => return Err(not_stopped(name.as_str(), invocation)),
         ["server", "remove"] => format!("node remove {name} NODE"),
         ["server", "reset" | "recover"] | ["volume", "delete"] | ["upgrade"] => on_node,
         _ if invocation.has("replace") || invocation.has("moves") => on_node,
@@ -163,6 +167,18 @@ fn check_allowed(invocation: &Invocation, cluster: &Cluster) -> anyhow::Result<(
     )
 }
 
+fn not_stopped(name: &str, invocation: &Invocation) -> anyhow::Error {
+    let verb = if invocation.has("purge") {
+        "delete"
+    } else {
+        "stop"
+    };
+    anyhow!(
+        "found no running cluster of `pintle up`; the current context is the local cluster {name}, which is only \
+         stopped, deleted or replaced by name: run `pintle cluster {verb} {name}`"
+    )
+}
+
 /// The command line that does the work from the host, if there is one.
 fn on_host(
     invocation: &Invocation,
@@ -170,18 +186,10 @@ fn on_host(
     cluster: &Cluster,
 ) -> Option<Vec<OsString>> {
     let name = cluster.home.name.as_str();
-    let cluster_command = |verb| Vec::from(["pintle", "cluster", verb, name].map(OsString::from));
     let values = |id| invocation.flags.get_raw(id).into_iter().flatten();
     match invocation.words[..] {
-        ["down"] => {
-            let mut line = cluster_command("stop");
-            if invocation.flags.get_flag("now") {
-                line.push("--grace-period=0s".into());
-            }
-            Some(line)
-        }
         ["image", "import"] => {
-            let mut line = cluster_command("load");
+            let mut line = Vec::from(["pintle", "cluster", "load", name].map(OsString::from));
             line.extend(values("name").flat_map(|image| ["--name".into(), image.to_owned()]));
             line.push("--".into());
             line.extend(values("files").map(OsString::from));

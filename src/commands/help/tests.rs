@@ -14,7 +14,7 @@ fn the_overview_is_short_and_has_every_command() {
         let row = format!("\n  {} ", command.get_name());
         assert_eq!(text.contains(&row), !command.is_hide_set(), "{row}");
     }
-    assert!(roles::public_names().all(|role| text.contains(role)));
+    assert!(roles::ALL.iter().all(|role| text.contains(role.name())));
 }
 
 #[test]

@@ -8,11 +8,10 @@ use anyhow::{Context, ensure};
 
 use super::Image;
 use crate::clients::image_import::import_archive;
-use crate::running::own_image::write;
+use crate::running::own_image::{VERSIONED_NAME, write};
 use crate::running::roles;
 
-const DEFAULT_TAG: &str = concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"));
-/// The default of the releases 0.1.0 and 0.1.1, which manifests refer to. It is added to [`DEFAULT_TAG`], but not printed.
+/// The default of the releases 0.1.0 and 0.1.1, which manifests refer to. It is added to [`VERSIONED_NAME`], but not printed.
 const DEFAULT_ALIAS: &str = "localhost/pintle:0.1.0";
 
 /// The flags of `pintle image self`.
@@ -72,7 +71,7 @@ impl Own {
         let mut given = self.tag.clone();
         match &self.kubeadm {
             Some(config) => given.extend(kubeadm_names(config.as_deref())?),
-            None if given.is_empty() => given.push(DEFAULT_TAG.to_owned()),
+            None if given.is_empty() => given.push(VERSIONED_NAME.to_owned()),
             None => {}
         }
         let mut names = Vec::new();

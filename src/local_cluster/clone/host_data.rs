@@ -4,31 +4,15 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use apiserver::storage::encoding;
-use reconcile::call::text;
-use store::snapshot::Import;
 
 use crate::local_cluster::mounts::{self, inherited};
 use crate::local_cluster::state::{Cluster, Mount, Spec};
 use crate::local_cluster::{copy, note, space};
-use crate::running::shared_files;
 
-/// The resources whose objects name paths of nodes, as the store's keys have them.
-const RESOURCES: [&str; 9] = [
-    "controllers",
-    "cronjobs",
-    "daemonsets",
-    "deployments",
-    "jobs",
-    "persistentvolumes",
-    "pods",
-    "replicasets",
-    "statefulsets",
-];
 /// These, their parents and all in them belong to the host's system.
 const SYSTEM_TREES: [&str; 15] = [
     "/bin",
@@ -122,30 +106,6 @@ impl Sharing {
         cluster.spec.mounts.extend_from_slice(&self.mount);
         cluster.save()
     }
-}
-
-/// The paths of nodes that the objects in a snapshot write to.
-pub(super) fn written_paths(database: &Import) -> anyhow::Result<BTreeSet<PathBuf>> {
-    let prefixes = RESOURCES.map(|it| format!("/registry/{it}/"));
-    let mut latest = BTreeMap::new();
-    for record in database.records() {
-        let record = record?;
-        let pair = record.decode()?;
-        if record.tombstone {
-            latest.remove(&pair.key);
-        } else if prefixes
-            .iter()
-            .any(|it| pair.key.starts_with(it.as_bytes()))
-        {
-            latest.insert(pair.key, pair.value);
-        }
-    }
-    let mut paths = BTreeSet::new();
-    for object in latest.values().filter_map(|it| encoding::decode(it).ok()) {
-        let written = shared_files::writable_paths(text(&object, "/kind"), &object);
-        paths.extend(written.into_iter().map(Path::to_owned));
-    }
-    Ok(paths)
 }
 
 /// Gives each node a copy of the `written` paths that it has shared with the host in the source.

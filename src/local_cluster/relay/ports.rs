@@ -13,6 +13,8 @@ use crate::local_cluster::api::API_PORT;
 use crate::local_cluster::state::{Cluster, Home, Node};
 use crate::local_cluster::{tcp, udp};
 
+const GATEWAY_PORTS: [u16; 2] = [80, 443];
+
 /// The open ports, each with the task that serves it.
 #[derive(Default)]
 pub(super) struct Ports(BTreeMap<HostPort, JoinHandle<()>>);
@@ -79,7 +81,19 @@ fn targets(home: &Home, host_port: HostPort) -> Vec<SocketAddr> {
     };
     let is_reachable = |node: &&Node| !node.is_disconnected && home.init(node).is_some();
     let port = published.map_or(API_PORT, |it| it.port);
-    let nodes = spec.nodes.iter().filter(is_target).filter(is_reachable);
-    let ips = nodes.flat_map(|it| spec.node_ips(it));
+    let mut nodes = Vec::from_iter(spec.nodes.iter().filter(is_target).filter(is_reachable));
+    // The gateway runs on servers only. They get what a running worker refuses, so a pod with that host port goes first.
+    if host_port.protocol == Protocol::Tcp
+        && GATEWAY_PORTS.contains(&port)
+        && matches!(nodes[..], [one] if !one.is_server)
+    {
+        nodes.extend(
+            spec.nodes
+                .iter()
+                .filter(|it| it.is_server)
+                .filter(is_reachable),
+        );
+    }
+    let ips = nodes.into_iter().flat_map(|it| spec.node_ips(it));
     ips.map(|ip| SocketAddr::new(ip, port)).collect()
 }

@@ -21,7 +21,7 @@ use super::backup;
 use super::node_config::NodeConfig;
 use super::sandboxes::Sandboxes;
 use crate::operations::volume_backup::order;
-use crate::running::node_bootstrap::instance;
+use crate::running::instance;
 use crate::state::release::{self, Release};
 use crate::state::settings::service_cidr::ServiceCidr;
 

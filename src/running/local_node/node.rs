@@ -189,6 +189,7 @@ pub(crate) fn start(
         tokio::spawn(super::pod_cidr::enforce(proxy.clone(), node_config.clone()));
         let mut settings = runtime(&node_config.data_dir, node_config.id);
         settings.images.registries = Some(node_config.registries.clone());
+        settings.images.own = Some(crate::running::own_image::on_demand());
         settings.network.cni_conf_dir = node_config.network.conf_dir.clone();
         let serving = runtime::serve_with_network(
             settings,

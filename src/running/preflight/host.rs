@@ -9,6 +9,7 @@ use rustix::fs::{Access, StatVfsMountFlags};
 
 use super::{Check, Subject};
 use crate::host::machine;
+use crate::host::shell;
 use crate::running::local_node::storage;
 use crate::state::data_dir::lock;
 
@@ -21,9 +22,16 @@ const NODE_MIN_FREE: u64 = 1 << 30;
 const STORE_MIN_FREE: u64 = 256 << 20;
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 
-pub(super) fn privileges() -> Check {
+pub(super) fn privileges(subject: &Subject<'_>) -> Check {
     match machine::check_root() {
         Ok(()) => Check::ok("privileges", "root"),
+        Err(_) if !subject.is_starting && shell::has_program("sudo") => Check::warning(
+            "privileges",
+            format!(
+                "not root: `pintle cluster create dev` asks for sudo itself; `{} doctor` also checks the kernel and the firewall",
+                shell::sudo_pintle()
+            ),
+        ),
         Err(error) => Check::fatal("privileges", error.to_string()),
     }
 }

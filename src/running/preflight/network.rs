@@ -103,7 +103,7 @@ pub(super) fn cidrs(subject: &Subject<'_>) -> Vec<Check> {
         network,
         interface,
         has_gateway,
-    } in pods.clashes(&routes)
+    } in pods.clashes(&routes, subject.up.data_dir.join("kubelet").exists())
     {
         let message = format!(
             "the pod CIDR {pods} overlaps the network {network} on {interface}: a pod hides the machine there that \

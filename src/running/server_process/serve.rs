@@ -13,9 +13,9 @@ use tonic::service::Routes;
 
 use super::store::Store;
 use crate::operations::members::register;
+use crate::running::instance;
 use crate::running::local_node::node_config::NodeConfig;
 use crate::running::node_addresses::NodeAddresses;
-use crate::running::node_bootstrap::instance;
 use crate::running::node_bootstrap::removal::Revoked;
 use crate::running::node_feed;
 use crate::running::up_flags::UpFlags;

@@ -34,7 +34,7 @@ pub(crate) struct ServerFlags {
     #[arg(long)]
     pub(crate) no_node: bool,
     /// Run only the store and the API, on loopback and without admission webhooks or policies, to delete an object that crashes the server; pods keep running
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(crate) safe_mode: bool,
     #[command(flatten)]
     pub(crate) network: NetworkFlags,

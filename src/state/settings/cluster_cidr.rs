@@ -120,8 +120,9 @@ impl ClusterCidr {
     }
 
     /// The host's networks that overlap. Pod bridges are not among them, nor are routes to the pods of other nodes.
-    pub(crate) fn clashes(self, routes: &[Route]) -> Vec<&Route> {
-        let is_node = routes.iter().any(Route::is_for_pods);
+    /// A node has those before it has a bridge, so the caller may know better that the machine `is_node`.
+    pub(crate) fn clashes(self, routes: &[Route], is_node: bool) -> Vec<&Route> {
+        let is_node = is_node || routes.iter().any(Route::is_for_pods);
         let clashes = |route: &Route, range: Prefix| {
             let leads_to_node =
                 is_node && route.has_gateway && route.network.length() > range.length();
@@ -211,13 +212,13 @@ pub(super) fn default_range(family: Family) -> Prefix {
 /// Docker takes its own from the low end of 172.16/12.
 pub(super) fn avoiding(range: Prefix, services: ServiceCidr, routes: &[Route]) -> Prefix {
     let pods = |range: Prefix| ClusterCidr::new(PerFamily::single(range));
-    if range.is_ipv6() || pods(range).clashes(routes).is_empty() {
+    if range.is_ipv6() || pods(range).clashes(routes, false).is_empty() {
         return range;
     }
     let candidates = (245..=254).map(|second| slash_16(10, second));
     let mut candidates = candidates.chain((16..=31).rev().map(|second| slash_16(172, second)));
-    let unused =
-        candidates.find(|&it| !pods(it).overlaps(services) && pods(it).clashes(routes).is_empty());
+    let unused = candidates
+        .find(|&it| !pods(it).overlaps(services) && pods(it).clashes(routes, false).is_empty());
     unused.unwrap_or(range)
 }
 

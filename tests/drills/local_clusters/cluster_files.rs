@@ -292,3 +292,39 @@ fn await_page(target: &str, expected: &str) {
     })
     .unwrap();
 }
+
+#[test]
+fn a_cluster_from_a_file_has_kinds_classes_and_ingress_at_a_workers_port() {
+    let Some(laptop) = Laptop::isolated() else {
+        return;
+    };
+    let file = "{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, nodes: [{role: control-plane},
+        {role: worker, extraPortMappings: [{containerPort: 80, hostPort: 9080}]}]}";
+    std::fs::write(laptop.home().join("kind.yaml"), file).unwrap();
+    laptop.cluster("create --config kind.yaml --image image.tar");
+    assert!(
+        laptop
+            .kubectl("get storageclass")
+            .contains("standard (default)")
+    );
+    let doctor = laptop.cluster("shell kind -- pintle doctor");
+    assert!(!doctor.contains("overlaps"), "{doctor}");
+
+    laptop.kubectl("create ingress web --rule=/*=web:80");
+    assert_eq!(
+        laptop.kubectl("get ingress web -o jsonpath={.spec.ingressClassName}"),
+        ""
+    );
+    let status = || {
+        harness::netns::script("curl -s -o /dev/null -w %{http_code} 127.0.0.1:9080 || true")
+            .unwrap()
+    };
+    // Its Service does not exist.
+    harness::wait_until(|| status() == "503");
+    laptop.apply(&serde_json::json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "IngressClass",
+        "metadata": {"name": "nginx"}, "spec": {"controller": "k8s.io/ingress-nginx"},
+    }));
+    harness::wait_until(|| status() != "503");
+    laptop.cluster("delete kind");
+}

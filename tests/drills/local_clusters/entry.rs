@@ -134,7 +134,6 @@ fn commands_act_on_the_cluster_of_the_current_context() {
     volume_archives_are_the_callers(&laptop, &user);
     a_volume_is_found_on_its_node(&laptop, &user);
     for command in [
-        "down --purge",
         "server reset",
         "server remove server-1",
         "volume delete x",
@@ -154,7 +153,12 @@ fn commands_act_on_the_cluster_of_the_current_context() {
         "sed s/127.0.0.1/127.0.0.2/ .kube/config > namesake; KUBECONFIG=namesake pintle down",
         "found no running cluster",
     );
-    user.run("kubectl config rename-context dev other; pintle down --now");
+    user.run("kubectl config rename-context dev other");
+    user.refused("pintle down --now", "pintle cluster stop dev");
+    user.refused("pintle down --purge", "pintle cluster delete dev");
+    // What `pintle up` has left here does not hide the running cluster.
+    user.run("sudo install -d -m 700 pintle-data; pintle status; pintle kubectl get nodes; sudo rmdir pintle-data");
+    user.run("pintle cluster stop dev --grace-period=0s");
     user.refused("pintle status", "pintle cluster start dev");
 }
 

@@ -1,5 +1,4 @@
-//! A containerd instance for tests, with the CNI plugins, in its own directory. Needs the Debian packages `containerd`,
-//! `runc`, `containernetworking-plugins` and `iptables`.
+//! A containerd instance for tests, with the CNI plugins, in its own directory. It needs `cargo xtask peers`.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Builds a test container image, in `docker save` format, from the host's static busybox (Debian: `busybox-static`).
+//! Builds a test container image, in `docker save` format, from Debian's static busybox.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,8 +9,8 @@ use crate::{DEADLINE, Error, output};
 /// and the command as JSON.
 const SCRIPT: &str = r#"
 mkdir -p files/bin files/etc files/tmp files/root files/srv files/var
-cp /bin/busybox files/bin/
-for applet in $(/bin/busybox --list); do [ "$applet" = busybox ] || ln -sf busybox "files/bin/$applet"; done
+cp "$(command -v busybox)" files/bin/
+for applet in $(busybox --list); do [ "$applet" = busybox ] || ln -sf busybox "files/bin/$applet"; done
 printf 'root:x:0:0:root:/root:/bin/sh\nweb:x:101:102:web:/srv:/bin/sh\n' > files/etc/passwd
 printf 'root:x:0:\nweb:x:102:\nlogs:x:7:web\n' > files/etc/group
 tar -C files --owner=0 --group=0 -cf layer.tar .
@@ -51,6 +51,7 @@ pub fn write_web_server(dir: &Path, name: &str, page: &str) -> Result<PathBuf, E
 pub(crate) fn run(script: &str, dir: &Path, arguments: &[&str]) -> Result<(), Error> {
     let mut shell = Command::new("sh");
     shell.args(["-ec", script, "sh"]).args(arguments);
+    shell.env("PATH", crate::peers::path());
     let done = output(shell.current_dir(dir), DEADLINE)?;
     match done.status.success() {
         true => Ok(()),

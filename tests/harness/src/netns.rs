@@ -69,6 +69,7 @@ pub fn reexec() -> Result<Command, Error> {
         .args(["--net", "--mount", "--pid", "--mount-proc"])
         .args(["--fork", "--kill-child", "sh", "-c", prepare, "sh"])
         .arg(program)
+        .env("PATH", crate::peers::path())
         .env(INSIDE, "1");
     Ok(command)
 }
@@ -101,6 +102,7 @@ pub fn reexec_with_host_pids() -> Result<Command, Error> {
     command
         .args(["--net", "--mount", "sh", "-c", prepare, "sh"])
         .arg(program)
+        .env("PATH", crate::peers::path())
         .env(INSIDE, "1");
     Ok(command)
 }

@@ -3,6 +3,7 @@
 //! `cargo xtask peers` builds them into `target/peers/bin`; the environment variable
 //! `PINTLE_PEERS_DIR` names another directory.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use crate::{Error, target_dir};
@@ -74,37 +75,49 @@ pub fn kubectls() -> Result<Vec<PathBuf>, Error> {
     Ok(found)
 }
 
-/// The distribution's etcd, which still serves the v2 API.
+/// Debian's etcd, which still serves the v2 API.
 ///
 /// # Errors
-/// [`Error::NoBinary`] when it is not installed.
+/// [`Error::NoBinary`] when it has not been unpacked yet.
 pub fn etcd_of_api_2() -> Result<PathBuf, Error> {
-    of_system("/usr/bin/etcd")
+    find("debian/etcd")
 }
 
-/// The distribution's etcdctl, which still supports the v2 API.
+/// Debian's etcdctl, which still supports the v2 API.
 ///
 /// # Errors
-/// [`Error::NoBinary`] when it is not installed.
+/// [`Error::NoBinary`] when it has not been unpacked yet.
 pub fn etcdctl_of_api_2() -> Result<PathBuf, Error> {
-    of_system("/usr/bin/etcdctl")
+    find("debian/etcdctl")
 }
 
-fn of_system(path: &str) -> Result<PathBuf, Error> {
-    let path = PathBuf::from(path);
-    if path.is_file() {
-        return Ok(path);
+/// A `PATH` that has the servers and runtimes which the gate unpacks, such as containerd and busybox, before the machine's.
+#[must_use]
+pub fn path() -> OsString {
+    let own = std::env::var_os("PATH").unwrap_or_default();
+    let unpacked = directory().map(|it| it.join("debian"));
+    std::env::join_paths(unpacked.into_iter().chain(std::env::split_paths(&own))).unwrap_or(own)
+}
+
+/// The static busybox of [`path`].
+#[must_use]
+pub fn busybox() -> PathBuf {
+    let all = path();
+    let mut candidates = std::env::split_paths(&all).map(|it| it.join("busybox"));
+    candidates
+        .find(|it| it.is_file())
+        .unwrap_or_else(|| "busybox".into())
+}
+
+fn directory() -> Result<PathBuf, Error> {
+    match std::env::var_os("PINTLE_PEERS_DIR") {
+        Some(dir) => Ok(PathBuf::from(dir)),
+        None => Ok(target_dir()?.join("peers/bin")),
     }
-    let hint = "install it by `cargo xtask peers`".to_owned();
-    Err(Error::NoBinary { path, hint })
 }
 
 fn find(name: &str) -> Result<PathBuf, Error> {
-    let dir = match std::env::var_os("PINTLE_PEERS_DIR") {
-        Some(dir) => PathBuf::from(dir),
-        None => target_dir()?.join("peers/bin"),
-    };
-    let path = dir.join(name);
+    let path = directory()?.join(name);
     if path.is_file() {
         return Ok(path);
     }

@@ -57,7 +57,7 @@ impl Registry {
     pub fn start(dir: &Path) -> Result<Self, Error> {
         image::run(SCRIPT, dir, &["busybox", "1"])?;
         let (port, files) = (free_port()?, dir.join("registry"));
-        let mut command = Command::new("/bin/busybox");
+        let mut command = Command::new(crate::peers::busybox());
         command
             .args(["httpd", "-f", "-p", &format!("127.0.0.1:{port}"), "-h"])
             .arg(&files)

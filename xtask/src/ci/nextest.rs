@@ -8,7 +8,7 @@ use anyhow::Context as _;
 
 use super::times;
 use crate::partition::Partition;
-use crate::{cargo, conda, needs, peers, run_quietly, run_visibly};
+use crate::{cargo, conda, needs, peers, run_quietly, run_visibly, test_binaries};
 
 const VERSION: &str = "0.9.132";
 /// With these two files a run does not call cargo, whose lock the linters hold.
@@ -17,7 +17,7 @@ const METADATA: &str = "target/gate/metadata.json";
 
 /// Tests with several store members, whose elections and leases suffer if the CPU is busy.
 const ELECTIONS: &str = "
-  binary_id(pintle::e2e) | binary_id(interop::failover)
+  binary_id(pintle::e2e) | binary_id(interop::failover) | binary_id(failover::table)
   | (binary_id(pintle::etcdctl) & test(/^(cluster|failover)::/))
   | (binary_id(pintle::kube) & test(/^kills::a_store_that_loses/))
   | (binary_id(pintle::operate) & test(/^(chaos|servers)::/))
@@ -25,7 +25,7 @@ const ELECTIONS: &str = "
 
 /// Expensive tests of what seldom changes, or of what a cheaper test also covers. `cargo xtask qualify` runs them.
 const LONG: &str = "
-  binary_id(api::patches) | binary_id(interop::failover) | binary_id(kubelet::containers)
+  binary_id(api::patches) | binary_id(failover::table) | binary_id(interop::failover) | binary_id(kubelet::containers)
   | binary_id(scheduler::whole) | binary_id(sim::planted) | binary_id(xtask::qualify)
   | (binary_id(apiserver) & test(/^cache::bucket::tests::a_cursor_before/))
   | (binary_id(apiserver::server) & test(/^((contention|fan_out|lagging_cache)::|cache::a_restart_reads)/))
@@ -38,7 +38,7 @@ const LONG: &str = "
   | (binary_id(xtask::bin/xtask) & test(/^package::.*::(both_packages|the_deb_excludes|the_tarballs)/))
   | (binary_id(pintle::compat) & test(/^(auth::(administration|both)|certificates::|limit_cases|oversized_cases|v2::(random|users))/))
   | (binary_id(pintle::crash) & test(/^(faults::(other_etcd|signals|slow_watch)::|images::a_flipped)/))
-  | (binary_id(pintle::e2e) & test(/^(chaos|degraded|migration|mixin|point_in_time|rejoin|table|v2)::/))
+  | (binary_id(pintle::e2e) & test(/^(chaos|degraded|migration|mixin|point_in_time|rejoin|v2)::/))
   | (binary_id(pintle::e2e) & test(/^(auth::every|corrupt::the_|damage::random|membership::etcdctl|proxy::watches|secure::client)/))
   | (binary_id(pintle::e2e) & test(/^(regress::issue(13766|15220|15271|17529|20221)|rolling::(no_request|upgrade::members_of_this))/))
   | (binary_id(pintle::etcdctl) & test(/^((failover|v2|v2_cluster)::|users_and_roles|etcdctl_(downgrades|manages_users|works_with))/))
@@ -97,7 +97,7 @@ pub(super) fn install(workspace: &Path) -> anyhow::Result<PathBuf> {
 /// Records the test binaries that have just been built.
 pub(super) fn list_binaries(workspace: &Path) -> anyhow::Result<()> {
     let mut list = nextest(workspace, "list")?;
-    list.args(["--workspace", "--tests"]);
+    list.arg("--workspace").args(test_binaries::tests());
     list.args(["--list-type=binaries-only", "--message-format=json"]);
     let mut metadata = cargo();
     metadata.args(["metadata", "--format-version=1"]);

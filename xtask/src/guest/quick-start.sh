@@ -13,7 +13,7 @@ write_image() {
   echo Welcome >"$directory/root/index.html"
   tar -C "$directory/root" -cf "$directory/layer.tar" .
   layer=$(sha256sum "$directory/layer.tar" | cut -d' ' -f1)
-  names=$(sed -n 's/^kubectl .*--image=\([^ ]*\).*/"\1"/p' README.md | paste -sd,)
+  names=$(sed -n 's/^..try kubectl .*--image=\([^ /]*\) .*/"\1"/p' README.md | paste -sd,)
   cat >"$directory/config.json" <<EOF
 {"architecture": "$(dpkg --print-architecture)", "os": "linux", "rootfs": {"type": "layers", "diff_ids": ["sha256:$layer"]},
  "config": {"Cmd": ["httpd", "-f"], "Env": ["PATH=/bin"], "StopSignal": "SIGKILL"}}
@@ -32,10 +32,11 @@ retry() {
 
 # README's kubectl commands, then a pod with a memory limit.
 quick_start() {
-  grep '^kubectl ' README.md >/tmp/commands
+  sed -n 's/^..try kubectl /kubectl /p' README.md >/tmp/commands
   bash -e /tmp/commands </dev/null | tee /tmp/printed
+  grep -qx bar /tmp/printed
   grep -q Welcome /tmp/printed
-  kubectl run limited --image="$(sed -n 's/^kubectl run .*--image=\([^ ]*\).*/\1/p' README.md)" --restart=Never \
+  kubectl run limited --image="$(sed -n 's/^..try kubectl run client .*--image=\([^ ]*\).*/\1/p' README.md)" --restart=Never \
     --override-type=strategic \
     --overrides='{"spec": {"containers": [{"name": "limited", "resources": {"limits": {"memory": "64Mi"}}}]}}' \
     -- cat /sys/fs/cgroup/memory.max

@@ -13,8 +13,9 @@ use super::list::{self, Offered};
 use crate::run_quietly;
 
 /// The commands that no table of subcommands leads to.
-const ROOTS: [&str; 5] = [
+const ROOTS: [&str; 6] = [
     "pintle",
+    "pintle image self",
     "pintle etcd gateway",
     "pintle etcd grpc-proxy",
     "pintle etcd service",

@@ -27,6 +27,7 @@ struct Site<'a> {
     permissions: Permissions,
     /// The IngressClasses of the built-in gateway.
     classes: Vec<Value>,
+    has_one_class: bool,
 }
 
 /// The warnings for an object of a group and kind, if it is the built-in gateway's.
@@ -55,12 +56,14 @@ impl<'a> Site<'a> {
             permissions.set(key, text.trim());
         }
         let mut classes = lookup.list(NETWORKING, "ingressclasses", "");
+        let has_one_class = classes.len() == 1;
         classes.retain(|it| it["spec"]["controller"] == CONTROLLER);
         Self {
             lookup,
             namespace,
             permissions,
             classes,
+            has_one_class,
         }
     }
 
@@ -119,7 +122,12 @@ impl<'a> Site<'a> {
         let named = ingress["spec"]["ingressClassName"].as_str().or(annotated);
         let is_selected = |class: &&Value| match named {
             Some(name) => object::name(class) == name,
-            None => annotation(class, "ingressclass.kubernetes.io/is-default-class").eq(["true"]),
+            None => {
+                annotation(class, "ingressclass.kubernetes.io/is-default-class").eq(["true"])
+                    || (self.has_one_class
+                        && annotation(class, nginxcompat::permissions::DEFAULT_IF_ALONE)
+                            .eq(["true"]))
+            }
         };
         self.classes.iter().find(is_selected).map(object::name)
     }

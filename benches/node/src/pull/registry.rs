@@ -47,7 +47,7 @@ impl Registry {
         let config = directory.join("httpd.conf");
         fs::write(&config, format!(".manifest:{OCI}.manifest.v1+json\n"))?;
         let address = format!("127.0.0.1:{}", harness::free_port()?);
-        let mut command = Command::new("/bin/busybox");
+        let mut command = Command::new(harness::peers::busybox());
         command
             .args(["httpd", "-f", "-p", &address, "-c"])
             .arg(config);

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::networking::v1 as networking;
 use kube::{Resource as _, ResourceExt as _};
-use nginxcompat::permissions::{HOST_OWNERS, SHARED_HOSTS};
+use nginxcompat::permissions::{DEFAULT_IF_ALONE, HOST_OWNERS, SHARED_HOSTS};
 use nginxcompat::value::items;
 
 use super::entry_service::WANTED_ADDRESSES;
@@ -20,6 +20,7 @@ pub(crate) struct IngressClass {
     pub(crate) wanted_addresses: Vec<String>,
     pub(crate) is_pintle: bool,
     pub(crate) is_default: bool,
+    pub(crate) is_default_if_alone: bool,
     pub(crate) resource_version: Option<String>,
     pub(crate) shared_hosts: BTreeSet<String>,
     pub(crate) host_owners: BTreeMap<String, String>,
@@ -37,6 +38,7 @@ impl IngressClass {
                 .map(str::to_owned)
                 .collect(),
             is_default: annotation(DEFAULT_CLASS) == Some("true"),
+            is_default_if_alone: annotation(DEFAULT_IF_ALONE) == Some("true"),
             shared_hosts: items(annotation(SHARED_HOSTS).unwrap_or_default())
                 .map(str::to_owned)
                 .collect(),

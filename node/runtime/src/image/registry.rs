@@ -62,6 +62,9 @@ impl Images {
         reference: &str,
         auth: &AuthConfig,
     ) -> Result<String, Failure> {
+        if let Some(id) = self.own(reference).await? {
+            return Ok(id);
+        }
         let reference = Reference::parse(reference)?;
         match self.pull_parsed(&reference, auth).await {
             Ok(id) => Ok(id.to_string()),

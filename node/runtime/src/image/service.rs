@@ -132,6 +132,8 @@ impl ImageService for Service {
     ) -> Result<Response<ImageStatusResponse>, Status> {
         let request = request.into_inner();
         let spec = request.image.unwrap_or_default();
+        // A pod with the pull policy `Never` asks in no other way.
+        self.images.own(&spec.image).await.map_err(status)?;
         // An unknown image is an empty response, not an error.
         let listed = self.look_up(&spec);
         let mut info = HashMap::new();

@@ -22,8 +22,8 @@ pub(crate) fn write_with(directory: &Path, name: &str, layers: &[&[(&str, &str)]
     for part in ["bin", "etc", "tmp", "root", "srv", "var"] {
         fs::create_dir_all(files.join(part)).unwrap();
     }
-    fs::copy("/bin/busybox", files.join("bin/busybox")).unwrap();
-    for applet in output("/bin/busybox", &["--list"]).lines() {
+    fs::copy(harness::peers::busybox(), files.join("bin/busybox")).unwrap();
+    for applet in output(files.join("bin/busybox").to_str().unwrap(), &["--list"]).lines() {
         if applet != "busybox" {
             symlink("busybox", files.join("bin").join(applet)).unwrap();
         }

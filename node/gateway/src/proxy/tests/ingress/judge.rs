@@ -73,7 +73,10 @@ async fn each_planted_fault_is_found() {
 impl Judge {
     /// `edit` changes each line of the gateway's rules. Returns `None` if there is no nginx.
     async fn start(edit: impl Fn(&str) -> String) -> Option<Self> {
-        let installed = Some(PathBuf::from("/usr/sbin/nginx")).filter(|it| it.exists());
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let installed: Option<PathBuf> = std::env::split_paths(&path)
+            .map(|it| it.join("nginx"))
+            .find(|it| it.is_file());
         let Some(program) = Nginx::named_program().or(installed) else {
             // libtest hides what a passing test prints with a macro.
             std::io::stderr()

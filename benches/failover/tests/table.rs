@@ -1,4 +1,4 @@
-//! A sample of the failure table (`benches/failover`), with Go's client, `etcd-client` and our etcdctl.
+//! A sample of the failure table, with Go's client, `etcd-client` and our etcdctl.
 //!
 //! It judges outcomes only. Every fault outlasts the TTL, which in turn is several times what a failover takes.
 
@@ -7,8 +7,6 @@ use std::time::Duration;
 use failover::Network;
 use failover::table::{self, Fault, Measurement, Outcome, Row, Server, Settings, Target};
 use harness::netns;
-
-use crate::SERIAL;
 
 const SEED: u64 = 1;
 const TTL: u32 = 12;
@@ -48,8 +46,7 @@ const LOADS: [&str; 8] = [
 async fn leases_locks_and_watches_survive_faults() {
     let go_client = table::build_go_client().unwrap();
     if !netns::is_isolated() {
-        let _serial = SERIAL.lock().await;
-        return run_in_private_namespaces("table::leases_locks_and_watches_survive_faults");
+        return run_in_private_namespaces("leases_locks_and_watches_survive_faults");
     }
     let server = Server {
         etcd: harness::binary("etcd").unwrap(),

@@ -1,0 +1,107 @@
+//! `pintle kubectl`: runs kubectl on the cluster that the other commands would act on.
+//!
+//! kubectl runs as the user, also for a server of root's: only the kubeconfig comes through sudo.
+
+mod download;
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+use rustix::fs::{MemfdFlags, memfd_create};
+use url::Url;
+
+use crate::host::{shell, sudo};
+use crate::local_cluster::current;
+use crate::operations::admin::Admin;
+use crate::running::locate::{self, Error, Invocation, Location};
+use crate::state::admin_kubeconfig;
+
+/// The arguments of `pintle kubectl`.
+#[derive(clap::Args)]
+pub(crate) struct Kubectl {
+    /// Where to download kubectl if PATH has none; it has the layout of Kubernetes' own site
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "PINTLE_KUBECTL_MIRROR",
+        default_value = "https://dl.k8s.io/release"
+    )]
+    mirror: Url,
+    #[command(flatten)]
+    admin: Admin,
+    /// Arguments for kubectl; Pintle's flags go before them
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<OsString>,
+}
+
+impl Kubectl {
+    /// Becomes kubectl, so it returns only an error.
+    pub(crate) fn run(&self, invocation: &Invocation) -> anyhow::Result<()> {
+        let program = match shell::has_program("kubectl") {
+            true => PathBuf::from("kubectl"),
+            false => download::cached(&self.mirror)?,
+        };
+        let mut kubectl = Command::new(&program);
+        kubectl.args(&self.arguments);
+        // It stays open, so that kubectl inherits it.
+        let in_memory;
+        match locate::cluster(invocation, current::is_running) {
+            _ if self.names_cluster() => {}
+            Ok(Location::Missing) => {}
+            Ok(Location::AsGiven | Location::Rootless) => {
+                kubectl.env("KUBECONFIG", kubeconfig(self.admin.data_dir.clone())?);
+            }
+            Ok(Location::Directory(data_dir)) => {
+                _ = kubectl.env("KUBECONFIG", kubeconfig(data_dir)?)
+            }
+            Err(error @ (Error::Denied(_) | Error::RunsAsRoot)) => {
+                let data_dir = matches!(error, Error::Denied(_)).then_some(&*self.admin.data_dir);
+                in_memory = kubeconfig_of_root(data_dir).context(error)?;
+                kubectl.env(
+                    "KUBECONFIG",
+                    format!("/proc/self/fd/{}", in_memory.as_raw_fd()),
+                );
+            }
+            Err(error) => return Err(error.into()),
+        }
+        Err(kubectl.exec()).with_context(|| format!("failed to run {}", program.display()))
+    }
+
+    /// Whether the arguments choose a cluster, or the command needs none.
+    fn names_cluster(&self) -> bool {
+        let own = self.arguments.iter().take_while(|it| *it != "--");
+        let mut names = own.filter_map(|it| it.to_str()?.split('=').next());
+        names.any(|it| {
+            matches!(
+                it,
+                "--context" | "--kubeconfig" | "--client" | "--help" | "-h"
+            )
+        })
+    }
+}
+
+fn kubeconfig(data_dir: PathBuf) -> anyhow::Result<PathBuf> {
+    let path = std::path::absolute(admin_kubeconfig::path(&data_dir))?;
+    Admin { data_dir }.check()?;
+    Ok(path)
+}
+
+/// A file without a name, so that the administrator's key reaches no disk.
+fn kubeconfig_of_root(data_dir: Option<&Path>) -> anyhow::Result<File> {
+    let file = File::from(memfd_create("kubeconfig", MemfdFlags::empty())?);
+    let mut command = sudo::pintle("The cluster belongs to root.")?;
+    command.arg("kubeconfig").stdout(file.try_clone()?);
+    if let Some(data_dir) = data_dir {
+        command
+            .arg("--data-dir")
+            .arg(std::path::absolute(data_dir)?);
+    }
+    let status = command.status().context("failed to run sudo")?;
+    ensure!(status.success(), "`sudo pintle kubeconfig` failed");
+    Ok(file)
+}
