@@ -74,7 +74,7 @@ pub use crate::{
     command::succeed,
     control_plane::{ApiServer, ControlPlane},
     process::{Process, tail},
-    skip::{released_binary, skipped},
+    skip::{is_root, released_binary, skipped},
     wait::{DEADLINE, wait_for, wait_for_async, wait_for_ok, wait_until},
 };
 

@@ -20,6 +20,16 @@ pub fn skipped(reason: &str) {
     }
 }
 
+/// Whether this process is root's. Otherwise the test is reported as skipped; a plain `cargo test` needs no root.
+#[must_use]
+pub fn is_root() -> bool {
+    let is_root = rustix::process::geteuid().is_root();
+    if !is_root {
+        skipped("this test needs root");
+    }
+    is_root
+}
+
 /// The earlier release that an upgrade test starts from. Without one, the test is reported as skipped.
 #[must_use]
 pub fn released_binary() -> Option<PathBuf> {

@@ -16,6 +16,9 @@ fn archive_of(script: &str) -> Vec<u8> {
 
 #[test]
 fn an_archive_keeps_owners_modes_links_and_holes() {
+    if !harness::is_root() {
+        return;
+    }
     let archive = archive_of(
         "echo rows > table; chown 70:71 table; chmod 2640 table; touch -d @1000 table; ln table same
          ln -s /nowhere link; mkfifo pipe; truncate -s 1G holes; chown 70 .; chmod 700 .",
@@ -65,8 +68,8 @@ fn zeros_at_the_end_of_a_file_are_no_end_marker() {
     let mut header = tar::Header::new_gnu();
     header.set_size(4096);
     header.set_mode(0o600);
-    header.set_uid(0);
-    header.set_gid(0);
+    header.set_uid(rustix::process::geteuid().as_raw().into());
+    header.set_gid(rustix::process::getegid().as_raw().into());
     header.set_mtime(1000);
     builder
         .append_data(&mut header, "zeros", &[0; 4096][..])
