@@ -11,6 +11,7 @@ use crate::laptop::Laptop;
 use crate::laptop::user::User;
 
 const EXERCISES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/exercises");
+const NEARLY_RIGHT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/exercises");
 /// The user's current context, which no exercise may use or change.
 const KUBECONFIG: &str = "current-context: work
 contexts: [{name: work, context: {cluster: work}}]
@@ -110,6 +111,7 @@ fn solve_all(domain: &str) {
         assert!(complaint.starts_with("Not yet: "), "{name}: {complaint}");
         run(&["solution", "--apply"], 0);
         assert_eq!(run(&["check", "--wait", "180"], 0), "Solved.\n");
+        user.run(&format!("nearly/run.sh exercises {domain} {name}"));
     }
 
     user.run("exercises/run stop");
@@ -119,10 +121,12 @@ fn solve_all(domain: &str) {
     assert_eq!(connection.unwrap_err().kind(), ErrorKind::WouldBlock);
 }
 
-/// A user with a copy of the exercises, since the checkout may be closed to other users.
+/// A user with a copy of the exercises and their tests, since the checkout may be closed to other users.
 fn learner(laptop: &Laptop) -> User {
-    let copied = laptop.command("cp").args(["-r", EXERCISES, "."]).status();
-    assert!(copied.unwrap().success());
+    for (source, target) in [(EXERCISES, "exercises"), (NEARLY_RIGHT, "nearly")] {
+        let copied = laptop.command("cp").args(["-r", source, target]).status();
+        assert!(copied.unwrap().success());
+    }
     laptop.user()
 }
 

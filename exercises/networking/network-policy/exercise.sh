@@ -5,6 +5,7 @@ set_up() {
   create_client stranger
   create_site
   kubectl label pod client access=web
+  kubectl label pod stranger access=news
   await fetch stranger http://news
 }
 

@@ -10,4 +10,6 @@ check() {
   expect "the claim is not for 16Mi" has pvc/data .spec.resources.requests.storage '16Mi|16777216'
   expect "no pod writer mounts the claim at /data" mounts_claim writer data /data
   expect "writer is not ready" is_ready pod/writer
+  expect "the volume of data would be deleted with its claim" \
+    has "pv/$(field pvc/data .spec.volumeName)" .spec.persistentVolumeReclaimPolicy Retain
 }

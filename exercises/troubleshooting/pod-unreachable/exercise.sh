@@ -7,5 +7,6 @@ set_up() {
 check() {
   expect "client does not reach http://web" reaches_web client http://web
   expect "web has left node-1" has pods '.items[*].spec.nodeName' '(node-1 ?)+' -l app=web
+  expect "web has left the pod network" has pods '.items[*].spec.hostNetwork' '' -l app=web
   expect "client has left server-1" has pod/client .spec.nodeName server-1
 }

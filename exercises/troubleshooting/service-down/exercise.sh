@@ -10,4 +10,6 @@ check() {
   expect "the Service web has no endpoints" has endpointslices ..addresses '.+' -l kubernetes.io/service-name=web
   expect "client does not reach http://web" reaches_web client http://web
   expect "the Deployment was changed" as_remembered template field deployment/web .spec.template
+  expect "the Service does not lead to the pods of the Deployment" has endpointslices ..targetRef.name \
+    ".*$(field pods '.items[0].metadata.name' -l app=web).*" -l kubernetes.io/service-name=web
 }

@@ -8,6 +8,6 @@ check() {
   expect "the pod app is not ready" is_ready pod/app
   expect "app takes no variable from the ConfigMap" has pod/app .spec.containers '.*"configMap(Key)?Ref":[^}]*"settings".*'
   expect "app has no volume with the Secret" has pod/app '.spec.volumes..secret' '.*"login".*'
-  expect "COLOR is not blue in app" prints '.*COLOR=blue.*' kubectl exec app -- env
+  expect "COLOR is not blue in app" kubectl exec app -- sh -c 'env | grep -x COLOR=blue'
   expect "/login/password in app is not the password" prints swordfish kubectl exec app -- cat /login/password
 }
