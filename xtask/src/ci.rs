@@ -204,12 +204,11 @@ impl Step {
                 nextest::install(workspace).map(drop)
             }
             Self::Build => {
-                let mut build = cargo();
-                build.args(test_binaries::programs());
-                build
-                    .args(test_binaries::tests())
-                    .args(["--example", "flags"]);
-                run_visibly(build.current_dir(workspace))?;
+                for tests in test_binaries::tests() {
+                    let mut build = cargo();
+                    build.args(test_binaries::programs()).args(tests);
+                    run_visibly(build.args(["--example", "flags"]).current_dir(workspace))?;
+                }
                 nextest::list_binaries(workspace)
             }
             Self::Peers => peers::build_programs(workspace),

@@ -11,8 +11,8 @@ use anyhow::{Context as _, ensure};
 use crate::releases::RELEASES;
 use crate::{cargo, conda, run_quietly, run_visibly};
 
-/// `--all-targets` leaves out the test targets that are not part of the gate; `--test *` adds them.
-const CLIPPY: [&str; 5] = ["clippy", "--workspace", "--all-targets", "--test", "*"];
+/// `--all-targets` leaves out the targets with `test = false`, and makes cargo ignore `--test`.
+const TARGETS: [&str; 2] = ["--all-targets", "--test=*"];
 
 /// Whether the toolchain has rustfmt and clippy, which rustup's minimal profile lacks.
 pub(crate) fn has_components() -> bool {
@@ -51,9 +51,19 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
 }
 
 pub(crate) fn clippy(workspace: &Path) -> anyhow::Result<()> {
-    let mut clippy = cargo();
-    clippy.args(CLIPPY).args(["--", "-D", "warnings"]);
-    run_quietly(clippy.current_dir(workspace)).map(drop)
+    for targets in TARGETS {
+        let arguments = [
+            "clippy",
+            "--workspace",
+            "--keep-going",
+            targets,
+            "--",
+            "-D",
+            "warnings",
+        ];
+        run_quietly(cargo().args(arguments).current_dir(workspace))?;
+    }
+    Ok(())
 }
 
 fn doctests(workspace: &Path) -> anyhow::Result<()> {
@@ -71,7 +81,10 @@ pub(crate) fn changed_scripts(workspace: &Path) -> anyhow::Result<()> {
 /// Applies clippy's suggestions, and formats.
 pub(crate) fn fix(workspace: &Path) -> anyhow::Result<()> {
     let fix = ["--fix", "--allow-dirty", "--allow-staged"];
-    run_visibly(cargo().args(CLIPPY).args(fix).current_dir(workspace))?;
+    for targets in TARGETS {
+        let clippy = ["clippy", "--workspace", targets];
+        run_visibly(cargo().args(clippy).args(fix).current_dir(workspace))?;
+    }
     run_visibly(cargo().args(["fmt", "--all"]).current_dir(workspace))
 }
 

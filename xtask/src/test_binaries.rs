@@ -17,12 +17,12 @@ pub(crate) fn programs() -> impl Iterator<Item = &'static str> {
     ["build", "--workspace"].into_iter().chain(programs)
 }
 
-/// Cargo's arguments for the gate's tests. The named ones have `test = false`, so that a plain `cargo test` needs no root.
-pub(crate) fn tests() -> impl Iterator<Item = &'static str> {
+/// Cargo's arguments for the gate's tests, as two selections, since `--tests` makes cargo ignore `--test`. The named
+/// ones have `test = false`, so that a plain `cargo test` needs no root.
+pub(crate) fn tests() -> [Vec<&'static str>; 2] {
     let suites = [
         "compat", "crash", "e2e", "etcdctl", "kube", "node", "operate", "store",
     ];
-    ["--tests"]
-        .into_iter()
-        .chain(suites.into_iter().flat_map(|name| ["--test", name]))
+    let named = suites.into_iter().flat_map(|name| ["--test", name]);
+    [vec!["--tests"], named.collect()]
 }

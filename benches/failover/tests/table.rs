@@ -2,6 +2,8 @@
 //!
 //! It judges outcomes only. Every fault outlasts the TTL, which in turn is several times what a failover takes.
 
+#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+
 use std::time::Duration;
 
 use failover::Network;

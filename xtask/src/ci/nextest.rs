@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
+use serde_json::Value;
 
 use super::times;
 use crate::partition::Partition;
@@ -96,14 +97,27 @@ pub(super) fn install(workspace: &Path) -> anyhow::Result<PathBuf> {
 
 /// Records the test binaries that have just been built.
 pub(super) fn list_binaries(workspace: &Path) -> anyhow::Result<()> {
-    let mut list = nextest(workspace, "list")?;
-    list.arg("--workspace").args(test_binaries::tests());
-    list.args(["--list-type=binaries-only", "--message-format=json"]);
+    let list = |tests: Vec<&str>| -> anyhow::Result<Value> {
+        let mut list = nextest(workspace, "list")?;
+        list.arg("--workspace").args(tests);
+        list.args(["--list-type=binaries-only", "--message-format=json"]);
+        serde_json::from_str(&run_quietly(&mut list)?).context("failed to read nextest's list")
+    };
+    let [usual, named] = test_binaries::tests().map(list);
+    let (mut binaries, named) = (usual?, named?);
+    for (id, binary) in named["rust-binaries"].as_object().into_iter().flatten() {
+        binaries["rust-binaries"][id] = binary.clone();
+    }
+    // Only a package with an integration test has its programs listed.
+    let programs = &named["rust-build-meta"]["non-test-binaries"];
+    for (package, programs) in programs.as_object().into_iter().flatten() {
+        binaries["rust-build-meta"]["non-test-binaries"][package] = programs.clone();
+    }
     let mut metadata = cargo();
     metadata.args(["metadata", "--format-version=1"]);
+    let metadata = run_quietly(metadata.current_dir(workspace))?;
     fs::create_dir_all(workspace.join("target/gate")).context("failed to create target/gate")?;
-    for (file, mut command) in [(BINARIES, list), (METADATA, metadata)] {
-        let printed = run_quietly(command.current_dir(workspace))?;
+    for (file, printed) in [(BINARIES, binaries.to_string()), (METADATA, metadata)] {
         fs::write(workspace.join(file), printed)
             .with_context(|| format!("failed to write {file}"))?;
     }
