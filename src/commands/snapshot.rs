@@ -57,6 +57,6 @@ async fn take_over(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
     cluster_record::update(admin.store()?, |record| record.is_copy = false).await?;
     Ok(writeln!(
         out,
-        "The servers write their backups to their bucket and snapshot directory."
+        "Within 10 s, the servers write their backups to their bucket and snapshot directory."
     )?)
 }

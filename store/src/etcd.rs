@@ -202,7 +202,7 @@ pub fn prepare(mut config: Config, stop: watch::Receiver<bool>) -> Result<Start,
 }
 
 /// Warns once of each entry that the store ignores, except where the configuration puts its own output, and the records
-/// that a Pintle server keeps with its store.
+/// and replaced data that a Pintle server keeps with its store.
 fn warn_of_foreign_files(config: &Config, data: &DataDir) {
     let outputs = config.log.outputs.iter().map(Path::new);
     let outputs = outputs.chain(config.archive_dir.as_deref());
@@ -210,7 +210,8 @@ fn warn_of_foreign_files(config: &Config, data: &DataDir) {
     for path in data.foreign() {
         let holds_output = |path: PathBuf| outputs.iter().any(|output| output.starts_with(&path));
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if !name.starts_with("pintle.") && !std::path::absolute(path).is_ok_and(holds_output) {
+        let is_servers = name.starts_with("pintle.") || name == "replaced";
+        if !is_servers && !std::path::absolute(path).is_ok_and(holds_output) {
             tracing::warn!(
                 filename = %path.strip_prefix(data.path()).unwrap_or(path).display(),
                 "data-dir" = %data.path().display(),

@@ -288,6 +288,8 @@ fn encrypted_snapshots_need_their_key_and_open_with_age() {
     let file = path("manual");
     server.pintle(&["snapshot", "save", &file]);
     assert_eq!(listing(&server)["snapshots"].as_array().unwrap().len(), 4);
+    let readable = path("readable/");
+    server.pintle(&["snapshot", "save", "--no-snapshot-encryption", &readable]);
     server.stop();
     for object in bucket.lock().objects.values() {
         assert!(object.starts_with(b"age-encryption.org/v1\n"));
@@ -323,4 +325,19 @@ fn encrypted_snapshots_need_their_key_and_open_with_age() {
 
     shell("age -e -i key -o by-age plain");
     new.pintle(&["snapshot", "restore", &path("by-age"), "--identity", &key]);
+
+    // The file does not name what has changed since, but its bucket does.
+    let later = format!(
+        "--snapshot-recipient={}",
+        shell("age-keygen -y other").trim()
+    );
+    new.start(&[&UP[..], &[&later]].concat());
+    new.pintle(&["snapshot", "save"]);
+    let third = network.machine("third", 1);
+    third.pintle(&[&restore[..], &["--identity", &key]].concat());
+    let settings = fs::read_to_string(third.data_dir().join("pintle.snapshots")).unwrap();
+    assert!(
+        settings.contains("backups") && !settings.contains("age1"),
+        "{settings}"
+    );
 }

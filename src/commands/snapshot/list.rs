@@ -13,6 +13,7 @@ use crate::host::progress::warn;
 use crate::host::table::{self, Format};
 use crate::operations::admin::Admin;
 use crate::operations::backup::directory::{self, Local};
+use crate::operations::backup::encryption::Header;
 use crate::operations::backup::file::Standing;
 use crate::operations::backup::history::{self, Times};
 use crate::operations::backup::name::{Kind, Name};
@@ -115,7 +116,8 @@ impl List {
                 let location = s3.url(&text);
                 let is_shown = self.wide || matches!(self.output, Format::Json);
                 let standing = if is_shown {
-                    standing(s3, &text).await
+                    let header = header(s3, &text).await;
+                    header.map(|it| it.manifest.standing).unwrap_or_default()
                 } else {
                     Standing::default()
                 };
@@ -156,10 +158,9 @@ impl List {
 }
 
 /// What the beginning of an object says. A damaged one, or one that the credentials may only list, says nothing.
-pub(super) async fn standing(s3: &S3, name: &str) -> Standing {
-    let head = s3.read(name, Some(0..HEAD_BYTES)).await.ok().flatten();
-    let manifest = head.and_then(|it| directory::manifest(std::io::Cursor::new(it)).ok());
-    manifest.map(|it| it.standing).unwrap_or_default()
+pub(super) async fn header(s3: &S3, name: &str) -> Option<Header> {
+    let head = s3.read(name, Some(0..HEAD_BYTES)).await.ok()??;
+    directory::header(std::io::Cursor::new(head)).ok()
 }
 
 fn print_table(

@@ -1,6 +1,7 @@
 //! `pintle snapshot restore`.
 
 mod keys;
+mod later;
 mod plan;
 mod undo;
 

@@ -1,7 +1,7 @@
 //! `pintle snapshot save`.
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use tokio::signal::unix::{SignalKind, signal};
@@ -43,14 +43,22 @@ impl Save {
         let (store, data_dir) = (self.admin.store()?, &self.admin.data_dir);
         let mut usual = self.target.or_recorded(data_dir)?;
         let record = cluster_record::read_or_copy(store.clone(), data_dir).await;
-        match self.encryption.recipients() {
-            Some(recipients) => usual.set_encryption(recipients),
-            None if usual.lacks_encryption_setting() => usual.follow_recipients(&record),
-            None => {}
+        if usual.lacks_encryption_setting() {
+            usual.follow_recipients(&record);
         }
+        let usually_encrypts = !usual.recipients.is_empty();
+        if let Some(recipients) = self.encryption.recipients() {
+            usual.set_encryption(recipients);
+        }
+        // Whoever asks for one readable file does not mean to give the keys to the bucket.
+        let stays_here = self.local
+            || (self.path.is_some()
+                && usually_encrypts
+                && usual.recipients.is_empty()
+                && !self.target.has_bucket());
         let mut target = usual.clone();
         let refusal = target.restrict(&record, data_dir);
-        let s3 = if self.local { None } else { target.s3()? };
+        let s3 = if stays_here { None } else { target.s3()? };
         let destination = match self.path.clone() {
             None => Destination::Directory(target.dir(data_dir)),
             Some(path) if path.is_dir() || path.to_string_lossy().ends_with('/') => {
@@ -61,6 +69,14 @@ impl Save {
                 Destination::File(path)
             }
         };
+        let is_usual_dir = |it: &Path| {
+            it.exists() && it.canonicalize().ok() == usual.dir(data_dir).canonicalize().ok()
+        };
+        let has_lost_dir = target.dir(data_dir) != usual.dir(data_dir);
+        ensure!(
+            !(has_lost_dir && is_usual_dir(destination.dir())),
+            Refusal::Copy
+        );
         let policy = match self.no_volumes {
             true => None,
             false => self.password.or_recorded(data_dir)?,

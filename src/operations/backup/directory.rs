@@ -39,16 +39,19 @@ pub(crate) fn recipients(path: &Path) -> anyhow::Result<Vec<String>> {
 
 /// Reads the manifest of one file.
 pub(crate) fn open(path: PathBuf) -> anyhow::Result<Local> {
-    let read = || manifest(File::open(&path)?);
+    let read = || anyhow::Ok(header(File::open(&path)?)?.manifest);
     let manifest = read().with_context(|| format!("failed to read {}", path.display()))?;
     Ok(Local { path, manifest })
 }
 
-/// Reads the manifest from the beginning of a snapshot, encrypted or not.
-pub(crate) fn manifest(mut input: impl io::Read + io::Seek) -> anyhow::Result<Manifest> {
+/// Reads the manifest and the recipients from the beginning of a snapshot, encrypted or not.
+pub(crate) fn header(mut input: impl io::Read + io::Seek) -> anyhow::Result<encryption::Header> {
     match encryption::header(&mut input)? {
-        Some(header) => Ok(header.manifest),
-        None => file::manifest(input),
+        Some(header) => Ok(header),
+        None => Ok(encryption::Header {
+            recipients: Vec::new(),
+            manifest: file::manifest(input)?,
+        }),
     }
 }
 

@@ -41,6 +41,8 @@ use ledger::Ledger;
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The same while uploads are refused, which a command or another server may end.
 const REFUSED_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Until a snapshot has the new keys, a restore on a new machine would bring back the withdrawn ones.
+const KEYS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A new or restored cluster has this long to settle before its first snapshot.
 const FIRST_SNAPSHOT_AFTER: Duration = Duration::from_secs(2 * 60);
 /// That of `--snapshot-interval`.
@@ -202,6 +204,7 @@ impl ScheduleFlags {
         let mut ledger = None;
         let mut backoff = Backoff::new(FIRST_BACKOFF, CHECK_INTERVAL.min(interval));
         loop {
+            let keys_changed = change_of(data_dir.join("pki"));
             let wait = match schedule.round(&mut ledger).await {
                 Ok(wait) => {
                     let refusals = Vec::from_iter(schedule.refusal.map(|it| it.to_string()));
@@ -221,7 +224,21 @@ impl ScheduleFlags {
                     backoff.next_delay()
                 }
             };
-            tokio::time::sleep(wait.min(CHECK_INTERVAL)).await;
+            let _ = tokio::time::timeout(wait.min(CHECK_INTERVAL), keys_changed).await;
+        }
+    }
+}
+
+/// Completes soon after a file of the directory is replaced, from this call on.
+fn change_of(directory: PathBuf) -> impl Future<Output = ()> {
+    let modified = move || directory.metadata().and_then(|it| it.modified()).ok();
+    let before = modified();
+    async move {
+        loop {
+            tokio::time::sleep(KEYS_CHECK_INTERVAL).await;
+            if modified() != before {
+                return;
+            }
         }
     }
 }

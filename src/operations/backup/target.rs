@@ -136,9 +136,7 @@ impl Target {
     /// Gives a data directory the backup settings that it lacks: these, or else those of a lost server. Files on that
     /// server are not expected here. Returns whether there were any.
     pub(crate) fn inherit(&self, mut lost: Self, data_dir: &Path) -> anyhow::Result<bool> {
-        for path in lost.s3.paths() {
-            path.take_if(|it| !it.exists());
-        }
+        lost.forget_missing_files();
         let recorded = Self::recorded(data_dir)?;
         let mut inherited = recorded.clone();
         inherited.snapshot_dir = inherited.snapshot_dir.or_else(|| self.snapshot_dir.clone());
@@ -147,7 +145,8 @@ impl Target {
             inherited.s3 = self.s3.clone().or(lost.s3.clone());
         }
         inherited.take_missing_schedule(&lost);
-        if recorded.recipients.is_empty() {
+        // The cluster may have got recipients since, so the permission to do without is not inherited.
+        if recorded.recipients.is_empty() && !lost.recipients.is_empty() {
             inherited.take_encryption(lost);
         }
         if inherited == recorded {
@@ -155,6 +154,22 @@ impl Target {
         }
         inherited.record(data_dir)?;
         Ok(true)
+    }
+
+    /// The same with the bucket of a lost server, unless it has one.
+    pub(crate) fn or_bucket_of(&self, mut lost: Self) -> Self {
+        lost.forget_missing_files();
+        let mut own = self.clone();
+        if !own.has_bucket() {
+            own.s3 = lost.s3;
+        }
+        own
+    }
+
+    fn forget_missing_files(&mut self) {
+        for path in self.s3.paths() {
+            path.take_if(|it| !it.exists());
+        }
     }
 
     /// Encrypts to `recipients` from now on. Without any, snapshots are uploaded unencrypted.

@@ -7,7 +7,8 @@
 //! - All of a node's clients use the same server. A switch ends its requests and watches, so informers list again.
 //! - A request is resent only if it is a GET, or if its connection was refused.
 //! - If no other server is ready, nothing is interrupted.
-//! - A server of another [epoch] is followed only while none of the node's own is ready.
+//! - A server of another [epoch] is followed only while none of the node's own is ready. A node does not move to a
+//!   restored copy until that has taken over.
 
 #[cfg(test)]
 mod tests;
@@ -259,7 +260,7 @@ impl Failover {
                     // One of the node's own epoch comes first, if it has just returned.
                     sleep(PROBE_TIMEOUT).await;
                 }
-                Ok((url, found))
+                Ok((url, found.number))
             })
         };
         let others = known.urls.get(1..).filter(|it| !it.is_empty())?;
@@ -275,12 +276,12 @@ impl Failover {
         let Ok(Ok(found)) = timeout(PROBE_TIMEOUT, epoch::read(&client)).await else {
             return false;
         };
-        if found == self.known.borrow().epoch {
+        if found.number == self.known.borrow().epoch {
             return true;
         }
         match timeout(SEARCH_TIMEOUT, self.other_server(connector, Duration::ZERO)).await {
             Ok(Some((url, _))) => self.switch(&url),
-            _ => self.follow_epoch(found),
+            _ => self.follow_epoch(found.number),
         }
         true
     }

@@ -20,7 +20,7 @@ use crate::operations::cluster_record::{self, member_key};
 use crate::operations::key_rotation::objects;
 use crate::operations::members;
 use crate::operations::volume_backup::policy::Policy;
-use crate::running::node_bootstrap::epoch;
+use crate::running::node_bootstrap::epoch::{self, Epoch};
 use crate::running::up_flags::UpFlags;
 use crate::running::up_flags::arguments;
 use crate::running::up_flags::shared_flags::SharedFlags;
@@ -41,7 +41,7 @@ struct Keeper<'a> {
     /// This server's entry, as of its start.
     own: Option<ServerRecord>,
     /// The epoch that the nodes have been told.
-    published: Option<u64>,
+    published: Option<Epoch>,
 }
 
 impl UpFlags {
@@ -157,9 +157,13 @@ impl Keeper<'_> {
             .write(data_dir)
             .context("failed to write this server's copy");
         let followed = self.follow_recipients(&copy.record);
-        if self.published != Some(copy.record.epoch) {
-            epoch::publish(&self.admin, copy.record.epoch).await?;
-            self.published = Some(copy.record.epoch);
+        let epoch = Epoch {
+            number: copy.record.epoch,
+            is_copy: copy.record.is_copy,
+        };
+        if self.published != Some(epoch) {
+            epoch::publish(&self.admin, epoch).await?;
+            self.published = Some(epoch);
             warn_of_differences(&own, &copy.record);
         }
         if copy.record.has_older_objects {

@@ -8,11 +8,9 @@ use std::time::SystemTime;
 use anyhow::{bail, ensure};
 use pki::CertificateInfo;
 
+use super::later::Later;
 use super::{Restore, Source};
-use crate::commands::snapshot::list;
-use crate::host::progress::warn;
-use crate::operations::backup::target::Target;
-use crate::operations::backup::{directory, install, name, succession};
+use crate::operations::backup::{install, name, succession};
 use crate::state::certificates::cluster_id;
 use crate::state::cluster_record::LocalCopy;
 use crate::state::data_dir::CLUSTER_RECORD;
@@ -25,7 +23,7 @@ use crate::state::settings::wireguard;
 pub(super) async fn choose(
     flags: &Restore,
     source: &Source,
-    target: &Target,
+    later: &Later<'_>,
 ) -> anyhow::Result<(ClusterFiles, Vec<String>)> {
     let data_dir = &flags.admin.data_dir;
     let is_demanded = flags.keep_keys == Some(true);
@@ -45,10 +43,11 @@ pub(super) async fn choose(
                 !is_demanded,
                 "--keep-keys needs the keys of the snapshot's cluster in the data directory"
             );
-            if let Some(witness) = witness_of_change(data_dir, source, target).await {
+            if let Some(witness) = witness_of_change(data_dir, source, later).await {
                 bail!(
                     "{witness} shows that the cluster's keys were changed after this snapshot, and this machine lacks \
-                     the new ones: first restore a later snapshot, whose keys are then kept, or pass \
+                     the new ones: first restore a later snapshot and start the server once, so that its keys and \
+                     removals are kept, or pass \
                      --keep-keys=false to make the withdrawn ones valid again"
                 );
             }
@@ -99,17 +98,17 @@ fn rotation_of(files: &ClusterFiles) -> Option<Rotation> {
 }
 
 /// A file or an object that names later keys than the snapshot has.
-async fn witness_of_change(data_dir: &Path, source: &Source, target: &Target) -> Option<String> {
+async fn witness_of_change(data_dir: &Path, source: &Source, later: &Later<'_>) -> Option<String> {
     if has_seen_later_keys(data_dir, source) == Some(true) {
         return Some(data_dir.join(CLUSTER_RECORD).display().to_string());
     }
     if has_later_ca(data_dir, source) == Some(true) {
         return Some(data_dir.join("pki/ca.crt").display().to_string());
     }
-    let (location, keys) = newest_snapshot(data_dir, source, target).await?;
+    let newest = later.newest().await?;
     let own = source.manifest.standing.keys.clone();
     let own = own.unwrap_or_else(|| KeyDigests::of(&source.files).summary());
-    (keys != own).then_some(location)
+    (*newest.keys.as_ref()? != own).then(|| newest.location.clone())
 }
 
 /// A server's copy of the record outlasts a reset, and the loss of its keys.
@@ -128,45 +127,4 @@ fn has_later_ca(data_dir: &Path, source: &Source) -> Option<bool> {
         .any(|it| key(it) == key(&present))
         || rotation_of(&source.files).is_some_and(|it| it.descends_from(&present));
     Some(cluster_id(&present)? == source.manifest.cluster && !is_known)
-}
-
-/// The location and the keys' digest of the cluster's newest snapshot at hand, if that is later than the source.
-async fn newest_snapshot(
-    data_dir: &Path,
-    source: &Source,
-    target: &Target,
-) -> Option<(String, String)> {
-    let mut found = Vec::new();
-    let beside = osutil::fs::parent(&source.file).to_owned();
-    for dir in target.dirs(data_dir).into_iter().chain([beside]) {
-        for local in directory::list(&dir).unwrap_or_default() {
-            let location = local.path.display().to_string();
-            found.push((local.manifest.name(), location, local.manifest.standing));
-        }
-    }
-    let is_later =
-        |it: &name::Name| it.cluster == source.manifest.cluster && it.created > source.time;
-    let uploaded = async {
-        let Some(s3) = target.s3()? else {
-            return Ok(None);
-        };
-        let names = s3.list().await?.into_iter().map(|it| it.0);
-        let Some(name) = names.filter(is_later).max_by_key(|it| it.created) else {
-            return Ok(None);
-        };
-        let text = name.to_string();
-        anyhow::Ok(Some((
-            name,
-            s3.url(&text),
-            list::standing(&s3, &text).await,
-        )))
-    };
-    // A bucket that is lost too must not prevent the restore of a local file.
-    match uploaded.await {
-        Ok(newest) => found.extend(newest),
-        Err(error) => warn(&format!("failed to look for later keys: {error:#}")),
-    }
-    found.retain(|it| is_later(&it.0));
-    let (_, location, standing) = found.into_iter().max_by_key(|it| it.0.created)?;
-    Some((location, standing.keys?))
 }

@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use store::snapshot::Import;
 
+use super::later::Later;
 use super::undo::Baseline;
 use super::{Restore, Source, keys};
 use crate::commands::snapshot::volumes;
@@ -48,6 +49,8 @@ pub(super) struct Plan {
     policy: Option<Policy>,
     /// Those of the snapshot's file. The record in it may be from before they were set.
     recipients: Vec<String>,
+    /// Whether they have been replaced since.
+    has_old_recipients: bool,
     jobs: Vec<Job>,
 }
 
@@ -70,7 +73,12 @@ impl Plan {
             );
         }
         let is_same_cluster = name::cluster_of(data_dir)?.as_ref() == Some(cluster);
-        let (files, mut warnings) = keys::choose(flags, source, target).await?;
+        let servers = &contents.record.servers;
+        let origin = servers.get(&source.manifest.store.member_id);
+        // A new machine inherits the bucket, so it looks there too.
+        let searched = target.or_bucket_of(origin.map(Target::of_server).unwrap_or_default());
+        let later = Later::new(data_dir, source, &searched);
+        let (files, mut warnings) = keys::choose(flags, source, &later).await?;
         let has_later_keys = !KeyDigests::of(&files)
             .other_signing_keys(&KeyDigests::of(&source.files))
             .is_empty()
@@ -103,7 +111,21 @@ impl Plan {
                     .to_owned(),
             );
         }
-        let servers = &contents.record.servers;
+        let is_new_machine = present.as_ref().and_then(LocalCopy::own).is_none();
+        let mut has_old_recipients = false;
+        if is_new_machine
+            && let Some(newest) = later.newest().await
+            && !source.recipients.is_empty()
+            && !newest.recipients.is_empty()
+            && newest.recipients != source.recipients
+        {
+            // They are not taken from there, since nothing authenticates a header.
+            has_old_recipients = true;
+            warnings.push(format!(
+                "{} is later and has other recipients, so the server inherits none: pass --snapshot-recipient",
+                newest.location
+            ));
+        }
         let mut plan = Self {
             baseline: Baseline {
                 keys: KeyDigests::of(&files),
@@ -117,7 +139,7 @@ impl Plan {
             warnings,
             succession,
             revocations,
-            origin: servers.get(&source.manifest.store.member_id).cloned(),
+            origin: origin.cloned(),
             arguments: present
                 .as_ref()
                 .and_then(LocalCopy::own)
@@ -125,6 +147,7 @@ impl Plan {
             renamed: flags.replace_node.iter().cloned().collect(),
             policy: flags.password.or_recorded(data_dir)?,
             recipients: source.recipients.clone(),
+            has_old_recipients,
             jobs: Vec::new(),
         };
         if flags.volumes || !plan.renamed.is_empty() || flags.password.is_given() {
@@ -143,7 +166,9 @@ impl Plan {
         }
         let lost = self.origin.as_ref().filter(|_| self.arguments.is_none());
         let mut settings = lost.map(Target::of_server).unwrap_or_default();
-        if !self.recipients.is_empty() {
+        if self.has_old_recipients {
+            settings.recipients.clear();
+        } else if !self.recipients.is_empty() {
             settings.set_encryption(&self.recipients);
         }
         let is_replacement = lost.is_some() || (self.arguments.is_none() && !self.jobs.is_empty());
@@ -155,7 +180,7 @@ impl Plan {
         }
         // The restored record has no entries from which to learn the cluster's recipients.
         let mut own = Target::recorded(data_dir)?;
-        if own.lacks_encryption_setting() {
+        if own.lacks_encryption_setting() && !self.has_old_recipients {
             own.follow_recipients(&self.recorded);
             if own.recipients.is_empty() && !self.recipients.is_empty() {
                 own.set_encryption(&self.recipients);
@@ -186,7 +211,8 @@ impl Plan {
             }
             writeln!(
                 out,
-                "The original may still run, so it writes no backups to a bucket or --snapshot-dir until you run {}.",
+                "The original may still run, so this copy writes no backups to a bucket or --snapshot-dir, and takes no \
+                 nodes from other servers, until you run {}.",
                 data_dir::command("snapshot take-over", data_dir)
             )?;
         }

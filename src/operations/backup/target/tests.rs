@@ -22,6 +22,18 @@ fn a_machine_with_some_settings_still_inherits_the_encryption() {
     );
 }
 
+#[test]
+fn a_new_machine_does_not_inherit_the_permission_to_upload_in_plain() {
+    let (directory, mut lost) = (tempfile::tempdir().unwrap(), Target::default());
+    lost.set_encryption(&[]);
+    Target::default().inherit(lost, directory.path()).unwrap();
+    assert!(
+        Target::recorded(directory.path())
+            .unwrap()
+            .lacks_encryption_setting()
+    );
+}
+
 fn target(settings: serde_json::Value) -> Target {
     serde_json::from_value(settings).unwrap()
 }

@@ -54,8 +54,9 @@ impl Cluster {
                     let body: UnsyncBoxBody<Bytes, Infallible> = match request.uri().path() {
                         "/watch" => StreamBody::new(futures::stream::pending()).boxed_unsync(),
                         _ if asks_epoch => {
-                            let epoch = if url == "recovered" { "1" } else { "0" };
-                            let object = serde_json::json!({"metadata": {"annotations": {"pintle.io/epoch": epoch}}});
+                            let epoch = if url.starts_with("re") { "1" } else { "0" };
+                            let is_copy = (url == "rehearsal").to_string();
+                            let object = serde_json::json!({"metadata": {"annotations": {"pintle.io/epoch": epoch, "pintle.io/copy": is_copy}}});
                             Full::new(Bytes::from(object.to_string())).boxed_unsync()
                         }
                         _ => Full::new(Bytes::from(url)).boxed_unsync(),
@@ -154,6 +155,15 @@ async fn a_recovered_server_is_followed_only_while_no_other_is_ready() {
     sleep(Duration::from_secs(60)).await;
     assert_eq!(failover.current().0, "recovered");
     assert_eq!(failover.subscribe().borrow().epoch, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_does_not_move_to_a_rehearsal() {
+    let (cluster, failover, _client) = start(&["a", "rehearsal"]);
+    cluster.set("a", State::WithoutQuorum);
+    sleep(Duration::from_secs(600)).await;
+    assert!(cluster.count("rehearsal GET /readyz") > 0);
+    assert_eq!(failover.current().0, "a");
 }
 
 #[tokio::test]
