@@ -76,7 +76,7 @@ pub enum Refusal {
     },
     /// A second Gateway or class on a port of the servers' addresses.
     #[error(
-        "{user} is not served on port {port}, which {owner} has on the servers' addresses: a client that reaches one would reach both. Give each an address with --address-pool, or list both in the gateway's setting sharedAddress"
+        "{user} is not served on port {port}, which {owner} has on the servers' addresses: a client that reaches one would reach both. Give each an address with --address-pool, or list both in the gateway's setting sharedAddress. If that one is gone, remove the annotation {PORT_OWNERS} from the Service kube-system/pintle-gateway"
     )]
     SharedAddress {
         /// The one that is refused.
@@ -92,13 +92,23 @@ impl Permissions {
     /// Takes a key of the ConfigMap. `None` if it is not one of these, or has an invalid value.
     pub fn set(&mut self, key: &str, text: &str) -> Option<()> {
         let list = || value::items(text).map(str::to_owned).collect();
+        let all_are = |is_valid: fn(&str) -> bool| value::items(text).all(is_valid).then_some(());
         match key {
             "externalNames" => {
                 self.rejects_external_names = value::boolean(text) != Some(true);
                 value::boolean(text)?;
             }
-            "backendHosts" => self.backend_hosts = Some(list()),
-            "sharedAddress" => self.shared_address = list(),
+            "backendHosts" => {
+                self.backend_hosts = Some(list());
+                all_are(|it| it.parse::<IpAddr>().is_ok() || !it.contains([':', '/']))?;
+            }
+            "sharedAddress" => {
+                self.shared_address = list();
+                all_are(|it| {
+                    let parts = Vec::from_iter(it.split('/'));
+                    matches!(parts[..], ["*"] | ["IngressClass", _] | ["Gateway", _, _])
+                })?;
+            }
             _ => return None,
         }
         Some(())
@@ -162,5 +172,26 @@ pub fn service_named(host: &str, exists: impl FnOnce(&str, &str) -> bool) -> Opt
             exists(namespace, name).then_some((namespace, name))
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_that_can_match_nothing_is_reported_and_the_others_hold() {
+        let mut permissions = Permissions::default();
+        for (key, text, is_valid) in [
+            ("sharedAddress", "*,IngressClass/a,Gateway/b/c", true),
+            ("sharedAddress", "true", false),
+            ("sharedAddress", "Gateway/main", false),
+            ("backendHosts", "*.example,fd00::1,192.0.2.1", true),
+            ("backendHosts", "192.0.2.1:80", false),
+            ("backendHosts", "192.0.2.0/24,nas.example", false),
+        ] {
+            assert_eq!(permissions.set(key, text).is_some(), is_valid, "{text}");
+        }
+        assert!(permissions.lists_backend_host("nas.example"));
     }
 }

@@ -45,7 +45,8 @@ const JSON: &str = "application/json";
 const BODY_BYTES_MAX: usize = 10 * 1024 * 1024;
 /// Why v3's authentication refuses a request, and the remedy.
 const NEEDS_V3_ROOT: &str = "Insufficient credentials: with v3 authentication on, the v2 API needs a v3 user with the \
-    root role, until that user runs `ETCDCTL_API=2 etcdctl auth enable`";
+    root role, until that user runs `ETCDCTL_API=2 etcdctl --username USER:PASSWORD` with `user add root`, and then \
+    with `auth enable`";
 
 /// State shared by all handlers.
 struct V2Api {

@@ -1,5 +1,5 @@
 //! `ExternalIPRestriction` admission plugin, which Kubernetes does not have: a new entry in a Service's `externalIPs`
-//! takes a permission, since the Service then gets what any pod or node sends to that address.
+//! takes a permission, since the Service then gets what any pod or node sends to that address. So does a new port there.
 
 use std::collections::HashSet;
 
@@ -33,9 +33,9 @@ impl Plugin for ExternalIpRestriction {
         let Some(service) = object.filter(|_| request.is_main_resource("", "services")) else {
             return Ok(());
         };
-        let old: HashSet<&str> = items(&request.previous()["spec"]["externalIPs"])
-            .map(text)
-            .collect();
+        let has_new_port = !ports(service).is_subset(&ports(request.previous()));
+        let old = items(&request.previous()["spec"]["externalIPs"]).filter(|_| !has_new_port);
+        let old: HashSet<&str> = old.map(text).collect();
         let may_use = |address: &str| {
             (request.may)(&PermissionCheck {
                 verb: "use",
@@ -56,5 +56,37 @@ impl Plugin for ExternalIpRestriction {
              ClusterRoleBinding that allows the verb \"use\" on \"externalips\" in the API group \"pintle.io\""
         );
         Err(request.forbidden(object, why))
+    }
+}
+
+fn ports(service: &Value) -> HashSet<(Option<u64>, &str)> {
+    let ports = items(&service["spec"]["ports"]);
+    ports
+        .map(|it| (it["port"].as_u64(), text(&it["protocol"])))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::admission::fixture::{Cluster, request_for};
+
+    #[test]
+    fn an_address_that_an_administrator_has_given_stays_on_its_ports() {
+        let service = |ports: &[u16]| {
+            let ports = Vec::from_iter(ports.iter().map(|it| json!({"port": it})));
+            json!({"spec": {"externalIPs": ["192.0.2.1"], "ports": ports}})
+        };
+        let may_change_to = |ports: &[u16]| {
+            let request = request_for(Operation::Update, "", "services", "Service");
+            let request = request.over(service(&[8080, 8081]));
+            request
+                .validate(&ExternalIpRestriction, &service(ports), &Cluster::default())
+                .is_ok()
+        };
+        assert!(may_change_to(&[8081]));
+        assert!(!may_change_to(&[8081, 80]));
     }
 }
