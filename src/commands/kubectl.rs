@@ -13,13 +13,17 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use rustix::fs::{MemfdFlags, memfd_create};
+use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::host::{shell, sudo};
-use crate::local_cluster::current;
+use crate::local_cluster::current::{self, Current};
 use crate::operations::admin::Admin;
 use crate::running::locate::{self, Error, Invocation, Location};
 use crate::state::admin_kubeconfig;
+
+/// Has a digest of the arguments with which this command has run kubectl.
+const CALL_VARIABLE: &str = "_PINTLE_KUBECTL_CALL";
 
 /// The arguments of `pintle kubectl`.
 #[derive(clap::Args)]
@@ -42,17 +46,35 @@ pub(crate) struct Kubectl {
 impl Kubectl {
     /// Becomes kubectl, so it returns only an error.
     pub(crate) fn run(&self, invocation: &Invocation) -> anyhow::Result<()> {
-        let program = match shell::has_program("kubectl") {
+        // The `kubectl` on PATH may be a script that runs this command.
+        let line = self.arguments.join(" ".as_ref());
+        let call = format!("{:x}", Sha256::digest(line.as_encoded_bytes()));
+        let is_called_back = std::env::var(CALL_VARIABLE).is_ok_and(|it| it == call);
+        let program = match !is_called_back && shell::has_program("kubectl") {
             true => PathBuf::from("kubectl"),
             false => download::cached(&self.mirror)?,
         };
         let mut kubectl = Command::new(&program);
-        kubectl.args(&self.arguments);
+        kubectl.args(&self.arguments).env(CALL_VARIABLE, call);
         // It stays open, so that kubectl inherits it.
         let in_memory;
         match locate::cluster(invocation, current::is_running) {
             _ if self.names_cluster() => {}
-            Ok(Location::Missing) => {}
+            Ok(Location::Missing) => {
+                let is_local = matches!(
+                    current::find()?,
+                    Current::Local(_) | Current::Hidden(Some(_))
+                );
+                ensure!(
+                    is_local
+                        || matches!(
+                            self.verb(),
+                            None | Some("config" | "completion" | "kustomize")
+                        ),
+                    "found no cluster on this machine: start one with `pintle up`, or name another with --context or \
+                     --kubeconfig"
+                );
+            }
             Ok(Location::AsGiven | Location::Rootless) => {
                 kubectl.env("KUBECONFIG", kubeconfig(self.admin.data_dir.clone())?);
             }
@@ -60,6 +82,12 @@ impl Kubectl {
                 _ = kubectl.env("KUBECONFIG", kubeconfig(data_dir)?)
             }
             Err(error @ (Error::Denied(_) | Error::RunsAsRoot)) => {
+                ensure!(
+                    !self.changes_kubeconfig(),
+                    "the cluster's kubeconfig belongs to root: get a context of your own with `{} kubeconfig --merge`, \
+                     and pass --context",
+                    shell::sudo_pintle()
+                );
                 let data_dir = matches!(error, Error::Denied(_)).then_some(&*self.admin.data_dir);
                 in_memory = kubeconfig_of_root(data_dir).context(error)?;
                 kubectl.env(
@@ -72,6 +100,17 @@ impl Kubectl {
         Err(kubectl.exec()).with_context(|| format!("failed to run {}", program.display()))
     }
 
+    fn verb(&self) -> Option<&str> {
+        self.arguments.first()?.to_str()
+    }
+
+    fn changes_kubeconfig(&self) -> bool {
+        let second = self.arguments.get(1).and_then(|it| it.to_str());
+        let changes = ["set", "unset", "use", "rename", "delete"];
+        self.verb() == Some("config")
+            && second.is_some_and(|it| changes.iter().any(|start| it.starts_with(start)))
+    }
+
     /// Whether the arguments choose a cluster, or the command needs none.
     fn names_cluster(&self) -> bool {
         let own = self.arguments.iter().take_while(|it| *it != "--");
@@ -79,7 +118,7 @@ impl Kubectl {
         names.any(|it| {
             matches!(
                 it,
-                "--context" | "--kubeconfig" | "--client" | "--help" | "-h"
+                "--context" | "--kubeconfig" | "--server" | "--client" | "--help" | "-h"
             )
         })
     }

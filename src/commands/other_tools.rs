@@ -5,12 +5,11 @@ use std::ffi::OsString;
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 
 /// The words with which a command line begins, and Pintle's command. The first match counts.
-const COMMANDS: [(&str, &str); 21] = [
+const COMMANDS: [(&str, &str); 20] = [
     ("create cluster", "cluster create NAME"),
     ("start", "cluster create NAME"),
     ("stop", "cluster stop NAME"),
-    ("delete cluster", "cluster delete NAME"),
-    ("delete clusters", "cluster delete NAME"),
+    ("delete", "cluster delete NAME"),
     ("get clusters", "cluster list"),
     ("profile list", "cluster list"),
     ("get kubeconfig", "cluster kubeconfig NAME"),
@@ -90,6 +89,8 @@ pub(crate) fn with_tip(mut error: Error, arguments: &[OsString]) -> Error {
         _ => None,
     };
     if let Some(command) = command {
+        // The usage line has the guess too.
+        error.remove(ContextKind::Usage);
         error.remove(ContextKind::SuggestedArg);
         error.remove(ContextKind::SuggestedSubcommand);
         let tip = format!("Pintle spells this `pintle {command}`");

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::thread;
@@ -39,6 +40,10 @@ fn ok(body: &str) -> String {
 fn kubectl(home: &Path, mirror: &str) -> Output {
     let mut command = Command::new(harness::binary("pintle").unwrap());
     command.args(["kubectl", "--context=none", "run", "-h", "--", "--mirror"]);
+    run(command, home, mirror)
+}
+
+fn run(mut command: Command, home: &Path, mirror: &str) -> Output {
     command
         .env_clear()
         .env("PATH", home)
@@ -86,4 +91,37 @@ fn a_download_that_fails_is_cut_short_or_is_altered_installs_nothing() {
         );
         assert_eq!(fs::read_dir(home.path()).unwrap().count(), 0);
     }
+}
+
+fn install(home: &Path, script: &str) {
+    fs::write(home.join("kubectl"), script).unwrap();
+    fs::set_permissions(home.join("kubectl"), fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+#[test]
+fn a_script_on_path_that_calls_back_gets_the_download() {
+    let (home, pintle) = (
+        tempfile::tempdir().unwrap(),
+        harness::binary("pintle").unwrap(),
+    );
+    let script = format!("#!/bin/sh\nexec '{}' kubectl \"$@\"\n", pintle.display());
+    install(home.path(), &script);
+    let output = kubectl(home.path(), &mirror(ok(PROGRAM)));
+    assert!(
+        output.stdout.starts_with(b"kubectl --context"),
+        "{output:?}"
+    );
+}
+
+#[test]
+fn without_a_cluster_here_it_leaves_the_current_context_alone() {
+    let home = tempfile::tempdir().unwrap();
+    install(home.path(), PROGRAM);
+    // In a network of its own, it finds no other test's cluster.
+    let mut command = Command::new("/usr/bin/unshare");
+    command.arg("--net").arg(harness::binary("pintle").unwrap());
+    command.args(["kubectl", "create", "namespace", "a"]);
+    let output = run(command, home.path(), &mirror(String::new()));
+    assert!(output.stdout.is_empty(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("found no cluster on this machine"));
 }
