@@ -10,6 +10,7 @@ mod alerts;
 mod backup;
 mod backup_cost;
 mod cka;
+mod coredns;
 mod doctor;
 mod floating;
 mod import;

@@ -217,7 +217,7 @@ suites:
     sources: [tasks, harness, drills, tests/peers/kube-apiserver, xtask/src/images*]
     shards:
       - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: keys:: problems:: servers:: systemd:: upgrade::'}
-      - {name: networks, minutes: 13, run: 'cargo xtask test drills doctor:: network:: networks::'}
+      - {name: networks, minutes: 13, run: 'cargo xtask test drills coredns:: doctor:: network:: networks::'}
       - {name: floating, minutes: 8, run: 'cargo xtask test drills floating::'}
       - {name: nodes, minutes: 4, run: 'cargo xtask test drills kubelet_settings:: pressure::'}
       - {name: local-clusters, minutes: 10, run: 'cargo xtask test drills local_clusters:: pages::'}

@@ -215,6 +215,7 @@ fn drills(workspace: &Path, filters: &[String]) -> anyhow::Result<()> {
     let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
     let mut directories: Vec<PathBuf> = std::env::split_paths(&path).collect();
     for (package, program) in [
+        ("coredns=1.8.4", "coredns"),
         ("seaweedfs=4.18", "weed"),
         ("kubernetes-helm=4.2.0", "helm"),
     ] {

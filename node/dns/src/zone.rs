@@ -3,7 +3,7 @@
 //! ```text
 //! web.default.svc.cluster.local                A, AAAA: the Service's addresses, or those of its ready endpoints
 //! db-0.db.default.svc.cluster.local            A, AAAA: one ready endpoint, also of a Service with an address, as in CoreDNS
-//! _http._tcp.web.default.svc.cluster.local     SRV: a named port
+//! _http._tcp.web.default.svc.cluster.local     SRV: a named port; A, AAAA: the addresses that have it
 //! 10-244-0-7.default.pod.cluster.local         A, AAAA: that address
 //! ```
 //! A name without records of the requested type yields NODATA, not NXDOMAIN: clients that query AAAA first would give up.
@@ -60,6 +60,26 @@ pub(crate) enum Answer {
     /// NXDOMAIN.
     Unknown,
 }
+
+/// What a name selects of its Service.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part<'a> {
+    All,
+    Endpoint(&'a str),
+    Port { name: &'a str, protocol: &'a str },
+}
+
+impl Part<'_> {
+    fn has(self, port: &Port) -> bool {
+        match self {
+            Self::Port { name, protocol } => port.name == name && port.protocol == protocol,
+            Self::All | Self::Endpoint(_) => true,
+        }
+    }
+}
+
+/// An address with its ports: that of an endpoint with this label, or else the Service's own.
+type Member<'a> = (Option<&'a str>, IpAddr, &'a [Port]);
 
 impl Answer {
     fn empty() -> Self {
@@ -122,7 +142,9 @@ impl Zone {
             .len()
             .saturating_sub(usize::from(self.apex.num_labels()));
         let labels: Vec<&str> = all[..depth].iter().map(String::as_str).collect();
-        let find = |service: &str, namespace: &str| self.find(name, kind, service, namespace);
+        let of_service = |service: &str, namespace: &str, part: Part<'_>| {
+            self.of_service(name, kind, &key(service, namespace), part)
+        };
         match labels[..] {
             [] => self.apex(name, kind),
             ["dns-version"] => text(name, kind, VERSION),
@@ -133,7 +155,7 @@ impl Zone {
                 .map_or(Answer::Unknown, |ip| {
                     Answer::records(address(name, kind, ip))
                 }),
-            [service, namespace, "svc"] => find(service, namespace),
+            [service, namespace, "svc"] => of_service(service, namespace, Part::All),
             [protocol, service, namespace, "svc"] if protocol.starts_with('_') => {
                 // An empty non-terminal exists only if a name below it does.
                 let protocol = protocol.trim_start_matches('_');
@@ -145,16 +167,15 @@ impl Zone {
                 }
             }
             [endpoint, service, namespace, "svc"] => {
-                self.endpoint(name, kind, endpoint, &key(service, namespace))
+                of_service(service, namespace, Part::Endpoint(endpoint))
             }
             [port, protocol, service, namespace, "svc"] => {
-                let port = port.strip_prefix('_').zip(protocol.strip_prefix('_'));
-                let service = key(service, namespace);
-                port.map_or(Answer::Unknown, |(port, protocol)| {
-                    self.port(name, kind, &service, |one| {
-                        !one.name.is_empty() && one.name == port && one.protocol == protocol
-                    })
-                })
+                match port.strip_prefix('_').zip(protocol.strip_prefix('_')) {
+                    Some((name, protocol)) if !name.is_empty() => {
+                        of_service(service, namespace, Part::Port { name, protocol })
+                    }
+                    _ => Answer::Unknown,
+                }
             }
             _ => Answer::Unknown,
         }
@@ -197,103 +218,76 @@ impl Zone {
         }
     }
 
-    fn find(&self, name: &Name, kind: RecordType, service: &str, namespace: &str) -> Answer {
-        let key = key(service, namespace);
-        let Some(service) = self.services.get(&key) else {
+    /// As in CoreDNS, each name of a Service has both the addresses and the ports of its part.
+    fn of_service(&self, name: &Name, kind: RecordType, key: &Key, part: Part<'_>) -> Answer {
+        let Some(service) = self.services.get(key) else {
             return Answer::Unknown;
         };
         if let Some(alias) = &service.alias {
-            return Name::from_ascii(alias).map_or(Answer::Unknown, |mut alias| {
+            let alias = Name::from_ascii(alias).ok().filter(|_| part == Part::All);
+            return alias.map_or(Answer::Unknown, |mut alias| {
                 alias.set_fqdn(true);
                 Answer::Alias(alias)
             });
         }
-        if service.addresses.is_empty() && self.endpoints(&key).next().is_none() {
+        let mut members = self.members(key, service, part);
+        members.retain(|(_, _, ports)| {
+            !matches!(part, Part::Port { .. }) || ports.iter().any(|it| part.has(it))
+        });
+        if members.is_empty() {
             return Answer::Unknown;
         }
-        if kind == RecordType::SRV {
-            return self.port(name, kind, &key, |_| true);
-        }
-        let ips: BTreeSet<IpAddr> = if service.addresses.is_empty() {
-            self.endpoints(&key).map(|(_, ip)| ip).collect()
-        } else {
-            service.addresses.iter().copied().collect()
-        };
-        Answer::records(
-            ips.into_iter()
-                .flat_map(|ip| address(name, kind, ip))
-                .collect(),
-        )
-    }
-
-    fn endpoint(&self, name: &Name, kind: RecordType, label: &str, key: &Key) -> Answer {
-        if self.services.get(key).is_none_or(|it| it.alias.is_some()) {
-            return Answer::Unknown;
-        }
-        let mut ips = self
-            .endpoints(key)
-            .filter(|(name, _)| *name == label)
-            .peekable();
-        if ips.peek().is_none() {
-            return Answer::Unknown;
-        }
-        Answer::records(ips.flat_map(|(_, ip)| address(name, kind, ip)).collect())
-    }
-
-    fn port(
-        &self,
-        name: &Name,
-        kind: RecordType,
-        key: &Key,
-        wanted: impl Fn(&Port) -> bool,
-    ) -> Answer {
-        let mut targets: BTreeMap<(Name, u16), Vec<IpAddr>> = BTreeMap::new();
-        if let Some(service) = self.services.get(key)
-            && !service.addresses.is_empty()
+        if kind == RecordType::SRV || (kind == RecordType::ANY && matches!(part, Part::Port { .. }))
         {
-            for port in service.ports.iter().filter(|port| wanted(port)) {
-                let target = (self.service_name(key), port.number);
-                targets.insert(target, service.addresses.clone());
-            }
-        } else if self.is_headless(key) {
-            for slice in self.slices.get(key).into_iter().flat_map(BTreeMap::values) {
-                for port in slice.ports.iter().filter(|port| wanted(port)) {
-                    for (label, ip) in &slice.endpoints {
-                        let target = (self.endpoint_name(label, key), port.number);
-                        targets.entry(target).or_default().push(*ip);
-                    }
+            return self.targets(name, key, &members, part);
+        }
+        let ips = BTreeSet::from_iter(members.iter().map(|it| it.1));
+        let records = ips.into_iter().flat_map(|ip| address(name, kind, ip));
+        Answer::records(records.collect())
+    }
+
+    fn members<'a>(&'a self, key: &Key, service: &'a Service, part: Part<'_>) -> Vec<Member<'a>> {
+        if !service.addresses.is_empty() && !matches!(part, Part::Endpoint(_)) {
+            let addresses = service.addresses.iter();
+            return addresses
+                .map(|ip| (None, *ip, &service.ports[..]))
+                .collect();
+        }
+        let mut members = Vec::new();
+        for slice in self.slices.get(key).into_iter().flat_map(BTreeMap::values) {
+            for (label, ip) in &slice.endpoints {
+                if !matches!(part, Part::Endpoint(wanted) if wanted != label) {
+                    members.push((Some(label.as_str()), *ip, &slice.ports[..]));
                 }
             }
         }
-        if targets.is_empty() {
-            return Answer::Unknown;
-        }
-        if !matches!(kind, RecordType::SRV | RecordType::ANY) {
-            return Answer::empty();
-        }
-        let weight = u16::try_from((WEIGHT / targets.len()).max(1)).unwrap_or(1);
-        let mut additionals = Vec::new();
-        let mut named = BTreeSet::new();
-        let mut answers = Vec::new();
-        for ((target, number), ips) in targets {
-            let data = RData::SRV(SRV::new(0, weight, number, target.clone()));
-            answers.push(Record::from_rdata(name.clone(), TTL, data));
-            if named.insert(target.clone()) {
-                let records = ips
-                    .into_iter()
-                    .flat_map(|ip| address(&target, RecordType::ANY, ip));
-                additionals.extend(records);
-            }
-        }
-        Answer::Found {
-            answers,
-            additionals,
-        }
+        members
     }
 
-    fn is_headless(&self, key: &Key) -> bool {
-        let service = self.services.get(key);
-        service.is_some_and(|one| one.addresses.is_empty() && one.alias.is_none())
+    /// SRV records, with the addresses of their targets.
+    fn targets(&self, name: &Name, key: &Key, members: &[Member<'_>], part: Part<'_>) -> Answer {
+        let (mut ports, mut addresses, mut count) = (BTreeSet::new(), BTreeSet::new(), 0);
+        for (label, ip, own) in members {
+            for port in own.iter().filter(|it| part.has(it)) {
+                ports.insert((*label, port.number));
+                addresses.insert((*label, *ip));
+                count += 1;
+            }
+        }
+        let target = |label: Option<&str>| match label {
+            Some(label) => self.endpoint_name(label, key),
+            None => self.service_name(key),
+        };
+        let weight = u16::try_from(WEIGHT / count.max(1)).unwrap_or(1).max(1);
+        let record = |(label, port)| {
+            let data = RData::SRV(SRV::new(0, weight, port, target(label)));
+            Record::from_rdata(name.clone(), TTL, data)
+        };
+        let additional = |(label, ip)| address(&target(label), RecordType::ANY, ip);
+        Answer::Found {
+            answers: ports.into_iter().map(record).collect(),
+            additionals: addresses.into_iter().flat_map(additional).collect(),
+        }
     }
 
     fn ports(&self, key: &Key) -> Vec<&Port> {
