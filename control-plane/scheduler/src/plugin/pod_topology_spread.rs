@@ -157,11 +157,8 @@ impl Rule<'_> {
             && (!constraint.honors_taints || is_tolerated_by(node, pod))
     }
 
-    /// Visits the node slots that have matching pods, with their counts. An empty selector counts nothing.
+    /// Visits the node slots that have matching pods, with their counts.
     fn each_counted(&self, pod: &Pod, world: &Snapshot, mut visit: impl FnMut(usize, i64)) {
-        if self.selector.is_empty() {
-            return;
-        }
         for (family, slot_counts) in world.families.selected(pod.namespace(), &self.selector) {
             if !family.is_leaving {
                 for (slot, count) in slot_counts {

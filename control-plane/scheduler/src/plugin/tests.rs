@@ -237,9 +237,13 @@ fn domains_with_fewer_pods_score_higher() {
 
 #[test]
 fn no_domain_may_exceed_max_skew() {
+    check_max_skew(&json!({"matchLabels": {"app": "a"}}));
+    check_max_skew(&json!({}));
+}
+
+fn check_max_skew(selector: &Value) {
     let hard = json!([{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname",
-                       "whenUnsatisfiable": "DoNotSchedule",
-                       "labelSelector": {"matchLabels": {"app": "a"}}}]);
+                       "whenUnsatisfiable": "DoNotSchedule", "labelSelector": selector}]);
     let incoming = labelled(
         "p",
         &json!({"app": "a"}),

@@ -61,18 +61,29 @@ fn the_node_with_the_cheapest_victims_is_chosen() {
 
 #[test]
 fn disruption_budgets_are_respected_if_possible() {
-    let pods = [placed("x", 1, "4", "a"), placed("y", 5, "4", "b")];
-    let mut world = cluster(&["a", "b"], &pods);
-    let budget: k8s_openapi::api::policy::v1::PodDisruptionBudget = read(json!({
-        "metadata": {"name": "b", "namespace": "n"},
-        "spec": {"selector": {"matchLabels": {"app": "x"}}},
-        "status": {"disruptionsAllowed": 0},
-    }));
-    world
-        .budgets
-        .insert(("n".to_owned(), "b".to_owned()), budget.into());
-    let plan = plan_for(&requesting("p", 10, "1", json!({})), &world).unwrap();
-    assert_eq!((names(&plan), plan.violations), (vec!["y"], 0));
+    let mut spec = cpu("4");
+    (spec["nodeName"], spec["priority"]) = ("b".into(), 5.into());
+    let metadata = json!({"name": "y", "namespace": "other", "uid": "y"});
+    let elsewhere: k8s_openapi::api::core::v1::Pod =
+        read(json!({"metadata": metadata, "spec": spec}));
+    let pods = [placed("x", 1, "4", "a"), Arc::new(elsewhere.into())];
+    for (selector, victim) in [
+        (json!({"matchLabels": {"app": "x"}}), "y"),
+        (json!({}), "y"),
+        (Value::Null, "x"),
+    ] {
+        let mut world = cluster(&["a", "b"], &pods);
+        let budget: k8s_openapi::api::policy::v1::PodDisruptionBudget = read(json!({
+            "metadata": {"name": "b", "namespace": "n"},
+            "spec": {"selector": selector},
+            "status": {"disruptionsAllowed": 0},
+        }));
+        world
+            .budgets
+            .insert(("n".to_owned(), "b".to_owned()), budget.into());
+        let plan = plan_for(&requesting("p", 10, "1", json!({})), &world).unwrap();
+        assert_eq!((names(&plan), plan.violations), (vec![victim], 0));
+    }
 }
 
 #[test]

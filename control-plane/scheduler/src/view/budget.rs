@@ -38,13 +38,11 @@ impl From<PodDisruptionBudget> for Budget {
 }
 
 impl Budget {
-    /// Whether evicting a pod counts against this PDB. An empty selector matches no pods here.
+    /// Whether evicting a pod counts against this PDB.
     #[must_use]
     pub fn counts(&self, pod: &Pod) -> bool {
         let family = &pod.family;
         family.namespace == self.namespace
-            && !family.labels.is_empty()
-            && !self.selector.is_empty()
             && selects(&self.selector, &family.labels)
             && !self.gone.contains(&pod.name)
     }
