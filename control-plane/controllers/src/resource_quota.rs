@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use self::ledger::Ledger;
+use self::ledger::{Changes, Ledger};
 use crate::intern::{Interned, Interner};
 use crate::resync;
 use reconcile::discovery::{self, Catalog, Resource};
@@ -130,10 +130,13 @@ impl State {
                 ));
             }
         }
-        let freed = self.with_ledger(key, |it| it.begin_recount(Instant::now()));
-        let Some(mut status) = self.status(key, &quota) else {
+        let Changes { gained, freed } =
+            self.with_ledger(key, |it| it.begin_recount(Instant::now()));
+        let mut status = self.status(key, &quota);
+        // Gains are settled against the live quota, since their charges may not have been reported yet.
+        if gained.is_empty() && !quota::status_differs(&quota, &status) {
             return Ok(());
-        };
+        }
         // The controller's role allows `list` but not `get`.
         let collection = self.resource.collection(&key.namespace);
         let Some(mut live) = call::find(&self.client, &collection, &key.name).await? else {
@@ -148,6 +151,7 @@ impl State {
         let counted = resource_list::from_json(&status["used"]);
         let usage = self.with_ledger(key, |ledger| {
             ledger.observe(&live, Instant::now());
+            ledger.settle(gained);
             ledger.usage(&counted, &freed)
         });
         if usage != counted {
@@ -160,11 +164,11 @@ impl State {
         live["status"] = status;
         let path = self.resource.object(&key.namespace, &key.name);
         match call::replace(&self.client, &format!("{path}/status"), &live).await {
-            Ok(written) => self.with_ledger(key, |it| it.observe_event(&written, Instant::now())),
+            Ok(written) => self.with_ledger(key, |it| it.observe_written(&written)),
             Err(error) if error.is_not_found() => {}
             Err(error) => {
                 if error.is_conflict() {
-                    self.with_ledger(key, |it| resource_list::add(&mut it.freed, &freed));
+                    self.with_ledger(key, |it| resource_list::add(&mut it.changes.freed, &freed));
                 }
                 return Err(error);
             }
@@ -180,18 +184,20 @@ impl State {
         }
     }
 
-    /// Credits the quotas of a namespace with the usage of a deleted object.
-    fn release(&self, evaluator: &Evaluator, namespace: &str, object: &Value) {
+    /// Tells the quotas of a namespace how an object has changed.
+    fn record(&self, evaluator: &Evaluator, namespace: &str, versions: [Option<&Value>; 2]) {
         for (key, quota) in self.quotas.within(namespace) {
-            if evaluator.is_in_scope(&quota, object) {
+            let [before, after] = versions.map(|object| {
+                let object = object.filter(|it| evaluator.is_in_scope(&quota, it));
                 // At that time no pod's grace period has ended.
-                let usage = evaluator.usage(object, Timestamp::UNIX_EPOCH);
-                self.with_ledger(&key, |it| resource_list::add(&mut it.freed, &usage));
-            }
+                object.map(|it| evaluator.usage(it, Timestamp::UNIX_EPOCH))
+            });
+            let (before, after) = (before.unwrap_or_default(), after.unwrap_or_default());
+            self.with_ledger(&key, |it| it.changes.add(&before, &after));
         }
     }
 
-    fn status(&self, key: &Key, quota: &Value) -> Option<Value> {
+    fn status(&self, key: &Key, quota: &Value) -> Value {
         let objects = |evaluator: &Evaluator| {
             let store = self.objects.lock().get(evaluator).cloned()?;
             if !store.is_synced() {
@@ -206,7 +212,7 @@ impl State {
         };
         let mut status = quota::status(quota, objects, Timestamp::now());
         self.add_extended(&key.namespace, quota, &mut status);
-        quota::status_differs(quota, &status).then_some(status)
+        status
     }
 
     /// Starts an informer for each requested resource, once discovery knows it.
@@ -259,16 +265,24 @@ impl State {
     ) {
         let interner = Interner::default();
         let is_classes = evaluator == extended::classes();
+        // An informer reports only the new version of an object.
+        let known: Mutex<HashMap<Key, Arc<Interned<Value>>>> = Mutex::default();
         let on_change = |change: Change<Interned<Value>>| match change {
-            Change::Applied(..) if !store.is_synced() => {}
+            Change::Applied(key, object) if !store.is_synced() => {
+                known.lock().insert(key, object);
+            }
             Change::Applied(..) | Change::Deleted(..) if is_classes => {
                 self.enqueue(&evaluator, self.quotas.all(), SETTLE);
             }
-            Change::Applied(key, _) => {
+            Change::Applied(key, object) => {
+                let old = known.lock().insert(key.clone(), object.clone());
+                let versions = [old.as_deref().map(|it| &**it), Some(&**object)];
+                self.record(&evaluator, &key.namespace, versions);
                 self.enqueue(&evaluator, self.quotas.within(&key.namespace), SETTLE);
             }
             Change::Deleted(key, object) => {
-                self.release(&evaluator, &key.namespace, &object);
+                known.lock().remove(&key);
+                self.record(&evaluator, &key.namespace, [Some(&**object), None]);
                 self.enqueue(
                     &evaluator,
                     self.quotas.within(&key.namespace),

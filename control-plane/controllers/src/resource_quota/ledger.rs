@@ -1,8 +1,8 @@
 //! The recent changes of one quota's usage.
 //!
 //! Admission charges a quota before the object is stored, and the informers see the object later still. A recount in
-//! between would undo the charge, and let other requests exceed the quota. So usage falls at once only by what deleted
-//! objects have used. Beyond that, recent charges stay on top of the count.
+//! between would undo the charge, and let other requests exceed the quota. So usage falls at once only by what objects
+//! have given up. Beyond that, a charge stays on top of the count until an object accounts for it, or it expires.
 
 #[cfg(test)]
 mod tests;
@@ -14,18 +14,33 @@ use api::resource_list::{self, ResourceList};
 use reconcile::call::text;
 use serde_json::Value;
 
-/// How long after its charge an object may still be missing from the informers.
-const IN_FLIGHT: Duration = Duration::from_secs(3);
+/// How long after its charge an object may still be missing from the informers. A write that has failed blocks its
+/// share for as long.
+const IN_FLIGHT: Duration = Duration::from_secs(30);
+
+/// How the objects in a quota's scope have changed since the last recount.
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    pub(super) gained: ResourceList,
+    pub(super) freed: ResourceList,
+}
+
+impl Changes {
+    /// Adds the change of one object's usage.
+    pub(super) fn add(&mut self, before: &ResourceList, after: &ResourceList) {
+        resource_list::add(&mut self.gained, &excess(after, before));
+        resource_list::add(&mut self.freed, &excess(before, after));
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     /// The resource version at which `used` was seen.
     version: u64,
     used: ResourceList,
-    /// The increases of `used`, oldest first.
+    /// The increases of `used` that no object accounts for yet, oldest first.
     charges: VecDeque<(Instant, ResourceList)>,
-    /// The usage of the objects that were deleted since the last recount.
-    pub(super) freed: ResourceList,
+    pub(super) changes: Changes,
 }
 
 impl Ledger {
@@ -48,11 +63,27 @@ impl Ledger {
         self.used = used;
     }
 
-    /// Begins a recount: forgets the charges that it will include, and returns what was freed since the last one.
-    pub(super) fn begin_recount(&mut self, now: Instant) -> ResourceList {
+    /// Records the controller's own write, which charges nothing.
+    pub(super) fn observe_written(&mut self, quota: &Value) {
+        if version(quota) > self.version {
+            self.version = version(quota);
+            self.used = resource_list::from_json(&quota["status"]["used"]);
+        }
+    }
+
+    /// Begins a recount: forgets the expired charges, and returns the changes that the count will include.
+    pub(super) fn begin_recount(&mut self, now: Instant) -> Changes {
         self.charges
             .retain(|(at, _)| now.duration_since(*at) < IN_FLIGHT);
-        std::mem::take(&mut self.freed)
+        std::mem::take(&mut self.changes)
+    }
+
+    /// Cancels the oldest charges against what objects have gained. The quota must have been observed after them.
+    pub(super) fn settle(&mut self, mut gained: ResourceList) {
+        self.charges.retain_mut(|(_, charge)| {
+            (*charge, gained) = (excess(charge, &gained), excess(&gained, charge));
+            !charge.is_empty()
+        });
     }
 
     /// The usage to write after a recount.
@@ -78,4 +109,10 @@ fn version(quota: &Value) -> u64 {
     text(quota, "/metadata/resourceVersion")
         .parse()
         .unwrap_or(0)
+}
+
+fn excess(list: &ResourceList, over: &ResourceList) -> ResourceList {
+    let mut excess = list.clone();
+    resource_list::saturating_sub(&mut excess, over);
+    excess
 }
