@@ -16,6 +16,8 @@ const BUFFER_BYTES: usize = 32 << 10;
 const MAX_PIPE_BYTES: usize = 4 << 20;
 /// The pause between reads of output that has lost its client, which keeps a program like `yes` from taking a CPU.
 const DISCARD_INTERVAL: Duration = Duration::from_millis(10);
+/// A program that has lost its client may write this much more, so that it can finish. Then it blocks, as with containerd.
+const ORPHAN_BYTES: usize = 16 << 20;
 
 /// The state that the output streams of one session share.
 #[derive(Default)]
@@ -54,7 +56,8 @@ impl Delivery {
                     .await
                     .is_err()
             {
-                self.cut_off.run_until_cancelled(discard(program)).await;
+                let discarded = discard(program, ORPHAN_BYTES);
+                self.cut_off.run_until_cancelled(discarded).await;
                 return;
             }
         }
@@ -93,10 +96,13 @@ impl Delivery {
     }
 }
 
-/// Reads a stream that has no client to its end.
-pub(super) async fn discard(program: &Stream) {
+/// Reads a stream that has no client to its end, or about `limit` bytes of it.
+pub(super) async fn discard(program: &Stream, mut limit: usize) {
     let mut buffer = vec![0; BUFFER_BYTES];
-    while let Ok(1..) = program.read(&mut buffer).await {
+    while limit > 0
+        && let Ok(length @ 1..) = program.read(&mut buffer).await
+    {
+        limit = limit.saturating_sub(length);
         tokio::time::sleep(DISCARD_INTERVAL).await;
     }
 }

@@ -112,7 +112,7 @@ impl Runtime {
         reading.abort();
         // They would die of SIGPIPE if it were closed.
         for stream in [output.clone(), errors.clone()].into_iter().flatten() {
-            tokio::spawn(async move { discard(&stream).await });
+            tokio::spawn(async move { discard(&stream, usize::MAX).await });
         }
         match ended? {
             Some((Ended(code), _)) => Ok(code),

@@ -41,3 +41,15 @@ async fn a_program_can_write_on_after_its_client_has_left() {
     tokio::spawn(async move { Delivery::default().copy(Some(&output), Some(writer)).await });
     assert!(program.write_all(&vec![0; 8 * BUFFER_BYTES]).await.is_ok());
 }
+
+#[tokio::test(start_paused = true)]
+async fn endless_output_is_not_read_forever_without_a_client() {
+    let (output, program) = pipe();
+    let (writer, _) = duplex(1);
+    let delivery = Delivery::default();
+    let too_much = vec![0; ORPHAN_BYTES + 2 * MAX_PIPE_BYTES];
+    tokio::select! {
+        () = delivery.copy(Some(&output), Some(writer)) => {}
+        _ = program.write_all(&too_much) => panic!("everything was read"),
+    }
+}
