@@ -16,6 +16,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "LimitRanger";
 
+const CLAIM: &str = "PersistentVolumeClaim";
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 /// The largest quantity whose milli-value fits an `i64` (`resource.MaxMilliValue`).
 const MAX_MILLI: i64 = i64::MAX / 1000;
@@ -55,10 +56,11 @@ impl Plugin for LimitRanger {
         for range in lookup.list("", "limitranges", request.namespace) {
             let mut errors = Vec::new();
             for limit in unstructured::items(&range["spec"]["limits"]) {
-                match request.resource {
-                    "pods" => check_pod(checked, limit, &mut errors),
-                    "persistentvolumeclaims" => check_claim(checked, limit, &mut errors),
-                    _ => {}
+                let kind = unstructured::text(&limit["type"]);
+                let stored = request.old.map(|old| demands(request.resource, kind, old));
+                let mut stored = stored.into_iter().flatten();
+                for demand in demands(request.resource, kind, checked) {
+                    errors.extend(demand.violations(limit, stored.next().as_ref()));
                 }
             }
             if let Some(why) = api::status::aggregate(errors) {
@@ -127,86 +129,46 @@ fn fill(pod: &mut Value, range: &Value) {
     }
 }
 
-fn check_claim(claim: &Value, limit: &Value, errors: &mut Vec<String>) {
-    if limit["type"] != "PersistentVolumeClaim" {
-        return;
-    }
-    let requests = resource_list::from_json(&claim["spec"]["resources"]["requests"]);
-    let limits = ResourceList::new();
-    let demand = Demand {
-        of: "PersistentVolumeClaim",
-        requests: &requests,
-        limits: &limits,
-    };
-    for (name, bound) in &resource_list::from_json(&limit["min"]) {
-        errors.extend(demand.below(name, bound));
-    }
-    for (name, bound) in &resource_list::from_json(&limit["max"]) {
-        errors.extend(demand.request_above(name, bound));
-    }
-}
-
-fn check_pod(pod: &Value, limit: &Value, errors: &mut Vec<String>) {
-    match unstructured::text(&limit["type"]) {
-        "Container" => {
-            for field in ["containers", "initContainers"] {
-                for container in unstructured::items(&pod["spec"][field]) {
-                    let requests = resource_list::from_json(&container["resources"]["requests"]);
-                    let limits = resource_list::from_json(&container["resources"]["limits"]);
-                    check("Container", &requests, &limits, limit, errors);
-                }
-            }
-        }
-        "Pod" => {
-            let demand = |field: Field| {
-                let mut sum =
-                    pod_resources::total(&JsonPod::new(pod), field, Options::CONTAINERS_ONLY);
-                let whole = resource_list::from_json(&pod["spec"]["resources"][field.name()]);
-                sum.extend(resource_list::mask(&whole, |name| {
-                    matches!(name, "cpu" | "memory")
-                }));
-                sum
-            };
-            check(
-                "Pod",
-                &demand(Field::Requests),
-                &demand(Field::Limits),
-                limit,
-                errors,
-            );
-        }
-        _ => {}
-    }
-}
-
-fn check(
-    of: &str,
-    requests: &ResourceList,
-    limits: &ResourceList,
-    limit: &Value,
-    errors: &mut Vec<String>,
-) {
-    let demand = Demand {
+/// What a limit of one type applies to. An update cannot add, remove or reorder containers.
+fn demands<'a>(resource: &str, of: &'a str, object: &Value) -> Vec<Demand<'a>> {
+    let spec = &object["spec"];
+    let demand = |requests: &Value, limits: &Value| Demand {
         of,
-        requests,
-        limits,
+        requests: resource_list::from_json(requests),
+        limits: resource_list::from_json(limits),
     };
-    for (name, bound) in &resource_list::from_json(&limit["min"]) {
-        errors.extend(demand.below(name, bound));
+    match (resource, of) {
+        ("persistentvolumeclaims", CLAIM) => {
+            vec![demand(&spec["resources"]["requests"], &Value::Null)]
+        }
+        ("pods", "Container") => ["containers", "initContainers"]
+            .into_iter()
+            .flat_map(|field| unstructured::items(&spec[field]))
+            .map(|it| demand(&it["resources"]["requests"], &it["resources"]["limits"]))
+            .collect(),
+        ("pods", "Pod") => vec![Demand {
+            of,
+            requests: pod_total(object, Field::Requests),
+            limits: pod_total(object, Field::Limits),
+        }],
+        _ => Vec::new(),
     }
-    for (name, bound) in &resource_list::from_json(&limit["max"]) {
-        errors.extend(demand.above(name, bound));
-    }
-    for (name, bound) in &resource_list::from_json(&limit["maxLimitRequestRatio"]) {
-        errors.extend(demand.too_wide(name, bound));
-    }
+}
+
+fn pod_total(pod: &Value, field: Field) -> ResourceList {
+    let mut sum = pod_resources::total(&JsonPod::new(pod), field, Options::CONTAINERS_ONLY);
+    let whole = resource_list::from_json(&pod["spec"]["resources"][field.name()]);
+    sum.extend(resource_list::mask(&whole, |name| {
+        matches!(name, "cpu" | "memory")
+    }));
+    sum
 }
 
 /// The requests and limits of a container, pod or PVC, with its name for messages.
 struct Demand<'a> {
     of: &'a str,
-    requests: &'a ResourceList,
-    limits: &'a ResourceList,
+    requests: ResourceList,
+    limits: ResourceList,
 }
 
 /// Converts quantities to one scale: milli-units, unless one would overflow.
@@ -220,6 +182,29 @@ fn numbers<const N: usize>(amounts: [Option<&Quantity>; N]) -> [i64; N] {
 }
 
 impl Demand<'_> {
+    /// An update may keep what is `stored`, so that a tightened LimitRange does not freeze an object.
+    fn violations(&self, limit: &Value, stored: Option<&Self>) -> Vec<String> {
+        type Check<'a> = fn(&Demand<'a>, &str, &Quantity) -> Option<String>;
+        let checks: &[(&str, Check<'_>)] = if self.of == CLAIM {
+            &[("min", Self::below), ("max", Self::request_above)]
+        } else {
+            &[
+                ("min", Self::below),
+                ("max", Self::above),
+                ("maxLimitRequestRatio", Self::too_wide),
+            ]
+        };
+        let mut errors = Vec::new();
+        for (field, check) in checks {
+            for (name, bound) in &resource_list::from_json(&limit[field]) {
+                if stored.is_none_or(|stored| stored.of(name) != self.of(name)) {
+                    errors.extend(check(self, name, bound));
+                }
+            }
+        }
+        errors
+    }
+
     fn of<'a>(&'a self, name: &str) -> (Option<&'a Quantity>, Option<&'a Quantity>) {
         (self.requests.get(name), self.limits.get(name))
     }

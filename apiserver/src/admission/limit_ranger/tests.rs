@@ -198,3 +198,43 @@ fn checks_existing_pods_only_on_resize() {
     assert!(check(&update().subresource("resize").over(terminating)).is_ok());
     assert!(check(&creates_pod().within("other")).is_ok());
 }
+
+#[test]
+fn an_update_may_keep_what_a_tightened_range_forbids() {
+    let max = json!({"storage": "1Gi", "cpu": "2", "memory": "1Gi"});
+    let types = ["PersistentVolumeClaim", "Container", "Pod"];
+    let cluster = cluster(json!(types.map(|it| json!({"type": it, "max": max}))));
+    let update = |resource, kind, subresource, old: Value, new: Value| {
+        let request = request_for(Operation::Update, "", resource, kind);
+        let request = request.subresource(subresource).over(old);
+        request.validate(&LimitRanger, &new, &cluster).is_ok()
+    };
+
+    let claim = |size| json!({"spec": {"resources": {"requests": {"storage": size}}}});
+    let kind = "PersistentVolumeClaim";
+    let grows = |size| {
+        update(
+            "persistentvolumeclaims",
+            kind,
+            "",
+            claim("2Gi"),
+            claim(size),
+        )
+    };
+    assert!(grows("2048Mi"));
+    assert!(!grows("3Gi"));
+
+    let sized = |cpu, memory| pod(json!({}), json!({"cpu": cpu, "memory": memory}));
+    let resizes = |cpu, memory| {
+        update(
+            "pods",
+            "Pod",
+            "resize",
+            sized("1", "2Gi"),
+            sized(cpu, memory),
+        )
+    };
+    assert!(resizes("2", "2Gi"));
+    assert!(!resizes("3", "2Gi"));
+    assert!(!resizes("1", "3Gi"));
+}

@@ -21,22 +21,22 @@ pub(super) fn print(of: &Quantity, out: &mut fmt::Formatter<'_>) -> fmt::Result 
         Number::Small(amount) => print_small(amount, out)?,
         Number::Big(ref decimal) => print_big(decimal.clone(), out)?,
     };
-    match of.format {
-        Format::DecimalExponent if exponent == 0 => Ok(()),
-        Format::DecimalExponent => write!(out, "e{exponent}"),
-        // A number beyond the suffixes is printed without one, as Kubernetes does.
-        Format::BinarySi | Format::DecimalSi => out.write_str(match exponent {
-            -9 => "n",
-            -6 => "u",
-            -3 => "m",
-            3 => "k",
-            6 => "M",
-            9 => "G",
-            12 => "T",
-            15 => "P",
-            18 => "E",
-            _ => "",
-        }),
+    let suffix = match exponent {
+        0 => return Ok(()),
+        -9 => Some("n"),
+        -6 => Some("u"),
+        -3 => Some("m"),
+        3 => Some("k"),
+        6 => Some("M"),
+        9 => Some("G"),
+        12 => Some("T"),
+        15 => Some("P"),
+        18 => Some("E"),
+        _ => None,
+    };
+    match suffix.filter(|_| of.format != Format::DecimalExponent) {
+        Some(suffix) => out.write_str(suffix),
+        None => write!(out, "e{exponent}"),
     }
 }
 
@@ -62,16 +62,12 @@ impl IntoWhole for (Decimal, bool) {
     }
 }
 
-fn print_binary(mut value: BigInt, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let mut times: u64 = 0;
-    // A shift by whole factors of 1024.
-    if let Some(zeros) = value.trailing_zeros() {
-        times = zeros / 10;
-        value >>= times * 10;
-    }
-    let suffix = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
-    let suffix = usize::try_from(times).ok().and_then(|at| suffix.get(at));
-    write!(out, "{value}{}", suffix.copied().unwrap_or_default())
+fn print_binary(value: BigInt, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let suffixes = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
+    let zeros = value.trailing_zeros().unwrap_or(0);
+    let times = usize::try_from(zeros / 10).unwrap_or(usize::MAX);
+    let times = times.min(suffixes.len() - 1);
+    write!(out, "{}{}", value >> (times * 10), suffixes[times])
 }
 
 fn print_small(amount: Amount, out: &mut fmt::Formatter<'_>) -> Result<i32, fmt::Error> {

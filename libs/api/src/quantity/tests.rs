@@ -43,8 +43,9 @@ fn quantities_are_read_and_printed_as_in_kubernetes() {
         ("-.5", "-500m", -1, -500),
         ("1E", "1E", 1_000_000_000_000_000_000, i64::MAX),
         ("0Ki", "0", 0, 0),
-        // There is no suffix for it, and Kubernetes prints none.
-        ("1000000000000000000000", "1", i64::MAX, i64::MAX),
+        // There is no suffix for these.
+        ("1000000000000000000000", "1e21", i64::MAX, i64::MAX),
+        ("1000E", "1e21", i64::MAX, i64::MAX),
         ("1.1Ki", "1126400m", 1127, 1_126_400),
         ("0.001Ki", "1024m", 2, 1024),
         ("10e1", "100", 100, 100_000),

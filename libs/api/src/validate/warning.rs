@@ -60,10 +60,6 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
     match (of.group, of.kind) {
         ("", "Pod") if is_new => all.extend(pod::warnings::of(new, &Path::EMPTY, false)),
         ("", "PodTemplate") => template(&new["template"], "template", &mut all),
-        // Kubernetes swaps the old and the new object here.
-        ("", "ReplicationController") if !is_new => {
-            template(&old["spec"]["template"], "spec.template", &mut all);
-        }
         ("", "ReplicationController") | ("apps", "DaemonSet" | "Deployment" | "ReplicaSet") => {
             template(&spec["template"], "spec.template", &mut all);
         }

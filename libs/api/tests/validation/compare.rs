@@ -116,8 +116,14 @@ impl Case {
             update_on(&NewYear, of, &object, &old)
         };
         if errors.is_empty() && self.errors.is_empty() {
-            let warnings = warnings(of, &object, &old).into_iter();
+            // Until 1.38, Kubernetes warns of a ReplicationController's former template.
+            let warnings = if self.kind == "ReplicationController" && !old.is_null() {
+                warnings(of, &old, &object)
+            } else {
+                warnings(of, &object, &old)
+            };
             return warnings
+                .into_iter()
                 .map(|text| Finding::other("Warning", text))
                 .collect();
         }
