@@ -171,7 +171,7 @@ impl Cache {
         });
     }
 
-    /// Returns the lease for new objects of a resource; 0 if they do not expire.
+    /// Returns the lease for a write of a resource, which starts the TTL again; 0 if its objects do not expire.
     ///
     /// # Errors
     /// The store cannot be written.

@@ -2,6 +2,7 @@
 
 use api::discovery::{self, Aggregated};
 use api::openapi::PROTOBUF;
+use api::release;
 use bytes::Bytes;
 use http::header::{ACCEPT, CACHE_CONTROL, ETAG, IF_NONE_MATCH};
 use http::request::Parts;
@@ -16,9 +17,6 @@ use crate::chain::reply;
 use crate::fault::{Result, Status};
 use crate::registry::Served;
 use crate::serve::Body;
-
-/// The Kubernetes version that the server implements.
-pub const VERSION: &str = "v1.37.2";
 
 /// Handles a non-resource path.
 ///
@@ -236,12 +234,12 @@ fn address(parts: &Parts) -> String {
 pub fn version() -> Value {
     json!({
         "major": "1",
-        "minor": "37",
+        "minor": release::minor().to_string(),
         "emulationMajor": "1",
-        "emulationMinor": "37",
+        "emulationMinor": release::minor().to_string(),
         "minCompatibilityMajor": "1",
-        "minCompatibilityMinor": "36",
-        "gitVersion": VERSION,
+        "minCompatibilityMinor": (release::minor() - 1).to_string(),
+        "gitVersion": release::VERSION,
         "gitCommit": "",
         "gitTreeState": "clean",
         "buildDate": "1970-01-01T00:00:00Z",

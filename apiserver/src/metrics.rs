@@ -10,6 +10,7 @@ mod request;
 
 use std::sync::Arc;
 
+use api::release::VERSION;
 use prometheus::core::Collector;
 use prometheus::{IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder};
 use telemetry::health::HealthMetrics;
@@ -19,7 +20,6 @@ pub use crate::storage::timings::{Operation, Timings};
 pub use request::{RequestLabels, Requests, Running};
 
 use crate::cache::Cache;
-use crate::documents::VERSION;
 use crate::registry::Served;
 
 /// The content type of `/metrics`.

@@ -11,6 +11,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::release::VERSION;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
@@ -22,7 +23,6 @@ use crate::cache::{self, Cache};
 use crate::chain::limit::Limits;
 use crate::connect::Kubelets;
 use crate::controllers::policy_status;
-use crate::documents::VERSION;
 use crate::flags::{Flags, Options, ignored};
 use crate::kind::service::Ranges;
 use crate::metrics::Metrics;

@@ -22,9 +22,9 @@ use http::{Method, Request, Response, Version};
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
+use hyper_util::rt::TokioIo;
 use rustls::pki_types::CertificateDer;
+use serving::server::HEADER_READ_TIMEOUT;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -40,8 +40,6 @@ pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// Connections that may wait to be accepted: all nodes reconnect after a restart. `net.core.somaxconn` caps it.
 const BACKLOG: u32 = 65_535;
-/// How long a client may take to send a request's headers.
-const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 /// How long requests in flight may take after shutdown begins.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a connection is idle before TCP probes its peer, as in Kubernetes.
@@ -157,14 +155,9 @@ where
     A: Handler,
     I: hyper::rt::Read + hyper::rt::Write + Unpin + Send + 'static,
 {
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_READ_TIMEOUT);
+    let mut builder = serving::server::builder();
     builder
         .http2()
-        .timer(TokioTimer::new())
         .max_concurrent_streams(STREAMS_MAX)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)

@@ -198,7 +198,6 @@ mod tests {
         Entry::new(
             "n/p",
             1,
-            0,
             Ok(pod),
             &ObjectShape::of(&Gvk::new("", "v1", "Pod")),
         )

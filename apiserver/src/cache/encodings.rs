@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn a_version_is_encoded_once_until_two_generations_have_filled() {
         let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
-        let entry = |revision| Entry::new("a/b", revision, 0, Ok(json!({"metadata": {}})), &shape);
+        let entry = |revision| Entry::new("a/b", revision, Ok(json!({"metadata": {}})), &shape);
         let encodings = Encodings::default();
         let get = |entry: &Entry, framing, fresh: &[u8]| {
             let encoded =

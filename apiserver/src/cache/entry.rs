@@ -18,8 +18,6 @@ pub struct Entry {
     pub key: Box<str>,
     /// The revision of its last write; in `bare` as `metadata.resourceVersion`.
     pub revision: i64,
-    /// The lease attached to the key; 0 for none.
-    pub lease: i64,
     /// The version that a custom object was stored in; empty for built-in kinds.
     pub version: Box<str>,
     /// The JSON of the object without `apiVersion` and `kind`, which lists of built-in kinds omit and
@@ -37,7 +35,6 @@ impl Entry {
     pub fn new(
         key: &str,
         revision: i64,
-        lease: i64,
         object: Result<Value, String>,
         shape: &ObjectShape,
     ) -> Self {
@@ -51,7 +48,6 @@ impl Entry {
                 set_revision(&mut object, revision);
                 Self {
                     revision,
-                    lease,
                     version,
                     ..Self::of_tree(key, &object, shape)
                 }
@@ -59,7 +55,6 @@ impl Entry {
             Err(reason) => Self {
                 key: key.into(),
                 revision,
-                lease,
                 version: Box::default(),
                 bare: Err(reason),
                 labels: Box::default(),
@@ -89,7 +84,6 @@ impl Entry {
         Self {
             key: key.into(),
             revision: 0,
-            lease: 0,
             version: Box::default(),
             bare: Ok(json),
             labels: labels(object),
@@ -167,7 +161,7 @@ impl Entry {
             object["apiVersion"] = (*self.version).into();
             object
         });
-        Self::new(&self.key, self.revision, self.lease, object, shape)
+        Self::new(&self.key, self.revision, object, shape)
     }
 
     /// Decodes the object, without `apiVersion` and `kind`.

@@ -51,7 +51,7 @@ mod tests {
     fn written(bytes: usize) -> Arc<Bucket> {
         let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
         let object = json!({"metadata": {}, "data": {"a": "b".repeat(bytes)}});
-        let entry = Entry::new("a/b", 0, 0, Ok(object), &shape);
+        let entry = Entry::new("a/b", 0, Ok(object), &shape);
         let bucket = Arc::new(Bucket::default());
         (1..=100).for_each(|revision| bucket.put(entry.as_of(revision)));
         bucket

@@ -63,7 +63,6 @@ impl OwnWrites {
         let Write {
             mut entry, input, ..
         } = self.remove(&stored.key, &stored.value)?;
-        entry.lease = stored.lease;
         entry.set_revision(stored.revision);
         Some(Object::new(entry, input))
     }

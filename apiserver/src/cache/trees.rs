@@ -55,7 +55,6 @@ mod tests {
             Arc::new(Entry::new(
                 "a",
                 revision,
-                0,
                 Ok(json!({"metadata": {}})),
                 &shape,
             ))

@@ -196,11 +196,5 @@ fn entry_of(stored: &Entry, converted: Value, shape: &ObjectShape) -> Arc<Entry>
         ..shape.clone()
     };
     let (key, revision) = (&stored.key, stored.revision);
-    Arc::new(Entry::new(
-        key,
-        revision,
-        stored.lease,
-        Ok(converted),
-        &shape,
-    ))
+    Arc::new(Entry::new(key, revision, Ok(converted), &shape))
 }

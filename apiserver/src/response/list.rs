@@ -25,7 +25,7 @@ use crate::chain::budget::Held;
 use crate::chain::media::{Encoding, Form};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-use crate::serve::Body;
+use crate::serve::{Body, Truncation};
 use crate::storage::encoding::protobuf_type;
 
 /// The approximate size of a chunk of the response.
@@ -127,12 +127,15 @@ pub(super) fn respond(
     if chunks.is_done() {
         return Ok(bytes(200, encoding.media_type(), first));
     }
+    let truncation = chunks.truncation.clone();
     let rest = stream::unfold(chunks, |mut chunks| async move {
         let chunk = chunks.next_chunk().await?;
         Some((chunk, chunks))
     });
     let stream = stream::iter([Bytes::from(first)]).chain(rest.fuse());
-    Ok(with(200, encoding.media_type(), body::stream(stream)))
+    let mut response = with(200, encoding.media_type(), body::stream(stream));
+    response.extensions_mut().insert(truncation);
+    Ok(response)
 }
 
 /// Lists are ordered by key, but a table shows FlowSchemas in the order in which they are matched.
@@ -190,6 +193,7 @@ struct Chunks {
     held: Held,
     /// The bytes after the items; empty once they are sent.
     after: Vec<u8>,
+    truncation: Truncation,
 }
 
 impl Chunks {
@@ -211,6 +215,7 @@ impl Chunks {
             ready: VecDeque::new(),
             held: ctx.shared.lists.held(),
             after: Vec::new(),
+            truncation: Truncation::default(),
         })
     }
 
@@ -225,7 +230,8 @@ impl Chunks {
             tracing::error!(resource = %self.items.endpoint.plural, %error, "failed to send a list, ending the response early");
             self.next = self.objects.len();
             self.later = None;
-            // Only YAML is well-formed without its end.
+            self.truncation.mark();
+            // Clients in this process see no abort, and YAML is well-formed without its end.
             return matches!(self.format, Format::Yaml).then(|| Bytes::from_static(b"- ["));
         }
         Some(chunk.into())

@@ -270,26 +270,23 @@ async fn create_named(
         } else {
             None
         };
-        let lease = if ctx.is_dry()? {
+        if ctx.is_dry()? {
             // A stored object is defaulted again when it is read, after the strategy has changed it.
             if endpoint.custom.is_none() {
                 let (schema, id) = Expected::of(ctx)?.schema;
                 api::defaults::apply_to_request(id, &mut object);
                 api::wire::normalize(schema, id, &mut object).map_err(Status::internal)?;
             }
-            0
         } else if strategy::resource_version(&object).is_ok_and(|version| version != 0) {
             let why = "resourceVersion should not be set on objects to be created";
             return Err(Status::failure(Reason::Unknown, why));
-        } else {
-            cache.lease(&endpoint.folder).await?
-        };
+        }
         if let Some(fields) = &source.spec_fields {
             return fields
                 .create(cache, ctx, &relative_key, object, source.original)
                 .await;
         }
-        let created = store::create(cache, ctx, &relative_key, object, lease).await?;
+        let created = store::create(cache, ctx, &relative_key, object).await?;
         Ok(Created::Whole(created))
     }
     .await;

@@ -103,7 +103,6 @@ impl<'a> Attempt<'a> {
             found: Found {
                 object: split.shown,
                 revision: self.entry.revision,
-                lease: self.entry.lease,
             },
             omitted: split.omitted,
             message,

@@ -23,15 +23,13 @@ use crate::storage::{Current, Outcome, StoreError, Stored, Turn, encoding};
 /// How long a writer waits behind one that calls a webhook. That webhook may hang, or be waiting for this very write.
 const WEBHOOK_TURN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A stored object with its revision and lease.
+/// A stored object with its revision.
 #[derive(Clone, Debug)]
 pub struct Found {
     /// With `apiVersion`, `kind` and its resource version.
     pub object: Value,
     /// The revision of its last write.
     pub revision: i64,
-    /// The lease attached to the key; 0 for none.
-    pub lease: i64,
 }
 
 /// The change to make to an object.
@@ -81,11 +79,10 @@ pub async fn create(
     ctx: &RequestContext,
     relative_key: &str,
     mut object: Value,
-    lease: i64,
 ) -> Result<Value> {
     let key = key(cache, ctx, relative_key);
     let sent = object["metadata"].get("resourceVersion").cloned();
-    match put(cache, ctx, &key, None, &mut object, lease).await? {
+    match put(cache, ctx, &key, None, &mut object).await? {
         // A dry run assigns no revision.
         Ok(0) => object::set(&mut object, "resourceVersion", sent),
         Ok(revision) => set_revision(&mut object, revision),
@@ -137,11 +134,10 @@ async fn put(
     key: &str,
     replaces: Option<i64>,
     object: &mut Value,
-    lease: i64,
 ) -> Result<Outcome> {
     loop {
         let value = encode(cache, ctx, key, object).await?;
-        let outcome = send(cache, ctx, key, replaces, &value, lease).await;
+        let outcome = send(cache, ctx, key, replaces, &value).await;
         let is_retried = matches!(outcome, Err(StoreError::TooLarge))
             && patch::patch_type(ctx) != Ok(PatchType::Apply)
             && object::metadata(object).remove("managedFields").is_some();
@@ -158,20 +154,23 @@ pub(super) async fn send(
     key: &str,
     replaces: Option<i64>,
     value: &Bytes,
-    lease: i64,
 ) -> std::result::Result<Outcome, StoreError> {
     let store = ctx.store(cache);
     if let Some(sender) = background_sender(ctx) {
         store.batcher.wait(sender).await;
     }
-    let outcome = match replaces {
-        Some(revision) => {
-            store
-                .update(key.as_bytes(), revision, value.clone(), lease)
-                .await
+    let outcome = async {
+        let lease = match ctx.query.is_dry_run() {
+            true => 0,
+            false => cache.lease(&ctx.endpoint.folder).await?,
+        };
+        let (key, value) = (key.as_bytes(), value.clone());
+        match replaces {
+            Some(revision) => store.update(key, revision, value, lease).await,
+            None => store.create(key, value, lease).await,
         }
-        None => store.create(key.as_bytes(), value.clone(), lease).await,
-    };
+    }
+    .await;
     match outcome {
         Ok(Ok(revision)) if !ctx.query.is_dry_run() => cache.confirm_write(key, value, revision),
         _ => cache.forget_write(key, value),
@@ -338,7 +337,7 @@ impl<'a> Attempts<'a> {
             if ctx.endpoint.custom.is_some() {
                 object["apiVersion"] = (*entry.version).into();
             }
-            attempts.set(object, entry.revision, entry.lease).await?;
+            attempts.set(object, entry.revision).await?;
         }
         Ok(attempts)
     }
@@ -397,7 +396,6 @@ impl<'a> Attempts<'a> {
         }
         let store = ctx.store(cache);
         let before = self.revision();
-        let lease = self.found.as_ref().map_or(0, |found| found.lease);
         let (outcome, mut object, is_deleted) = match change {
             Change::Keep(mut object) => {
                 if !self.is_fresh {
@@ -416,7 +414,7 @@ impl<'a> Attempts<'a> {
                 }));
             }
             Change::Write(mut object) => {
-                let outcome = put(cache, ctx, &self.key, Some(before), &mut object, lease).await?;
+                let outcome = put(cache, ctx, &self.key, Some(before), &mut object).await?;
                 if let (Ok(_), Some(old)) = (&outcome, &self.found) {
                     allocation::release(cache, ctx, &old.object, &object).await;
                 }
@@ -518,16 +516,15 @@ impl<'a> Attempts<'a> {
             Box::pin(outdated::check_schema(self.cache, self.ctx)).await?;
         }
         set_revision(&mut object, stored.revision);
-        self.set(object, stored.revision, stored.lease).await
+        self.set(object, stored.revision).await
     }
 
-    async fn set(&mut self, object: Value, revision: i64, lease: i64) -> Result<()> {
+    async fn set(&mut self, object: Value, revision: i64) -> Result<()> {
         let custom = self.ctx.endpoint.custom.as_ref();
         self.needs_migration = custom.is_some_and(|it| object["apiVersion"] != it.shapes.stored);
         self.found = Some(Found {
             object: present(self.cache, self.ctx, object).await?,
             revision,
-            lease,
         });
         Ok(())
     }
@@ -543,7 +540,6 @@ pub fn of_entry(ctx: &RequestContext, entry: &Arc<Entry>) -> Result<Found> {
     Ok(Found {
         object,
         revision: entry.revision,
-        lease: entry.lease,
     })
 }
 

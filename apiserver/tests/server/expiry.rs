@@ -1,8 +1,11 @@
 //! State that expires under its clients.
 
+use apiserver::storage::encoding;
+use http::Method;
 use serde_json::json;
 
-use crate::support::{ApiServer, Watch, until};
+use crate::events::{EVENTS, event};
+use crate::support::{ApiServer, Environment, Watch, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_expires_and_its_name_is_free_again() {
@@ -21,6 +24,60 @@ async fn an_event_expires_and_its_name_is_free_again() {
     );
     client.post(all, &event).await.ok();
     assert_eq!(watch.next().await.unwrap(), "ADDED Event a");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_update_starts_the_ttl_of_an_event_again() {
+    let environment = Environment::new();
+    let store = environment.store();
+    let key = b"/registry/events/kube-public/a";
+    let first_lease = store.grant(3600).await.unwrap();
+    let value = encoding::seal(&event("a", "Usual")).unwrap().into();
+    store
+        .create(key, value, first_lease)
+        .await
+        .unwrap()
+        .unwrap();
+    let server = environment.start(&[]).await.unwrap();
+    let (path, patch) = (format!("{EVENTS}/a"), json!({"count": 2}));
+    server.client.patch(&path, "merge", &patch).await.ok();
+    let lease = store.get(key).await.unwrap().0.unwrap().lease;
+    assert!(![0, first_lease].contains(&lease));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_that_a_compaction_cuts_short_fails() {
+    let environment = Environment::new();
+    let store = environment.store();
+    for number in 0..=400 {
+        let mut event = event(&format!("e{number}"), "Usual");
+        event["message"] = "x".repeat(60_000).into();
+        let key = format!("/registry/events/kube-public/e{number}");
+        let value = encoding::seal(&event).unwrap().into();
+        store
+            .create(key.as_bytes(), value, 0)
+            .await
+            .unwrap()
+            .unwrap();
+    }
+    let server = environment.start(&[]).await.unwrap();
+    let list = server
+        .client
+        .request(Method::GET, EVENTS)
+        .send()
+        .await
+        .unwrap();
+    let later = store
+        .create(b"/later", "x".into(), 0)
+        .await
+        .unwrap()
+        .unwrap();
+    store.compact(later).await.unwrap();
+    // The server may have sent everything by now.
+    if let Ok(body) = list.bytes().await {
+        let list: serde_json::Value = serde_json::from_slice(&body).unwrap();
+        assert_eq!(list["items"].as_array().unwrap().len(), 401);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -47,7 +47,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .as_ref()
         .is_some_and(|wanted| wanted != "false")
     {
-        let _ = writeln!(std::io::stdout(), "Kubernetes {}", serving::VERSION);
+        let _ = writeln!(std::io::stdout(), "Kubernetes {}", api::release::VERSION);
         return ExitCode::SUCCESS;
     }
     options.logging.apply();

@@ -40,6 +40,7 @@ pub mod ingress;
 pub mod pem;
 pub mod quantity;
 pub mod regexp;
+pub mod release;
 pub mod schema;
 pub mod status;
 pub mod sysctls;

@@ -15,6 +15,3 @@ pub mod flags;
 pub mod metrics;
 pub mod secure;
 pub mod server;
-
-/// The Kubernetes version that the components implement.
-pub const VERSION: &str = "v1.37.2";

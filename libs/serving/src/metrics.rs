@@ -1,9 +1,9 @@
 //! The body of `/metrics`: the metrics that this process's components have registered, and those of the process.
 
+use api::release::VERSION;
 use osutil::process::{self, Stat};
 use telemetry::scrape::{Kind, Text};
 
-use crate::VERSION;
 use crate::server::{Response, respond};
 
 /// The content type of the Prometheus text format.

@@ -21,7 +21,11 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 /// How long a client may take to send a request's headers.
-const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
+pub const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
+/// The size of a request's headers, as in Go. Identity providers put a user's groups into the token.
+const HEADER_BYTES_MAX: u32 = 1 << 20;
+/// Their number in HTTP/1, for which hyper reserves room beforehand. Access proxies send one for each group.
+const HEADERS_MAX: usize = 4096;
 /// The interval between attempts to bind an optional port.
 const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -164,11 +168,7 @@ where
             Ok::<_, Infallible>(response.map(|body| if is_head { Full::default() } else { body }))
         }
     });
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_READ_TIMEOUT);
+    let builder = builder();
     let served = tokio::select! {
         served = builder.serve_connection(TokioIo::new(stream), service) => served,
         () = first.overdue(HEADER_READ_TIMEOUT) => Ok(()),
@@ -176,4 +176,21 @@ where
     if let Err(error) = served {
         tracing::debug!(%error, "failed to serve connection");
     }
+}
+
+/// Serves connections with the limits that all of Kubernetes' components share.
+#[must_use]
+pub fn builder() -> auto::Builder<TokioExecutor> {
+    let mut builder = auto::Builder::new(TokioExecutor::new());
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_READ_TIMEOUT)
+        .max_buf_size(HEADER_BYTES_MAX as usize)
+        .max_headers(HEADERS_MAX);
+    builder
+        .http2()
+        .timer(TokioTimer::new())
+        .max_header_list_size(HEADER_BYTES_MAX);
+    builder
 }

@@ -2,13 +2,12 @@
 
 use std::net::Ipv4Addr;
 
+use api::release::VERSION;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::flags::Flags;
 
-/// The version that the nodes' kubelets claim to be.
-const VERSION: &str = "v1.37.2";
 /// The `leaseDurationSeconds` of a node.
 const LEASE_SECONDS: u32 = 40;
 /// The first node's IP.

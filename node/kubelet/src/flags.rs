@@ -27,7 +27,7 @@ const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 /// Node agent: runs the pods assigned to this node through a CRI container runtime.
 #[derive(Clone, Debug, Parser)]
 // kubeadm parses the output of `--version`.
-#[command(name = "kubelet", display_name = "Kubernetes", version = crate::machine::VERSION)]
+#[command(name = "kubelet", display_name = "Kubernetes", version = api::release::VERSION)]
 pub(crate) struct Options {
     #[command(flatten)]
     pub(crate) flags: Flags,
@@ -56,7 +56,7 @@ pub(crate) struct Options {
 
 /// Node agent: runs the pods assigned to this node through a CRI container runtime.
 #[derive(Clone, Debug, Parser)]
-#[command(name = "kubelet", version = crate::machine::VERSION)]
+#[command(name = "kubelet", version = api::release::VERSION)]
 pub struct Flags {
     /// Kubeconfig with the API server's address and the kubelet's credentials (required)
     #[arg(long, value_name = "FILE")]

@@ -199,7 +199,7 @@ fn info(runtime: &str) -> NodeSystemInfo {
             .release()
             .to_string_lossy()
             .into_owned(),
-        kubelet_version: VERSION.to_owned(),
+        kubelet_version: api::release::VERSION.to_owned(),
         // Deprecated: Kubernetes leaves it empty too.
         kube_proxy_version: String::new(),
         operating_system: "linux".to_owned(),
@@ -207,9 +207,6 @@ fn info(runtime: &str) -> NodeSystemInfo {
         ..NodeSystemInfo::default()
     }
 }
-
-/// The Kubernetes version that this kubelet implements.
-pub const VERSION: &str = serving::VERSION;
 
 fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(path).unwrap_or_default()

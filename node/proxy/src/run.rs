@@ -107,7 +107,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .is_some_and(|wanted| wanted != "false")
     {
         // A failed write to stdout cannot be reported anywhere.
-        let _ = writeln!(std::io::stdout(), "Kubernetes {}", serving::VERSION);
+        let _ = writeln!(std::io::stdout(), "Kubernetes {}", api::release::VERSION);
         return ExitCode::SUCCESS;
     }
     process::log(flags.v);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use std::{env, io};
 
 use anyhow::{Context as _, ensure};
-use apiserver::documents::VERSION;
+use api::release::VERSION;
 use sha2::{Digest as _, Sha256};
 use url::Url;
 

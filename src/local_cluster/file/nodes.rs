@@ -123,7 +123,7 @@ impl Reader<'_> {
         if let Some(image) = node.get("image") {
             let reason = format!(
                 "the nodes run this program, which is Kubernetes {}",
-                serving::VERSION
+                api::release::VERSION
             );
             self.warnings.ignore(image, reason)?;
         }

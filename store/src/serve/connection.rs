@@ -53,6 +53,8 @@ const GRPC_ACCEPT_ENCODING: &str = "grpc-accept-encoding";
 const RESET_STREAMS_MAX: usize = 4096;
 /// The largest header list of a request; Go's HTTP server has the same limit. JWTs and tracing baggage can be long.
 const HEADER_BYTES_MAX: u32 = 1024 * 1024;
+/// Their number in HTTP/1, for which hyper reserves room in each request. Go has no such limit.
+const HEADERS_MAX: usize = 1000;
 /// The send buffer of a stream.
 const SEND_BUFFER_BYTES: usize = 1024 * 1024;
 
@@ -335,7 +337,9 @@ pub(super) async fn serve(
             let mut builder = http1::Builder::new();
             builder
                 .timer(TokioTimer::new())
-                .header_read_timeout(SNIFF_TIMEOUT);
+                .header_read_timeout(SNIFF_TIMEOUT)
+                .max_buf_size(HEADER_BYTES_MAX as usize)
+                .max_headers(HEADERS_MAX);
             builder.title_case_headers(true);
             let connection = builder.serve_connection(io, service).with_upgrades();
             drive(connection, |open| open.graceful_shutdown(), stop.clone()).await;

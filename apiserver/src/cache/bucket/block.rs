@@ -204,7 +204,6 @@ fn entries(events: &[Arc<Event>]) -> impl Iterator<Item = &Entry> {
 /// The entries of a packed object are copies, so their addresses differ.
 fn is_same(one: &Entry, other: &Entry) -> bool {
     one.revision == other.revision
-        && one.lease == other.lease
         && one.key == other.key
         && one.version == other.version
         && one.fields == other.fields
@@ -217,7 +216,6 @@ fn field_hash(position: usize, value: &str) -> u32 {
 
 fn write_entry(entry: &Entry, out: &mut Vec<u8>) {
     out.put_i64_le(entry.revision);
-    out.put_i64_le(entry.lease);
     out.put_u32_le(entry.labels.len() as u32);
     out.put_u32_le(entry.fields.len() as u32);
     let labels = entry.labels.iter().flat_map(|(key, value)| [key, value]);
@@ -234,12 +232,11 @@ fn read_entry(rest: &mut &[u8]) -> Arc<Entry> {
         let length = rest.get_u32_le() as usize;
         rest.split_off(..length).expect("it was written whole")
     }
-    let (revision, lease) = (rest.get_i64_le(), rest.get_i64_le());
+    let revision = rest.get_i64_le();
     let (labels, fields) = (rest.get_u32_le(), rest.get_u32_le());
     let mut text = || -> Box<str> { String::from_utf8_lossy(bytes(rest)).into() };
     Arc::new(Entry {
         revision,
-        lease,
         key: text(),
         version: text(),
         labels: (0..labels).map(|_| (text(), text())).collect(),

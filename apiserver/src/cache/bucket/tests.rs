@@ -9,7 +9,6 @@ fn entry(key: &str, revision: i64) -> Entry {
     Entry::new(
         key,
         revision,
-        0,
         Ok(object),
         &ObjectShape::of(&Gvk::new("", "v1", "ConfigMap")),
     )
@@ -224,7 +223,7 @@ fn another_history_expires_all_cursors() {
 fn pod(name: &str, node: Option<&str>, revision: i64) -> Entry {
     let object = node.map(|node| json!({"metadata": {"name": name}, "spec": {"nodeName": node}}));
     let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
-    Entry::new(name, revision, 0, object.ok_or("damaged".into()), &shape)
+    Entry::new(name, revision, object.ok_or("damaged".into()), &shape)
 }
 
 fn on(node: &str) -> FieldValue {
@@ -317,7 +316,7 @@ fn a_deletion_changes_only_the_resource_version_of_the_metadata() {
     let decoy = json!({"metadata": {"resourceVersion": "7"}, "resourceVersion": "7"});
     let mut object = json!({"a": decoy, "metadata": {"annotations": decoy}, "z": decoy});
     let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
-    let deleted = Entry::new("a", 7, 0, Ok(object.clone()), &shape).as_of(1000);
+    let deleted = Entry::new("a", 7, Ok(object.clone()), &shape).as_of(1000);
     object["metadata"]["resourceVersion"] = "1000".into();
     assert_eq!(deleted.tree().unwrap(), object);
     assert_eq!(
@@ -354,7 +353,7 @@ fn old_events_are_compressed_and_read_back_unchanged() {
         match revision {
             200 => bucket.put(pod(&name, None, revision)),
             _ if random.random_ratio(1, 5) => bucket.remove(&name, revision),
-            _ => bucket.put(Entry::new(&name, revision, 9, Ok(object), &shape)),
+            _ => bucket.put(Entry::new(&name, revision, Ok(object), &shape)),
         }
         seen.extend(live.take(1).unwrap());
     }

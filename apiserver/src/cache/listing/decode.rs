@@ -65,7 +65,6 @@ fn decode_similar<'a>(
     set_revision(tree, stored.revision);
     let entry = Entry {
         revision: stored.revision,
-        lease: stored.lease,
         ..Entry::of_tree(rest, tree, &shapes.of(resource_prefix, Some(tree)))
     };
     let object = Object::new(entry, PackInput::new(resource_prefix, tree, encoded));
@@ -98,7 +97,7 @@ pub(in crate::cache) fn decode_one(
     let shape = shapes.of(resource_prefix, object.as_ref().ok());
     let object = match object {
         Ok(tree) if shape.shapes.is_some() => {
-            let object = Object::shaped(rest, stored.revision, stored.lease, tree, &shape);
+            let object = Object::shaped(rest, stored.revision, tree, &shape);
             return Some((resource_prefix.to_owned(), object));
         }
         other => other,
@@ -107,6 +106,6 @@ pub(in crate::cache) fn decode_one(
         .as_ref()
         .ok()
         .and_then(|it| PackInput::new(resource_prefix, it, None));
-    let entry = Entry::new(rest, stored.revision, stored.lease, object, &shape);
+    let entry = Entry::new(rest, stored.revision, object, &shape);
     Some((resource_prefix.to_owned(), Object::new(entry, input)))
 }

@@ -15,7 +15,6 @@ pub(crate) struct Packed {
     pub(super) key: Arc<str>,
     pub(super) revision: i64,
     pub(super) fingerprint: u64,
-    lease: i64,
     selectable: Selectable,
     pub(super) json: Arc<Delta>,
     layout: Layout,
@@ -62,7 +61,6 @@ impl Packed {
         Entry {
             key: (*self.key).into(),
             revision: self.revision,
-            lease: self.lease,
             version: Box::default(),
             bare: Ok(json.into()),
             labels: labels.collect(),
@@ -135,7 +133,6 @@ impl Packer {
             key: (*entry.key).into(),
             revision: entry.revision,
             fingerprint: entry.fingerprint(),
-            lease: entry.lease,
             selectable: Selectable::new(entry, &mut group.variants),
             json: json.compress(text, &mut group.json),
             layout: Layout::of(text),

@@ -20,7 +20,6 @@ impl Object {
     pub(in crate::cache) fn shaped(
         key: &str,
         revision: i64,
-        lease: i64,
         stored: Value,
         shape: &ObjectShape,
     ) -> Self {
@@ -32,7 +31,7 @@ impl Object {
             shapes: None,
             ..shape.clone()
         };
-        let entry = |tree| Arc::new(Entry::new(key, revision, lease, Ok(tree), &verbatim));
+        let entry = |tree| Arc::new(Entry::new(key, revision, Ok(tree), &verbatim));
         if served == stored {
             return Self::Plain(entry(served));
         }
@@ -52,6 +51,6 @@ impl Object {
             return self.clone();
         };
         tree["apiVersion"] = (*stored.version).into();
-        Self::shaped(&stored.key, stored.revision, stored.lease, tree, shape)
+        Self::shaped(&stored.key, stored.revision, tree, shape)
     }
 }

@@ -30,7 +30,7 @@ fn pod(workload: u64, replica: u64) -> Value {
 
 fn cached(pod: &Value, revision: i64) -> Object {
     let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
-    let entry = Entry::new("n/p", revision, 7, Ok(pod.clone()), &shape);
+    let entry = Entry::new("n/p", revision, Ok(pod.clone()), &shape);
     Object::new(entry, PackInput::new("pods", pod, None))
 }
 
@@ -53,7 +53,7 @@ fn packed_objects_are_small_and_read_back_unchanged() {
     let (mut plain, mut compressed) = (0, 0);
     for (mut pod, packed, recent) in Vec::from_iter((0..350).map(pack)) {
         let (entry, original) = (packed.entry(&mut decompressor), &recent.entry);
-        assert_eq!((&entry.bare, entry.lease), (&original.bare, 7));
+        assert_eq!(entry.bare, original.bare);
         assert_eq!(
             (&entry.labels, &entry.fields),
             (&original.labels, &original.fields)

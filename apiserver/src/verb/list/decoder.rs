@@ -59,6 +59,6 @@ impl Decoder {
         let object = encoding::decode_stored(&self.resource.folder, stored);
         let shape = self.resource.object_shape();
         let key = self.relative_key(stored);
-        Entry::new(&key, stored.revision, stored.lease, object, &shape)
+        Entry::new(&key, stored.revision, object, &shape)
     }
 }

@@ -94,8 +94,7 @@ impl Encoded {
             return Ok(None);
         };
         let revision = replaces.map(|it| it.revision);
-        let lease = replaces.map_or(0, |it| it.lease);
-        match store::send(cache, ctx, key, revision, &value, lease).await {
+        match store::send(cache, ctx, key, revision, &value).await {
             Ok(Ok(revision)) => entry.set_revision(revision),
             Ok(Err(_)) | Err(StoreError::TooLarge) => return Ok(None),
             Err(error) => return Err(error.into()),

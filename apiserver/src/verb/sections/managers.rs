@@ -134,7 +134,7 @@ impl SpecFields {
         match encoded.write(cache, ctx, &key, None).await? {
             Some(version) => Ok(Created::Encoded(version)),
             None => {
-                let creating = store::create(cache, ctx, relative_key, encoded.decode()?, 0);
+                let creating = store::create(cache, ctx, relative_key, encoded.decode()?);
                 Box::pin(creating).await.map(Created::Whole)
             }
         }

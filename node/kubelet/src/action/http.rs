@@ -14,8 +14,6 @@ use tokio::net::TcpStream;
 
 use super::{MAX_OUTPUT_BYTES, Outcome, address, cause};
 
-/// The `User-Agent` of probes, as in Kubernetes.
-const AGENT: &str = "kube-probe/1.37";
 /// Redirects that are followed, on the same host only.
 const REDIRECTS: usize = 10;
 
@@ -188,7 +186,10 @@ async fn send(
     let authority = uri.authority().map(ToString::to_string);
     request = request.header("Host", own_host.or(authority).unwrap_or_default());
     if agent {
-        request = request.header("User-Agent", AGENT);
+        request = request.header(
+            "User-Agent",
+            format!("kube-probe/1.{}", api::release::minor()),
+        );
     }
     if accept {
         request = request.header("Accept", "*/*");

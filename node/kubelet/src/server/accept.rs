@@ -10,10 +10,9 @@ use http::request::Parts;
 use http::{Method, Request, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
+use hyper_util::rt::TokioIo;
 use rustix::net::sockopt;
-use serving::server::{Port, not_found, text};
+use serving::server::{HEADER_READ_TIMEOUT, Port, not_found, text};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
@@ -22,8 +21,6 @@ use super::reply::{Body, Reply};
 
 /// The delay after a failed accept, such as for lack of file descriptors.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
-/// How long a client may take to send a request's headers.
-const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 /// How long a connection is idle before TCP probes its peer, which ends the streams of a server that has lost power.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(180);
 
@@ -99,11 +96,7 @@ pub(super) async fn serve(
                     Ok::<_, Infallible>(response)
                 }
             });
-            let mut builder = auto::Builder::new(TokioExecutor::new());
-            builder
-                .http1()
-                .timer(TokioTimer::new())
-                .header_read_timeout(HEADER_READ_TIMEOUT);
+            let builder = serving::server::builder();
             let io = TokioIo::new(stream);
             let served = tokio::select! {
                 served = builder.serve_connection_with_upgrades(io, service) => served,

@@ -9,7 +9,7 @@ use crate::cache::{Bucket, Entry, FieldValue, ObjectShape};
 fn entry(key: &str, revision: i64) -> Entry {
     let object = json!({"metadata": {"name": "ca"}, "data": {"a": "b".repeat(8000)}});
     let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
-    Entry::new(key, revision, 0, Ok(object), &shape)
+    Entry::new(key, revision, Ok(object), &shape)
 }
 
 /// A bucket whose first 200 events are compressed. Every hundredth is of `rare/ca`.
