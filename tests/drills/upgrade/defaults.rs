@@ -1,6 +1,5 @@
 //! A site of release 0.1.3 that relies on each of its unsafe defaults is upgraded by the changelog's steps.
 
-#[allow(dead_code, reason = "other suites use the rest")]
 #[path = "../../../src/operations/backup/s3/mock.rs"]
 mod mock;
 
