@@ -14,6 +14,7 @@ use clap::Subcommand;
 
 use crate::operations::admin::{Admin, block_on};
 use crate::operations::cluster_record;
+use crate::state::cluster_record::LocalCopy;
 
 /// The subcommand of `pintle snapshot`.
 #[derive(clap::Args)]
@@ -55,6 +56,11 @@ impl Snapshot {
 
 async fn take_over(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
     cluster_record::update(admin.store()?, |record| record.is_copy = false).await?;
+    // A restore reads this, and the server may stop before it has renewed it.
+    if let Some(mut copy) = LocalCopy::of_present_cluster(&admin.data_dir) {
+        copy.record.is_copy = false;
+        copy.write(&admin.data_dir)?;
+    }
     Ok(writeln!(
         out,
         "Within 10 s, the servers write their backups to their bucket and snapshot directory."
