@@ -78,6 +78,9 @@ fn is_deliberate(question: &questions::Question, ours: &Answer, theirs: &Answer)
     let has_no_records = is_empty && theirs.records.is_empty();
     match (question.shape, question.kind) {
         _ if question.is_of_alias && (question.shape != "service" || question.kind != "A") => true,
+        ("service", _) if question.is_of_alias => {
+            ours.status == "NXDOMAIN" && theirs.records.is_empty()
+        }
         ("other", _) if question.name.to_lowercase().starts_with("dns-version.") => true,
         (_, "TXT") if ours.status == "NXDOMAIN" => has_no_records,
         ("protocol", _) => has_no_records && ours.status == "NOERROR",

@@ -1,8 +1,8 @@
 nearly_dns() {
   local pod
   pod=$(field pods '.items[0].status.podIP' -l app=web)
-  set_field configmap/kube-dns /data/hosts '"nas.example 192.0.2.7"' -n kube-system
-  refused "the name before the address" "nas.example does not resolve to 192.0.2.7"
+  set_field configmap/kube-dns /data/hosts '"192.0.2.70 nas.example"' -n kube-system
+  refused "a longer address" "nas.example does not resolve to 192.0.2.7"
 
   kubectl delete service web-pods
   set_field configmap/kube-dns /data/hosts "\"192.0.2.7 nas.example\\n$pod web-pods.default.svc.cluster.local\"" -n kube-system
@@ -20,10 +20,10 @@ nearly_gateway() {
   set_field gateway/web /spec/listeners/0/hostname '"web.example"'
   accepted "the host name on the listener"
 
-  set_field httproute/web /spec/rules/1/matches/0/headers/0 '{"name": "Track", "type": "RegularExpression", "value": ".+"}'
+  set_field httproute/web /spec/rules/1/matches/0/headers '[{"name": "Track", "type": "RegularExpression", "value": ".+"}]'
   refused "any value of the header" "the header 'Track: stable' does not lead to web"
 
-  set_field httproute/web /spec/rules/1/matches/0 '{"queryParams": [{"name": "Track", "value": "canary"}]}'
+  set_field httproute/web /spec/rules/1/matches '[{"queryParams": [{"name": "Track", "value": "canary"}]}]'
   refused "a query parameter" "the header does not lead to canary"
 }
 

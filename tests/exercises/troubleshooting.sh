@@ -1,5 +1,5 @@
 nearly_api_down() {
-  on server-1 sed -i '/kube-apiserver-arg/d; /^- audit-/d' /var/lib/pintle-node/config.yaml
+  on server-1 sed -i '/^- audit-/s/=.*/=/' /var/lib/pintle-node/config.yaml
   on server-1 systemctl restart pintle
   refused "the audit log is turned off" "a request for a Secret is not in /var/log/audit.log"
 }

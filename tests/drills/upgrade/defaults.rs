@@ -138,7 +138,13 @@ fn a_site_that_relies_on_the_old_defaults_goes_forward_and_back() {
                 "--identity",
                 identity.to_str().unwrap(),
             ]);
-            machine.start(&["up", "--no-node", "--no-snapshot-upload"]);
+            // The site's config file has no protective flag of the API server.
+            machine.start(&[
+                "up",
+                "--no-node",
+                "--no-snapshot-upload",
+                "--config=/dev/null",
+            ]);
             machine.kubectl("get ingress/plain secret/binary");
         }
     }
