@@ -116,7 +116,7 @@ fn names_have_the_records_of_the_specification() {
             "0 100 80 web.default.svc.cluster.local. + 10.96.0.20",
         ),
         ("_http._udp.web.default.svc.cluster.local.", SRV, "unknown"),
-        ("_dns._udp.web.default.svc.cluster.local.", A, ""),
+        ("_dns._udp.web.default.svc.cluster.local.", A, "10.96.0.20"),
         ("_tcp.web.default.svc.cluster.local.", SRV, ""),
         ("_sctp.web.default.svc.cluster.local.", SRV, "unknown"),
         ("x.web.default.svc.cluster.local.", A, "unknown"),
