@@ -9,7 +9,7 @@ use crate::peers::{debian, go};
 use crate::{lint, say};
 
 /// What `target` grows to, with incremental state and line tables and without them.
-const GIGABYTES: u64 = 22;
+const GIGABYTES: u64 = 28;
 const GIGABYTES_IN_CI: u64 = 12;
 
 pub(super) fn give(workspace: &Path) -> anyhow::Result<()> {

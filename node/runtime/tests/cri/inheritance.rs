@@ -9,7 +9,7 @@ const UNUSUAL: &str = r#"
     exec 7<"$DIR"; umask 077; export SECRET=1
     echo 500 >/proc/self/oom_score_adj; echo 900000 >/proc/self/timerslack_ns; echo 1 >/proc/self/coredump_filter
     set -- env --ignore-signal=HUP,INT,QUIT --block-signal=USR1,TERM \
-        prlimit --nofile=512: --stack=4194304: --core=4096: --fsize=4000000000: --nproc=9000: --msgqueue=1000: \
+        prlimit --nofile=512: --stack=4194304: --core=$(ulimit -Hc): --fsize=4000000000: --nproc=9000: --msgqueue=1000: \
         nice -n 3 chrt --batch 0 ionice -c 2 -n 7 taskset -c 0 setarch -R \
         setpriv --groups 55 --inh-caps +kill --ambient-caps +kill "$@""#;
 
