@@ -98,7 +98,7 @@ impl Owner {
         command.env("GIT_CONFIG_VALUE_0", &self.workspace);
     }
 
-    /// Gives the user what root has written to `target` and to cargo's directory.
+    /// Gives the user what root has written to `target`, to cargo's directory, and to the index that `git diff` refreshes.
     pub(super) fn take_files(&self) -> anyhow::Result<()> {
         let mut chown = Command::new("chown");
         chown.args([
@@ -107,11 +107,8 @@ impl Owner {
             "--from=0",
             &format!("{}:{}", self.uid, self.gid),
         ]);
-        run_quietly(
-            chown
-                .arg(self.workspace.join("target"))
-                .args(&self.cargo_home),
-        )
-        .map(drop)
+        let written = ["target", ".git/index"].map(|it| self.workspace.join(it));
+        chown.args(written.iter().filter(|it| it.exists()));
+        run_quietly(chown.args(&self.cargo_home)).map(drop)
     }
 }

@@ -86,6 +86,10 @@ pub(crate) fn provide(workspace: &Path) -> anyhow::Result<()> {
     }
     update(&[&tools[..], &servers].concat())?;
     apt_install(&tools)?;
+    if tools.contains(&"procps") {
+        // It enables a boot script that sets sysctls.
+        run_visibly(Command::new("update-rc.d").args(["-f", "procps", "remove"]))?;
+    }
     let wanted = UNPACKED
         .iter()
         .filter(|(package, _)| servers.contains(package));
