@@ -9,6 +9,7 @@
     reason = "a fixture that cannot unwrap fails its test"
 )]
 
+mod files;
 mod networking;
 
 use std::cell::Cell;
@@ -93,6 +94,7 @@ impl Network {
             arguments: Vec::new(),
             boot_scripts: Vec::new(),
             process: None,
+            mounts: None,
         }
     }
 }
@@ -112,6 +114,8 @@ pub struct Machine {
     arguments: Vec<String>,
     boot_scripts: Vec<String>,
     process: Option<Process>,
+    /// The process that holds its mount namespace, if it does not share the test's.
+    mounts: Option<Process>,
 }
 
 impl Machine {
@@ -270,6 +274,7 @@ impl Machine {
         let mut command = Command::new("nsenter");
         let rename = r#"echo "$0" > /proc/sys/kernel/hostname && exec "$@""#;
         command
+            .args(self.mount_namespace())
             .arg(format!("--net=/run/netns/{}", self.namespace))
             .args(["unshare", "--uts", "sh", "-c", rename, &self.name])
             .arg(program.as_ref())

@@ -1,4 +1,4 @@
-//! A read-only OCI image registry on loopback. For pulls, the OCI distribution API is a tree of files, which busybox
+//! A read-only OCI image registry. For pulls, the OCI distribution API is a tree of files, which busybox
 //! serves statically:
 //!
 //! ```text
@@ -7,7 +7,7 @@
 //! v2/busybox/blobs/sha256:…           its configuration and its layer
 //! ```
 
-use std::net::{Ipv4Addr, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -39,7 +39,7 @@ cp $repository/manifests/$2 "$repository/manifests/sha256:$(sha256sum $repositor
 #[derive(Debug)]
 pub struct Registry {
     server: Child,
-    port: u16,
+    address: SocketAddr,
     files: PathBuf,
 }
 
@@ -56,11 +56,19 @@ impl Registry {
     /// [`Error::Script`] if there is no such image; [`Error::NotReady`] if nothing listens in time.
     pub fn start(dir: &Path) -> Result<Self, Error> {
         image::run(SCRIPT, dir, &["busybox", "1"])?;
-        let (port, files) = (free_port()?, dir.join("registry"));
+        Self::serve(&dir.join("registry"), Ipv4Addr::LOCALHOST)
+    }
+
+    /// Serves a directory in the registry's layout, at an address of the test's own network.
+    ///
+    /// # Errors
+    /// [`Error::NotReady`] if nothing listens in time.
+    pub fn serve(files: &Path, ip: Ipv4Addr) -> Result<Self, Error> {
+        let address = SocketAddr::from((ip, free_port()?));
         let mut command = Command::new(crate::peers::busybox());
         command
-            .args(["httpd", "-f", "-p", &format!("127.0.0.1:{port}"), "-h"])
-            .arg(&files)
+            .args(["httpd", "-f", "-p", &address.to_string(), "-h"])
+            .arg(files)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null());
@@ -68,12 +76,10 @@ impl Registry {
         let server = command.spawn().map_err(Error::io("start", &line))?;
         let registry = Self {
             server,
-            port,
-            files,
+            address,
+            files: files.to_owned(),
         };
-        if eventually(TIMEOUT, || {
-            TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
-        }) {
+        if eventually(TIMEOUT, || TcpStream::connect(address).is_ok()) {
             return Ok(registry);
         }
         Err(Error::NotReady {
@@ -94,7 +100,7 @@ impl Registry {
     /// The `host:port` prefix of image names.
     #[must_use]
     pub fn address(&self) -> String {
-        format!("127.0.0.1:{}", self.port)
+        self.address.to_string()
     }
 
     /// The served directory. Copying `v2/busybox` to another name publishes an image of that name.

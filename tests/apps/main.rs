@@ -1,0 +1,102 @@
+//! Real programs on Pintle, each with a task whose answer can be checked, a deleted pod and a restart of Pintle.
+//!
+//! A directory in `programs` has the program's recipe (`build.sh`) and its transcripts. `README.md` describes both.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+#![allow(
+    clippy::print_stderr,
+    reason = "the steps and the place of the logs are printed"
+)]
+
+mod containers;
+mod site;
+
+/// A test for each name. `a_b` runs `programs/a-b/task.txt`, and `name: "a/b"` runs `programs/a/b.txt`.
+macro_rules! transcripts {
+    ($($name:ident $(: $transcript:literal)?,)*) => {$(
+        #[test]
+        fn $name() {
+            let task = concat!(stringify!($name), "/task").replace('_', "-");
+            crate::site::run([$($transcript,)? &task][0]);
+        }
+    )*};
+}
+
+/// The gate runs these. They need only Debian's mirror and PyPI.
+mod quick {
+    transcripts! {
+        ansible,
+        kopf,
+        nats,
+        redis,
+        rsyslog,
+    }
+}
+
+mod programs {
+    transcripts! {
+        airflow,
+        argo_cd,
+        cert_manager,
+        cloudnative_pg,
+        flux,
+        gatekeeper,
+        helm,
+        jupyterhub,
+        kafka,
+        mariadb,
+        mongodb,
+        node_exporter,
+        opentofu,
+        patroni,
+        prometheus,
+        prometheus_operator,
+        rabbitmq,
+        reloader,
+        sealed_secrets,
+        spark,
+        stern,
+        tekton,
+        vault,
+        velero,
+    }
+}
+
+/// Replacements of built-in parts, installed as the manual says, and with its flag or step forgotten.
+mod replacements {
+    transcripts! {
+        coredns,
+        coredns_forgotten: "coredns/forgotten",
+        flannel,
+        flannel_forgotten: "flannel/forgotten",
+        kube_proxy,
+        kube_proxy_forgotten: "kube-proxy/forgotten",
+        local_path,
+        local_path_forgotten: "local-path/forgotten",
+        metallb,
+        metallb_forgotten: "metallb/forgotten",
+        metrics_server,
+        traefik,
+        traefik_forgotten: "traefik/forgotten",
+    }
+}
+
+/// Client libraries, each in a release that is about two years old and in the newest.
+mod clients {
+    transcripts! {
+        client_fabric8,
+        client_go,
+        client_java,
+        client_javascript,
+        client_python,
+        client_ruby,
+        client_rust,
+    }
+}
+
+/// The original beside Pintle's own.
+mod oracles {
+    transcripts! {
+        kubelet,
+    }
+}

@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+conda kubernetes-helm=4.2.0

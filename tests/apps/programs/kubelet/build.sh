@@ -1,0 +1,4 @@
+# shellcheck shell=bash
+conda kubernetes-node=1.34.3
+cp "$image/opt/conda/bin/kubelet" "$out/files"
+image pause:test 65535 sleep infinity

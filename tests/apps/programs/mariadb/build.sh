@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+debian mariadb-server
+image library/mariadb:test

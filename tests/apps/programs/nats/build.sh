@@ -1,0 +1,4 @@
+# shellcheck shell=bash
+debian nats-server
+pypi nats-py==2.11.0
+image library/nats:test

@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+debian prometheus-node-exporter
+image prometheus/node-exporter:test 65534 prometheus-node-exporter

@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+debian patroni postgresql-17
+image library/patroni:test

@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+debian rabbitmq-server amqp-tools
+image library/rabbitmq:test

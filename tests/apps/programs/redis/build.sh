@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+debian redis-server
+image library/redis:test

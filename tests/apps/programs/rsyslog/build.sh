@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+debian rsyslog
+image rsyslog:1

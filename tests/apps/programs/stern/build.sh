@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+conda stern=1.34.0

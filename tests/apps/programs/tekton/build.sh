@@ -1,0 +1,10 @@
+# shellcheck shell=bash
+for name in controller webhook entrypoint nop; do
+  go_program github.com/tektoncd/pipeline/cmd/$name /ko-app/$name
+  image tektoncd/$name:v1.20.0 65532 /ko-app/$name
+done
+manifests github.com/tektoncd/pipeline config
+# Its release would fill in the images. The one for scripts needs only a shell.
+sed -i -E 's|ko://github.com/tektoncd/pipeline/cmd/([a-z]+)|ghcr.io/tektoncd/\1:v1.20.0|; s|cgr.dev/chainguard/busybox[^"]*|debian:13|' \
+  "$out/files/config/"*.yaml
+rm "$out/files/config/events.yaml"

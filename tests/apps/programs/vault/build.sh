@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+conda vault=1.21.4
+image library/vault:test
