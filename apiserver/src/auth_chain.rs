@@ -297,7 +297,16 @@ fn front_proxy(flags: &Flags) -> std::result::Result<Option<FrontProxy>, Failure
     let Some(path) = &flags.requestheader_client_ca_file else {
         return Ok(None);
     };
-    let mut proxy = FrontProxy::new(roots(path)?);
+    let proxies = roots(path)?;
+    if flags.requestheader_allowed_names.is_empty()
+        && let Some(clients) = &flags.client_ca_file
+        && roots(clients)?.overlaps(&proxies)
+    {
+        let why = "--requestheader-client-ca-file and --client-ca-file share a certificate, so any client could \
+                   name any user: set --requestheader-allowed-names";
+        return Err(why.into());
+    }
+    let mut proxy = FrontProxy::new(proxies);
     proxy.allowed = flags.requestheader_allowed_names.clone();
     let or = |given: &[String], usual: Vec<String>| {
         if given.is_empty() {
@@ -357,4 +366,20 @@ fn issuer(
         extends: flags.service_account_extend_token_expiration,
         lookup,
     }))
+}
+
+#[test]
+fn a_front_proxy_that_shares_the_clients_ca_needs_names() {
+    use clap::Parser as _;
+
+    let file = tempfile::NamedTempFile::new().expect("a file can be created");
+    let ca = rcgen::generate_simple_self_signed([]).expect("a key can be generated");
+    std::fs::write(&file, ca.cert.pem()).expect("the file is writable");
+    let mut flags = Flags::parse_from(["kube-apiserver", "--etcd-servers=http://127.0.0.1:1"]);
+    flags.requestheader_client_ca_file = Some(file.path().to_owned());
+    assert!(front_proxy(&flags).is_ok());
+    flags.client_ca_file = Some(file.path().to_owned());
+    assert!(front_proxy(&flags).is_err());
+    flags.requestheader_allowed_names = vec!["front".to_owned()];
+    assert!(front_proxy(&flags).is_ok());
 }

@@ -161,8 +161,7 @@ where
         .max_concurrent_streams(STREAMS_MAX)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .max_send_buf_size(SEND_BUFFER_BYTES)
-        .keep_alive_interval(Some(Duration::from_secs(30)));
+        .max_send_buf_size(SEND_BUFFER_BYTES);
     let first = tls::FirstRequest::default();
     let requests = first.clone();
     let service = service_fn(move |mut request: Request<Incoming>| {

@@ -1,8 +1,8 @@
 //! Checks that a restart of Pintle leaves containers alone.
 
 use harness::machines::Machine;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use k8s_openapi::List;
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 
 /// The containers that ran at one time, each with the UID of its pod.
 pub(crate) struct Containers(Vec<(String, ContainerStatus)>);

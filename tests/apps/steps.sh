@@ -81,6 +81,7 @@ inside() {
 
 # save_logs DIRECTORY: also prints the pods and the warnings.
 save_logs() {
+  find . -maxdepth 1 -name "*.log" -exec cp {} "$1" \;
   kubectl get all,pvc,endpointslices,events --all-namespaces --output=wide >"$1/objects.txt"
   kubectl get pods --all-namespaces --output=yaml >"$1/pods.yaml"
   kubectl get pods --all-namespaces --no-headers | while read -r namespace pod rest; do

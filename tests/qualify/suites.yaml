@@ -258,11 +258,13 @@ suites:
       - {minutes: 15, run: PINTLE_INFLATE_SINGLES=20 PINTLE_INFLATE_TEMPLATES=5 PINTLE_INFLATE_PAIRS=3 cargo xtask test inflate}
 
   - name: apps
-    needs: [root, go]
+    needs: [root, go, micromamba, mvn]
     setup: package
-    sources: [tasks, cluster, xtask/src/apps*, tests/apps, tests/peers/apps, tests/peers/flannel-cni]
+    sources: [tasks, harness, tests/apps]
     shards:
-      - {minutes: 10, run: cargo xtask test apps}
+      - {name: programs, minutes: 20, run: "cargo xtask test apps quick:: programs::"}
+      - {name: replacements, minutes: 8, run: "cargo xtask test apps replacements::"}
+      - {name: clients, minutes: 8, run: "cargo xtask test apps clients:: oracles::"}
 
   - name: clusterdiff
     needs: [root, go, python3]

@@ -1,6 +1,5 @@
 //! Development tasks, run as `cargo xtask <task>`.
 
-mod apps;
 mod audit;
 mod bench;
 mod checkout;

@@ -154,12 +154,6 @@ pub(crate) fn gateway(workspace: &Path) -> anyhow::Result<PathBuf> {
     Ok(out.join("bin"))
 }
 
-/// Builds a program of `cargo xtask test apps` into `out/bin`.
-pub(crate) fn app(module: &Path, out: &Path, package: &str, name: &str) -> anyhow::Result<()> {
-    let flags = [E2E_GCFLAGS, "-ldflags=-s -w", "-tags=netgo,osusergo,apps"];
-    build(module, out, &[(package, name)], &flags)
-}
-
 /// Builds the tests of a package into `out/bin`.
 pub(crate) fn test_binary(
     module: &Path,

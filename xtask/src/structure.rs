@@ -74,7 +74,8 @@ fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
         }
     }
     for file in source::tracked(&root, "rs")? {
-        if !compiled.contains(&file) {
+        // The recipes of that suite build their own sources.
+        if !compiled.contains(&file) && !file.starts_with(root.join("tests/apps/programs")) {
             problems.push(format!("{} belongs to no target", name(&file)));
         }
     }

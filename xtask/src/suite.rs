@@ -7,8 +7,7 @@ use anyhow::ensure;
 
 use crate::test_target::{build_programs, cargo_test};
 use crate::{
-    apps, cargo, conda, critest, first_day, install, operators, peers, results, run_visibly,
-    rust_version,
+    cargo, conda, critest, first_day, install, operators, peers, results, run_visibly, rust_version,
 };
 
 /// The conda-forge package that has kubeadm and the kubelet.
@@ -77,8 +76,11 @@ pub(crate) enum Suite {
     Csi,
     /// Kubernetes' sample device plugin under `pintle up` (as root)
     DevicePlugin,
-    /// Prometheus, Argo CD, cert-manager, Traefik, rsyslog, CoreDNS and Flannel as pods on two nodes (as root)
-    Apps(apps::Options),
+    /// Real programs and client libraries on two machines, and the kubelet beside Kubernetes' own (as root)
+    Apps {
+        /// Run only the tests whose name contains one of these, such as `flux` or `clients::`
+        filters: Vec<String>,
+    },
     /// The operating drills of the manual: failed servers, restores, upgrades, expiring certificates, networks (as root)
     Drills {
         /// Run only the drills whose name contains one of these, such as `backup::`
@@ -137,7 +139,6 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
     // These need none of the programs that the other suites share.
     match suite {
         Suite::Critest => return critest::run(workspace),
-        Suite::Apps(options) => return apps::run(workspace, options),
         Suite::FirstDay(options) => return first_day::run(workspace, options),
         Suite::RustVersion => return rust_version::run(workspace),
         Suite::Apiextensions { pattern } => {
@@ -168,7 +169,6 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
         }
         Suite::Critest
-        | Suite::Apps(_)
         | Suite::FirstDay(_)
         | Suite::RustVersion
         | Suite::Apiextensions { .. }
@@ -184,6 +184,10 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
         Suite::DevicePlugin => {
             let plugin = peers::sample_device_plugin(workspace)?;
             run_visibly(test("device_plugin")?.env("PINTLE_TEST_SAMPLE_DEVICE_PLUGIN", plugin))
+        }
+        // Most of the time, one cluster waits for its pods.
+        Suite::Apps { filters } => {
+            run_visibly(test("apps")?.args(["--", "--test-threads=2"]).args(filters))
         }
         Suite::Drills { filters } => drills(workspace, filters),
         Suite::Kubeadm => run_visibly(test("kubeadm")?.env(

@@ -211,37 +211,34 @@ impl Demand<'_> {
 
     fn below(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [requested, most, least] = numbers([request, limit, Some(bound)]);
         let start = format!("minimum {name} usage per {} is {bound}", self.of);
         match (request, limit) {
             (None, _) => Some(format!("{start}.  No request is specified")),
-            (Some(request), _) if requested < least => {
+            (Some(request), _) if request < bound => {
                 Some(format!("{start}, but request is {request}"))
             }
-            (_, Some(limit)) if most < least => Some(format!("{start}, but limit is {limit}")),
+            (_, Some(limit)) if limit < bound => Some(format!("{start}, but limit is {limit}")),
             _ => None,
         }
     }
 
     fn request_above(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, _) = self.of(name);
-        let [requested, most] = numbers([request, Some(bound)]);
         let start = format!("maximum {name} usage per {} is {bound}", self.of);
         match request {
             None => Some(format!("{start}.  No request is specified")),
-            Some(request) if requested > most => Some(format!("{start}, but request is {request}")),
+            Some(request) if request > bound => Some(format!("{start}, but request is {request}")),
             Some(_) => None,
         }
     }
 
     fn above(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [requested, own, most] = numbers([request, limit, Some(bound)]);
         let start = format!("maximum {name} usage per {} is {bound}", self.of);
         match (request, limit) {
             (_, None) => Some(format!("{start}.  No limit is specified")),
-            (_, Some(limit)) if own > most => Some(format!("{start}, but limit is {limit}")),
-            (Some(request), _) if requested > most => {
+            (_, Some(limit)) if limit > bound => Some(format!("{start}, but limit is {limit}")),
+            (Some(request), _) if request > bound => {
                 Some(format!("{start}, but request is {request}"))
             }
             _ => None,

@@ -24,6 +24,12 @@ pub struct ClientRoots {
 }
 
 impl ClientRoots {
+    /// Whether the bundles have a certificate in common.
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        let is_shared = |it| other.certificates.contains(it);
+        self.certificates.iter().any(is_shared)
+    }
+
     /// Parses a CA bundle in PEM.
     ///
     /// # Errors

@@ -68,3 +68,108 @@ async fn a_user_may_be_in_thousands_of_groups() {
     }
     assert_eq!(status(Version::HTTP_11, 5000, 32).await, 431);
 }
+
+#[tokio::test]
+async fn a_url_may_have_64_kib() {
+    for (length, status) in [(65_534, "200"), (65_535, "414")] {
+        let mut client = connect();
+        let head = format!("GET /{} HTTP/1.1\r\n\r\n", "a".repeat(length - 1));
+        client.write_all(head.as_bytes()).await.unwrap();
+        assert_eq!(next_status(&mut client).await, status);
+    }
+}
+
+fn connect() -> tokio::io::DuplexStream {
+    let (client, server) = tokio::io::duplex(4 << 20);
+    tokio::spawn(async {
+        let (_stop, stopped) = watch::channel(false);
+        let server = TokioIo::new(server);
+        http(server, Peer::default(), Arc::new(Empty), stopped).await
+    });
+    client
+}
+
+async fn next_status(client: &mut tokio::io::DuplexStream) -> String {
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        head.push(client.read_u8().await.unwrap());
+    }
+    String::from_utf8_lossy(&head[9..12]).into_owned()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_may_rest_for_a_minute_between_requests() {
+    let mut client = connect();
+    for _ in 0..2 {
+        client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+        assert_eq!(next_status(&mut client).await, "200");
+        tokio::time::sleep(Duration::from_secs(60)).await;
+    }
+}
+
+const HEADERS: u8 = 1;
+const RST_STREAM: u8 = 3;
+const SETTINGS: u8 = 4;
+const GOAWAY: u8 = 7;
+/// `GET https://k/`, from HPACK's static table.
+const GET: &[u8] = b"\x82\x87\x84\x01\x01k";
+
+fn frame(kind: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    // The headers are complete, and no body follows.
+    let flags = if kind == HEADERS { 5 } else { 0 };
+    let length = u8::try_from(payload.len()).unwrap();
+    [
+        &[0, 0, length, kind, flags],
+        &stream.to_be_bytes()[..],
+        payload,
+    ]
+    .concat()
+}
+
+/// Whether an HTTP/2 connection answers a request after these frames and a pause.
+async fn serves_after(frames: impl Iterator<Item = Vec<u8>>, pause: Duration) -> bool {
+    let mut client = connect();
+    let mut start = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
+    start.extend(frame(SETTINGS, 0, &[]));
+    start.extend(frame(HEADERS, 1, GET));
+    start.extend(frames.flatten());
+    client.write_all(&start).await.unwrap();
+    tokio::time::sleep(pause).await;
+    let last = 99_999;
+    let _ = client.write_all(&frame(HEADERS, last, GET)).await;
+    let mut head = [0; 9];
+    while client.read_exact(&mut head).await.is_ok() && head[3] != GOAWAY {
+        if head[3] == HEADERS && head[5..] == last.to_be_bytes() {
+            return true;
+        }
+        let length = usize::from(u16::from_be_bytes([head[1], head[2]]));
+        client.read_exact(&mut vec![0; length]).await.unwrap();
+    }
+    false
+}
+
+/// A controller whose context ends cancels all its requests at once. Its watches share their connection.
+#[tokio::test(start_paused = true)]
+async fn cancelled_requests_do_not_end_their_connection() {
+    let cancel = |id| {
+        [
+            frame(HEADERS, id, GET),
+            frame(RST_STREAM, id, &[0, 0, 0, 8]),
+        ]
+    };
+    let frames = (3..1000).step_by(2).flat_map(cancel);
+    assert!(serves_after(frames, Duration::from_secs(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn malformed_requests_do_not_add_up_to_the_end_of_their_connection() {
+    let without_scheme = (3..4000)
+        .step_by(2)
+        .map(|id| frame(HEADERS, id, b"\x82\x84"));
+    assert!(serves_after(without_scheme, Duration::from_secs(1)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_client_keeps_its_connection() {
+    assert!(serves_after(std::iter::empty(), Duration::from_secs(80)).await);
+}

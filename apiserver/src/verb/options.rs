@@ -1,7 +1,6 @@
 //! Parsing and validation of `ListOptions` and `GetOptions`.
 
 use api::selector::{LabelSelector, SelectorError, requirements};
-use api::status::Reason;
 use api::status::field::{Error, Path};
 
 use crate::chain::query::Query;
@@ -115,12 +114,9 @@ impl ListOptions {
 /// Parses the `resourceVersion` of a get.
 ///
 /// # Errors
-/// The resource version is invalid. As in Kubernetes' watch cache, that is a 500 without a reason.
+/// The resource version is invalid.
 pub fn get_version(query: &Query) -> Result<Version> {
-    version(query).map_err(|error| Status {
-        code: 500,
-        ..Status::failure(Reason::Unknown, error.to_string())
-    })
+    version(query).map_err(|error| Status::bad_request(error.to_string()))
 }
 
 /// The same with the error of Kubernetes' storage layer.

@@ -16,6 +16,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::Target;
 
+/// Go has no such limit, and hyper reserves room for this many in each response.
+const RESPONSE_HEADERS_MAX: usize = 1000;
+
 /// A request extension that makes [`send`] write header names as Go does: `User-Agent`, not `user-agent`.
 #[derive(Clone, Copy, Debug)]
 pub struct TitleCaseHeaders;
@@ -31,6 +34,7 @@ where
     B::Error: Error + Send + Sync,
 {
     let (mut sender, connection) = http1::Builder::new()
+        .max_headers(RESPONSE_HEADERS_MAX)
         .title_case_headers(request.extensions().get::<TitleCaseHeaders>().is_some())
         .handshake(TokioIo::new(io))
         .await?;

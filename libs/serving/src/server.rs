@@ -20,8 +20,15 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-/// How long a client may take to send a request's headers.
+/// How long a client may take to send its first request's headers.
 pub const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
+/// How long an HTTP/1 connection may rest between requests, as in Kubernetes.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
+/// The concurrent requests of an HTTP/2 connection, as in Go.
+const STREAMS_MAX: u32 = 250;
+/// Requests that a client may cancel before the server has accepted them. h2's default of 20 is what one controller
+/// cancels when its context ends, and beyond it the connection is closed.
+const CANCELLED_MAX: usize = 4096;
 /// The size of a request's headers, as in Go. Identity providers put a user's groups into the token.
 const HEADER_BYTES_MAX: u32 = 1 << 20;
 /// Their number in HTTP/1, for which hyper reserves room beforehand. Access proxies send one for each group.
@@ -185,12 +192,17 @@ pub fn builder() -> auto::Builder<TokioExecutor> {
     builder
         .http1()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_READ_TIMEOUT)
+        // hyper counts the wait for a request as reading its headers.
+        .header_read_timeout(IDLE_TIMEOUT)
         .max_buf_size(HEADER_BYTES_MAX as usize)
         .max_headers(HEADERS_MAX);
     builder
         .http2()
         .timer(TokioTimer::new())
+        .max_concurrent_streams(STREAMS_MAX)
+        .max_pending_accept_reset_streams(CANCELLED_MAX)
+        // h2 counts these over the connection's lifetime.
+        .max_local_error_reset_streams(None)
         .max_header_list_size(HEADER_BYTES_MAX);
     builder
 }

@@ -102,6 +102,9 @@ pub(crate) async fn serve(io: Upgraded, kubelet: Arc<[SocketAddr]>) -> hyper::Re
         .keep_alive_interval(NODE_PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .max_concurrent_streams(MAX_STREAMS)
+        // With h2's defaults, a burst of cancelled requests would end all others.
+        .max_pending_accept_reset_streams(MAX_STREAMS as usize)
+        .max_local_error_reset_streams(None)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW);
     let service = service_fn(move |request| forward(request, kubelet.clone(), tasks.clone()));

@@ -30,7 +30,11 @@ const UPSTREAM_FILES: [&str; 2] = [
 /// The node's resolver as a pod can use it. It is read each time, because it changes with a laptop's network.
 pub(crate) fn host(settings: &Settings, pod: &Pod) -> DnsConfig {
     let load = |path: &Path| read(&std::fs::read_to_string(path).unwrap_or_default());
-    let own = load(&settings.resolv_conf);
+    let mut own = load(&settings.resolv_conf);
+    if !pod.is_host_network() {
+        // A link-local address names an interface that the pod lacks.
+        own.servers.retain(|it| !it.contains('%'));
+    }
     if pod.is_host_network() || settings.resolv_conf != Path::new(HOST_FILE) {
         return own;
     }

@@ -413,5 +413,8 @@ async fn watch_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, 
         }
     };
     let config = informer::config().fields(&field);
-    informer::follow_without_managed_fields(api, config, store, |pod| pod, on_change).await;
+    tokio::select! {
+        () = informer::follow_without_managed_fields(api, config, store, |pod| pod, on_change) => {}
+        () = workers.settle_doubts() => {}
+    }
 }

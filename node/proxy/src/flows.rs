@@ -23,6 +23,14 @@ pub(crate) fn stale(flows: Vec<Flow>, datagrams: &Datagrams) -> Vec<Flow> {
     flows.into_iter().filter(is_stale).collect()
 }
 
+/// Adds the addresses that no Service has any more, without endpoints.
+pub(crate) fn with_removed(mut now: Datagrams, before: Datagrams) -> Datagrams {
+    for address in before.into_keys() {
+        now.entry(address).or_default();
+    }
+    now
+}
+
 /// Deletes the stale conntrack entries. After a failure, clients only have to wait for theirs to expire.
 pub(crate) fn forget(datagrams: &Datagrams, ipv6: bool) {
     if datagrams.is_empty() {

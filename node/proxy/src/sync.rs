@@ -134,17 +134,18 @@ async fn write(
 ) -> Result<(), nftables::Error> {
     let ipv6 = state.is_ipv6();
     let rules_by_service = rules_by_service(inputs, settings, ipv6);
-    let mut datagrams = true;
+    let before;
     let batch = if is_full_sync {
+        before = Some(state.datagrams());
         state.reset(settings.clone(), rules_by_service)
     } else {
         let changed = rules_by_service.collect();
-        datagrams = state.changes_datagrams(&changed);
+        before = state.changes_datagrams(&changed).then(|| state.datagrams());
         state.change(changed)
     };
     apply(batch).await?;
-    if datagrams {
-        let datagrams = state.datagrams();
+    if let Some(before) = before {
+        let datagrams = flows::with_removed(state.datagrams(), before);
         blocking(move || flows::forget(&datagrams, ipv6)).await;
     }
     Ok(())

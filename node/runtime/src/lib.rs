@@ -187,17 +187,22 @@ pub async fn serve_with_network(
         Some((Ok::<_, io::Error>(connection), listener))
     });
     tonic::transport::Server::builder()
+        // A kubelet that stops cancels all its calls at once.
+        .http2_max_pending_accept_reset_streams(Some(usize::MAX))
         .layer(tower::layer::layer_fn(panics::contain))
-        .add_service(RuntimeServiceServer::new(server::Service(
-            runtime,
-            stop.clone(),
-        )))
+        .add_service(
+            RuntimeServiceServer::new(server::Service(runtime, stop.clone()))
+                .max_decoding_message_size(REQUEST_BYTES_MAX),
+        )
         .add_service(ImageServiceServer::new(images.clone()))
         .add_service(ArchivesServer::new(images))
         .serve_with_incoming_shutdown(Box::pin(incoming), stop.cancelled_owned())
         .await?;
     Ok(())
 }
+
+/// The size of a CRI request, as in containerd.
+const REQUEST_BYTES_MAX: usize = 16 << 20;
 
 /// Binds the socket, replacing a stale one from a previous server.
 fn listen(path: &PathBuf) -> io::Result<UnixListener> {

@@ -12,6 +12,7 @@ use crate::target::{items, text};
 pub(crate) fn remove(response: &mut Value) {
     unenforced_warnings(&mut response["headers"]);
     annotation_key_order(&mut response["body"]);
+    invalid_version(response);
     match &mut response["body"] {
         Value::Array(events) => {
             for object in events
@@ -37,6 +38,18 @@ fn unenforced_warnings(headers: &mut Value) {
     }
     if let Some(headers) = headers.as_object_mut() {
         headers.retain(|_, values| !items(values).is_empty());
+    }
+}
+
+/// A get or watch with an invalid resource version is a bad request since Kubernetes 1.38, and an internal error before.
+fn invalid_version(response: &mut Value) {
+    let message = text(&response["body"]["message"]);
+    if response["code"] == 400 && message.starts_with("resourceVersion: Invalid value: ") {
+        response["code"] = 500.into();
+        response["body"]["code"] = 500.into();
+        if let Some(status) = response["body"].as_object_mut() {
+            status.remove("reason");
+        }
     }
 }
 

@@ -49,6 +49,8 @@ fn go(workspace: &Path, files: &[&Path], vetted: Option<&str>) -> anyhow::Result
         }
         let mut vet = Command::new("go");
         vet.args(["vet", "-mod=readonly", "."]);
+        // The module of the real programs names a newer Go.
+        vet.env("GOTOOLCHAIN", "auto");
         vet.envs(crate::peers::test_environment(workspace)?);
         run_in(&workspace.join(package), &mut vet)?;
     }

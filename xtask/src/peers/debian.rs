@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use crate::{needs, run_quietly, run_visibly};
 
 /// Tools that the gate installs: a file, and the package that has it.
-const TOOLS: [(&str, &str); 29] = [
+const TOOLS: [(&str, &str); 30] = [
     ("/etc/ssl/certs/ca-certificates.crt", "ca-certificates"),
     ("/usr/bin/age", "age"),
     ("/usr/bin/curl", "curl"),
@@ -18,6 +18,7 @@ const TOOLS: [(&str, &str); 29] = [
     ("/usr/bin/git", "git"),
     ("/usr/bin/jq", "jq"),
     ("/usr/bin/make", "make"),
+    ("/usr/bin/mmdebstrap", "mmdebstrap"),
     ("/usr/bin/newuidmap", "uidmap"),
     ("/usr/bin/openssl", "openssl"),
     ("/usr/bin/pgrep", "procps"),

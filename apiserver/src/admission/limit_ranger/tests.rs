@@ -169,6 +169,7 @@ fn limits_pvc_storage_requests() {
         request.validate(&LimitRanger, &claim, &cluster(limit.clone()))
     };
     assert!(check("1536Mi").is_ok());
+    assert!(check("1073741823.9999").is_err());
     let start = "persistentvolumeclaims \"x\" is forbidden: ";
     assert_eq!(
         rejection(check("3Gi")).1,

@@ -44,20 +44,15 @@ fn for_audience(ctx: &NodeRequest<'_>, pod: &Value) -> Result<()> {
         return ctx.forbid("node may only request 0 or 1 audiences");
     }
     let quoted = api::status::text::quote(requested);
-    match audience::is_referenced(ctx, pod, requested) {
-        Ok(true) => return Ok(()),
-        Ok(false) => {}
-        Err(error) => {
-            return ctx.forbid(format!("error validating audience {quoted}: {error}"));
-        }
-    }
-    if (ctx.request.may)(&permission_check(
-        ctx,
-        "request-serviceaccounts-token-audience",
-        requested,
-        ctx.request.name,
-    )) {
+    let referenced = audience::is_referenced(ctx, pod, requested);
+    let verb = "request-serviceaccounts-token-audience";
+    if matches!(referenced, Ok(true))
+        || (ctx.request.may)(&permission_check(ctx, verb, requested, ctx.request.name))
+    {
         return Ok(());
+    }
+    if let Err(error) = referenced {
+        return ctx.forbid(format!("error validating audience {quoted}: {error}"));
     }
     let user = &ctx.request.user.name;
     ctx.forbid(format!(

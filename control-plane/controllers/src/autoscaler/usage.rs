@@ -9,11 +9,13 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::pod_resources::{self, Field, Options};
 use api::quantity::Quantity;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::PodCondition;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use kube::ResourceExt;
+use reconcile::pod_resources::TypedPod;
 use serde_json::Value;
 
 /// The CPU initialization period: how long after its start a pod's CPU usage may be due to startup.
@@ -144,6 +146,20 @@ fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> St
 
 /// A pod's request of a resource, in milli-units.
 fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
+    if container.is_empty() && pod_resources::sets_pod_level(&TypedPod(pod), Field::Requests) {
+        let options = Options {
+            skip_overhead: true,
+            ..Options::default()
+        };
+        let total = pod_resources::total(&TypedPod(pod), Field::Requests, options);
+        return total
+            .get(resource)
+            .map(Quantity::milli_value)
+            .ok_or_else(|| {
+                let pod = pod.name_any();
+                format!("missing pod-level request for {resource} in Pod {pod}")
+            });
+    }
     let spec = pod.spec.clone().unwrap_or_default();
     let sidecars = spec.init_containers.unwrap_or_default().into_iter();
     let sidecars = sidecars.filter(|it| it.restart_policy.as_deref() == Some("Always"));

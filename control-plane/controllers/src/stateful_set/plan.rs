@@ -86,7 +86,11 @@ impl<'a> StatefulSetView<'a> {
         let policy = self.set.spec.pod_management_policy.as_deref();
         let is_parallel = policy == Some("Parallel");
         let mut steps = Vec::new();
-        if self.complete(is_parallel, &mut steps) || self.shrink(is_parallel, &mut steps) {
+        if is_parallel {
+            // Surplus pods go first: they may hold the quota that the missing ones need.
+            self.shrink(true, &mut steps);
+            self.complete(true, &mut steps);
+        } else if self.complete(false, &mut steps) || self.shrink(false, &mut steps) {
             return steps;
         }
         if steps

@@ -50,6 +50,17 @@ pub(crate) enum Failure {
     Fatal(String),
 }
 
+impl Defect {
+    /// A pool that is being updated is no cause to report.
+    fn failure(&self) -> Option<Failure> {
+        match self {
+            Self::Incomplete => None,
+            Self::Invalid => Some(Failure::InvalidPool),
+            Self::Unsupported => Some(Failure::UnsupportedPool),
+        }
+    }
+}
+
 impl From<Exhausted> for Failure {
     fn from(_: Exhausted) -> Self {
         Self::TooCostly
@@ -96,7 +107,7 @@ struct Search<'a, 'm> {
     node: &'a Node,
     candidates: Vec<Candidate<'a>>,
     /// A slice of each unusable pool.
-    defects: Vec<(&'a Slice, Defect)>,
+    defects: Vec<Defect>,
     picks: Vec<Pick<'a>>,
 }
 
@@ -123,7 +134,7 @@ impl Allocator {
         let (mut goals, mut candidates, mut defects) = (Vec::new(), Vec::new(), Vec::new());
         for (pool, slice) in slices {
             match pool.summary().defect {
-                Some(defect) => defects.push((slice, defect)),
+                Some(defect) => defects.push(defect),
                 None => candidates.extend(slice.devices.iter().map(|device| Candidate {
                     pool,
                     slice,
@@ -143,11 +154,7 @@ impl Allocator {
             goals.extend(search.goals(claim)?);
         }
         if !search.solve(&goals)? {
-            let cause = search.defects.iter().find_map(|(_, defect)| match defect {
-                Defect::Incomplete => None,
-                Defect::Invalid => Some(Failure::InvalidPool),
-                Defect::Unsupported => Some(Failure::UnsupportedPool),
-            });
+            let cause = search.defects.iter().find_map(Defect::failure);
             return Err(cause.unwrap_or(Failure::NoDevices));
         }
         let mut allocations = Vec::new();
@@ -196,16 +203,9 @@ impl<'a> Search<'a, '_> {
         if request.count.is_some() {
             return Ok(goal);
         }
-        if let Some((slice, defect)) = self.defects.first() {
-            let state = match defect {
-                Defect::Incomplete => "being updated",
-                Defect::Invalid => "invalid",
-                Defect::Unsupported => return Err(Failure::UnsupportedPool),
-            };
-            let (driver, pool) = &slice.pool;
-            return Err(goal.error(&format!(
-                "asks for all devices, but resource pool {driver}/{pool} is currently {state}"
-            )));
+        // What "all" means on this node is unknown, but another node may do.
+        if let Some(defect) = self.defects.first() {
+            return Err(defect.failure().unwrap_or(Failure::NoDevices));
         }
         for candidate in self.candidates.clone() {
             if self.offer(&goal, candidate)?.is_some() {

@@ -36,6 +36,12 @@ const STANDARD: [&str; 11] = [
     "requests.storage",
 ];
 
+/// Thousandths saturate above about 9P, where they say nothing about a fraction.
+pub(super) fn is_fractional(amount: &Quantity) -> bool {
+    let thousandths = amount.milli_value();
+    thousandths % 1000 != 0 && thousandths != i64::MAX
+}
+
 /// Parses a quantity.
 pub(super) fn amount(value: &Value) -> Quantity {
     Quantity::parse(text(value)).unwrap_or_default()
@@ -107,7 +113,7 @@ pub(super) fn resource_quantity(
         errors.push(Error::invalid(path, text(value), detail));
     }
     let is_counted = COUNTED.contains(&resource) || is_extended(resource);
-    if is_counted && amount.milli_value() % 1000 != 0 {
+    if is_counted && is_fractional(&amount) {
         errors.push(Error::invalid(path, text(value), "must be an integer"));
     }
 }

@@ -265,7 +265,7 @@ pub(super) fn term(term: &Value, is_preferred: bool, path: &Path<'_>, all: &mut 
 /// Warns about a fractional number of bytes.
 pub(super) fn fraction(value: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     let amount = amounts::amount(value);
-    if amount.milli_value() % 1000 != 0 {
+    if amounts::is_fractional(&amount) {
         let amount = quote(&amount.to_string());
         all.push(format!(
             "{path}: fractional byte value {amount} is invalid, must be an integer"

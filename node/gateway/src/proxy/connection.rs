@@ -81,6 +81,8 @@ impl Site {
             .header_read_timeout(None);
         http.http2()
             .max_concurrent_streams(MAX_STREAMS)
+            // A browser that leaves a page cancels all its requests at once.
+            .max_pending_accept_reset_streams(MAX_STREAMS as usize)
             .initial_stream_window_size(STREAM_WINDOW)
             .max_header_list_size(BUFFER_SIZE)
             .max_send_buf_size(BUFFER_SIZE as usize);

@@ -6,7 +6,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::Api;
 use parking_lot::Mutex;
 use reconcile::events::EventType;
 use tokio::sync::{Notify, watch};
@@ -29,6 +30,9 @@ pub(crate) struct Workers {
     all: Mutex<HashMap<String, Handle>>,
     /// Whether the machine is shutting down.
     is_shut_down: AtomicBool,
+    /// By UID, the new pods that do not match the cached Node. Locked after `all`.
+    doubted: Mutex<HashMap<String, Arc<Pod>>>,
+    has_doubts: Notify,
 }
 
 #[derive(Debug)]
@@ -58,6 +62,8 @@ impl Workers {
             shared,
             all: Mutex::default(),
             is_shut_down: AtomicBool::new(false),
+            doubted: Mutex::default(),
+            has_doubts: Notify::new(),
         }
     }
 
@@ -78,7 +84,43 @@ impl Workers {
                 return;
             }
         }
-        let rejected = self.check(pod, &all).map(|failure| {
+        let failure = self.check(pod, self.shared.node(), &all);
+        if failure
+            .as_ref()
+            .is_some_and(|it| it.reason == "NodeAffinity")
+        {
+            self.doubted
+                .lock()
+                .insert(pod.uid().to_owned(), pod.clone());
+            self.has_doubts.notify_one();
+        } else {
+            self.doubted.lock().remove(pod.uid());
+            self.start(pod, failure, &mut all);
+        }
+    }
+
+    /// Admits or rejects the doubted pods by the API server's Node. The scheduler may have seen a new label before the
+    /// cache has, and a rejection is final.
+    pub(crate) async fn settle_doubts(&self) {
+        let nodes: Api<Node> = Api::all(self.shared.client.clone());
+        loop {
+            self.has_doubts.notified().await;
+            let uids: Vec<String> = self.doubted.lock().keys().cloned().collect();
+            let read = nodes.get(&self.shared.settings.node_name).await;
+            let node = read.ok().map(Arc::new).or_else(|| self.shared.node());
+            let mut all = self.all.lock();
+            for uid in uids {
+                let pod = self.doubted.lock().remove(&uid);
+                if let Some(pod) = pod.filter(|_| !self.is_shut_down.load(Ordering::Relaxed)) {
+                    self.start(&pod, self.check(&pod, node.clone(), &all), &mut all);
+                }
+            }
+        }
+    }
+
+    /// Starts the worker of a new pod, which admission may have refused.
+    fn start(&self, pod: &Arc<Pod>, failure: Option<Failure>, all: &mut HashMap<String, Handle>) {
+        let rejected = failure.map(|failure| {
             let events = &self.shared.events;
             events.pod(
                 pod,
@@ -127,6 +169,7 @@ impl Workers {
     pub(crate) fn remove(&self, pod: &Arc<Pod>) {
         self.shared.devices.expect_release(pod.uid());
         let mut all = self.all.lock();
+        self.doubted.lock().remove(pod.uid());
         if let Some(handle) = all.remove(pod.uid()) {
             // The worker exits after cleaning up.
             handle.desired.send_modify(|it| {
@@ -242,13 +285,17 @@ impl Workers {
     }
 
     /// Runs admission for a new pod, and returns the reason to reject it.
-    fn check(&self, pod: &Pod, all: &HashMap<String, Handle>) -> Option<Failure> {
+    fn check(
+        &self,
+        pod: &Pod,
+        node: Option<Arc<Node>>,
+        all: &HashMap<String, Handle>,
+    ) -> Option<Failure> {
         // A pod that was admitted before stays admitted.
         if pod.is_deleting() || pod.is_terminal() || pod.status().start_time.is_some() {
             return None;
         }
         let others = self.others(pod, all);
-        let node = self.shared.node();
         let node = node.map(|node| self.shared.devices.without_devices(node));
         let active: Vec<&Pod> = others.iter().map(AsRef::as_ref).collect();
         let allocatable = &self.shared.machine.allocatable;

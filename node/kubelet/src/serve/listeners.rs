@@ -16,7 +16,7 @@ use super::Error;
 use crate::loops::credentials;
 use crate::server;
 use crate::settings::Settings;
-use crate::state::config::{Handlers, Hardening};
+use crate::state::config::{Handlers, Hardening, go_duration};
 use crate::state::shared::Shared;
 
 /// The validity of a self-signed serving certificate, in years.
@@ -143,7 +143,7 @@ pub(super) async fn serve(
         pod_logs: settings.pod_logs_dir.clone(),
         system_logs: "/var/log".into(),
         root: settings.root_dir.clone(),
-        config: config(shared, hardening.handlers),
+        config: config(shared, hardening.handlers, hardening.stream_idle_timeout),
     };
     let (pods, runtime) = (shared.table.clone(), shared.cri.channel());
     let pods: Arc<dyn crate::pods::Pods> = pods;
@@ -170,7 +170,7 @@ pub(super) async fn serve(
 }
 
 /// The effective `KubeletConfiguration`, for `/configz`.
-fn config(shared: &Shared, handlers: Handlers) -> serde_json::Value {
+fn config(shared: &Shared, handlers: Handlers, stream_idle: Option<Duration>) -> serde_json::Value {
     let settings = &shared.settings;
     let mut config = json!({
         "kind": "KubeletConfiguration",
@@ -191,7 +191,23 @@ fn config(shared: &Shared, handlers: Handlers) -> serde_json::Value {
         "containerRuntimeEndpoint": settings.runtime_endpoint,
         "registerNode": settings.register_node,
         "nodeLeaseDurationSeconds": settings.node_lease_duration.as_secs(),
+        "nodeStatusUpdateFrequency": go_duration(settings.node_status_update_frequency),
+        "nodeStatusReportFrequency": go_duration(settings.node_status_report_frequency),
+        // Security scanners read the following ones.
+        "authentication": {
+            "anonymous": {"enabled": settings.anonymous},
+            "webhook": {"enabled": true},
+            "x509": {"clientCAFile": settings.client_ca_file.clone().unwrap_or_default()},
+        },
+        "authorization": {"mode": "Webhook"},
+        "enableProfilingHandler": false,
+        "healthzBindAddress": Ipv4Addr::LOCALHOST,
+        "seccompDefault": settings.seccomp_default,
+        "streamingConnectionIdleTimeout": go_duration(stream_idle.unwrap_or_default()),
     });
+    if let Some((cert, key)) = &settings.certificate {
+        (config["tlsCertFile"], config["tlsPrivateKeyFile"]) = (json!(cert), json!(key));
+    }
     for (name, value) in shared.tuning.fields().as_object().into_iter().flatten() {
         config[name] = value.clone();
     }

@@ -1,14 +1,17 @@
 //! The `/pods`, `/runningpods` and `/configz` endpoints.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::ResourceExt as _;
 use proto::cri::{ContainerFilter, ContainerState, ContainerStateValue, ListContainersRequest};
 use serde_json::json;
 
 use super::Server;
 use super::reply::{Reply, Response, json as handle};
+use crate::pod::CONFIG_SOURCE;
 
 fn list(items: &impl serde::Serialize) -> Response {
     handle(&json!({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}))
@@ -16,8 +19,16 @@ fn list(items: &impl serde::Serialize) -> Response {
 
 /// Serves `/pods`: the pods assigned to this node.
 pub(super) fn pods(server: &Server) -> Response {
-    let pods = server.pods.all();
-    list(&pods.iter().map(AsRef::as_ref).collect::<Vec<&Pod>>())
+    let with_source = |pod: Arc<Pod>| {
+        let mut pod = Arc::unwrap_or_clone(pod);
+        // Agents tell static pods from the others by it.
+        let source = pod.annotations_mut().entry(CONFIG_SOURCE.to_owned());
+        source.or_insert_with(|| "api".to_owned());
+        pod
+    };
+    list(&Vec::from_iter(
+        server.pods.all().into_iter().map(with_source),
+    ))
 }
 
 /// Handles `/runningpods`: the pods that are running according to the runtime.

@@ -11,16 +11,14 @@ mod cadvisor;
 mod kubelet;
 mod node;
 mod pods;
+mod rates;
 mod resource;
 mod sandboxes;
 mod summary;
 mod system;
 mod volumes;
 
-use std::time::Instant;
-
 use jiff::Timestamp;
-use parking_lot::Mutex;
 use telemetry::targets::{self, Host};
 
 use super::Server;
@@ -32,31 +30,17 @@ use node::Node;
 #[derive(Debug)]
 pub(super) struct StatsState {
     started: Timestamp,
-    /// The previous CPU sample: its time, and the cumulative usage in nanoseconds.
-    last: Mutex<Option<(Instant, u64)>>,
+    rates: rates::Rates,
     sandboxes: sandboxes::Cache,
-    system: system::Sampler,
 }
 
 impl Default for StatsState {
     fn default() -> Self {
         Self {
             started: Timestamp::now(),
-            last: Mutex::default(),
+            rates: rates::Rates::default(),
             sandboxes: sandboxes::Cache::default(),
-            system: system::Sampler::default(),
         }
-    }
-}
-
-impl StatsState {
-    /// The CPU usage in nanocores, from the cumulative CPU time; `None` at the first scrape.
-    fn rate(&self, total: u64) -> Option<u64> {
-        let now = Instant::now();
-        let (then, before) = self.last.lock().replace((now, total))?;
-        let nanoseconds = now.duration_since(then).as_nanos().max(1);
-        let done = u128::from(total.saturating_sub(before));
-        u64::try_from(done * 1_000_000_000 / nanoseconds).ok()
     }
 }
 
@@ -64,29 +48,43 @@ impl StatsState {
 pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Response, Reply> {
     let parameter = first(query.unwrap_or_default(), "only_cpu_and_memory");
     let is_short = parameter.as_deref() == Some("true");
+    // A rate needs two samples.
+    if !server.stats.rates.keep_recent(Timestamp::now()) {
+        summarize(server, true).await?;
+        tokio::time::sleep(rates::WINDOW_MIN).await;
+    }
+    Ok(json(&summarize(server, is_short).await?))
+}
+
+async fn summarize(server: &Server, is_short: bool) -> Result<serde_json::Value, Reply> {
     let failed = |error: String| Reply::internal(format!("Internal Error: {error}"));
     let node = Node::read(&server.root, server.capacity)
         .map_err(|error| failed(format!("failed to get node info: {error}")))?;
+    let endpoint = server.config["containerRuntimeEndpoint"].as_str();
+    let mut system =
+        system::sample(&node, endpoint.unwrap_or_default(), server.cgroups.as_ref()).await;
     let pods = pods::list(server).await;
-    let pods = pods.map_err(|error| failed(format!("failed to list pod stats: {error}")))?;
+    let mut pods = pods.map_err(|error| failed(format!("failed to list pod stats: {error}")))?;
+    let rates = &server.stats.rates;
+    for pod in &mut pods {
+        rates.fill(&pod.sandbox, &mut pod.cpu);
+    }
+    let containers = pods.iter_mut().flat_map(|pod| &mut pod.containers);
+    for container in containers.chain(&mut system) {
+        rates.fill(&container.id, &mut container.cpu);
+    }
+    let rate = rates.add("node", node.time, node.cpu);
     let images = match is_short {
         true => None,
         false => pods::images(server).await,
     };
-    let rate = server.stats.rate(node.cpu);
     let mut summary = summary::write(&server.node, &node, rate, &pods, images.as_ref(), is_short);
     if !is_short {
         summary::add_volumes(&mut summary, node.time, &volumes::measure(server).await);
         summary::add_local_files(&mut summary, &node, &volumes::measure_local(server).await);
     }
-    let endpoint = server.config["containerRuntimeEndpoint"].as_str();
-    let system =
-        server
-            .stats
-            .system
-            .sample(&node, endpoint.unwrap_or_default(), server.cgroups.as_ref());
-    summary::add_system_containers(&mut summary, &node, &system.await);
-    Ok(json(&summary))
+    summary::add_system_containers(&mut summary, &node, &system);
+    Ok(summary)
 }
 
 /// Serves `/metrics/resource`, which metrics-server scrapes.

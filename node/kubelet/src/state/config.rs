@@ -136,23 +136,21 @@ impl Tuning {
                 .map(|(signal, it)| (signal.name(), text(it)))
                 .collect()
         }
-        let time =
-            |it: Duration| gocompat::duration::format(it.as_nanos().try_into().unwrap_or(i64::MAX));
         let (eviction, images, logs) = (&self.eviction, &self.image_gc, &self.log_rotation);
         json!({
             "evictionHard": by_signal(&eviction.hard, Amount::to_string),
             "evictionSoft": by_signal(&eviction.soft, |it| it.0.to_string()),
-            "evictionSoftGracePeriod": by_signal(&eviction.soft, |it| time(it.1)),
+            "evictionSoftGracePeriod": by_signal(&eviction.soft, |it| go_duration(it.1)),
             "evictionMinimumReclaim": by_signal(&eviction.minimum_reclaim, Amount::to_string),
             "evictionMaxPodGracePeriod": eviction.max_pod_grace_period,
-            "evictionPressureTransitionPeriod": time(eviction.transition_period),
+            "evictionPressureTransitionPeriod": go_duration(eviction.transition_period),
             "imageGCHighThresholdPercent": images.high_percent,
             "imageGCLowThresholdPercent": images.low_percent,
-            "imageMinimumGCAge": time(images.minimum_age),
-            "imageMaximumGCAge": time(images.maximum_age.unwrap_or_default()),
+            "imageMinimumGCAge": go_duration(images.minimum_age),
+            "imageMaximumGCAge": go_duration(images.maximum_age.unwrap_or_default()),
             "containerLogMaxSize": Quantity::new(logs.max_size, Format::BinarySi).to_string(),
             "containerLogMaxFiles": logs.max_files,
-            "containerLogMonitorInterval": time(logs.interval),
+            "containerLogMonitorInterval": go_duration(logs.interval),
             "allowedUnsafeSysctls": self.sysctls,
             "providerID": self.provider_id.as_deref().unwrap_or_default(),
             "serverTLSBootstrap": self.server_tls_bootstrap,
@@ -179,4 +177,9 @@ impl Default for LogRotation {
             interval: Duration::from_secs(10),
         }
     }
+}
+
+/// A duration as a `KubeletConfiguration` has it.
+pub(crate) fn go_duration(time: Duration) -> String {
+    gocompat::duration::format(time.as_nanos().try_into().unwrap_or(i64::MAX))
 }

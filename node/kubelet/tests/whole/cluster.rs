@@ -1,9 +1,14 @@
 //! A test cluster: a store, an API server, a fake runtime and an in-process kubelet.
 
+use std::sync::Arc;
+
+use futures::StreamExt as _;
 use harness::wait_for_async;
+use http_body_util::{BodyStream, StreamBody};
 use kube::{Client, Config};
 use reconcile::call;
 use serde_json::{Value, json};
+use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::Runtime;
@@ -92,6 +97,32 @@ impl Cluster {
         (self.stop, self.kubelet) = launch(&self.config, &self.client);
     }
 
+    /// Restarts the kubelet with a client whose watches of Nodes deliver nothing while the returned lock is held.
+    pub(crate) async fn restart_with_gate(&mut self) -> Arc<Mutex<()>> {
+        self.stop_kubelet().await;
+        let (client, gate) = (self.client.clone(), Arc::new(Mutex::new(())));
+        let shared = gate.clone();
+        let gated = tower::service_fn(move |request: http::Request<kube::client::Body>| {
+            let is_list = request.uri().path() == "/api/v1/nodes";
+            let (client, gate) = (client.clone(), is_list.then(|| shared.clone()));
+            let pass = move |frame| {
+                let gate = gate.clone().unwrap_or_default();
+                async move {
+                    drop(gate.lock().await);
+                    frame
+                }
+            };
+            async move {
+                let response = client.send(request).await?;
+                let response =
+                    response.map(|body| StreamBody::new(BodyStream::new(body).then(pass)));
+                Ok::<_, kube::Error>(response)
+            }
+        });
+        (self.stop, self.kubelet) = launch(&self.config, &Client::new(gated, "default"));
+        gate
+    }
+
     pub(crate) fn root_dir(&self) -> &std::path::Path {
         &self.config.settings.root_dir
     }
@@ -173,10 +204,7 @@ fn launch(
     client: &Client,
 ) -> (CancellationToken, tokio::task::JoinHandle<()>) {
     let stop = CancellationToken::new();
-    let (shutdown, hooks) = (
-        tokio::sync::watch::channel(None).1,
-        std::sync::Arc::new(NoHooks),
-    );
+    let (shutdown, hooks) = (tokio::sync::watch::channel(None).1, Arc::new(NoHooks));
     let serving = config
         .clone()
         .serve(client.clone(), stop.clone(), shutdown, hooks);

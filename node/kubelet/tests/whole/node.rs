@@ -97,3 +97,24 @@ async fn a_serving_certificate_is_stored_and_renewed_when_it_is_due() {
     let stored = std::fs::read_to_string(cluster.root_dir().join("pki/kubelet-server-current.pem"));
     assert!(stored.unwrap().starts_with(&chain));
 }
+
+#[tokio::test]
+async fn a_pod_is_admitted_by_labels_that_the_watch_has_not_yet_delivered() {
+    let mut cluster = Cluster::start().await;
+    let gate = cluster.restart_with_gate().await;
+    let spec =
+        json!({"nodeSelector": {"disk": "ssd"}, "containers": [{"name": "a", "image": "a"}]});
+    cluster.create(&spec).await;
+    let rejected = cluster.until_phase("Failed").await;
+    assert_eq!(rejected["status"]["reason"], "NodeAffinity");
+    cluster.delete(&json!({})).await;
+    cluster.until_gone().await;
+
+    let _closed = gate.lock().await;
+    let label = json!({"metadata": {"labels": {"disk": "ssd"}}});
+    cluster.patch("/api/v1/nodes/n1", &label).await;
+    cluster.create(&spec).await;
+    let has_left = |pod: &Value| pod["status"]["phase"] != "Pending";
+    let pod = cluster.until(crate::cluster::POD, has_left).await;
+    assert_eq!(pod["status"]["phase"], "Running");
+}

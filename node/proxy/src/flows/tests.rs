@@ -41,3 +41,16 @@ fn connections_to_endpoints_that_are_gone_are_stale() {
         );
     }
 }
+
+#[test]
+fn connections_to_a_deleted_service_are_stale() {
+    let [client, service, server] = ["10.244.0.9:4000", "10.96.0.10:53", "10.244.0.2:53"]
+        .map(|it| it.parse::<std::net::SocketAddr>().unwrap());
+    let before = Datagrams::from([((Some(service.ip()), 53), BTreeSet::from([server]))]);
+    let flows = || vec![Flow::new(UDP, client, service, server)];
+    assert!(stale(flows(), &with_removed(before.clone(), before.clone())).is_empty());
+    assert_eq!(
+        stale(flows(), &with_removed(Datagrams::new(), before)).len(),
+        1
+    );
+}

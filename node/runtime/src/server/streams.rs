@@ -178,6 +178,9 @@ async fn serve(runtime: Arc<Runtime>, connection: tokio::net::TcpStream) {
         async move { Ok::<_, Infallible>(response) }
     });
     let served = hyper::server::conn::http1::Builder::new()
+        // The kubelet passes on as many as it accepts.
+        .max_headers(4096)
+        .max_buf_size(1 << 20)
         .serve_connection(TokioIo::new(connection), service)
         .with_upgrades()
         .await;

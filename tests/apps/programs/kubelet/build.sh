@@ -1,4 +1,5 @@
 # shellcheck shell=bash
 conda kubernetes-node=1.34.3
 cp "$image/opt/conda/bin/kubelet" "$out/files"
-image pause:test 65535 sleep infinity
+rm -r "$image/opt/conda"
+image library/pause:test 65535 sleep infinity

@@ -8,13 +8,20 @@ version = 2
 root = "$PWD/containerd"
 disabled_plugins = ["io.containerd.snapshotter.v1.aufs"]
 [plugins."io.containerd.grpc.v1.cri"]
-  sandbox_image = "registry.k8s.io/pause:test"
+  sandbox_image = "docker.io/library/pause:test"
   restrict_oom_score_adj = true
   disable_apparmor = true
   cni.bin_dir = "/usr/lib/cni"
-  registry.config_path = "$HOME/certs.d"
 END
 containerd --config containerd.toml >containerd.log 2>&1 &
+until ctr version >/dev/null 2>&1; do sleep 0.2; done
+# It would not pull from a registry of plain files.
+for name in pause:test debian:13; do
+  repository=$BUILT/registry/v2/library/${name%:*}
+  jq --arg name "$name" '[{Config: .config.digest, Layers: [.layers[].digest], RepoTags: [$name]}]' \
+    "$repository/manifests/${name#*:}" >manifest.json
+  tar --create --file - manifest.json --directory "$repository/blobs" . | quietly ctr --namespace k8s.io images import -
+done
 
 # The kubelet would change these for the whole kernel, so it sees copies that already have its values.
 for pair in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \

@@ -1,3 +1,5 @@
 # shellcheck shell=bash
 echo started >>/data/starts
-exec busybox httpd -f -p 8080
+trap exit TERM
+busybox httpd -f -p 8080 &
+wait

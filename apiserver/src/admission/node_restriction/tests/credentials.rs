@@ -168,3 +168,14 @@ fn a_node_requests_certificates_only_for_its_own_pods() {
     });
     assert!(check(allowed, with("podUID", "p")).is_ok());
 }
+
+#[test]
+fn a_permitted_audience_needs_no_volume() {
+    let create = request_for(Operation::Create, "", "serviceaccounts", "TokenRequest");
+    let create = node_of(create.subresource("token").named("s")).may(|_| true);
+    let mut pod = scheduled("x", "a");
+    pod["spec"]["volumes"] = json!([{"name": "m", "persistentVolumeClaim": {"claimName": "m"}}]);
+    let lookup = Cluster::default().with("", "pods", pod);
+    let object = token("Pod", "x", "p", &["vault"]);
+    assert!(create.admit(&NodeRestriction, object, &lookup).is_ok());
+}

@@ -84,3 +84,16 @@ fn replicas_are_proportional_to_usage() {
         }
     );
 }
+
+#[test]
+fn a_pod_level_request_counts_without_overhead() {
+    let spec = json!({
+        "resources": {"requests": {"cpu": "200m"}},
+        "overhead": {"cpu": "50m"},
+        "containers": [{"name": "c"}],
+    });
+    let pod: Pod =
+        serde_json::from_value(json!({"metadata": {"name": "a"}, "spec": spec})).unwrap();
+    assert_eq!(request(&pod, "cpu", ""), Ok(200));
+    assert!(request(&pod, "cpu", "c").is_err());
+}

@@ -84,6 +84,8 @@ fn parallel_handles_all_pods_at_once() {
         steps(&parallel(0), &["0 new ready", "1 new bad"]),
         "-s-1 -s-0"
     );
+    let with_a_gap = ["0 new ready", "2 new ready", "3 new ready"];
+    assert_eq!(steps(&parallel(2), &with_a_gap), "-s-3 -s-2 +s-1:new");
 }
 
 #[test]

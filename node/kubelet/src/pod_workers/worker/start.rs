@@ -229,13 +229,15 @@ impl Worker {
                 None => missing.push(name),
             }
         }
-        if !missing.is_empty() {
-            let names = missing.join(", ");
-            let message = format!(
-                "Unable to retrieve some image pull secrets ({names}); attempting to pull the image may not succeed."
-            );
-            self.warn(pod, "FailedToRetrieveImagePullSecret", &message);
-        }
+        let warn_of_secrets = |error: &ImageError| {
+            if !missing.is_empty() && error.failure.reason == "ErrImagePull" {
+                let names = missing.join(", ");
+                let message = format!(
+                    "Unable to retrieve some image pull secrets ({names}); attempting to pull the image may not succeed."
+                );
+                self.warn(pod, "FailedToRetrieveImagePullSecret", &message);
+            }
+        };
         let image_request = ImageRequest {
             pod,
             member: Some(member),
@@ -244,7 +246,8 @@ impl Worker {
             secrets: &secrets,
             sandbox: &sandbox_config,
         };
-        let image = self.shared.images.ensure(&image_request).await?;
+        let image = self.shared.images.ensure(&image_request).await;
+        let image = image.inspect_err(warn_of_secrets)?;
         let mut locations = setup.locations.clone();
         for volume in pod.spec().volumes.iter().flatten() {
             let mut mounts = member.container.volume_mounts.iter().flatten();
@@ -256,7 +259,8 @@ impl Worker {
                     policy: source.pull_policy.as_deref(),
                     ..image_request
                 };
-                let pulled = self.shared.images.ensure(&image_request).await?;
+                let pulled = self.shared.images.ensure(&image_request).await;
+                let pulled = pulled.inspect_err(warn_of_secrets)?;
                 locations.insert(volume.name.clone(), VolumeLocation::Image(pulled.id));
             }
         }

@@ -191,7 +191,9 @@ pub(super) fn network(dev: &str, route: &str) -> Vec<Interface> {
         })
     };
     let all = dev.lines().filter_map(interface);
-    let mut all: Vec<Interface> = all.filter(|it| it.name != "lo").collect();
+    // As in cAdvisor. Agents would count the pods' traffic twice, and get new series with each pod.
+    let is_own = |it: &Interface| it.name != "lo" && !it.name.starts_with("veth");
+    let mut all: Vec<Interface> = all.filter(is_own).collect();
     all.sort_by_key(|it| Some(it.name.as_str()) != default);
     all
 }

@@ -2,11 +2,8 @@
 //!
 //! Kubernetes reports the cgroups of the two processes. Pintle often shares its cgroup with a login session.
 
-use std::collections::HashMap;
-
 use jiff::Timestamp;
 use osutil::process::Stat;
-use parking_lot::Mutex;
 use proto::cri::{CpuUsage, MemoryUsage, UInt64Value};
 use telemetry::cadvisor::METRICS;
 use tokio::net::UnixStream;
@@ -15,13 +12,6 @@ use super::node::{self, Node};
 use super::pods::Container;
 use crate::host::cgroup;
 use crate::settings::Settings;
-
-/// Samples the system containers.
-#[derive(Debug, Default)]
-pub(super) struct Sampler {
-    /// The time and the CPU usage of each one's previous sample, in nanoseconds.
-    previous: Mutex<HashMap<&'static str, (i64, u64)>>,
-}
 
 /// In nanoseconds and bytes.
 struct Usage {
@@ -32,54 +22,45 @@ struct Usage {
     anonymous: u64,
 }
 
-impl Sampler {
-    /// Leaves out what cannot be read, such as a runtime in another PID namespace.
-    pub(super) async fn sample(
-        &self,
-        node: &Node,
-        runtime_endpoint: &str,
-        cgroups: Option<&Settings>,
-    ) -> Vec<Container> {
-        let runtime = listening_process(runtime_endpoint).await;
-        let usages = [
-            ("kubelet", of_process("self", node)),
-            (
-                "runtime",
-                runtime.and_then(|pid| of_process(&pid.to_string(), node)),
-            ),
-            ("pods", cgroups.and_then(of_pods)),
-        ];
-        let timestamp = i64::try_from(node.time.as_nanosecond()).unwrap_or_default();
-        let container =
-            |(name, usage): (_, Option<Usage>)| Some(self.container(name, &usage?, timestamp));
-        usages.into_iter().filter_map(container).collect()
-    }
+/// Leaves out what cannot be read, such as a runtime in another PID namespace.
+pub(super) async fn sample(
+    node: &Node,
+    runtime_endpoint: &str,
+    cgroups: Option<&Settings>,
+) -> Vec<Container> {
+    let runtime = listening_process(runtime_endpoint).await;
+    let usages = [
+        ("kubelet", of_process("self", node)),
+        (
+            "runtime",
+            runtime.and_then(|pid| of_process(&pid.to_string(), node)),
+        ),
+        ("pods", cgroups.and_then(of_pods)),
+    ];
+    let timestamp = i64::try_from(node.time.as_nanosecond()).unwrap_or_default();
+    let found = |(name, usage): (_, Option<Usage>)| Some(container(name, &usage?, timestamp));
+    usages.into_iter().filter_map(found).collect()
+}
 
-    fn container(&self, name: &'static str, usage: &Usage, timestamp: i64) -> Container {
-        let previous = self.previous.lock().insert(name, (timestamp, usage.cpu));
-        let rate = previous.and_then(|(then, cpu)| {
-            let used = u128::from(usage.cpu.checked_sub(cpu)?) * 1_000_000_000;
-            u64::try_from(used.checked_div(u128::try_from(timestamp - then).ok()?)?).ok()
-        });
-        let wrap = |value| UInt64Value { value };
-        Container {
-            name: name.to_owned(),
-            started: usage.started,
-            cpu: Some(CpuUsage {
-                timestamp,
-                usage_core_nano_seconds: Some(wrap(usage.cpu)),
-                usage_nano_cores: rate.map(wrap),
-                ..CpuUsage::default()
-            }),
-            memory: Some(MemoryUsage {
-                timestamp,
-                usage_bytes: Some(wrap(usage.memory)),
-                working_set_bytes: Some(wrap(usage.working_set)),
-                rss_bytes: Some(wrap(usage.anonymous)),
-                ..MemoryUsage::default()
-            }),
-            ..Container::default()
-        }
+fn container(name: &str, usage: &Usage, timestamp: i64) -> Container {
+    let wrap = |value| UInt64Value { value };
+    Container {
+        id: name.to_owned(),
+        name: name.to_owned(),
+        started: usage.started,
+        cpu: Some(CpuUsage {
+            timestamp,
+            usage_core_nano_seconds: Some(wrap(usage.cpu)),
+            ..CpuUsage::default()
+        }),
+        memory: Some(MemoryUsage {
+            timestamp,
+            usage_bytes: Some(wrap(usage.memory)),
+            working_set_bytes: Some(wrap(usage.working_set)),
+            rss_bytes: Some(wrap(usage.anonymous)),
+            ..MemoryUsage::default()
+        }),
+        ..Container::default()
     }
 }
 
