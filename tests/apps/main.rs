@@ -31,16 +31,22 @@ mod quick {
         redis,
         rsyslog,
     }
+
+    #[test]
+    fn the_manual_lists_the_programs_of_the_suite_and_no_other() {
+        let page = include_str!("../../docs/applications/programs.md");
+        let links = page.split("](../../tests/apps/programs/").skip(1);
+        let listed: std::collections::BTreeSet<_> = links
+            .map(|it| it.split(')').next().unwrap().into())
+            .collect();
+        let programs = std::fs::read_dir(format!("{}/programs", crate::site::SUITE)).unwrap();
+        assert_eq!(listed, programs.map(|it| it.unwrap().file_name()).collect());
+    }
 }
 
 mod programs {
     transcripts! {
         airflow,
-        argo_cd,
-        cert_manager,
-        cloudnative_pg,
-        flux,
-        gatekeeper,
         helm,
         jupyterhub,
         kafka,
@@ -50,14 +56,24 @@ mod programs {
         opentofu,
         patroni,
         prometheus,
-        prometheus_operator,
         rabbitmq,
-        reloader,
-        sealed_secrets,
         spark,
         stern,
-        tekton,
         vault,
+    }
+}
+
+mod operators {
+    transcripts! {
+        argo_cd,
+        cert_manager,
+        cloudnative_pg,
+        flux,
+        gatekeeper,
+        prometheus_operator,
+        reloader,
+        sealed_secrets,
+        tekton,
         velero,
     }
 }

@@ -12,7 +12,7 @@ use harness::{DEADLINE, Registry, netns, output, peers, script, succeed};
 
 use crate::containers::Containers;
 
-const SUITE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/apps");
+pub(crate) const SUITE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/apps");
 /// The test's own address on the machines' subnet.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 254);
 const MACHINES: [&str; 3] = ["one", "two", "three"];

@@ -7,7 +7,7 @@ product: [., ':!*.md', ':!docs', ':!exercises', ':!tests', ':!*/tests/*', ':!*/t
 
 groups:
   code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
-  pages: [README.md, docs/start, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/containerd/*.conflist, docs/examples]
+  pages: [README.md, docs/start, docs/applications/programs.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/containerd/*.conflist, docs/examples]
   tasks: [xtask/src/command.rs, xtask/src/conda.rs, xtask/src/partition.rs, xtask/src/peers*, xtask/src/process.rs, xtask/src/suite.rs, xtask/src/test_target.rs]
   harness: [tests/harness, tests/fixtures, tests/peers/go.*, tests/peers/kube, docs/containerd/*.conflist, ':!*.md']
   cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/peers/kube]
@@ -260,9 +260,10 @@ suites:
   - name: apps
     needs: [root, go, micromamba, mvn]
     setup: package
-    sources: [tasks, harness, tests/apps]
+    sources: [tasks, harness, tests/apps, docs/applications/programs.md]
     shards:
-      - {name: programs, minutes: 20, run: "cargo xtask test apps quick:: programs::"}
+      - {name: programs, minutes: 8, run: "cargo xtask test apps quick:: programs::"}
+      - {name: operators, minutes: 6, run: "cargo xtask test apps operators::"}
       - {name: replacements, minutes: 8, run: "cargo xtask test apps replacements::"}
       - {name: clients, minutes: 8, run: "cargo xtask test apps clients:: oracles::"}
 

@@ -19,4 +19,6 @@ postgresql:
   pg_hba: [local all all trust, host all all all trust, host replication all all trust]
   authentication: {superuser: {username: postgres}, replication: {username: standby}}
 END
+# Each mount gives the volume's group access, which PostgreSQL refuses.
+[ ! -d /data/db ] || chmod 700 /data/db
 exec patroni /tmp/patroni.yaml
