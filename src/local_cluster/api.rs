@@ -156,6 +156,5 @@ fn url_of(cluster: &Cluster, server: &Node, port: u16) -> String {
 fn kubeconfig_at(cluster: &Cluster, server: &Node, url: &str) -> anyhow::Result<String> {
     let read = |name: &str| node_links::read(cluster, server, &format!("pintle/pki/{name}"));
     let (ca, cert, key) = (read("ca.crt")?, read("admin.crt")?, read("admin.key")?);
-    let key = pki::to_sec1(&key);
     Ok(pki::kubeconfig(url, &ca, &cert, &key, "kubernetes-admin"))
 }

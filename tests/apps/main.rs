@@ -87,6 +87,8 @@ mod replacements {
         flannel_forgotten: "flannel/forgotten",
         kube_proxy,
         kube_proxy_forgotten: "kube-proxy/forgotten",
+        kube_router,
+        kube_router_forgotten: "kube-router/forgotten",
         local_path,
         local_path_forgotten: "local-path/forgotten",
         metallb,
@@ -94,6 +96,7 @@ mod replacements {
         metrics_server,
         traefik,
         traefik_forgotten: "traefik/forgotten",
+        traefik_gateway: "traefik/gateway",
     }
 }
 

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 /// (`<user>@kubernetes`), all data within. `server` is a URL; `ca`, `cert` and `key` are PEM.
 #[must_use]
 pub fn kubeconfig(server: &str, ca: &str, cert: &str, key: &str, user: &str) -> String {
-    let [ca, cert, key] = [ca, cert, key].map(|pem| STANDARD.encode(pem));
+    let [ca, cert, key] = [ca, cert, &crate::to_sec1(key)].map(|pem| STANDARD.encode(pem));
     let context = text(&format!("{user}@kubernetes"));
     let (server, user) = (text(server), text(user));
     format!(

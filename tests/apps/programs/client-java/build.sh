@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 debian openjdk-21-jdk-headless
-maven /opt/old io.kubernetes:client-java:22.0.1
+# Without "-legacy", this release refuses every field that a later Kubernetes has added.
+maven /opt/old io.kubernetes:client-java:22.0.1-legacy
 maven /opt/new io.kubernetes:client-java:27.0.1
 for release in old new; do
   cp "$recipe/src/Client.java" "$image/opt/$release"

@@ -64,7 +64,7 @@ pub(super) async fn request(
         () = timeout => Err("was not signed in time".to_owned()),
     };
     let chain = chain.map_err(|error| format!("CertificateSigningRequest {name} {error}"))?;
-    Certificate::parse(&chain, &key.serialize_pem())
+    Certificate::parse(&chain, &pki::to_sec1(&key.serialize_pem()))
 }
 
 /// The certificate, or why there will be none; `None` while the request is pending.

@@ -2,9 +2,10 @@ import io.kubernetes.client.Copy;
 import io.kubernetes.client.Exec;
 import io.kubernetes.client.PortForward;
 import io.kubernetes.client.custom.V1Patch;
-import io.kubernetes.client.openapi.apis.CoreV1Api;
 import io.kubernetes.client.openapi.models.V1ConfigMap;
 import io.kubernetes.client.openapi.models.V1ConfigMapList;
+import io.kubernetes.client.openapi.models.V1Node;
+import io.kubernetes.client.openapi.models.V1NodeList;
 import io.kubernetes.client.util.Config;
 import io.kubernetes.client.util.generic.GenericKubernetesApi;
 import io.kubernetes.client.util.generic.options.ListOptions;
@@ -16,7 +17,8 @@ import java.util.List;
 public class Client {
     public static void main(String[] paths) throws Exception {
         for (var path : paths) {
-            var nodes = new CoreV1Api(Config.fromConfig(path)).listNode().execute().getItems();
+            var nodes = new GenericKubernetesApi<>(V1Node.class, V1NodeList.class, "", "v1", "nodes", Config.fromConfig(path))
+                .list().throwsApiException().getObject().getItems();
             System.out.println("nodes " + String.join(" ", nodes.stream().map(it -> it.getMetadata().getName()).toList()));
         }
 

@@ -14,7 +14,7 @@ version = client.get_config_maps(namespace: 'default').resourceVersion
 events = client.watch_config_maps(namespace: 'default', resource_version: version).to_enum
 %w[1 2].each do |value|
   note = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'note', namespace: 'default' }, data: { value: value } }
-  client.apply_config_map(Kubeclient::Resource.new(note), field_manager: 'client')
+  client.apply_config_map(note, field_manager: 'client')
   event = events.next
   puts "#{event.type} #{event.object.data.value}"
 end
