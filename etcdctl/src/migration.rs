@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! source ── snapshot ──▶ seed.db ── etcdutl snapshot restore ──▶ target, closed to clients
-//!        ── watch ─────▶ one transaction per revision ─────────▶
+//!        ── watch ─────▶ spool ── one transaction per revision ─▶
 //! ```
 //!
 //! Invariants: the source is fenced before the target opens; the phase is durable before its first effect; and the
@@ -25,6 +25,7 @@ mod leftovers;
 mod renew;
 mod replay;
 mod seed;
+mod spool;
 mod target;
 mod verify;
 

@@ -21,6 +21,7 @@ mod cork;
 mod executor;
 mod godebug;
 mod handshake;
+mod http1;
 mod listen;
 pub(crate) mod local;
 mod measured;

@@ -1,4 +1,4 @@
-//! Logs slow requests, those exceeding `--warning-unary-request-duration`, as etcd does.
+//! Logs slow requests, those exceeding `--warning-unary-request-duration`, as etcd does. At the level `debug` it logs all.
 //!
 //! A call keeps a copy of its first bytes, which are parsed only if it turns out to be slow.
 
@@ -15,6 +15,7 @@ use flate2::read::GzDecoder;
 use http::Uri;
 use jiff::Timestamp;
 use parking_lot::Mutex;
+use tracing::Level;
 
 /// The bytes of a request that are kept. Keys come first in it.
 const HEAD_BYTES: usize = 480;
@@ -84,22 +85,34 @@ impl Slow {
 impl Drop for Slow {
     fn drop(&mut self) {
         let took = self.began.elapsed();
-        if took <= self.origin.warn_after {
+        let is_slow = took > self.origin.warn_after;
+        if !is_slow && !tracing::enabled!(Level::DEBUG) {
             return;
         }
         let start = Timestamp::now() - took;
         let remote = self.origin.remote.map(|remote| remote.to_string());
         let (message, size) = self.head.message();
         let method = self.uri.path().rsplit('/').next().unwrap_or_default();
-        tracing::warn!(
-            "start time" = %start,
-            "time spent" = ?took,
-            remote = remote.unwrap_or_default(),
-            "response type" = self.uri.path(),
-            "request size" = size,
-            "response size" = self.sent,
-            "request content" = summary(method, &message),
-            "request stats"
-        );
+        // An event's level must be a constant.
+        macro_rules! log {
+            ($level:expr) => {
+                tracing::event!(
+                    $level,
+                    "start time" = %start,
+                    "time spent" = ?took,
+                    remote = remote.unwrap_or_default(),
+                    "response type" = self.uri.path(),
+                    "request size" = size,
+                    "response size" = self.sent,
+                    "request content" = summary(method, &message),
+                    "request stats"
+                )
+            };
+        }
+        if is_slow {
+            log!(Level::WARN);
+        } else {
+            log!(Level::DEBUG);
+        }
     }
 }

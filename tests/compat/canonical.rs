@@ -8,6 +8,7 @@
 //! | remaining TTL of a lease | B's, if it is within one second |
 //! | a server's version, the storage's version | 3.7, 3 |
 //! | the size of a message that is too large | B's, if it is within some bytes: ids have lengths |
+//! | leases with `keys_only`, unless sorted by value | 0: etcd 3.7 loses them (its bug 22209) |
 //! | ports in URLs | dropped |
 //! | spaces in an alarm's text | single |
 
@@ -36,6 +37,7 @@ pub(crate) fn outcome(step: &Step, outcome: &mut Outcome) {
     };
     match (step, &mut **reply) {
         (Step::Range(request), Reply::Range(reply)) => range(request, reply),
+        (Step::RangeStream(request), Reply::Range(reply)) => drop_lost_leases(request, reply),
         (Step::Txn(request), Reply::Txn(reply)) => txn(request, reply),
         (_, Reply::TimeToLive(reply)) => reply.keys.sort(),
         (_, Reply::Leases(reply)) => reply.leases.sort_by_key(|lease| lease.id),
@@ -153,6 +155,7 @@ fn txn(request: &pb::TxnRequest, reply: &mut pb::TxnResponse) {
 
 fn range(request: &pb::RangeRequest, reply: &mut pb::RangeResponse) {
     let target = SortTarget::try_from(request.sort_target).unwrap_or(SortTarget::Key);
+    drop_lost_leases(request, reply);
     if target == SortTarget::Key || usize::try_from(reply.count).is_ok_and(|n| n <= STABLE) {
         return;
     }
@@ -169,6 +172,12 @@ fn range(request: &pb::RangeRequest, reply: &mut pb::RangeResponse) {
         }
         group.sort_by(|x, y| x.key.cmp(&y.key));
         from += ties;
+    }
+}
+
+fn drop_lost_leases(request: &pb::RangeRequest, reply: &mut pb::RangeResponse) {
+    if request.keys_only && request.sort_target() != SortTarget::Value {
+        reply.kvs.iter_mut().for_each(|kv| kv.lease = 0);
     }
 }
 

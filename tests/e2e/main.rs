@@ -31,6 +31,7 @@ mod degraded;
 mod discovery;
 mod dns;
 mod faults;
+mod http;
 mod kubeadm;
 mod load;
 mod member;

@@ -52,6 +52,10 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
                 format!("pod {name} {why}"),
             ));
         }
+        let errors = api::validate::pod::bound(&binding, &pod);
+        if !errors.is_empty() {
+            return Err(Status::invalid("", "Binding", &name, &errors));
+        }
         assign(&mut pod, &binding, own);
         Ok(pod)
     };

@@ -27,12 +27,20 @@ pub(super) const COMMAND: Command = group(
             "Shows how far a migration has come",
             status,
         ),
-        sub(
-            "switch",
-            "<directory>",
-            "Tells a running migration to switch, and waits for it",
-            switch,
-        ),
+        Command {
+            flags: &[Flag::new(
+                "catch-up-timeout",
+                Kind::Duration,
+                "10m",
+                "how long to wait for the target to catch up and be verified, before giving up",
+            )],
+            ..sub(
+                "switch",
+                "<directory> [flags]",
+                "Tells a running migration to switch, and waits for it",
+                switch,
+            )
+        },
         sub(
             "abort",
             "<directory>",
@@ -151,7 +159,8 @@ fn status(session: &mut Session<'_>, flags: Parsed) -> Done {
 }
 
 fn switch(session: &mut Session<'_>, flags: Parsed) -> Done {
-    let report = migration::switch(&directory(&flags)?)?;
+    let patience = flags.duration("catch-up-timeout");
+    let report = migration::switch(&directory(&flags)?, patience, &mut *session.io.stderr)?;
     Ok(writeln!(session.io.stdout, "{report}")?)
 }
 

@@ -1,13 +1,17 @@
 //! `status`, `switch` and `abort`, which reach a running migration through its directory.
 
+use std::io::Write;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use super::cluster::Cluster;
 use super::error::{Error, Result};
 use super::fence;
-use super::state::{ABORT, Directory, Phase, RUN, SWITCH};
+use super::state::{ABORT, Directory, Phase, RUN, SWITCH, SWITCHING};
 use crate::globals::Globals;
 use crate::io::Clock;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Describes the migration. Fails if it has stopped before its end.
 pub(crate) fn status(path: &Path) -> Result<String> {
@@ -29,13 +33,32 @@ pub(crate) fn status(path: &Path) -> Result<String> {
     }
 }
 
-/// Asks for the switch, waits until the migration has ended, and returns its report.
-pub(crate) fn switch(path: &Path) -> Result<String> {
+/// Asks for the switch, waits until the migration has ended, and returns its report. Meanwhile the migration's
+/// progress goes to `out`. It gives up if the switch has not begun within `patience`.
+pub(crate) fn switch(path: &Path, patience: Duration, out: &mut dyn Write) -> Result<String> {
     let directory = Directory(path);
     if directory.load()?.phase != Phase::Done && !directory.is_locked(RUN) {
         return Err(Error::NotRunning);
     }
-    let _request = directory.lock(SWITCH)?;
+    let request = directory.lock(SWITCH)?;
+    let (began, mut shown) = (Instant::now(), directory.report());
+    let is_waiting = || directory.is_locked(RUN) && !directory.is_locked(SWITCHING);
+    while is_waiting() && began.elapsed() < patience {
+        let report = directory.report();
+        if report != shown && report.starts_with("Following") {
+            // A closed terminal must not end the wait.
+            let _ = writeln!(out, "{report}");
+        }
+        shown = report;
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    if is_waiting() {
+        drop(request);
+        // The lock is given up before the last steps of a switch, but the phase has moved on by then.
+        if is_waiting() && directory.load()?.phase <= Phase::Following {
+            return Err(Error::Behind(patience, directory.report()));
+        }
+    }
     let _ended = directory.lock(RUN)?;
     match directory.load()?.phase {
         Phase::Done => Ok(directory.report()),
@@ -62,7 +85,7 @@ pub(crate) async fn abort(path: &Path, source: Globals, clock: Clock) -> Result<
         fence::lift(&mut source, &state).await?;
     }
     directory.save(&mut state, Phase::Aborted)?;
-    directory.remove_snapshots()?;
+    directory.remove_copies()?;
     directory.set_report("Aborted. The source serves; stop the target and delete its data.");
     Ok(directory.report())
 }

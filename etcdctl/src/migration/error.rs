@@ -154,6 +154,13 @@ pub(crate) enum Error {
     )]
     SwitchTimeout(Duration),
     #[error(
+        "the target did not catch up within {0:?}, and the migration goes on following; \
+        repeat this when the source writes less, or with a higher --catch-up-timeout\n{1}"
+    )]
+    Behind(Duration, String),
+    #[error("failed to write to {}: {}; the source serves: make room there, and {RESUME}", .0.display(), .1)]
+    Spool(PathBuf, io::Error),
+    #[error(
         "{0}\nThe switch could not be undone, so clients may be blocked until `migration run` or `migration abort` succeeds: {1}"
     )]
     NotUndone(Box<Error>, Box<Error>),

@@ -1,4 +1,4 @@
-//! Copies leases. No watch reports them, so one is granted when a replayed key needs it, and the rest at the switch.
+//! Copies leases. No watch reports them, so one is granted shortly before a replayed key needs it, and the rest at the switch.
 
 use std::collections::{HashMap, HashSet};
 
@@ -38,6 +38,11 @@ impl Leases {
     /// The ID and TTL of each lease, after [`Leases::copy`].
     pub(super) fn copied(&self) -> Vec<(i64, i64)> {
         self.granted.iter().map(|(id, ttl)| (*id, *ttl)).collect()
+    }
+
+    /// Whether the target is known to have this lease.
+    pub(super) fn has(&self, id: i64) -> bool {
+        self.granted.contains_key(&id)
     }
 
     /// Drops the cache, after the target has missed a lease.

@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use proto::etcdserverpb as pb;
-use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Code;
 
 use super::chain::Chain;
-use super::changes::{self, Change, Revision, transaction};
+use super::changes::{Change, Revision, transaction};
 use super::cluster::{CALL_TIMEOUT, CONCURRENCY, Cluster};
 use super::condense::{self, Condensed};
 use super::error::{COMPACTED, Error, LEASE_NOT_FOUND, Result, unless};
 use super::leases::{self, Leases};
+use super::spool::Spool;
 use crate::client::{method, status};
 
 /// The bytes of keys and values in flight, beyond the first revision.
@@ -39,8 +39,8 @@ pub(super) struct Replay {
     oldest: i64,
     /// The revision at which the target was last compacted.
     compacted: i64,
-    watched: mpsc::Receiver<Result<Revision>>,
-    /// The revisions after `applied` that were taken from the watch.
+    spool: Spool,
+    /// The revisions after `applied` that were taken from the spool.
     pending: Vec<Revision>,
     /// How many revisions are sent at once: twice as many as last arrived in order.
     window: usize,
@@ -52,19 +52,20 @@ pub(super) struct Replay {
 
 impl Replay {
     /// Continues from the target's revision.
-    pub(super) async fn start(mut source: Cluster, mut target: Cluster) -> Result<Self> {
+    pub(super) async fn start(
+        mut source: Cluster,
+        mut target: Cluster,
+        mut spool: Spool,
+    ) -> Result<Self> {
         let leases = Leases::probe(&mut target).await?;
         let applied = settled_revision(&mut target).await?;
         if applied > source.header().await?.revision {
             return Err(Error::Diverged(applied));
         }
         let oldest = source.oldest_revision(1).await?;
-        if oldest > applied {
-            return Err(Error::Overtaken(applied + 1));
-        }
+        spool.seek(applied).await?;
         Ok(Self {
-            // A watch that is not being read must not block other calls on its connection.
-            watched: changes::watch(source.client.independent(), applied),
+            spool,
             source,
             target,
             leases,
@@ -84,15 +85,15 @@ impl Replay {
         let deadline = Instant::now() + limit;
         while self.applied < goal && Instant::now() < deadline {
             if self.pending.is_empty() {
-                let Ok(next) = timeout_at(deadline, self.watched.recv()).await else {
+                let Ok(next) = timeout_at(deadline, self.spool.next()).await else {
                     break;
                 };
-                self.pending.push(next.ok_or(Error::Interrupted)??);
-            }
-            while self.pending.len() < self.window
-                && let Ok(next) = self.watched.try_recv()
-            {
                 self.pending.push(next?);
+            }
+            while self.pending.len() < CONCURRENCY
+                && let Some(next) = self.spool.try_next()?
+            {
+                self.pending.push(next);
             }
             self.step().await?;
         }
@@ -101,15 +102,17 @@ impl Replay {
 
     /// Ends the watch, once no revision is left to replay.
     pub(super) fn stop_watching(&mut self) {
-        self.watched.close();
+        self.spool.stop();
     }
 
     /// Compacts the target where the source is compacted, once it has come that far. Returns that revision.
     pub(super) async fn compact(&mut self) -> Result<i64> {
         // An older etcd omits the deletions of the compact revision, and in a quiet store no later event shows the gap.
-        if self.oldest > self.applied && self.advanced_at.elapsed() > CALL_TIMEOUT {
-            return Err(Error::Overtaken(self.applied + 1));
+        let last = self.spool.last();
+        if self.oldest > last && self.advanced_at.elapsed() > CALL_TIMEOUT {
+            return Err(Error::Overtaken(last + 1));
         }
+        self.spool.release(self.applied)?;
         self.oldest = self.source.oldest_revision(self.oldest).await?;
         if self.compacted < self.oldest && self.oldest <= self.applied {
             let request = pb::CompactionRequest {
@@ -125,13 +128,15 @@ impl Replay {
     /// Sends the next revisions, and drops those that the target has applied.
     async fn step(&mut self) -> Result<()> {
         let mut followers = self.followers();
-        let changes = self.pending[..=followers.len()]
-            .iter()
-            .flat_map(|revision| &revision.changes);
-        let ids: HashSet<i64> = changes
-            .map(|change| change.pair.lease)
-            .filter(|id| *id != 0)
-            .collect();
+        let ids = leases_of(&self.pending[..=followers.len()]);
+        if ids.iter().any(|id| !self.leases.has(*id)) {
+            // Those of later windows come along, so that not every window waits for a grant.
+            let mut ahead = leases_of(&self.pending);
+            ahead.retain(|id| !self.leases.has(*id));
+            self.leases
+                .provide(&mut self.source, &self.target, &ahead)
+                .await?;
+        }
         if !self
             .leases
             .provide(&mut self.source, &self.target, &ids)
@@ -158,7 +163,7 @@ impl Replay {
         }
         let done = (reached - self.applied) as usize;
         if done > self.pending.len() {
-            self.watched = changes::watch(self.source.client.independent(), reached);
+            self.spool.seek(reached).await?;
         }
         self.pending.drain(..done.min(self.pending.len()));
         self.applied = reached;
@@ -238,6 +243,12 @@ impl Replay {
         }
         Ok(())
     }
+}
+
+fn leases_of(revisions: &[Revision]) -> HashSet<i64> {
+    let changes = revisions.iter().flat_map(|revision| &revision.changes);
+    let ids = changes.map(|change| change.pair.lease);
+    ids.filter(|id| *id != 0).collect()
 }
 
 /// The target's revision after the requests that are in its log already, which a linearizable read would not wait for.

@@ -15,7 +15,8 @@ use super::error::{Error, Result};
 use super::gateways::Gateways;
 use super::leftovers::{Accepted, Leftovers};
 use super::replay::Replay;
-use super::state::{ABORT, Directory, Phase, SEED, State};
+use super::spool::Spool;
+use super::state::{ABORT, Directory, Phase, SEED, SPOOL, State};
 use super::target::Target;
 use super::{access, fence, renew, seed};
 use crate::client::status;
@@ -152,8 +153,14 @@ impl<'a> Migration<'a> {
             .await?;
         fence::check_clear(&mut source, &self.state).await?;
         self.leftovers(&mut source).await?.check_v2_keys().await?;
-        if self.state.phase == Phase::Seeding {
+        let is_seeding = self.state.phase == Phase::Seeding;
+        if is_seeding {
             self.directory.save(&mut self.state, Phase::Seeding)?;
+            self.directory.remove_copies()?;
+        }
+        let revision = source.header().await?.revision;
+        let mut spool = Spool::open(self.directory.path(SPOOL), &source.client, revision)?;
+        if is_seeding {
             self.say("Taking a snapshot of the source.".to_owned());
             seed::make(&mut source, self.directory, &mut self.state).await?;
             // Pintle's snapshot also shows the keys that are hidden, or not served.
@@ -164,13 +171,13 @@ impl<'a> Migration<'a> {
         }
         seed::publish(self.directory)?;
         access::check_unchanged(&mut source, &self.state.seed).await?;
-        let mut target = self.await_target().await?;
-        let mut replay = Replay::start(source, target.any.clone()).await?;
+        let mut target = self.await_target(&mut spool).await?;
+        let mut replay = Replay::start(source, target.any.clone(), spool).await?;
         self.state.suspends_leases = replay.leases.is_suspended;
         let needs_renewals = !replay.leases.is_suspended;
         let renewals = renew::continuously(target.clone());
         let work = async {
-            let hash_time = self.follow(&mut replay, &mut target).await?;
+            let (hash_time, _switching) = self.follow(&mut replay, &mut target).await?;
             self.fence(&mut replay, &mut target, hash_time).await
         };
         tokio::select! {
@@ -180,7 +187,7 @@ impl<'a> Migration<'a> {
         Ok(target)
     }
 
-    async fn await_target(&mut self) -> Result<Target> {
+    async fn await_target(&mut self, spool: &mut Spool) -> Result<Target> {
         let seed = self.directory.path(SEED);
         self.say(format!(
             "Waiting for the target: restore each member from {} and start it.",
@@ -198,6 +205,7 @@ impl<'a> Migration<'a> {
                 }
                 Err(error) => return Err(error),
             }
+            spool.check().await?;
             sleep(POLL_INTERVAL).await;
         }
     }

@@ -22,7 +22,6 @@ pub(super) async fn make(
     directory: Directory<'_>,
     state: &mut State,
 ) -> Result<()> {
-    directory.remove_snapshots()?;
     let original = directory.path(SNAPSHOT_PART);
     download(source, &original).await?;
     let spinner = progress::of_unknown("writing the seed".to_owned());

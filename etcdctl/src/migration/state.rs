@@ -3,9 +3,11 @@
 //! ```text
 //! state.json    the durable state, replaced atomically
 //! seed.db       the snapshot from which the target is restored; *.part while it is made
+//! spool/        the revisions that the target does not have yet
 //! report        the last line that `run` printed
 //! run.lock      locked by the command that may change the state
 //! switch.lock   locked by a waiting `switch`, and abort.lock by a waiting `abort`
+//! switching.lock  locked by `run` before it obeys `switch`, which cannot give up from then on
 //! ```
 //!
 //! Requests are locks so that they end with their command: none can be left over for a later run.
@@ -27,6 +29,8 @@ const REPORT: &str = "report";
 pub(super) const SEED: &str = "seed.db";
 pub(super) const SEED_PART: &str = "seed.part";
 pub(super) const SNAPSHOT_PART: &str = "snapshot.part";
+pub(super) const SPOOL: &str = "spool";
+pub(super) const SWITCHING: &str = "switching.lock";
 pub(super) const RUN: &str = "run.lock";
 pub(super) const SWITCH: &str = "switch.lock";
 pub(super) const ABORT: &str = "abort.lock";
@@ -194,7 +198,11 @@ impl Directory<'_> {
     }
 
     /// Removes the copies of the data.
-    pub(super) fn remove_snapshots(self) -> Result<()> {
+    pub(super) fn remove_copies(self) -> Result<()> {
+        let spool = self.path(SPOOL);
+        if spool.exists() {
+            fs::remove_dir_all(&spool).map_err(Error::file(&spool))?;
+        }
         for path in [SEED, SEED_PART, SNAPSHOT_PART].map(|name| self.path(name)) {
             if path.exists() {
                 fs::remove_file(&path).map_err(Error::file(&path))?;

@@ -13,6 +13,7 @@ use tokio_rustls::TlsConnector;
 use crate::files;
 use crate::keys::{self, Keys};
 use crate::provider::{provider, versions};
+use crate::trusted::Trusted;
 use crate::verify::Servers;
 use crate::{Error, Rejected, Settings};
 
@@ -32,7 +33,10 @@ pub enum Trust<'a> {
 
 /// A TLS connector.
 #[derive(Clone)]
-pub struct Client {
+pub struct Client(Arc<Trusted<Connectors>>);
+
+#[derive(Clone)]
+struct Connectors {
     connector: TlsConnector,
     /// The connector for HTTP/1.
     http1: TlsConnector,
@@ -52,7 +56,12 @@ impl Client {
     /// # Errors
     /// A file is unreadable or malformed, or rustls rejects the settings.
     pub fn new(settings: &Settings, trust: Trust<'_>) -> Result<Self, Error> {
-        Self::configure(settings, trust).map(Self::of)
+        if trust != Trust::Checked || settings.is_self_signed {
+            return Self::fixed(Self::configure(settings, trust)?);
+        }
+        let kept = settings.clone();
+        let build = move || Self::configure(&kept, Trust::Checked).map(Self::connectors);
+        Ok(Self(Arc::new(Trusted::new(&settings.trusted_ca, build)?)))
     }
 
     /// Creates a client whose certificate chain and key are given in PEM, as a kubeconfig embeds them.
@@ -64,7 +73,12 @@ impl Client {
         let mut config = Self::configure(&settings, trust)?;
         let identity = keys::of_pem(cert, key, &provider(&settings))?;
         config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(identity));
-        Ok(Self::of(config))
+        Self::fixed(config)
+    }
+
+    fn fixed(config: ClientConfig) -> Result<Self, Error> {
+        let build = move || Ok(Self::connectors(config.clone()));
+        Ok(Self(Arc::new(Trusted::new(Path::new(""), build)?)))
     }
 
     fn configure(settings: &Settings, trust: Trust<'_>) -> Result<ClientConfig, Error> {
@@ -95,13 +109,13 @@ impl Client {
         })
     }
 
-    fn of(config: ClientConfig) -> Self {
+    fn connectors(config: ClientConfig) -> Connectors {
         let offering = |protocols: &[&str]| {
             let mut config = config.clone();
             config.alpn_protocols = protocols.iter().map(|it| it.as_bytes().to_vec()).collect();
             TlsConnector::from(Arc::new(config))
         };
-        Self {
+        Connectors {
             connector: offering(&["h2"]),
             http1: offering(&["http/1.1"]),
             any_http: offering(&["h2", "http/1.1"]),
@@ -116,7 +130,7 @@ impl Client {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        handshake(&self.connector, host, socket).await
+        handshake(&self.0.current().connector, host, socket).await
     }
 
     /// Like [`Self::connect`], for HTTP/1.
@@ -127,7 +141,7 @@ impl Client {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        handshake(&self.http1, host, socket).await
+        handshake(&self.0.current().http1, host, socket).await
     }
 
     /// The same, offering HTTP/2 and HTTP/1.1. The stream's ALPN protocol is the server's choice.
@@ -138,7 +152,7 @@ impl Client {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        handshake(&self.any_http, host, socket).await
+        handshake(&self.0.current().any_http, host, socket).await
     }
 }
 

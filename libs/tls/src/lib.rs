@@ -33,6 +33,7 @@ mod server;
 mod settings;
 mod signature;
 mod suites;
+mod trusted;
 mod verify;
 
 pub use chain::is_client_of;
@@ -44,6 +45,7 @@ pub use names::common_name_in;
 pub use server::{Server, ServerStream};
 pub use settings::{Allowed, Settings, Version};
 pub use suites::{Suite, is_known_but_not_offered, parse_suites};
+pub use trusted::failed_reloads;
 
 #[cfg(test)]
 mod tests;

@@ -16,6 +16,7 @@ use crate::names::{Names, common_name};
 use crate::optional_client_cert::OptionalClientCert;
 use crate::provider::{provider, versions};
 use crate::revoked::Revoked;
+use crate::trusted::Trusted;
 use crate::verify::Clients;
 use crate::{Error, Rejected, Settings, files};
 
@@ -34,7 +35,7 @@ pub type ServerStream<S> = tokio_rustls::server::TlsStream<S>;
 /// A TLS acceptor.
 #[derive(Clone)]
 pub struct Server {
-    acceptor: TlsAcceptor,
+    acceptor: Arc<Trusted<TlsAcceptor>>,
     revoked: Option<Arc<Revoked>>,
 }
 
@@ -51,6 +52,16 @@ impl Server {
     /// A file is unreadable or malformed, or rustls rejects the settings.
     pub fn new(settings: &Settings) -> Result<Self, Error> {
         settings.check()?;
+        let kept = settings.clone();
+        let acceptor = Trusted::new(&settings.trusted_ca, move || Self::acceptor(&kept))?;
+        let has_list = !settings.crl.as_os_str().is_empty();
+        Ok(Self {
+            acceptor: Arc::new(acceptor),
+            revoked: has_list.then(|| Arc::new(Revoked::new(settings.crl.clone()))),
+        })
+    }
+
+    fn acceptor(settings: &Settings) -> Result<TlsAcceptor, Error> {
         let provider = provider(settings);
         let keys = Keys::open(&settings.cert, &settings.key, provider.clone())?;
         let requires_client_cert =
@@ -63,11 +74,7 @@ impl Server {
         };
         let mut config = builder.with_cert_resolver(keys);
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).to_vec();
-        let has_list = !settings.crl.as_os_str().is_empty();
-        Ok(Self {
-            acceptor: TlsAcceptor::from(Arc::new(config)),
-            revoked: has_list.then(|| Arc::new(Revoked::new(settings.crl.clone()))),
-        })
+        Ok(TlsAcceptor::from(Arc::new(config)))
     }
 
     /// Creates an acceptor that requests a client certificate but accepts any or none. The caller authenticates it
@@ -101,8 +108,9 @@ impl Server {
             .with_client_cert_verifier(Arc::new(OptionalClientCert { provider, issuers }))
             .with_cert_resolver(keys);
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).to_vec();
+        let acceptor = TlsAcceptor::from(Arc::new(config));
         Ok(Self {
-            acceptor: TlsAcceptor::from(Arc::new(config)),
+            acceptor: Arc::new(Trusted::new(Path::new(""), move || Ok(acceptor.clone()))?),
             revoked: None,
         })
     }
@@ -121,7 +129,7 @@ impl Server {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let handshake = timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(socket));
+        let handshake = timeout(HANDSHAKE_TIMEOUT, self.acceptor.current().accept(socket));
         let stream = handshake
             .await
             .map_err(|_| Rejected::Timeout)?

@@ -418,3 +418,42 @@ async fn a_renewed_client_certificate_is_shown_at_the_next_connection() {
             .is_some()
     );
 }
+
+#[tokio::test]
+async fn a_ca_is_replaced_without_a_restart_and_a_damaged_file_keeps_the_old_one() {
+    let (old, new) = (Authority::new(), Authority::new());
+    let [old_pem, new_pem] = [&old, &new].map(|it| fs::read_to_string(it.ca()).unwrap());
+    let bundle = old.dir.path().join("bundle.pem");
+    fs::write(&bundle, &old_pem).unwrap();
+    let settings = |authority: &Authority| Settings {
+        trusted_ca: bundle.clone(),
+        ..authority.settings("both", "both", &["localhost"], 1)
+    };
+    let [old_side, new_side] = [settings(&old), settings(&new)].map(|it| {
+        let client = Client::new(&it, Trust::Checked).unwrap();
+        (Server::new(&it).unwrap(), client)
+    });
+    let both = format!("{old_pem}{new_pem}");
+    let failures = crate::failed_reloads();
+    // Whether old and new trust themselves, and each other.
+    for (content, expected) in [
+        (&old_pem[..], [true, false, false]),
+        ("", [true, false, false]),
+        (&both[..both.len() - 100], [true, false, false]),
+        (&both, [true, true, true]),
+        (&new_pem, [false, true, false]),
+    ] {
+        fs::write(old.dir.path().join("next"), content).unwrap();
+        fs::rename(old.dir.path().join("next"), &bundle).unwrap();
+        let mut found = Vec::new();
+        for (server, client) in [
+            (&old_side.0, &old_side.1),
+            (&new_side.0, &new_side.1),
+            (&old_side.0, &new_side.1),
+        ] {
+            found.push(handshake_as(server, client, "localhost").await == (None, None));
+        }
+        assert_eq!(found, expected, "{content}");
+    }
+    assert!(crate::failed_reloads() >= failures + 8);
+}

@@ -244,7 +244,7 @@ const PROFILES: &str = "/var/lib/kubelet/seccomp";
 
 fn seccomp_profile(own: &SeccompProfile) -> cri::SecurityProfile {
     match own.type_.as_str() {
-        "RuntimeDefault" => profile(ProfileType::RuntimeDefault),
+        "Unconfined" => profile(ProfileType::Unconfined),
         "Localhost" => {
             let name = own.localhost_profile.as_deref().unwrap_or_default();
             cri::SecurityProfile {
@@ -252,7 +252,8 @@ fn seccomp_profile(own: &SeccompProfile) -> cri::SecurityProfile {
                 ..profile(ProfileType::Localhost)
             }
         }
-        _ => profile(ProfileType::Unconfined),
+        // Also for a misspelt type, which no API server has refused in a static pod.
+        _ => profile(ProfileType::RuntimeDefault),
     }
 }
 
@@ -272,12 +273,13 @@ fn annotated_apparmor(pod: &Pod, container: &str) -> Option<AppArmorProfile> {
 
 fn apparmor_profile(own: &AppArmorProfile) -> cri::SecurityProfile {
     match own.type_.as_str() {
-        "RuntimeDefault" => profile(ProfileType::RuntimeDefault),
+        "Unconfined" => profile(ProfileType::Unconfined),
         "Localhost" => cri::SecurityProfile {
             localhost_ref: own.localhost_profile.clone().unwrap_or_default(),
             ..profile(ProfileType::Localhost)
         },
-        _ => profile(ProfileType::Unconfined),
+        // Also for a misspelt type, which no API server has refused in a static pod.
+        _ => profile(ProfileType::RuntimeDefault),
     }
 }
 

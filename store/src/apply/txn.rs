@@ -201,6 +201,7 @@ pub(crate) fn compared(compare: &pb::Compare) -> RangeQuery {
         range_end: compare.range_end.clone(),
         // The index suffices unless values or leases are compared.
         keys_only: !matches!(target, Ok(CompareTarget::Value | CompareTarget::Lease)),
+        without_leases: true,
         ..Default::default()
     }
 }

@@ -61,6 +61,8 @@ pub fn router(member: Arc<Member>) -> Router {
     let api = Arc::new(V2Api { member, began });
     Router::new()
         .route("/v2/{*path}", any(handle))
+        // What clients make of an endpoint that ends in a slash. It is redirected.
+        .route("//v2/{*path}", any(handle))
         .with_state(api)
 }
 
@@ -242,10 +244,8 @@ fn only_reads(method: &Method) -> bool {
 fn content_type(headers: &HeaderMap) -> String {
     let given = headers.get(CONTENT_TYPE).and_then(|v| v.to_str().ok());
     let given = given.unwrap_or_default();
-    match given.split_once(';') {
-        Some((kind, _)) => kind.trim().to_lowercase(),
-        None => given.to_owned(),
-    }
+    let kind = given.split_once(';').map_or(given, |(kind, _)| kind);
+    kind.trim().to_lowercase()
 }
 
 #[cfg(test)]

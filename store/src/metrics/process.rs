@@ -17,6 +17,7 @@ pub(super) struct Process {
     threads: IntGauge,
     network_received: Counter,
     network_sent: Counter,
+    failed_ca_reloads: Counter,
 }
 
 impl Process {
@@ -51,6 +52,10 @@ impl Process {
                 "Network bytes received by the host.",
             ))?,
             network_sent: r.add(Counter::new(sent, "Network bytes sent by the host."))?,
+            failed_ca_reloads: r.add(Counter::new(
+                "pintle_ca_reload_failures_total",
+                "Versions of a trusted CA file that could not be used.",
+            ))?,
         })
     }
 
@@ -66,6 +71,7 @@ impl Process {
             set(&self.open_files, count);
             set(&self.fd_used, count);
         }
+        raise(&self.failed_ca_reloads, tls::failed_reloads() as f64);
         let limit = process::max_fds();
         set(&self.files_max, limit);
         set(&self.fd_limit, limit);

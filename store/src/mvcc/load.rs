@@ -74,15 +74,45 @@ impl Store {
         for &(_, at) in &cold {
             kvs[at].key = keys.split_to(hits[at].key.len());
         }
-        cold.sort_unstable_by_key(|&(rev, _)| rev);
-        let mut cold = &cold[..];
-        while let Some(&(rev, _)) = cold.first() {
-            let chunk = self.chunk_of(rev);
-            let (run, rest) = cold.split_at(cold.partition_point(|&(rev, _)| rev <= chunk.last));
+        for (chunk, run) in self.by_chunk(&mut cold) {
             self.load_run(chunk, run, hits, &mut kvs)?;
-            cold = rest;
         }
         Ok((kvs, unread))
+    }
+
+    /// The hits without their values. Only the records that have a lease are read.
+    pub(super) fn load_keys(&self, hits: &[Hit<'_>]) -> Result<Vec<KeyValue>, Error> {
+        let mut kvs = Vec::from_iter(hits.iter().map(without_record));
+        let mut recents = self.recents.finder();
+        let mut cold = Vec::new();
+        for (at, hit) in hits.iter().enumerate() {
+            if hit.version.has_lease() {
+                match recents.get(hit.version.rev()) {
+                    Some(record) => kvs[at].lease = record.lease,
+                    None => cold.push((hit.version.rev(), at)),
+                }
+            }
+        }
+        for (chunk, run) in self.by_chunk(&mut cold) {
+            self.load_run(chunk, run, hits, &mut kvs)?;
+            run.iter().for_each(|&(_, at)| kvs[at].value = Bytes::new());
+        }
+        Ok(kvs)
+    }
+
+    /// Sorts the revisions of hits, and groups them by their chunks.
+    fn by_chunk<'a>(
+        &self,
+        cold: &'a mut [(Revision, usize)],
+    ) -> impl Iterator<Item = (&Chunk, &'a [(Revision, usize)])> {
+        cold.sort_unstable_by_key(|&(rev, _)| rev);
+        let mut cold = &*cold;
+        std::iter::from_fn(move || {
+            let chunk = self.chunk_of(cold.first()?.0);
+            let (run, rest) = cold.split_at(cold.partition_point(|&(rev, _)| rev <= chunk.last));
+            cold = rest;
+            Some((chunk, run))
+        })
     }
 
     /// Fills in the values and leases of hits that lie in one chunk.
@@ -128,6 +158,11 @@ fn recent(key: &[u8], version: &Version, record: Record, value: Bytes) -> KeyVal
 fn value_in(chunk: &Chunk, values: &Values, version: &Version) -> Result<(Bytes, i64), Error> {
     let found = values.get(version.rev(), version.value_len());
     found.map_err(|detail| chunk.damaged_values(detail))
+}
+
+/// A pair as the index alone knows it: without value and lease.
+pub(super) fn without_record(hit: &Hit<'_>) -> KeyValue {
+    indexed(Bytes::copy_from_slice(hit.key), hit.version)
 }
 
 /// Returns a pair with only the fields that the index has.

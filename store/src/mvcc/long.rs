@@ -210,7 +210,7 @@ impl LongRange {
             }
         }
         if query.keys_only && !by_value {
-            *wanted = Vec::new();
+            wanted.retain(|(version, _)| version.has_lease());
         }
         wanted.sort_unstable_by_key(|(version, _)| version.rev());
     }
@@ -219,7 +219,12 @@ impl LongRange {
     pub fn size(&self) -> usize {
         let keys: usize = self.kvs.iter().map(|kv| kv.key.len()).sum();
         let values = self.wanted.iter().map(|(version, _)| version.value_len());
-        keys + values.sum::<usize>()
+        keys + if self.has_values() { values.sum() } else { 0 }
+    }
+
+    /// Otherwise records are read only for their leases.
+    fn has_values(&self) -> bool {
+        !self.query.keys_only || self.query.sort_target == SortTarget::Value
     }
 
     /// Reads more values; true when that is done. [`Self::read_log`] has to follow.
@@ -242,7 +247,10 @@ impl LongRange {
                 version,
             })
             .collect();
-        let (loaded, mut unread) = store.load_most(&hits)?;
+        let (loaded, mut unread) = match self.has_values() {
+            true => store.load_most(&hits)?,
+            false => (store.load_keys(&hits)?, Unread::default()),
+        };
         unread.moved(|at| step[at].1);
         for ((_, at), kv) in step.iter().zip(loaded) {
             self.kvs[*at].value = kv.value;

@@ -5,7 +5,7 @@
 //! - `count` is all keys of the range, regardless of the limit and the revision filters;
 //! - a limit applies before sorting if the order is `NONE`, even with a target other than `KEY`,
 //!   which is then sorted ascending;
-//! - `keys_only` is served from the index, so the lease is missing, unless the target is `VALUE`.
+//! - `keys_only` keeps the lease, as before etcd 3.7, because Vitess recognizes its locks by it.
 //!
 //! Filtering, sorting and the limit need only the index, except for target `VALUE`, so records are
 //! read only for what is returned.
@@ -19,7 +19,7 @@ use proto::etcdserverpb::range_request::{SortOrder, SortTarget};
 use proto::mvccpb::KeyValue;
 
 use super::error::Error;
-use super::load::indexed;
+use super::load::without_record;
 use super::revision::Version;
 use super::state::Store;
 use super::tree::{End, Skip};
@@ -47,6 +47,8 @@ pub struct RangeQuery {
     pub sort_target: SortTarget,
     /// Leave values out.
     pub keys_only: bool,
+    /// With `keys_only`, the reader needs no leases either, which may lie on the disk.
+    pub without_leases: bool,
     /// Only count.
     pub count_only: bool,
     /// Leave out pairs modified earlier; 0: no bound. The other three likewise.
@@ -70,6 +72,7 @@ impl From<&RangeRequest> for RangeQuery {
             sort_order: request.sort_order(),
             sort_target: request.sort_target(),
             keys_only: request.keys_only,
+            without_leases: false,
             count_only: request.count_only,
             min_mod_revision: request.min_mod_revision,
             max_mod_revision: request.max_mod_revision,
@@ -218,7 +221,10 @@ impl Store {
         }
         let (mut kvs, unread) = match (by_value, query.keys_only) {
             (true, _) => (self.load_all(&hits)?, Unread::default()),
-            (false, true) => (hits.iter().map(without_record).collect(), Unread::default()),
+            (false, true) if query.without_leases => {
+                (hits.iter().map(without_record).collect(), Unread::default())
+            }
+            (false, true) => (self.load_keys(&hits)?, Unread::default()),
             (false, false) => self.load_most(&hits)?,
         };
         if by_value {
@@ -275,7 +281,7 @@ impl Store {
             }),
         }
         let kvs = match query.keys_only {
-            true => hits.iter().map(without_record).collect(),
+            true => self.load_keys(&hits)?,
             false => self.load_all(&hits)?,
         };
         Ok(Slice { kvs, next })
@@ -396,9 +402,4 @@ pub(super) fn sort_values(kvs: &mut [KeyValue], descending: bool) {
         false => kvs.sort_by(ascending),
         true => kvs.sort_by(|a, b| ascending(b, a)),
     }
-}
-
-/// A pair as the index alone knows it: without value and lease.
-fn without_record(hit: &Hit<'_>) -> KeyValue {
-    indexed(Bytes::copy_from_slice(hit.key), hit.version)
 }

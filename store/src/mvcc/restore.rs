@@ -249,7 +249,8 @@ impl Load {
         let key = start..keys.len();
         let version = match header.tombstone {
             true => Version::tombstone(header.rev),
-            false => Version::put(header.rev, header.create, header.number, header.value_len),
+            false => Version::put(header.rev, header.create, header.number, header.value_len)
+                .with_lease(header.lease),
         };
         self.batch.versions.push((key, version));
         if self.batch.versions.len() == SORTED_AT_ONCE {

@@ -43,13 +43,16 @@ impl Revision {
     }
 }
 
+const TOMBSTONE: u64 = 1;
+const LEASED: u64 = 2;
+
 /// One version of a key as the index holds it. `main` is never zero, which leaves the index a
 /// niche to tell one version from many without a tag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Version {
     main: NonZeroU64,
     create: u64,
-    /// Version number, shifted left by one; the lowest bit marks a tombstone.
+    /// Version number, shifted left by two, above the bits [`TOMBSTONE`] and [`LEASED`].
     number: u64,
     sub: u32,
     value_len: u32,
@@ -62,12 +65,20 @@ impl Version {
             number > 0 && create > 0,
             "a put has a version and a create revision"
         );
-        Self::new(rev, create, (number as u64) << 1, value_len)
+        Self::new(rev, create, (number as u64) << 2, value_len)
+    }
+
+    /// Notes whether its record has a lease, so that a read without values skips the others.
+    pub(super) fn with_lease(mut self, lease: i64) -> Self {
+        if lease != 0 {
+            self.number |= LEASED;
+        }
+        self
     }
 
     /// Creates the version of a deletion.
     pub(super) fn tombstone(rev: Revision) -> Self {
-        Self::new(rev, 0, 1, 0)
+        Self::new(rev, 0, TOMBSTONE, 0)
     }
 
     fn new(rev: Revision, create: i64, number: u64, value_len: usize) -> Self {
@@ -97,11 +108,15 @@ impl Version {
     }
 
     pub(super) fn number(&self) -> i64 {
-        (self.number >> 1) as i64
+        (self.number >> 2) as i64
     }
 
     pub(super) fn is_tombstone(&self) -> bool {
-        self.number & 1 == 1
+        self.number & TOMBSTONE != 0
+    }
+
+    pub(super) fn has_lease(&self) -> bool {
+        self.number & LEASED != 0
     }
 
     pub(super) fn value_len(&self) -> usize {

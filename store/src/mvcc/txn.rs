@@ -191,7 +191,7 @@ impl WriteTxn<'_> {
                 create = last.create();
                 number = last.number() + 1;
             }
-            Version::put(rev, create, number, value.len())
+            Version::put(rev, create, number, value.len()).with_lease(lease)
         });
         store.live_bytes += (key.len() + value.len()) as u64;
         self.events.push(Event {

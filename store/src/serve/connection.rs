@@ -4,6 +4,7 @@ use super::coalesce::Coalesce;
 use super::cork::Cork;
 use super::executor::RequestExecutor;
 use super::godebug;
+use super::http1::{Drained, Escaping, UNREAD_BYTES_MAX};
 use super::listen::Traffic;
 use super::measured::{GRPC_STATUS, Measured, Meter, outcome};
 use super::messages::Messages;
@@ -150,10 +151,7 @@ impl Frontend {
             }
             Traffic::Both | Traffic::Http => {
                 request.extensions_mut().insert(origin);
-                // A gateway stream may be long-lived.
-                let mut response = call(&self.services.http, request.map(Body::new)).await;
-                let held = response.extensions_mut().remove::<MemoryPermit>();
-                plain(response).map(|body| body.until(Some(self.stop.clone())).holding(held))
+                self.handle_http(request).await
             }
             Traffic::Metrics => {
                 plain(call(&self.services.metrics_http, request.map(Body::new)).await)
@@ -165,6 +163,27 @@ impl Frontend {
             }
             Traffic::Peer => plain(call(&self.services.http, request.map(Body::new)).await),
         }
+    }
+
+    async fn handle_http(&self, request: Request<RequestBody>) -> Response<Measured> {
+        let is_v2 = request.uri().path().starts_with("/v2/");
+        let is_http1 = request.version() < http::Version::HTTP_2;
+        let length = hyper::body::Body::size_hint(request.body()).lower();
+        let request = request.map(|body| match is_http1 {
+            true => Body::new(Drained(Body::new(body))),
+            false => Body::new(body),
+        });
+        let mut response = call(&self.services.http, request).await;
+        if is_http1 && length > UNREAD_BYTES_MAX as u64 && !response.status().is_success() {
+            let close = HeaderValue::from_static("close");
+            response
+                .headers_mut()
+                .insert(http::header::CONNECTION, close);
+        }
+        let held = response.extensions_mut().remove::<MemoryPermit>();
+        // A watch may be long-lived.
+        let stop = Some(self.stop.clone());
+        plain(response).map(|body| body.until(stop).breaking_off(is_v2).holding(held))
     }
 
     async fn handle_grpc(
@@ -333,7 +352,7 @@ pub(super) async fn serve(
         // As in Go, a gRPC-only port closes HTTP/1 connections.
         Protocol::Http1 if traffic == Traffic::Grpc => {}
         Protocol::Http1 => {
-            let io = TokioIo::new(Lenient::untouched(socket, start));
+            let io = TokioIo::new(Escaping::new(Lenient::untouched(socket, start)));
             let mut builder = http1::Builder::new();
             builder
                 .timer(TokioTimer::new())

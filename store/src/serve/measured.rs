@@ -97,6 +97,8 @@ pub(super) struct Measured {
     body: AxumBody,
     meter: Option<Meter>,
     end: End,
+    /// Whether an early end is an error of the transport, for clients that read no trailers.
+    breaks_off: bool,
     /// The remainder of a large frame.
     rest: Bytes,
     /// A large response's share of the memory budget, held until it is sent.
@@ -116,6 +118,7 @@ impl Measured {
         Self {
             body,
             meter,
+            breaks_off: false,
             end: End::Never,
             rest: Bytes::new(),
             held: None,
@@ -137,6 +140,12 @@ impl Measured {
         self
     }
 
+    /// Makes the end at shutdown an error, after which v2's clients try the next member.
+    pub(super) fn breaking_off(mut self, breaks_off: bool) -> Self {
+        self.breaks_off = breaks_off;
+        self
+    }
+
     /// Polls for the next frame, or ends the stream at shutdown.
     fn next(
         &mut self,
@@ -154,6 +163,10 @@ impl Measured {
             && let End::After(gate, stop) = &mut self.end
         {
             ready!(gate.poll(context, |context| stop.as_mut().poll(context)));
+            if self.breaks_off {
+                self.end = End::Never;
+                return Poll::Ready(Some(Err(axum::Error::new("the server is stopping"))));
+            }
             self.end = End::Ended;
             let mut trailers = HeaderMap::new();
             // Deliberately not etcd's message, on which its client would not try the next member.

@@ -55,15 +55,43 @@ fn missing_rights_and_changed_users_stop_it() {
 }
 
 #[test]
-fn an_overtaking_compaction_needs_a_new_start() {
+fn a_compaction_before_the_target_starts_loses_nothing() {
     let source = Store::running(Kind::Etcd34);
     let mut target = pintle();
     let mut migration = Migration::start(&source, &target, NO_GATEWAY);
     let seed = migration.seed();
+    source.ok("del a");
+    source.ok("put b spooled");
+    let segment = migration.path("spool").read_dir().unwrap().next().unwrap();
+    let segment = segment.unwrap().path();
+    harness::wait_until(|| fs::read(&segment).unwrap().ends_with(b"spooled"));
+    source.ok(&format!("compaction {} --physical", source.revision()));
+    let (success, printed) = migration.command("switch --catch-up-timeout=1ms");
+    assert!(
+        !success && printed.contains("did not catch up"),
+        "{printed}"
+    );
+    migration.resume();
+    target.restore(&seed, "");
+    migration.await_ready();
+    migration.switch();
+    assert_eq!(target.content(), source.content());
+    assert!(!migration.path("spool").exists());
+}
+
+#[test]
+fn a_compaction_while_the_migration_is_down_needs_a_new_start() {
+    let source = Store::running(Kind::Etcd34);
+    let mut target = pintle();
+    let mut migration = Migration::start(&source, &target, NO_GATEWAY);
+    let seed = migration.seed();
+    migration.process.kill();
     // A watch of this version would omit the deletion without an error.
     source.ok("del a");
     source.ok("compaction 3 --physical");
+    source.ok("put b later");
     target.restore(&seed, "");
+    migration.resume();
     migration.stops("has overtaken the migration", &source);
     succeeded(migration.command("abort"));
     migration.resume();

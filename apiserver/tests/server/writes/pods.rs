@@ -15,6 +15,15 @@ pub(super) async fn binding_and_eviction(client: &Client) {
     pod["metadata"]["name"] = "p".into();
     client.post(&format!("{CORE}/pods"), &pod).await.ok();
     let path = format!("{CORE}/pods/p");
+    let apparmor = "container.apparmor.security.beta.kubernetes.io/c";
+    for (field, key) in [("labels", "no good"), ("annotations", apparmor)] {
+        let metadata = json!({"name": "p", field: {key: "unconfined"}});
+        let bad = json!({"metadata": metadata, "target": {"name": "node"}});
+        assert_eq!(
+            client.post(&format!("{path}/binding"), &bad).await.code,
+            422
+        );
+    }
     let binding =
         json!({"metadata": {"name": "p", "labels": {"zone": "a"}}, "target": {"name": "node"}});
     client.post(&format!("{path}/binding"), &binding).await.ok();

@@ -116,13 +116,16 @@ pub(super) fn from_template(template: &Value, pod: &PodSummary, entry: &str, nam
         .cloned()
         .unwrap_or_default();
     annotations.insert(ENTRY.to_owned(), entry.into());
+    // With `blockOwnerDeletion`, OwnerReferencesPermissionEnforcement would refuse the claim.
+    let mut reference = owner::reference(pod);
+    reference.block_owner_deletion = None;
     json!({
         "metadata": {
             "namespace": pod.namespace.as_str(),
             "name": name,
             "labels": metadata["labels"],
             "annotations": annotations,
-            "ownerReferences": [owner::reference(pod)],
+            "ownerReferences": [reference],
         },
         "spec": template["spec"]["spec"],
     })

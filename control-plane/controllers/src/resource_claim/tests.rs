@@ -33,6 +33,7 @@ fn a_generated_claim_names_its_pod_and_entry() {
     let annotations = json!({"a": "b", "resource.kubernetes.io/pod-claim-name": "gpu"});
     assert_eq!(claim["metadata"]["annotations"], annotations);
     assert_eq!(claim["metadata"]["ownerReferences"][0]["uid"], "1");
+    assert!(claim["metadata"]["ownerReferences"][0]["blockOwnerDeletion"].is_null());
     serde_json::from_value::<k8s_openapi::api::resource::v1::ResourceClaim>(claim).unwrap();
 }
 

@@ -1,5 +1,6 @@
 //! Follows the source until a switch is asked for and can be short.
 
+use std::fs::File;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -7,7 +8,7 @@ use tokio::time::Instant;
 use super::{Migration, POLL_INTERVAL};
 use crate::migration::error::Result;
 use crate::migration::replay::Replay;
-use crate::migration::state::SWITCH;
+use crate::migration::state::{SWITCH, SWITCHING};
 use crate::migration::target::Target;
 use crate::migration::verify::verify;
 use crate::migration::{access, fence};
@@ -17,15 +18,25 @@ const LAG_MAX: Duration = Duration::from_millis(300);
 /// How often progress is printed, and what no watch reports is looked at.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The revisions of both sides at one time.
+#[derive(Clone, Copy)]
+struct Position {
+    time: Instant,
+    source: i64,
+    target: i64,
+}
+
 impl Migration<'_> {
-    /// Verifies the target when it is first in step, and again for a switch. Returns how long that took.
+    /// Verifies the target when it is first in step, and again for a switch. Returns how long that took, and
+    /// the lock [`SWITCHING`].
     pub(super) async fn follow(
         &mut self,
         replay: &mut Replay,
         target: &mut Target,
-    ) -> Result<Duration> {
+    ) -> Result<(Duration, File)> {
         let mut check_at = Instant::now();
         let mut was_verified = false;
+        let mut earlier = None;
         // Set once the switch that is being asked for is prepared.
         let mut hash_time = None;
         loop {
@@ -37,7 +48,12 @@ impl Migration<'_> {
             let padding =
                 access::pad_log(&mut replay.source, &mut replay.target, &self.state).await?;
             if Instant::now() >= check_at {
-                self.report(replay.applied, goal, padding, was_verified);
+                let now = Position {
+                    time: Instant::now(),
+                    source: goal,
+                    target: replay.applied,
+                };
+                self.report(now, earlier.replace(now), padding, was_verified);
                 self.check(replay).await?;
                 check_at = Instant::now() + CHECK_INTERVAL;
                 continue;
@@ -50,7 +66,12 @@ impl Migration<'_> {
                 && is_asked
                 && !replay.is_in_doubt
             {
-                return Ok(time);
+                // `switch` gives up in the opposite order, so one of the two sees the other.
+                let switching = self.directory.lock(SWITCHING)?;
+                if self.directory.is_locked(SWITCH) {
+                    return Ok((time, switching));
+                }
+                continue;
             }
             if was_verified && !is_asked {
                 replay.advance(i64::MAX, POLL_INTERVAL).await?;
@@ -88,11 +109,23 @@ impl Migration<'_> {
         replay.compact().await.map(drop)
     }
 
-    fn report(&mut self, applied: i64, goal: i64, padding: u64, was_verified: bool) {
-        let mut line = format!(
-            "Following: the target is at revision {applied}, {} behind.",
-            goal - applied
-        );
+    fn report(
+        &mut self,
+        now: Position,
+        earlier: Option<Position>,
+        padding: u64,
+        was_verified: bool,
+    ) {
+        let (applied, lag) = (now.target, now.source - now.target);
+        let mut line = format!("Following: the target is at revision {applied}, {lag} behind.");
+        if let Some(earlier) = earlier.filter(|it| it.source < now.source || it.target < applied) {
+            let seconds = (now.time - earlier.time).as_secs_f64();
+            let written = (now.source - earlier.source) as f64 / seconds;
+            let replayed = (applied - earlier.target) as f64 / seconds;
+            line += &format!(
+                " The source writes {written:.0} revisions a second, and the target replays {replayed:.0}."
+            );
+        }
         if was_verified {
             line += " It has been verified.";
         }

@@ -144,6 +144,6 @@ impl Migration<'_> {
             "Switched at revision {last}{}. Stop the source; it stays fenced.",
             pause.unwrap_or_default()
         ));
-        self.directory.remove_snapshots()
+        self.directory.remove_copies()
     }
 }

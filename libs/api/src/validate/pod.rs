@@ -54,6 +54,21 @@ pub(super) use toleration::all as tolerations;
 
 const SPEC: Path<'static> = Path::new("spec");
 
+/// Validates the labels and annotations that a Binding adds to its pod.
+#[must_use]
+pub fn bound(binding: &Value, pod: &Value) -> Vec<Error> {
+    let (added, path) = (&binding["metadata"], Path::new("metadata.annotations"));
+    let mut errors = super::meta::labels(&added["labels"], &Path::new("metadata.labels"));
+    if let Some(annotations) = added["annotations"].as_object() {
+        errors.extend(super::meta::annotations(&added["annotations"], &path));
+        let before = &pod["metadata"]["annotations"];
+        let mut now = before.as_object().cloned().unwrap_or_default();
+        now.extend(annotations.clone());
+        annotations::only_some(&now.into(), before, &path, &mut errors);
+    }
+    errors
+}
+
 /// A pod spec, with the context that its checks share.
 struct Pod<'a> {
     spec: &'a Value,

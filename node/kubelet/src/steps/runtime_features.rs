@@ -126,7 +126,9 @@ pub(crate) fn report(runtime: &cri::StatusResponse, status: &mut NodeStatus) {
                     user_namespaces: Some(features.user_namespaces),
                 }),
         });
-    status.runtime_handlers = Some(handlers.collect::<Vec<_>>()).filter(|all| !all.is_empty());
+    let mut handlers: Vec<_> = handlers.collect();
+    handlers.sort_by(|one, other| one.name.cmp(&other.name));
+    status.runtime_handlers = Some(handlers).filter(|all| !all.is_empty());
     status.features = runtime.features.as_ref().map(|features| NodeFeatures {
         supplemental_groups_policy: Some(features.supplemental_groups_policy),
     });

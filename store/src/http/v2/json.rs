@@ -3,12 +3,13 @@
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 
+use crate::http::percent::shown;
 use crate::v2::{Event, NodeExtern};
 
 /// Encodes JSON with Go's HTML escaping.
 pub(super) fn text(value: &impl Serialize) -> String {
     // Only maps with non-string keys fail to encode, and there are none here.
-    let text = serde_json::to_string(value).unwrap_or_default();
+    let text = shown(serde_json::to_string(value).unwrap_or_default());
     let escaped = |letter: char| match letter {
         '<' => Some("\\u003c"),
         '>' => Some("\\u003e"),

@@ -179,7 +179,7 @@ fn a_limit_applies_before_sorting_if_there_is_no_order() {
 }
 
 #[test]
-fn keys_only_shows_the_lease_only_when_sorted_by_value() {
+fn keys_only_shows_the_lease() {
     let mut store = store();
     let mut txn = store.begin();
     txn.put("a".into(), "1".into(), 5, PutOptions::default())
@@ -189,7 +189,7 @@ fn keys_only_shows_the_lease_only_when_sorted_by_value() {
         keys_only: true,
         ..all()
     };
-    assert_eq!(store.range(&query).unwrap().kvs[0].lease, 0);
+    assert_eq!(store.range(&query).unwrap().kvs[0].lease, 5);
     query.sort_target = SortTarget::Value;
     let kv = &store.range(&query).unwrap().kvs[0];
     assert_eq!((kv.lease, kv.value.len()), (5, 0));

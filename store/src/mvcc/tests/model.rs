@@ -92,9 +92,6 @@ impl Model {
         if query.keys_only {
             for kv in &mut kvs {
                 kv.value = Bytes::new();
-                if query.sort_target != SortTarget::Value {
-                    kv.lease = 0;
-                }
             }
         }
         Ok(RangeResult { kvs, count, more })

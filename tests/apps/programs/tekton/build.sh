@@ -9,3 +9,4 @@ sed -i -E 's|ko://github.com/tektoncd/pipeline/cmd/([a-z]+)|ghcr.io/tektoncd/\1:
   "$out/files/config/"*.yaml
 rm "$out/files/config/events.yaml"
 image tektoncd/shell:test 65532
+image library/service:test 65532 sh -c 'trap exit TERM; sleep infinity & wait'

@@ -21,7 +21,7 @@ spec:
       taskSpec:
         workspaces: [{name: source}]
         results: [{name: sum}]
-        sidecars: [{name: service, image: "debian:13", script: "trap exit TERM; sleep infinity & wait"}]
+        sidecars: [{name: service, image: "service:test"}]
         steps:
         - name: add
           image: debian:13

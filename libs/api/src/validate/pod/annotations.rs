@@ -171,7 +171,7 @@ pub(super) fn changed(new: &Value, old: &Value, errors: &mut Vec<Error>) {
     check(now, &new["spec"], old, &path, errors);
 }
 
-fn only_some(new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(super) fn only_some(new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let kinds = |key: &str| match key {
         MIRROR => Some("mirror pod annotation"),
         _ if key.starts_with(APPARMOR_OF) => Some("AppArmor annotations"),

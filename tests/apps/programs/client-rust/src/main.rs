@@ -54,7 +54,9 @@ async fn apply_and_watch(maps: &Api<ConfigMap>) -> Result<()> {
     let since = since.resource_version.context("no version")?;
     let mut events = maps.watch(&Default::default(), &since).await?.boxed();
     for value in ["1", "2"] {
-        let note = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"value": value}});
+        let note = json!({
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "note"}, "data": {"value": value},
+        });
         let manager = PatchParams::apply("client");
         maps.patch("note", &manager, &Patch::Apply(note)).await?;
         let (kind, note) = match events.try_next().await? {
