@@ -11,6 +11,7 @@
 mod container;
 pub(crate) mod dial;
 pub(crate) mod forward;
+mod frames;
 pub(crate) mod headers;
 mod links;
 mod location;

@@ -16,6 +16,7 @@ use hyper_util::rt::TokioIo;
 
 use super::dial::Io;
 use super::forward::stream_response;
+use super::frames::FrameByFrame;
 use crate::chain::body;
 use crate::serve::Body;
 
@@ -102,12 +103,14 @@ pub(crate) async fn tunnel(
     }
     let server = hyper::upgrade::on(&mut response);
     let (mut parts, _) = response.into_parts();
+    let protocol = parts.headers.get(http::header::UPGRADE);
+    let is_websocket = protocol.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"));
     let (tunnel, open) = crate::serve::Tunnel::open();
     parts.extensions.insert(tunnel);
     tokio::spawn(async move {
         let _open = open;
         match futures::future::try_join(client, server).await {
-            Ok((client, server)) => join(client, server).await,
+            Ok((client, server)) => join(client, server, is_websocket).await,
             Err(error) => tracing::debug!(%error, "failed to upgrade proxied connection"),
         }
     });
@@ -115,9 +118,16 @@ pub(crate) async fn tunnel(
 }
 
 /// Copies data in both directions until both sides have closed.
-async fn join(client: Upgraded, server: Upgraded) {
+async fn join(client: Upgraded, server: Upgraded, is_websocket: bool) {
     let (mut client, mut server) = (TokioIo::new(client), TokioIo::new(server));
-    if let Err(error) = tokio::io::copy_bidirectional(&mut client, &mut server).await {
+    let copied = if is_websocket {
+        let (reader, writer) = tokio::io::split(client);
+        let mut client = tokio::io::join(reader, FrameByFrame::new(writer));
+        tokio::io::copy_bidirectional(&mut client, &mut server).await
+    } else {
+        tokio::io::copy_bidirectional(&mut client, &mut server).await
+    };
+    if let Err(error) = copied {
         tracing::debug!(%error, "failed to copy data on upgraded connection");
     }
 }

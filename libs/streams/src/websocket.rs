@@ -91,13 +91,19 @@ impl Channels {
             let written = {
                 let read = std::pin::pin!(read(&mut stream, coding, inlets, &probes));
                 tokio::select! {
-                    _ = containment::catch_async(containment::Unit::Connection, "WebSocket", read) => Err(Error::ConnectionClosed),
+                    failure = containment::catch_async(containment::Unit::Connection, "WebSocket", read) => {
+                        Err(failure.unwrap_or(Error::ConnectionClosed))
+                    }
                     written = write(&mut sink, coding, queue, count, &probes) => written,
                 }
             };
             outgoing.close();
             let socket = stream.reunite(sink).expect("they are halves of one socket");
             let finished = async {
+                if let Err(Error::Capacity(_)) = written {
+                    let refused = tokio::time::timeout(LINGER, refuse_long_message(socket)).await;
+                    return refused.map_err(io::Error::from)?;
+                }
                 written?;
                 let finished = tokio::time::timeout(LINGER, finish(socket)).await;
                 Ok::<_, Error>(finished.map_err(io::Error::from)??)
@@ -129,12 +135,14 @@ impl Drop for Channels {
     }
 }
 
+/// Returns why the input has ended.
 async fn read<T>(
     stream: &mut SplitStream<WebSocketStream<T>>,
     coding: Coding,
     mut inlets: Vec<Option<ReadSender>>,
     probes: &Notify,
-) where
+) -> Error
+where
     T: AsyncRead + AsyncWrite + Unpin,
 {
     let budget = ByteBudget::new(BUFFER_BYTES);
@@ -144,10 +152,7 @@ async fn read<T>(
             Ok(Message::Text(text)) => text.into(),
             // After a close frame, the next poll answers it and ends the stream.
             Ok(_) => continue,
-            Err(error) => {
-                tracing::debug!(%error, "WebSocket connection failed");
-                return;
-            }
+            Err(error) => return error,
         };
         let Ok(first) = bytes.try_get_u8() else {
             continue;
@@ -159,7 +164,7 @@ async fn read<T>(
                         inlets[usize::from(channel)] = None;
                     }
                     // A malformed close signal ends the connection, as in Kubernetes.
-                    _ => return,
+                    _ => break,
                 }
                 continue;
             }
@@ -173,6 +178,22 @@ async fn read<T>(
             inlet.put(bytes, &budget, || probes.notify_one()).await;
         }
     }
+    Error::ConnectionClosed
+}
+
+/// Names the limit to the client, which reads that only when it has sent the rest.
+async fn refuse_long_message<T>(mut socket: WebSocketStream<T>) -> Result<(), Error>
+where
+    T: AsyncRead + AsyncWrite + Unpin,
+{
+    let refusal = CloseFrame {
+        code: CloseCode::Size,
+        reason: format!("a message may have at most {MESSAGE_MAX} bytes").into(),
+    };
+    socket.send(Message::Close(Some(refusal))).await?;
+    socket.get_mut().shutdown().await?;
+    tokio::io::copy(socket.get_mut(), &mut tokio::io::sink()).await?;
+    Ok(())
 }
 
 async fn write<T>(
@@ -332,4 +353,18 @@ fn broken(error: Error) -> io::Error {
         Error::Io(error) => error,
         error => io::Error::new(io::ErrorKind::BrokenPipe, error),
     }
+}
+
+#[tokio::test]
+async fn a_message_past_the_limit_gets_a_close_frame_that_names_it() -> Result<(), Error> {
+    let (near, far) = tokio::io::duplex(1 << 20);
+    let _channels = Channels::start(accepted(far).await, Coding::Plain, 1);
+    let mut client = WebSocketStream::from_raw_socket(near, Role::Client, None).await;
+    client.send(vec![0; MESSAGE_MAX + 1].into()).await?;
+    let Some(Message::Close(Some(frame))) = client.next().await.transpose()? else {
+        panic!("there is no close frame");
+    };
+    assert_eq!(frame.code, CloseCode::Size);
+    assert!(frame.reason.contains(&MESSAGE_MAX.to_string()));
+    Ok(())
 }

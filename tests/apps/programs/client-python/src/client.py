@@ -41,6 +41,16 @@ text = base64.b64encode(Path("sent").read_bytes()).decode()
 execute(f"head -c {len(text)} | base64 -d > copy", text)
 Path("received").write_bytes(base64.b64decode(execute("base64 copy")[0]))
 
+# Before version 37, the client misses a frame that shares a TLS record with the one before.
+shell = stream(
+    client.CoreV1Api().connect_get_namespaced_pod_exec, POD, "default", command=["sh"],
+    stdin=True, stdout=True, stderr=True, _preload_content=False,
+)
+for _ in range(50):
+    shell.write_stdin("echo out; echo err >&2\n")
+    assert (shell.readline_stdout(timeout=20), shell.readline_stderr(timeout=20)) == ("out", "err")
+shell.close()
+
 socket = portforward(core.connect_get_namespaced_pod_portforward, POD, "default", ports="8080").socket(8080)
 socket.sendall(b"GET / HTTP/1.0\r\n\r\n")
 print("forward", b"".join(iter(lambda: socket.recv(4096), b"")).decode().splitlines()[-1])
