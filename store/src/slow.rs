@@ -86,7 +86,7 @@ impl Drop for Slow {
     fn drop(&mut self) {
         let took = self.began.elapsed();
         let is_slow = took > self.origin.warn_after;
-        if !is_slow && !tracing::enabled!(Level::DEBUG) {
+        if !is_slow && !tracing::event_enabled!(Level::DEBUG) {
             return;
         }
         let start = Timestamp::now() - took;
