@@ -29,13 +29,21 @@ field() { kubectl get "$1" --output="jsonpath=$2" "${@:3}"; echo; }
 # condition OBJECT TYPE [KUBECTL ARGUMENTS...]: prints the condition's status.
 condition() { field "$1" "{.status.conditions[?(@.type=='$2')].status}" "${@:3}"; }
 
-# Fails unless every workload of the cluster has all its pods, up to date and ready, and no pod is terminating.
+# Fails unless every workload of the cluster has all its pods, up to date and ready, and no pod is terminating. It counts
+# the pods too, since a workload's status may not yet show a deletion.
 settled() {
-  kubectl get deployments,statefulsets,daemonsets,pods --all-namespaces --output=json | jq --raw-output '.items[]
+  kubectl get deployments,statefulsets,daemonsets,pods --all-namespaces --output=json | jq --raw-output '
+    def is_ready: any(.status.conditions[]?; .type == "Ready" and .status == "True");
+    (.items | map(select(.kind == "Pod" and is_ready) | .metadata.labels // {})) as $ready
+    | .items[]
     | (.spec.replicas // .status.desiredNumberScheduled) as $wanted
-    | select(if .kind == "Pod" then .metadata.deletionTimestamp else .status | .observedGeneration == null
-        or [.availableReplicas // .numberAvailable // 0, .updatedReplicas // .updatedNumberScheduled // 0] != [$wanted, $wanted]
-      end or (.kind != "Pod" and .status.observedGeneration != .metadata.generation))
+    | .spec.selector.matchLabels as $labels
+    | select(if .kind == "Pod" then .metadata.deletionTimestamp else
+        .status.observedGeneration != .metadata.generation
+        or (.status | [.availableReplicas // .numberAvailable // 0, .updatedReplicas // .updatedNumberScheduled // 0])
+          != [$wanted, $wanted]
+        or ($ready | map(select(. + $labels == .)) | length) < $wanted
+      end)
     | "\(.kind) \(.metadata.name) is not settled"' | awk '{ print; failed = 1 } END { exit failed }'
 }
 
