@@ -340,6 +340,7 @@ impl World {
             .choose(rng)
             .unwrap(),
             keys_only: rng.random_bool(0.2),
+            without_leases: false,
             count_only: rng.random_bool(0.1),
             min_mod_revision: bound(rng),
             max_mod_revision: bound(rng),
