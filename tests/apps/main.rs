@@ -27,7 +27,7 @@ mod quick {
     transcripts! {
         ansible,
         kopf,
-        nats,
+        node_exporter,
         redis,
         rsyslog,
     }
@@ -52,7 +52,7 @@ mod programs {
         kafka,
         mariadb,
         mongodb,
-        node_exporter,
+        nats,
         opentofu,
         patroni,
         prometheus,

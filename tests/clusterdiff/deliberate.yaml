@@ -8,6 +8,10 @@
 - scenarios: ['*']
   facts: [Pod/a.allocatedResources.*, Pod/a.resources.*]
 
+# Kubernetes 1.34 warns of a missing pull secret although it pulls nothing (kubernetes/kubernetes#138432).
+- scenarios: [environment/read-only-root-and-missing-pull-secret]
+  facts: [events.Pod/a.FailedToRetrieveImagePullSecret]
+
 # Kubernetes 1.34 gives an HPA no generation (kubernetes/kubernetes#138228).
 - scenarios: [autoscaler]
   facts: [HorizontalPodAutoscaler/*.metadata.generation, HorizontalPodAutoscaler/*.observedGeneration]

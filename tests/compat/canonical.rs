@@ -37,7 +37,9 @@ pub(crate) fn outcome(step: &Step, outcome: &mut Outcome) {
     };
     match (step, &mut **reply) {
         (Step::Range(request), Reply::Range(reply)) => range(request, reply),
-        (Step::RangeStream(request), Reply::Range(reply)) => drop_lost_leases(request, reply),
+        (Step::RangeStream(request), Reply::RangeStream { whole, .. }) => {
+            drop_lost_leases(request, whole)
+        }
         (Step::Txn(request), Reply::Txn(reply)) => txn(request, reply),
         (_, Reply::TimeToLive(reply)) => reply.keys.sort(),
         (_, Reply::Leases(reply)) => reply.leases.sort_by_key(|lease| lease.id),

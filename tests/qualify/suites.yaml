@@ -264,15 +264,15 @@ suites:
     shards:
       - {name: programs, minutes: 8, run: "cargo xtask test apps quick:: programs::"}
       - {name: operators, minutes: 6, run: "cargo xtask test apps operators::"}
-      - {name: replacements, minutes: 8, run: "cargo xtask test apps replacements::"}
-      - {name: clients, minutes: 8, run: "cargo xtask test apps clients:: oracles::"}
+      - {name: replacements, minutes: 6, run: "cargo xtask test apps replacements::"}
+      - {name: clients, minutes: 5, run: "cargo xtask test apps clients:: oracles::"}
 
   - name: clusterdiff
     needs: [root, go, python3]
     setup: package
     sources: [tasks, harness, clusterdiff]
     shards:
-      - {name: workloads, minutes: 6, run: cargo xtask test clusterdiff autoscaler cron-job daemon-set deployment job replica-set stateful-set}
+      - {name: workloads, minutes: 2, run: cargo xtask test clusterdiff autoscaler cron-job daemon-set deployment job replica-set stateful-set}
       - {name: pods, minutes: 6, run: cargo xtask test clusterdiff environment init lifecycle probes storage-limits termination volumes}
       - {name: cluster, minutes: 4, run: cargo xtask test clusterdiff disruption-budget garbage-collection node-faults scheduling taints volume-binding}
       - {name: streams, minutes: 6, run: cargo xtask test clusterdiff streams}
@@ -461,8 +461,8 @@ suites:
     setup: package
     sources: [tasks, xtask/src/guest*]
     shards:
-      - {name: apparmor, minutes: 8, run: cargo xtask guest --hosts "$PINTLE_TEST_PINTLE" --host apparmor}
-      - {name: selinux, minutes: 10, run: cargo xtask guest --hosts "$PINTLE_TEST_PINTLE" --host selinux}
+      - {name: apparmor, minutes: 3, run: cargo xtask guest --hosts "$PINTLE_TEST_PINTLE" --host apparmor}
+      - {name: selinux, minutes: 6, run: cargo xtask guest --hosts "$PINTLE_TEST_PINTLE" --host selinux}
 
   - name: quick-start
     needs: [root, x86-64, apt-get, go]

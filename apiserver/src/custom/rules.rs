@@ -64,8 +64,10 @@ impl Node {
         is_stored: &dyn Fn(&str) -> bool,
     ) -> Option<Self> {
         let declared = items(&open_api[RULES]);
-        let own =
-            (inherited.is_none() && !declared.is_empty()).then(|| Schema::new(open_api, is_root));
+        let own = (inherited.is_none() && !declared.is_empty()).then(|| match is_root {
+            true => Schema::new(&with_bounded_names(open_api), true),
+            false => Schema::new(open_api, false),
+        });
         let schema = own.as_ref().or(inherited);
         let child = |open_api: &Value, inherited: Option<&Schema>| {
             open_api.as_object()?;
@@ -163,4 +165,37 @@ impl Rule {
             has_optional_old_self,
         }
     }
+}
+
+/// A resource's schema with the longest names that an object can have, so that rules about them fit the cost budget.
+fn with_bounded_names(open_api: &Value) -> Value {
+    let mut bounded = open_api.clone();
+    let declared = &open_api["properties"];
+    let metadata = &declared["metadata"]["properties"];
+    let identity = [
+        &declared["apiVersion"],
+        &declared["kind"],
+        &metadata["name"],
+        &metadata["generateName"],
+    ];
+    if identity.iter().any(|field| field["type"] != "string") {
+        let string = |name: &str, max: u64| {
+            let length = metadata[name]["maxLength"].as_u64().unwrap_or(max);
+            serde_json::json!({"type": "string", "maxLength": length.min(max)})
+        };
+        let names = serde_json::json!({"name": string("name", 253), "generateName": string("generateName", 252)});
+        let properties = &mut bounded["properties"];
+        properties["metadata"] = serde_json::json!({"type": "object", "properties": names});
+        for field in ["apiVersion", "kind"] {
+            properties[field] = serde_json::json!({"type": "string"});
+        }
+    }
+    bounded
+}
+
+#[test]
+fn the_name_of_a_custom_resource_is_bounded() {
+    let open_api = with_bounded_names(&serde_json::json!({"type": "object"}));
+    let size = Schema::new(&open_api, true).max_size(&["metadata", "name"]);
+    assert_eq!(size, Some(4 * 253));
 }

@@ -297,9 +297,6 @@ impl Bounds {
     }
 }
 
-/// The length of the longest name of an object.
-const NAME_MAX: u64 = 253;
-
 fn properties(schema: &Json, is_resource: bool) -> Option<BTreeMap<String, Schema>> {
     let declared = &schema["properties"];
     let compile = |(name, schema): (&String, &Json)| (name.clone(), Schema::new(schema, false));
@@ -318,9 +315,8 @@ fn properties(schema: &Json, is_resource: bool) -> Option<BTreeMap<String, Schem
     ];
     if is_resource && identity.iter().any(|field| field["type"] != "string") {
         let string = json!({"type": "string"});
-        let name = json!({"type": "string", "maxLength": NAME_MAX});
         let metadata =
-            json!({"type": "object", "properties": {"name": name, "generateName": name}});
+            json!({"type": "object", "properties": {"name": string, "generateName": string}});
         for (name, schema) in [
             ("apiVersion", &string),
             ("kind", &string),

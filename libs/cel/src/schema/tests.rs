@@ -70,9 +70,3 @@ fn invalid_data_fails_only_the_rule_that_reads_it() {
         );
     }
 }
-
-#[test]
-fn the_name_of_a_resource_is_bounded() {
-    let schema = Schema::new(&json!({"type": "object"}), true);
-    assert_eq!(schema.max_size(&["metadata", "name"]), Some(4 * 253));
-}

@@ -103,7 +103,7 @@ async fn a_pod_is_admitted_by_labels_that_the_watch_has_not_yet_delivered() {
     let mut cluster = Cluster::start().await;
     let gate = cluster.restart_with_gate().await;
     let spec =
-        json!({"nodeSelector": {"disk": "ssd"}, "containers": [{"name": "a", "image": "a"}]});
+        json!({"nodeSelector": {"disk": "ssd"}, "containers": [{"name": "a", "image": "nginx:1"}]});
     cluster.create(&spec).await;
     let rejected = cluster.until_phase("Failed").await;
     assert_eq!(rejected["status"]["reason"], "NodeAffinity");
