@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod;
+use tokio_util::sync::CancellationToken;
 
 /// Numbers of terminated containers, by container type, exit code and reason.
 pub type Terminations = BTreeMap<(&'static str, i32, String), u64>;
@@ -44,6 +45,9 @@ pub trait Pods: Send + Sync + 'static {
 
     /// Returns the pod with this namespace and name.
     fn get(&self, namespace: &str, name: &str) -> Option<Arc<Pod>>;
+
+    /// Cancelled once the API server's pods are known.
+    fn synced(&self) -> CancellationToken;
 
     /// Returns how many containers have terminated since the kubelet started.
     fn terminations(&self) -> Terminations {

@@ -195,6 +195,18 @@ impl Server {
             return extension::upgrade(self, hooks, &mut parts).unwrap_or_else(Into::into);
         }
         let route = Route::of(&parts.method, &path);
+        if matches!(
+            route,
+            Ok(Route::Pods
+                | Route::Logs(_)
+                | Route::Exec(_)
+                | Route::Attach(_)
+                | Route::Run(_)
+                | Route::Forward(_))
+        ) {
+            // Right after a start, a running pod would be reported as missing, which clients take for final.
+            let _ = tokio::time::timeout(SYNC_TIMEOUT, self.pods.synced().cancelled()).await;
+        }
         let result = match route.and_then(|it| it.if_enabled(self.handlers)) {
             Err(rejection) => Err(rejection),
             Ok(Route::Healthz) => Ok(reply::text(ping())),
@@ -220,6 +232,9 @@ impl Server {
         result.unwrap_or_else(Into::into)
     }
 }
+
+/// How long a request about pods waits for their first list. Static pods are served without it.
+const SYNC_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// The only health check, which passes whenever the kubelet responds.
 fn ping() -> &'static str {

@@ -181,6 +181,7 @@ impl Workers {
 
     /// All pods of the API server have been applied.
     pub(crate) fn synced(&self) {
+        self.shared.table.synced().cancel();
         self.retry_resizes(&mut self.all.lock());
     }
 

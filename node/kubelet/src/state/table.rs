@@ -9,6 +9,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use crate::base::hooks::Hooks;
 use crate::pod::{PodExt, is_static, is_terminal_phase};
@@ -19,6 +20,7 @@ pub(crate) struct Table {
     hooks: Arc<dyn Hooks>,
     entries: RwLock<BTreeMap<String, Entry>>,
     terminations: Mutex<Terminations>,
+    synced: CancellationToken,
 }
 
 #[derive(Debug)]
@@ -49,6 +51,7 @@ impl Table {
             hooks,
             entries: RwLock::default(),
             terminations: Mutex::default(),
+            synced: CancellationToken::new(),
         }
     }
 
@@ -157,6 +160,10 @@ impl Table {
 }
 
 impl Pods for Table {
+    fn synced(&self) -> CancellationToken {
+        self.synced.clone()
+    }
+
     fn claims(&self) -> Vec<MountedClaim> {
         let entries = self.entries.read();
         let claims = entries.values().flat_map(|it| &it.claims);

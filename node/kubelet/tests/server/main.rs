@@ -27,10 +27,15 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-/// A pod source with a single pod.
-struct SinglePod(Arc<Pod>);
+/// A pod source with a single pod. As after a start, a request finds it only by waiting for the first list.
+struct SinglePod(Arc<Pod>, CancellationToken);
 
 impl Pods for SinglePod {
+    fn synced(&self) -> CancellationToken {
+        self.1.cancel();
+        self.1.clone()
+    }
+
     fn all(&self) -> Vec<Arc<Pod>> {
         vec![self.0.clone()]
     }
@@ -39,7 +44,7 @@ impl Pods for SinglePod {
         let expected_key = (Some(namespace), Some(name));
         let metadata = &self.0.metadata;
         let is_match = (metadata.namespace.as_deref(), metadata.name.as_deref()) == expected_key;
-        is_match.then(|| self.0.clone())
+        (is_match && self.1.is_cancelled()).then(|| self.0.clone())
     }
 }
 
@@ -111,7 +116,7 @@ async fn start() -> Cluster {
     let stop = CancellationToken::new();
     let serving = serve(
         settings,
-        Arc::new(SinglePod(Arc::new(pod))),
+        Arc::new(SinglePod(Arc::new(pod), CancellationToken::new())),
         channel,
         client.clone(),
         stop.clone(),
