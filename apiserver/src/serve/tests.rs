@@ -157,7 +157,7 @@ async fn cancelled_requests_do_not_end_their_connection() {
             frame(RST_STREAM, id, &[0, 0, 0, 8]),
         ]
     };
-    let frames = (3..1000).step_by(2).flat_map(cancel);
+    let frames = (3..300).step_by(2).flat_map(cancel);
     assert!(serves_after(frames, Duration::from_secs(1)).await);
 }
 

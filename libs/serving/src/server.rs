@@ -27,8 +27,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// The concurrent requests of an HTTP/2 connection, as in Go.
 const STREAMS_MAX: u32 = 250;
 /// Requests that a client may cancel before the server has accepted them. h2's default of 20 is what one controller
-/// cancels when its context ends, and beyond it the connection is closed.
-const CANCELLED_MAX: usize = 4096;
+/// cancels when its context ends, and beyond it the connection is closed. A far higher limit would never stop a flood.
+const CANCELLED_MAX: usize = 200;
 /// The size of a request's headers, as in Go. Identity providers put a user's groups into the token.
 const HEADER_BYTES_MAX: u32 = 1 << 20;
 /// Their number in HTTP/1, for which hyper reserves room beforehand. Access proxies send one for each group.
