@@ -34,13 +34,30 @@ mod quick {
 
     #[test]
     fn the_manual_lists_the_programs_of_the_suite_and_no_other() {
-        let page = include_str!("../../docs/applications/programs.md");
+        let page = concat!(
+            include_str!("../../docs/applications/programs.md"),
+            include_str!("../../docs/store/programs.md")
+        );
         let links = page.split("](../../tests/apps/programs/").skip(1);
         let listed: std::collections::BTreeSet<_> = links
             .map(|it| it.split(')').next().unwrap().into())
             .collect();
         let programs = std::fs::read_dir(format!("{}/programs", crate::site::SUITE)).unwrap();
         assert_eq!(listed, programs.map(|it| it.unwrap().file_name()).collect());
+    }
+
+    #[test]
+    fn each_program_of_the_store_meets_a_killed_leader_and_a_rolling_restart() {
+        let programs = std::fs::read_dir(format!("{}/programs", crate::site::SUITE)).unwrap();
+        let mut programs: Vec<_> = programs.map(|it| it.unwrap()).collect();
+        programs.retain(|it| it.file_name().to_string_lossy().starts_with("etcd-"));
+        assert!(programs.len() >= 12);
+        for program in programs {
+            let task = std::fs::read_to_string(program.path().join("task.txt")).unwrap();
+            for step in ["kill_leader", "rolling_restart"] {
+                assert!(task.contains(step), "{program:?} lacks {step}");
+            }
+        }
     }
 }
 
@@ -110,6 +127,24 @@ mod clients {
         client_python,
         client_ruby,
         client_rust,
+    }
+}
+
+/// Programs that use the store, on three members, across a killed leader and a rolling restart.
+mod store {
+    transcripts! {
+        etcd_coredns,
+        etcd_flannel,
+        etcd_jetcd,
+        etcd_kubernetes,
+        etcd_node,
+        etcd_patroni,
+        etcd_python,
+        etcd_seaweedfs,
+        etcd_tooz,
+        etcd_traefik,
+        etcd_vault,
+        etcd_vitess,
     }
 }
 

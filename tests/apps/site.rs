@@ -104,6 +104,10 @@ impl<'a> Site<'a> {
             }
         }
         self.run_commands(&part)?;
+        // The programs that use only the store start its members themselves.
+        if self.machines.is_empty() {
+            return Ok(());
+        }
         let survivors = self.survivors.as_ref().expect("Pintle has been restarted");
         survivors.assert_none_was_killed(&self.machines[0]);
         for machine in &mut self.machines {

@@ -2,6 +2,8 @@
 # What the commands of a transcript can do, besides running this machine's programs.
 set -o pipefail
 unset BASH_ENV http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
+# shellcheck source=tests/apps/store.sh
+. "${BASH_SOURCE[0]%/*}/store.sh"
 
 kubectl() { "$KUBECTL" "$@"; }
 pintle() { "$PINTLE" "$@"; }
@@ -90,6 +92,7 @@ inside() {
 # save_logs DIRECTORY: also prints the pods and the warnings.
 save_logs() {
   find . -maxdepth 1 -name "*.log" -exec cp {} "$1" \;
+  [ -e "$KUBECONFIG" ] || return 0
   kubectl get all,pvc,endpointslices,events --all-namespaces --output=wide >"$1/objects.txt"
   kubectl get pods --all-namespaces --output=yaml >"$1/pods.yaml"
   kubectl get pods --all-namespaces --no-headers | while read -r namespace pod rest; do

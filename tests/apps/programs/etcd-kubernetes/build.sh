@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+conda kubernetes-server=1.34.3

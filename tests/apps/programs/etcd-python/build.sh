@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+debian python3-etcd

@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+conda seaweedfs=4.18

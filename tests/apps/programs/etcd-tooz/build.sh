@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+pypi tooz==9.2.0 etcd3gw==2.8.0

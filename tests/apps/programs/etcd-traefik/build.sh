@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+conda traefik=3.7.1

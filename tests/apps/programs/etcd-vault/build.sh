@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+conda vault=1.21.4
