@@ -45,7 +45,7 @@ public class Main {
 
   static Client connect(String endpoints) throws IOException {
     return Client.builder().endpoints(endpoints.split(",")).user(bytes("app")).password(bytes("secret"))
-        .authority("127.0.0.1").sslContext(it -> it.trustManager(new File("ca.crt"))).build();
+        .sslContext(it -> it.trustManager(new File("ca.crt"))).build();
   }
 
   static ByteSequence lock(Client client, String name) {
