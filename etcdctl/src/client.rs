@@ -11,8 +11,8 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use dial::{Connection, Target};
 use http::header::{AUTHORIZATION, HOST};
-use http::{Request, StatusCode};
-use http_body_util::{BodyExt as _, Empty};
+use http::{HeaderValue, Request, Response, Uri};
+use http_body_util::{BodyExt as _, Full};
 use prost::Message;
 use tokio::time::Instant;
 use tonic::metadata::AsciiMetadataValue;
@@ -34,6 +34,15 @@ pub(crate) mod queue;
 pub(crate) mod status;
 mod transport;
 pub(crate) mod watch;
+
+pub(crate) type HttpRequest = Request<Full<Bytes>>;
+
+/// The request that GETs a path.
+pub(crate) fn get(path: &'static str) -> HttpRequest {
+    let mut request = HttpRequest::default();
+    *request.uri_mut() = Uri::from_static(path);
+    request
+}
 
 /// A client of one cluster. A clone starts with the same connection and token, and fails over by itself.
 #[derive(Clone)]
@@ -100,35 +109,40 @@ impl Client {
     /// Reads `/metrics` from the member that answered the last call.
     pub(crate) async fn metrics(&self) -> Result<String, String> {
         let live = self.live.as_ref().ok_or("no member is connected")?;
-        Ok(self.get_from(&live.target, "/metrics").await?.1)
+        let response = self.exchange(&live.target, get("/metrics")).await?;
+        Ok(String::from_utf8_lossy(response.body()).into_owned())
     }
 
-    /// GETs a path from one endpoint, with the user's password for the v2 API.
-    pub(crate) async fn get(
+    /// Sends an HTTP request to one endpoint, with the user's password for the v2 API.
+    pub(crate) async fn http(
         &self,
         endpoint: &str,
-        path: &str,
-    ) -> Result<(StatusCode, String), String> {
-        self.get_from(&endpoints::target(endpoint), path).await
+        request: HttpRequest,
+    ) -> Result<Response<Bytes>, String> {
+        self.exchange(&endpoints::target(endpoint), request).await
     }
 
-    async fn get_from(&self, target: &Target, path: &str) -> Result<(StatusCode, String), String> {
+    async fn exchange(
+        &self,
+        target: &Target,
+        mut request: HttpRequest,
+    ) -> Result<Response<Bytes>, String> {
         let host = match target {
             Target::Tcp(address) => address.as_str(),
             Target::Unix(_) => "localhost",
         };
-        let mut request = Request::get(path).header(HOST, host);
-        if let Some(login) = self.credentials().filter(|_| path.starts_with("/v2/")) {
+        let header = |text: &str| HeaderValue::from_str(text).map_err(|why| why.to_string());
+        request.headers_mut().insert(HOST, header(host)?);
+        let is_v2 = request.uri().path().starts_with("/v2/");
+        if let Some(login) = self.credentials().filter(|_| is_v2) {
             let pair = STANDARD.encode(format!("{}:{}", login.name, login.password));
-            request = request.header(AUTHORIZATION, format!("Basic {pair}"));
+            let basic = header(&format!("Basic {pair}"))?;
+            request.headers_mut().insert(AUTHORIZATION, basic);
         }
-        let request = request.body(Empty::<Bytes>::new());
-        let request = request.map_err(|why| why.to_string())?;
         let stream = target.stream(self.globals.tls.as_ref()).await?;
         let exchange = async {
             let (head, body) = dial::http::send(stream, request).await?.into_parts();
-            let body = body.collect().await?.to_bytes();
-            hyper::Result::Ok((head.status, String::from_utf8_lossy(&body).into_owned()))
+            hyper::Result::Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
         };
         exchange.await.map_err(|why| why.to_string())
     }

@@ -27,6 +27,7 @@ mod replay;
 mod seed;
 mod spool;
 mod target;
+mod v2;
 mod verify;
 
 // The commands.

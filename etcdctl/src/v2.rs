@@ -10,7 +10,7 @@
 //! of Go's `flag` package, and the exit codes have other meanings.
 
 mod cli;
-mod client;
+pub(crate) mod client;
 mod command;
 mod fault;
 mod flag;

@@ -14,7 +14,6 @@ pub(crate) mod install;
 pub(crate) mod name;
 mod policy;
 pub(crate) mod revocations;
-pub(crate) mod s3;
 pub(crate) mod save;
 mod schedule;
 pub(crate) mod succession;

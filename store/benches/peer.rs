@@ -93,6 +93,7 @@ fn node(id: u64, responded: Option<Sender<usize>>, threads: usize) -> io::Result
         responded: responded.map(Mutex::new),
     }));
     let services = Services {
+        kv: None,
         routes: peers.routes(),
         http: axum::Router::new(),
         metrics_http: axum::Router::new(),

@@ -66,6 +66,7 @@ async fn serve(start: Start) -> Result<(), Failure> {
     let metrics = Arc::new(Metrics::new(start.config.metrics_extensive)?);
     let access = Access::new(&start.config);
     let services = Services {
+        kv: None,
         routes: tonic::service::Routes::default(),
         http: client_router(Arc::new(Healthy), Arc::clone(&metrics), None, None, access),
         metrics_http: metrics_router(Arc::new(Healthy), Arc::clone(&metrics)),

@@ -17,6 +17,7 @@ mod help;
 mod ignored;
 mod parse;
 mod rotation;
+mod schedule;
 mod security;
 mod settings;
 mod typed;
@@ -31,6 +32,7 @@ pub use gocompat::quote::quote;
 pub use help::{FLAGS as HELP_FLAGS, USAGE, full as help_text};
 pub use parse::{Parsed, parse};
 pub use rotation::Rotation;
+pub use schedule::Schedule;
 pub use security::Security;
 pub use typed::{
     AutoCompaction, ClusterState, Config, JOURNAL, Keepalive, LogConfig, LogFormat, LogLevel,

@@ -206,6 +206,8 @@ pub fn prepare(mut config: Config, stop: watch::Receiver<bool>) -> Result<Start,
 fn warn_of_foreign_files(config: &Config, data: &DataDir) {
     let outputs = config.log.outputs.iter().map(Path::new);
     let outputs = outputs.chain(config.archive_dir.as_deref());
+    let outputs = outputs.chain(config.schedule.iter().map(|it| it.dir.as_path()));
+    let outputs = outputs.chain(config.audit_log.iter().map(|it| it.0.as_path()));
     let outputs: Vec<_> = outputs.flat_map(std::path::absolute).collect();
     for path in data.foreign() {
         let holds_output = |path: PathBuf| outputs.iter().any(|output| output.starts_with(&path));

@@ -22,6 +22,7 @@ mod throttle;
 pub mod version;
 
 // Configuration and telemetry.
+pub mod audit;
 pub mod config;
 pub mod logging;
 pub mod metrics;

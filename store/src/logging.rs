@@ -21,6 +21,7 @@ mod rotate;
 mod sink;
 
 pub use line::Json;
+pub(crate) use rotate::Rotating;
 
 use crate::config::{LogConfig, LogFormat, LogLevel};
 use sink::Sink;

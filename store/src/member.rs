@@ -9,6 +9,7 @@ mod compactor;
 mod copy;
 mod corrupt;
 mod defrag;
+mod embedded;
 mod expiry;
 mod health;
 mod leaderless;
@@ -20,6 +21,7 @@ mod removal;
 mod repair;
 mod replay;
 mod run;
+mod schedule;
 mod scrub;
 mod serve;
 mod versions;
@@ -27,6 +29,7 @@ mod versions;
 pub use bootstrap::QueryPeer;
 pub use copy::{Copy, CopyError, data_dir_of, restore_from};
 pub use defrag::defragment;
+pub use embedded::Embedded;
 pub use open::{Opened, open};
 pub use run::{Running, start};
 pub use serve::{serve, serve_embedded};
@@ -37,7 +40,7 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A directory or a thread could not be created.
-    #[error("cannot {step} {path}", path = path.display())]
+    #[error("cannot {step} {path}: {source}", path = path.display())]
     Io {
         /// The operation that failed.
         step: &'static str,

@@ -5,7 +5,7 @@
 //! addition: hot paths resolve the child of a labelled family once, up front.
 //!
 //! `absent` exports the metrics of components that Pintle lacks (bbolt's commits, Go's runtime) as zero, because
-//! harnesses look forevery name.
+//! harnesses look for every name.
 
 mod absent;
 mod disk;
@@ -15,6 +15,7 @@ mod latency;
 mod lease;
 mod mvcc;
 mod network;
+mod optional;
 mod peer;
 mod process;
 mod proxy;
@@ -31,6 +32,7 @@ pub use latency::Latency;
 pub use lease::Lease;
 pub use mvcc::Mvcc;
 pub use network::Network;
+pub(crate) use optional::Snapshots;
 pub use peer::{Peer, PeerMetrics, SnapshotMetrics};
 pub use proxy::Proxy;
 pub use requests::Requests;

@@ -1,8 +1,9 @@
 //! gRPC services of the etcd v3 API, one file per service. Each handler validates the request, executes it and fills in
 //! the response header.
 
+mod audited;
 mod auth;
-mod backup;
+pub(crate) mod backup;
 mod check;
 mod cluster;
 mod credentials;
@@ -41,13 +42,17 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt as _;
 use prost::Message as _;
 use proto::etcdserverpb as pb;
+use proto::etcdserverpb::kv_server::KvServer;
 use tokio::sync::Semaphore;
 use tonic::Status;
+use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
 use tonic::codegen::BoxFuture;
 use tonic::service::Routes;
+use tower::Service as _;
 
 use crate::alarm::Space;
 use crate::apply::{Identity, Reply, Shared};
@@ -66,6 +71,15 @@ use self::metadata::Learners;
 
 /// A ReadIndex that takes longer counts as slow. This is etcd's retry interval.
 const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
+
+/// A service that is called without a router, whose boxes and extensions would be a tenth of a small request's cost.
+pub type Direct = Arc<
+    dyn Fn(
+            http::Request<Body>,
+        ) -> futures::future::BoxFuture<'static, http::Response<axum::body::Body>>
+        + Send
+        + Sync,
+>;
 
 /// The configuration that the services need.
 #[derive(Clone, Debug)]
@@ -88,6 +102,13 @@ pub struct Limits {
     pub strict_reconfig_check: bool,
     /// `--election-timeout`.
     pub election_timeout: Duration,
+}
+
+impl Limits {
+    /// The largest request with its framing.
+    fn message_bytes_max(&self) -> usize {
+        self.request_bytes_max + 512 * 1024
+    }
 }
 
 /// A running member, as its services see it.
@@ -128,6 +149,8 @@ pub struct Member {
     pub compacting: tokio::sync::watch::Receiver<bool>,
     /// The member's metrics.
     pub metrics: Arc<Metrics>,
+    /// The audit log, if there is one.
+    pub audit: Option<Arc<crate::audit::Log>>,
     /// Where temporary files may be put (`<data-dir>/member`).
     pub directory: std::path::PathBuf,
 }
@@ -191,31 +214,44 @@ impl LocalKv {
     }
 }
 
+/// A generated server with what all services have in common.
+macro_rules! wrapped {
+    ($member:ident, $server:path, $service:expr, $learners:expr) => {{
+        use $server as Server;
+        let server = Server::new($service)
+            .accept_compressed(CompressionEncoding::Gzip)
+            .send_compressed(CompressionEncoding::Gzip)
+            .max_decoding_message_size($member.limits.message_bytes_max())
+            .max_encoding_message_size(usize::MAX);
+        tonic::service::interceptor::InterceptedService::new(
+            audited::Audited(long::LongResponses(server), $member.clone()),
+            metadata::Check::new($member.clone(), $learners),
+        )
+    }};
+}
+
 impl Member {
+    /// The KV service alone, which is called more often than all others together.
+    pub fn kv_service(self: &Arc<Self>) -> Direct {
+        let service = wrapped!(self, KvServer, kv::Service(self.clone()), Learners::PerCall);
+        Arc::new(move |request| {
+            let called = service.clone().call(request);
+            Box::pin(called.map(|Ok(response)| response.map(axum::body::Body::new)))
+        })
+    }
+
     /// All services of the client port.
     pub fn routes(self: &Arc<Self>) -> Routes {
-        let limit = self.limits.request_bytes_max + 512 * 1024;
         let mut routes = Routes::default();
         macro_rules! add {
             ($server:path, $service:expr, $learners:expr) => {{
-                use $server as Server;
-                let server = Server::new($service)
-                    .accept_compressed(CompressionEncoding::Gzip)
-                    .send_compressed(CompressionEncoding::Gzip)
-                    .max_decoding_message_size(limit)
-                    .max_encoding_message_size(usize::MAX);
-                let check = metadata::Check::new(self.clone(), $learners);
-                routes = std::mem::take(&mut routes).add_service(
-                    tonic::service::interceptor::InterceptedService::new(
-                        long::LongResponses(server),
-                        check,
-                    ),
-                );
+                let service = wrapped!(self, $server, $service, $learners);
+                routes = std::mem::take(&mut routes).add_service(service);
             }};
         }
         // A learner serves few RPCs; these two services check each call themselves.
         let (rejected, per_call) = (Learners::Rejected, Learners::PerCall);
-        add!(pb::kv_server::KvServer, kv::Service(self.clone()), per_call);
+        add!(KvServer, kv::Service(self.clone()), per_call);
         add!(
             proto::encoded::watch_server::WatchServer,
             watch::Service(self.clone()),

@@ -81,6 +81,8 @@ pub struct Options {
     authenticates_users: bool,
     /// Calls that take longer are logged.
     warn_after: Duration,
+    /// Whether the gRPC services need each call's client, for the audit log.
+    names_clients: bool,
 }
 
 impl Options {
@@ -97,6 +99,7 @@ impl Options {
             checks_address: false,
             authenticates_users: config.client_security.tls.client_cert_auth,
             warn_after: config.warning_unary_request_duration,
+            names_clients: config.audit_log.is_some(),
         }
     }
 
@@ -113,6 +116,7 @@ impl Options {
             checks_address: false,
             authenticates_users: false,
             warn_after: Duration::MAX,
+            names_clients: false,
         }
     }
 
@@ -152,6 +156,8 @@ impl ConnectionLimit {
 pub struct Services {
     /// The gRPC services.
     pub routes: tonic::service::Routes,
+    /// A shorter way to the KV service among them.
+    pub kv: Option<crate::rpc::Direct>,
     /// The HTTP paths of the client port.
     pub http: axum::Router,
     /// The HTTP paths of the metrics port.

@@ -11,12 +11,12 @@ use std::num::NonZero;
 use std::time::{Duration, Instant};
 
 /// Background threads get the machine's CPU time divided by this.
-const CPU_DIVISOR: u32 = 8;
+const CPU_DIVISOR: u32 = 4;
 /// Work that blocks the apply loop gets its time divided by this.
 const TIME_DIVISOR: u32 = 5;
 /// How long a thread works between checks for client writes.
 const SLICE: Duration = Duration::from_micros(500);
-/// The maximum delay. A slice that would earn more was waiting for a disk, a client or a CPU, not working.
+/// The maximum delay. A slice that would earn more was waiting, not working.
 const DELAY_MAX: Duration = Duration::from_millis(10);
 
 /// Computes the delay after each slice of work. `writes` is any counter that changes when clients write.
@@ -55,6 +55,8 @@ impl Throttle {
 pub(crate) struct ThreadThrottle {
     throttle: Throttle,
     slice_began: Instant,
+    /// The thread's CPU time then. Waiting for a disk, a client or a CPU earns no delay.
+    used: Duration,
 }
 
 impl ThreadThrottle {
@@ -64,15 +66,22 @@ impl ThreadThrottle {
         Self {
             throttle: Throttle::on(processors, writes),
             slice_began: Instant::now(),
+            used: cpu_time(),
         }
     }
 
     /// Sleeps if a delay is due. Call it after each small step, with no lock held.
     pub(crate) fn pause_if_due(&mut self, writes: u64) {
-        let worked = self.slice_began.elapsed();
-        if worked >= SLICE {
+        if self.slice_began.elapsed() >= SLICE {
+            let before = std::mem::replace(&mut self.used, cpu_time());
+            let worked = self.used.saturating_sub(before);
             std::thread::sleep(self.throttle.delay(worked, writes));
             self.slice_began = Instant::now();
         }
     }
+}
+
+fn cpu_time() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+    Duration::try_from(time).unwrap_or_default()
 }

@@ -99,3 +99,74 @@ fn every_member_enforces_permissions() {
         assert_enforced(&server.endpoint());
     }
 }
+
+#[test]
+fn a_lock_and_a_campaign_outlast_their_token() {
+    use proto::etcdserverpb::auth_client::AuthClient;
+    use proto::v3electionpb::{CampaignRequest, election_client::ElectionClient};
+    use proto::v3lockpb::{LockRequest, lock_client::LockClient};
+
+    use crate::stores::{Kind, Store, block_on};
+
+    fn with_token<T>(message: T, token: &str) -> tonic::Request<T> {
+        let mut request = tonic::Request::new(message);
+        request
+            .metadata_mut()
+            .insert("token", token.parse().unwrap());
+        request
+    }
+
+    let mut store = Store::running(Kind::Pintle);
+    (1..=2).for_each(|id| store.grant(id, 600));
+    for line in [
+        "put turn/lock/0 1",
+        "put turn/seat/0 1",
+        "user add root:secret",
+        "user grant-role root root",
+        "auth enable",
+    ] {
+        store.ok(line);
+    }
+    store.credentials = "--user=root:secret".to_owned();
+    let url = store.urls.clone();
+    let waiting = std::thread::spawn(move || {
+        block_on(async {
+            let (name, password) = ("root".into(), "secret".into());
+            let login = proto::etcdserverpb::AuthenticateRequest { name, password };
+            let mut auth = AuthClient::connect(url.clone()).await.unwrap();
+            let token = auth.authenticate(login).await.unwrap().into_inner().token;
+            let mut locks = LockClient::connect(url.clone()).await.unwrap();
+            let mut elections = ElectionClient::connect(url).await.unwrap();
+            let (name, value) = ("turn/seat".into(), "me".into());
+            let lock = LockRequest {
+                name: "turn/lock".into(),
+                lease: 1,
+            };
+            let campaign = CampaignRequest {
+                name,
+                lease: 2,
+                value,
+            };
+            tokio::try_join!(
+                locks.lock(with_token(lock, &token)),
+                elections.campaign(with_token(campaign, &token))
+            )
+            .map(drop)
+        })
+    });
+    wait_until(|| store.json("get turn/ --prefix")["count"] == 4);
+    // This ends the token as its expiry would.
+    let mut passwd = std::process::Command::new("sh");
+    let line = r#"echo other | "$0" $1 user passwd root --interactive=false"#;
+    harness::succeed(
+        passwd
+            .args(["-c", line])
+            .arg(harness::binary("etcdctl").unwrap())
+            .arg(store.flags()),
+        DEADLINE,
+    );
+    store.credentials = "--user=root:other".to_owned();
+    store.ok("del turn/lock/0");
+    store.ok("del turn/seat/0");
+    waiting.join().unwrap().unwrap();
+}

@@ -21,7 +21,9 @@
 //! this passes against the real etcd.
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
+mod audit;
 mod auth;
+mod authorities;
 mod chaos;
 mod client;
 mod command;
@@ -36,6 +38,7 @@ mod kubeadm;
 mod load;
 mod member;
 mod membership;
+mod methods;
 mod migration;
 mod mixin;
 mod p521;
@@ -46,10 +49,12 @@ mod regress;
 mod rejoin;
 mod restore;
 mod rolling;
+mod schedule;
 mod secure;
 mod service;
 mod slow;
 mod spans;
+mod stores;
 mod v2;
 
 use tokio::sync::Mutex;

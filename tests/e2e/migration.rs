@@ -7,4 +7,3 @@ mod gateway;
 mod kills;
 mod leftovers;
 mod long;
-mod store;

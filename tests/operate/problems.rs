@@ -7,7 +7,6 @@ use std::fs;
 use harness::machines::{Machine, Network};
 use harness::{DEADLINE, eventually, wait_until};
 
-use crate::snapshots::mock;
 use reported::{await_event, await_problem};
 
 const UP: [&str; 3] = ["up", "--no-node", "--disable=gateway-api"];
@@ -86,8 +85,10 @@ fn failing_backups_show_and_retention_spares_an_earlier_store() {
     let Some(network) = Network::isolated() else {
         return;
     };
-    let (mut server, (endpoint, bucket)) =
-        (network.machine("one", 0), mock::start_at("10.99.0.254"));
+    let (mut server, (endpoint, bucket)) = (
+        network.machine("one", 0),
+        harness::bucket::start_at("10.99.0.254"),
+    );
     let endpoint = format!("--s3-endpoint={endpoint}");
     let flags = [
         "--snapshot-interval=1s",
@@ -110,7 +111,7 @@ fn failing_backups_show_and_retention_spares_an_earlier_store() {
     let metrics = server.kubectl("get --raw /metrics");
     assert!(metrics.contains("\npintle_server_problem{reason=\"BackupFailed\"} 1\n"));
     assert!(metrics.contains("\npintle_snapshot_failures_total "));
-    fs::write(keys, mock::CREDENTIALS).unwrap();
+    fs::write(keys, harness::bucket::CREDENTIALS).unwrap();
     await_problem(&server, "");
     let objects = || Vec::from_iter(bucket.lock().objects.keys().cloned());
     wait_until(|| !objects().is_empty());

@@ -10,7 +10,7 @@ use harness::machines::{Machine, Network};
 use harness::{wait_for_ok, wait_until};
 
 use crate::join::{create, revoke};
-use crate::snapshots::{etcdctl, mock, stored};
+use crate::snapshots::{etcdctl, stored};
 
 /// Checks a protection on a server, and says what it found instead.
 type Row = fn(&Protected, &Machine) -> Result<(), String>;
@@ -339,7 +339,7 @@ impl Protected {
         for (name, text) in [
             ("admission.yaml", ADMISSION),
             ("audit.yaml", AUDIT),
-            ("credentials", mock::CREDENTIALS),
+            ("credentials", harness::bucket::CREDENTIALS),
         ] {
             fs::write(cluster.files.join(name), text).unwrap();
         }
@@ -388,7 +388,7 @@ impl Protected {
     }
 
     fn uploads_no_keys(&self, server: &Machine) -> Result<(), String> {
-        let (endpoint, bucket) = mock::start_at("10.99.0.254");
+        let (endpoint, bucket) = harness::bucket::start_at("10.99.0.254");
         let credentials = self.path("credentials");
         let flags = [
             "--s3-bucket=backups",

@@ -1,8 +1,5 @@
 //! `pintle snapshot`, scheduled snapshots, and the encryption of Secrets.
 
-#[path = "../../src/operations/backup/s3/mock.rs"]
-pub(crate) mod mock;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -151,10 +148,12 @@ fn scheduled_snapshots_are_retried_and_pruned_locally_and_in_s3() {
     let Some(network) = Network::isolated() else {
         return;
     };
-    let (mut server, (endpoint, bucket)) =
-        (network.machine("one", 0), mock::start_at("10.99.0.254"));
+    let (mut server, (endpoint, bucket)) = (
+        network.machine("one", 0),
+        harness::bucket::start_at("10.99.0.254"),
+    );
     let credentials = network.directory().join("credentials");
-    fs::write(&credentials, mock::CREDENTIALS).unwrap();
+    fs::write(&credentials, harness::bucket::CREDENTIALS).unwrap();
     let s3 = format!(
         "--s3-endpoint={endpoint} --s3-bucket=backups --s3-prefix=site --s3-credentials-file={}",
         credentials.display()
@@ -216,9 +215,9 @@ fn nothing_is_uploaded_until_one_of_the_servers_is_given_a_recipient() {
         return;
     };
     let [mut one, mut two] = ["one", "two"].map(|it| network.machine(it, 0));
-    let (endpoint, bucket) = mock::start_at("10.99.0.254");
+    let (endpoint, bucket) = harness::bucket::start_at("10.99.0.254");
     let credentials = network.directory().join("credentials");
-    fs::write(&credentials, mock::CREDENTIALS).unwrap();
+    fs::write(&credentials, harness::bucket::CREDENTIALS).unwrap();
     let flags = format!(
         "up --no-node --bind-address=0.0.0.0 --snapshot-interval=1s --s3-endpoint={endpoint} --s3-bucket=backups \
          --s3-credentials-file={}",
@@ -256,8 +255,10 @@ fn encrypted_snapshots_need_their_key_and_open_with_age() {
     let Some(network) = Network::isolated() else {
         return;
     };
-    let (mut server, (endpoint, bucket)) =
-        (network.machine("one", 0), mock::start_at("10.99.0.254"));
+    let (mut server, (endpoint, bucket)) = (
+        network.machine("one", 0),
+        harness::bucket::start_at("10.99.0.254"),
+    );
     let shell = |script: &str| {
         let mut command = std::process::Command::new("sh");
         command.args(["-ec", script]);
@@ -265,7 +266,7 @@ fn encrypted_snapshots_need_their_key_and_open_with_age() {
     };
     let path = |name: &str| network.directory().join(name).display().to_string();
     let public = shell("age-keygen -o key; age-keygen -o other; age-keygen -y key");
-    fs::write(path("credentials"), mock::CREDENTIALS).unwrap();
+    fs::write(path("credentials"), harness::bucket::CREDENTIALS).unwrap();
     refused(
         &server,
         &["snapshot", "restore", &path("key")],

@@ -47,7 +47,6 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
         Some((first, _)) if first == "gateway" => gateway(workspace),
         Some((first, rest)) if first == "plane" => plane(workspace, rest),
         _ => {
-            let links = link(workspace, &measured_binary(workspace)?)?;
             cargo(workspace, &["build", "--release", "-p", "load"])?;
             let mut arguments = match arguments {
                 [] => ["table", "--last", RESULTS].map(str::to_owned).to_vec(),
@@ -55,6 +54,7 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             };
             run_last_again(workspace, &mut arguments)?;
             if !has_flag(&arguments, "--ours") {
+                let links = link(workspace, &measured_binary(workspace)?)?;
                 arguments.push(format!("--ours={}", links.join("etcd").display()));
             }
             measure(workspace, "release/load", &arguments)
@@ -102,7 +102,8 @@ fn failover(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     command
         .args(arguments)
         .env("PINTLE_TEST_ETCD", links.join("etcd"))
-        .env("PINTLE_TEST_ETCDCTL", links.join("etcdctl"));
+        .env("PINTLE_TEST_ETCDCTL", links.join("etcdctl"))
+        .env("PINTLE_TEST_ETCDUTL", links.join("etcdutl"));
     crate::run_visibly(&mut command)
 }
 

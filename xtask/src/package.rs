@@ -33,8 +33,8 @@ pub(crate) struct Package {
     /// The architectures to build for, comma-separated [default: this machine's]
     #[arg(long, value_delimiter = ',')]
     arch: Vec<Architecture>,
-    /// The cargo profile to build with; `dist` is slower to build and a little faster to run
-    #[arg(long, default_value = "release", value_parser = ["release", "dist", "profiling"])]
+    /// The cargo profile to build with; `release` is quicker to build and a little slower to run
+    #[arg(long, default_value = "dist", value_parser = ["release", "dist", "profiling"])]
     profile: String,
     /// Package this binary instead of building one; can be repeated, once for each architecture
     #[arg(long, conflicts_with_all = ["profile", "arch"])]

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Parser, Subcommand};
-use failover::{bench, table};
+use failover::{bench, migration, table};
 use harness::netns;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -28,6 +28,8 @@ enum Command {
     Compare(table::Compare),
     /// Measure how long oversized requests delay a put, and whether they cause an election
     Oversized(bench::oversized::Options),
+    /// Move a busy etcd to a distant Pintle that starts late; needs root
+    Migration(migration::Options),
 }
 
 fn main() -> ExitCode {
@@ -45,7 +47,9 @@ fn main() -> ExitCode {
 /// Restarts this program in private network and mount namespaces, if the command needs them.
 fn isolate(arguments: &Arguments) -> anyhow::Result<()> {
     let is_table = matches!(arguments.command, Some(Command::Table(_)));
-    if netns::is_isolated() || !(is_table || arguments.bench.distance_ms.is_some()) {
+    let is_migration = matches!(arguments.command, Some(Command::Migration(_)));
+    if netns::is_isolated() || !(is_table || is_migration || arguments.bench.distance_ms.is_some())
+    {
         return Ok(());
     }
     ensure!(
@@ -71,6 +75,7 @@ async fn run(arguments: &Arguments) -> anyhow::Result<()> {
             Some(Command::Table(table)) => table.run().await,
             Some(Command::Compare(compare)) => compare.run(),
             Some(Command::Oversized(options)) => options.run().await,
+            Some(Command::Migration(options)) => options.run().await,
         }
     };
     // Dropping the command stops its servers and removes their files.

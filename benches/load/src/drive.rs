@@ -3,7 +3,7 @@
 mod quota;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
@@ -221,7 +221,7 @@ async fn one_client<O: Operation>(
 ) -> Option<Client> {
     while let Some(number) = quota.take() {
         let (rpc, body) = shared.operation.call(number);
-        let began = Instant::now();
+        let began = quota.due(number).await;
         let reply = client.connection.unary(rpc, body).await;
         let latency = began.elapsed();
         let order = shared.operation.order(number);

@@ -51,6 +51,7 @@ impl Goal {
 }
 
 const PUT_1: &str = "put, 1 client";
+const PUT_16: &str = "put, 16 clients";
 const PUT_1000: &str = "put, 1,000 clients";
 const GET_1: &str = "linearizable get, 1 client";
 const GET_1000: &str = "linearizable get, 1,000 clients";
@@ -61,6 +62,7 @@ const LIMIT: &str = "range limit 10 of 100,000 keys";
 const COUNT: &str = "count of 100,000 keys";
 const MIXED: &str = "1 put : 4 ranges with limit, 100 clients";
 const PUT_16K: &str = "put 16 KiB, 100 clients";
+const PUT_64K: &str = "put 64 KiB, 10 clients";
 const IDLE: &str = "idle";
 const WATCHERS: &str = "1,000 watchers, one stream each";
 const WATCH: &str = "1,000 watchers on 100 keys";
@@ -90,18 +92,20 @@ pub const GOALS: &[Goal] = &[
     goal(PUT_1, Metric::P50Us, None, 0.6),
     goal(PUT_1, Metric::CpuUsPerOp, None, 0.35),
     goal(PUT_1, Metric::WrittenBytesPerOp, Some(0.6), 0.3),
-    goal(PUT_1000, Metric::CpuUsPerOp, Some(0.8), 0.55),
+    goal(PUT_16, Metric::CpuUsPerOp, None, 0.45),
+    goal(PUT_1000, Metric::CpuUsPerOp, Some(0.8), 0.3),
     goal(PUT_1000, Metric::P99Us, None, 0.7),
     goal(PUT_1000, Metric::WrittenBytesPerOp, Some(0.6), 0.6),
     goal(PUT_1000, Metric::RssMib, Some(0.6), 0.4),
     goal(GET_1, Metric::CpuUsPerOp, Some(0.8), 0.35),
-    goal(GET_1000, Metric::CpuUsPerOp, Some(0.8), 0.6),
+    goal(GET_1000, Metric::CpuUsPerOp, Some(0.8), 0.3),
     goal(TXN_PUT, Metric::CpuUsPerOp, None, 0.5),
     goal(LIMIT, Metric::CpuUsPerOp, None, 0.02),
     goal(COUNT, Metric::CpuUsPerOp, None, 0.02),
     goal(MIXED, Metric::CpuUsPerOp, Some(0.1), 0.05),
     goal(PUT_16K, Metric::CpuUsPerOp, None, 0.5),
     goal(PUT_16K, Metric::RssMib, None, 0.4),
+    goal(PUT_64K, Metric::OpsPerSecond, None, 1.3),
     goal(IDLE, Metric::RssMib, Some(0.6), 0.4),
     goal(IDLE, Metric::ListeningMs, None, 0.4),
     goal(WATCHERS, Metric::CpuUsPerOp, None, 0.5),
@@ -134,7 +138,7 @@ pub const CLUSTER_GOALS: &[Goal] = &[
     goal(CLUSTER_PUT_1000, Metric::OpsPerSecond, Some(1.2), 1.5),
     goal(CLUSTER_GET_1, Metric::CpuUsPerOp, Some(0.7), 0.4),
     goal(CLUSTER_GET_1, Metric::OpsPerSecond, Some(1.2), 1.2),
-    goal(CLUSTER_GET_1000, Metric::CpuUsPerOp, Some(0.7), 0.6),
+    goal(CLUSTER_GET_1000, Metric::CpuUsPerOp, Some(0.7), 0.45),
     goal(CLUSTER_GET_1000, Metric::OpsPerSecond, Some(1.2), 1.2),
     goal(CLUSTER_TXN_PUT, Metric::CpuUsPerOp, Some(0.7), 0.7),
     goal(CLUSTER_TXN_PUT, Metric::OpsPerSecond, Some(1.2), 1.2),
@@ -218,6 +222,7 @@ fn single() -> Vec<Case> {
     vec![
         Case::new(IDLE, Workload::Idle(Idle { seconds: 2.0 })),
         Case::new(PUT_1, put(total_within(1, 10_000, 15.0))),
+        Case::new(PUT_16, put(total_within(16, 60_000, 15.0))),
         Case::new(PUT_1000, put(total(1_000, 170_000))),
         Case::new(GET_1, get(Linearizable, total_within(1, 20_000, 15.0))),
         Case::new(
@@ -265,6 +270,13 @@ fn single() -> Vec<Case> {
                 ..total(100, 20_000)
             }),
         ),
+        Case::new(
+            PUT_64K,
+            put(Traffic {
+                value_size: 64 << 10,
+                ..total(10, 5_000)
+            }),
+        ),
         Case::new(WATCHERS, Workload::WatchLatency(watchers(1_000, 500, 0.0))),
         Case::new(
             WATCH_LATENCY,
@@ -273,7 +285,13 @@ fn single() -> Vec<Case> {
         Case::new(WATCH, Workload::Watch(watch(20_000))),
         Case::new(LEASE, Workload::LeaseKeepalive(leases(10_000, 200_000))),
         Case::new(MILLION, Workload::Million(million(1_000_000, 1_000))),
-        Case::new(CROWD, Workload::Crowd(crowd(1_000, 10.0))),
+        Case::new(
+            CROWD,
+            Workload::Crowd(Crowd {
+                rate: 200.0,
+                ..crowd(1_000, 10.0)
+            }),
+        ),
         Case::new(UPKEEP, Workload::Upkeep(upkeep(1_000_000, 5.0))),
     ]
 }
@@ -409,6 +427,7 @@ fn crowd(writers: usize, seconds: f64) -> Crowd {
         key_space_size: 10_000,
         limit: 500,
         overload: None,
+        rate: 0.0,
         seconds,
     }
 }

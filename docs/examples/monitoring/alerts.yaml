@@ -33,6 +33,21 @@ spec:
             summary: Scheduled snapshots fail.
             description: >-
               Server {{ $labels.instance }} fails to take, upload or prune snapshots. `pintle status` has the cause.
+        - alert: PintleStoreBackupFailing
+          expr: increase(pintle_snapshot_failures_total[15m]) > 0 and on (instance) etcd_server_has_leader
+          for: 20m
+          labels: {severity: warning}
+          annotations:
+            summary: Scheduled snapshots of a store member fail.
+            description: >-
+              Member {{ $labels.instance }} fails to take, upload or prune snapshots. Its log has the cause.
+        - alert: PintleAuditLinesLost
+          expr: increase(pintle_audit_lost_lines_total[15m]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: The store's audit log lacks calls.
+            description: >-
+              Member {{ $labels.instance }} cannot write its audit log. Check the space on that disk.
         - alert: PintleBackupStale
           expr: >-
             time() - pintle_snapshot_last_success_timestamp_seconds

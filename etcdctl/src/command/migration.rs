@@ -93,10 +93,7 @@ const FLAGS: &[Flag] = &[
         "5s",
         "how long clients may wait before a switch is undone",
     ),
-    Flag::switch(
-        "discard-v2-keys",
-        "migrate although the source has keys of the v2 API, which do not carry over",
-    ),
+    Flag::switch("discard-v2-keys", "leave the keys of the v2 API behind"),
     Flag::switch(
         "leave-clients-behind",
         "switch although clients remain at the source, where they read old data and keep lost locks",

@@ -20,11 +20,23 @@ const BCRYPT_COST: u32 = 4;
 const PADDING_MAX: u64 = 5_000_000;
 const PADDING_STEP: u64 = 4_096;
 
-/// Rewrites the tables of a snapshot, and records in `state` what [`open`] needs to undo that.
-pub(super) fn close(auth: &mut Auth, state: &mut State) -> Result<()> {
-    let seed = &mut state.seed;
-    seed.auth_enabled = auth.enabled;
-    seed.auth_revision = auth.revision;
+/// The migration's user at the target.
+pub(super) fn user(state: &State) -> Result<User> {
+    Ok(User {
+        name: state.user().into(),
+        password: bcrypt::hash(&state.password, BCRYPT_COST)?.into(),
+        roles: vec![ROOT.to_owned()],
+        options: Some(Default::default()),
+    })
+}
+
+/// Rewrites the tables of a snapshot so that only `own` has rights, and returns what [`open`] needs to undo that.
+pub(super) fn close(auth: &mut Auth, own: User) -> Seed {
+    let mut seed = Seed {
+        auth_enabled: auth.enabled,
+        auth_revision: auth.revision,
+        ..Seed::default()
+    };
     for user in &mut auth.users {
         let name = String::from_utf8_lossy(&user.name).into_owned();
         seed.grants
@@ -34,13 +46,8 @@ pub(super) fn close(auth: &mut Auth, state: &mut State) -> Result<()> {
     let changes = seed.grants.len() as u64 + 1;
     auth.revision = auth.revision.saturating_sub(changes).max(1);
     auth.enabled = true;
-    auth.users.push(User {
-        name: state.user().into(),
-        password: bcrypt::hash(&state.password, BCRYPT_COST)?.into(),
-        roles: vec![ROOT.to_owned()],
-        options: Some(Default::default()),
-    });
-    Ok(())
+    auth.users.push(own);
+    seed
 }
 
 /// Gives the users their roles back. It may be repeated.

@@ -1,4 +1,4 @@
-//! Conditions that let several revisions be in flight at once, and apply only in order.
+//! Conditions that let several revisions be in flight to etcd at once, and apply only in order.
 //!
 //! A transaction cannot compare the store's revision, so it recognises its predecessor by the keys:
 //!

@@ -6,6 +6,8 @@ use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use proto::etcdserverpb::request_op::Request;
 use proto::mvccpb::KeyValue;
 
+use super::cluster::ZERO;
+
 /// One event. A deletion has only its key and revision.
 #[derive(Clone)]
 pub(super) struct Change {
@@ -72,6 +74,16 @@ pub(super) fn has_revision(pair: &KeyValue) -> pb::Compare {
 
 pub(super) fn is_absent(key: &Bytes) -> pb::Compare {
     compare(key, CompareResult::Equal, TargetUnion::Version(0))
+}
+
+/// An operation that fails its transaction unless the store has reached this revision.
+pub(super) fn read_at(revision: i64) -> Request {
+    Request::RequestRange(pb::RangeRequest {
+        key: ZERO,
+        revision,
+        count_only: true,
+        ..Default::default()
+    })
 }
 
 /// A transaction that runs `requests` if the conditions hold.

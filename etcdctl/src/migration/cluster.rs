@@ -18,13 +18,16 @@ use crate::io::Clock;
 pub(super) const ZERO: Bytes = Bytes::from_static(b"\0");
 /// How long a call is retried before the migration stops.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// The most calls in flight.
+/// The most calls in flight at the source, which has clients to serve.
 pub(super) const CONCURRENCY: usize = 128;
+/// The same at the target, which may be far away. etcd refuses writes when 5,000 wait to be applied.
+pub(super) const TARGET_CONCURRENCY: usize = 2048;
 
 /// One side of a migration. Clones share a connection.
 #[derive(Clone)]
 pub(super) struct Cluster {
     pub(super) side: &'static str,
+    pub(super) concurrency: usize,
     pub(super) client: Client,
 }
 
@@ -34,6 +37,7 @@ impl Cluster {
         let limit = globals.command_timeout;
         let mut source = Self {
             side: "source",
+            concurrency: CONCURRENCY,
             client: Client::new(globals, clock),
         };
         let outcome = async {
@@ -102,7 +106,7 @@ impl Cluster {
         work: impl AsyncFn(Self, I) -> Result<T>,
     ) -> Result<Vec<T>> {
         let calls = stream::iter(items).map(|item| work(self.clone(), item));
-        calls.buffered(CONCURRENCY).try_collect().await
+        calls.buffered(self.concurrency).try_collect().await
     }
 
     pub(super) fn failed<Q, R>(&self, method: &Method<Q, R>, why: Status) -> Error {

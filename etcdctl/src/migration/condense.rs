@@ -18,7 +18,7 @@ use super::leases;
 use crate::client::method;
 
 /// The default of `--max-txn-ops`.
-const OPS_MAX: usize = 128;
+pub(super) const OPS_MAX: usize = 128;
 /// Safely below the default of `--max-request-bytes`.
 const BYTES_MAX: usize = 1 << 20;
 /// Keys per read of the target.

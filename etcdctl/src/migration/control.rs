@@ -45,7 +45,7 @@ pub(crate) fn switch(path: &Path, patience: Duration, out: &mut dyn Write) -> Re
     let is_waiting = || directory.is_locked(RUN) && !directory.is_locked(SWITCHING);
     while is_waiting() && began.elapsed() < patience {
         let report = directory.report();
-        if report != shown && report.starts_with("Following") {
+        if report != shown && (report.starts_with("Following") || report.starts_with("Ready")) {
             // A closed terminal must not end the wait.
             let _ = writeln!(out, "{report}");
         }
@@ -84,6 +84,8 @@ pub(crate) async fn abort(path: &Path, source: Globals, clock: Clock) -> Result<
         fence::undo(&mut source, &mut state, directory).await?;
         fence::lift(&mut source, &state).await?;
     }
+    // The state may need the room.
+    directory.remove_spool()?;
     directory.save(&mut state, Phase::Aborted)?;
     directory.remove_copies()?;
     directory.set_report("Aborted. The source serves; stop the target and delete its data.");

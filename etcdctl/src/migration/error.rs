@@ -79,15 +79,33 @@ pub(crate) enum Error {
     )]
     AuthChanged,
     #[error(
-        "keys of the v2 API do not carry over, and the source may have some: {0}; \
-        move their clients to v3 and delete them, or give --discard-v2-keys, and {RESUME}"
+        "the keys of the v2 API cannot carry over: {0}; change that, or give --discard-v2-keys, and {RESUME}"
     )]
     V2Keys(String),
+    #[error(
+        "the source has keys of the v2 API, which the target at {0} does not serve; \
+        restart its members with --enable-v2, or give --discard-v2-keys, and {RESUME}"
+    )]
+    V2NotServed(String),
+    #[error(
+        "the target's v2 indexes would repeat the source's: the source did not serve v2 at the \
+        snapshot; give --discard-v2-keys and {RESUME}, or {START_OVER}"
+    )]
+    V2Index,
+    #[error("failed to use the v2 API at {0}: {1}; when that is resolved, {RESUME}")]
+    V2Call(String, String),
+    #[error(
+        "a client has written the v2 key {0:?} at the source itself during the switch; \
+        send it through a gateway, as by Patroni's `use_proxies: true` and a restart, or stop it, and {RESUME}"
+    )]
+    V2Client(String),
+    #[error("the v2 key {0:?} has expired at the target during the switch; {RESUME}")]
+    V2Expired(String),
     #[error(
         "clients are still connected to the source itself (watch and renewal streams: {0}), and would keep locks that \
         others get at the target; send them through a gateway or stop them, and {RESUME}\n\
         A client may have been overlooked, or have found the members by itself: turn off AutoSyncInterval in etcd's \
-        Go client, and set Patroni's `use_proxies: true` and Vault's `sync = \"false\"`. --leave-clients-behind switches anyway."
+        Go client, and set Patroni's `use_proxies: true` and Vault's `sync = \"false\"`, and restart them. --leave-clients-behind switches anyway."
     )]
     Clients(u64),
     #[error(
@@ -154,8 +172,13 @@ pub(crate) enum Error {
     )]
     SwitchTimeout(Duration),
     #[error(
+        "the leases and v2 keys alone would pause the clients for {0:.1?}, so the switch was not begun; \
+        {RESUME} with a --switch-timeout above the present {1:?}"
+    )]
+    LongPause(Duration, Duration),
+    #[error(
         "the target did not catch up within {0:?}, and the migration goes on following; \
-        repeat this when the source writes less, or with a higher --catch-up-timeout\n{1}"
+        repeat this when all its members run and the source writes less, or with a higher --catch-up-timeout\n{1}"
     )]
     Behind(Duration, String),
     #[error("failed to write to {}: {}; the source serves: make room there, and {RESUME}", .0.display(), .1)]
@@ -190,6 +213,7 @@ impl Error {
 pub(super) const AUTH_DISABLED: &str = "authentication is not enabled";
 pub(super) const AUTH_FAILED: &str = "authentication failed";
 pub(super) const COMPACTED: &str = "required revision has been compacted";
+pub(super) const FUTURE_REVISION: &str = "required revision is a future revision";
 pub(super) const LEASE_EXISTS: &str = "lease already exists";
 pub(super) const LEASE_NOT_FOUND: &str = "lease not found";
 pub(super) const USER_NOT_FOUND: &str = "user name not found";

@@ -11,6 +11,8 @@ use crate::client::method;
 /// The TTL for a lease that has already ended at the source. Later revisions delete its keys.
 const ENDED_TTL: i64 = 3_600;
 
+type Found = HashMap<i64, pb::LeaseTimeToLiveResponse>;
+
 pub(super) struct Leases {
     /// Whether the target stops the clocks of leases, and takes a repeated grant as the remaining TTL.
     pub(super) is_suspended: bool,
@@ -50,14 +52,14 @@ impl Leases {
         self.granted.clear();
     }
 
-    /// Grants these leases at the target. Returns false if one of the IDs was granted anew at the source with another
+    /// Grants these leases at the target. Returns those IDs that were granted anew at the source with another
     /// TTL, while keys of its earlier life are still at the target.
     pub(super) async fn provide(
         &mut self,
         source: &mut Cluster,
         target: &Cluster,
         ids: &HashSet<i64>,
-    ) -> Result<bool> {
+    ) -> Result<Vec<i64>> {
         loop {
             let found = look_up_all(source, ids).await?;
             let is_unknown = |id: &&i64| !found.contains_key(id) && !self.granted.contains_key(id);
@@ -66,10 +68,11 @@ impl Leases {
             if !ended.is_empty() && !list(source).await?.is_disjoint(&ended) {
                 continue;
             }
-            self.grant_all(target, ended.iter().map(|id| (*id, ENDED_TTL)))
-                .await?;
+            let ended = ended.iter().map(|id| (*id, ENDED_TTL));
             let wanted = found.values().map(|lease| (lease.id, lease.granted_ttl));
-            return Ok(self.grant_all(target, wanted).await?.is_none());
+            let mut differing = self.grant_all(target, wanted.chain(ended)).await?;
+            differing.retain(|id| found.contains_key(id));
+            return Ok(differing);
         }
     }
 
@@ -98,30 +101,42 @@ impl Leases {
         let ids = self.prune(source, target).await?;
         let found = look_up_all(source, &ids).await?;
         let wanted = found.values().map(|lease| (lease.id, lease.granted_ttl));
-        if let Some(id) = self.grant_all(target, wanted).await? {
+        if let Some(id) = self.grant_all(target, wanted).await?.pop() {
             return Err(Error::Lease(id));
         }
-        if self.is_suspended {
-            // The source rounds down, and a lease must not end early.
-            let left = found.values().map(|lease| (lease.id, lease.ttl.max(0) + 1));
-            target
-                .each(left, async |mut target, (id, ttl)| {
-                    grant(&mut target, id, ttl).await
-                })
-                .await?;
-        }
+        self.copy_remaining(target, &found).await?;
         match list(target).await?.symmetric_difference(&ids).next() {
             Some(id) => Err(Error::Lease(*id)),
             None => Ok(()),
         }
     }
 
-    /// Grants leases by ID and TTL. Returns one that keeps another TTL, if there is any.
+    /// Does the work of [`Leases::copy`] for leases that the target has already, to see how long it takes.
+    pub(super) async fn rehearse(
+        &self,
+        source: &Cluster,
+        target: &Cluster,
+        ids: &HashSet<i64>,
+    ) -> Result<()> {
+        let mut found = look_up_all(source, ids).await?;
+        found.retain(|id, _| self.has(*id));
+        self.copy_remaining(target, &found).await
+    }
+
+    async fn copy_remaining(&self, target: &Cluster, found: &Found) -> Result<()> {
+        let leases = found.values().filter(|_| self.is_suspended);
+        // The source rounds down, and a lease must not end early.
+        let left = leases.map(|lease| (lease.id, lease.ttl.max(0) + 1));
+        let work = async |mut target: Cluster, (id, ttl)| grant(&mut target, id, ttl).await;
+        target.each(left, work).await.map(drop)
+    }
+
+    /// Grants leases by ID and TTL. Returns those that keep another TTL.
     async fn grant_all(
         &mut self,
         target: &Cluster,
         wanted: impl Iterator<Item = (i64, i64)>,
-    ) -> Result<Option<i64>> {
+    ) -> Result<Vec<i64>> {
         // A target raises a short TTL to its minimum, except that Pintle keeps those of the seed.
         let ttl_min = self.ttl_min;
         let fits = |ttl: i64, granted: i64| granted == ttl || granted == ttl.max(ttl_min);
@@ -135,8 +150,8 @@ impl Leases {
             .extend(outcomes.iter().map(|(id, _, granted)| (*id, *granted)));
         let differing = outcomes
             .iter()
-            .find(|(_, ttl, granted)| !fits(*ttl, *granted));
-        Ok(differing.map(|(id, ..)| *id))
+            .filter(|(_, ttl, granted)| !fits(*ttl, *granted));
+        Ok(differing.map(|(id, ..)| *id).collect())
     }
 }
 
@@ -197,10 +212,7 @@ pub(super) async fn revoke(target: &mut Cluster, id: i64) -> Result<()> {
     unless(LEASE_NOT_FOUND, revoked).map(drop)
 }
 
-async fn look_up_all(
-    source: &Cluster,
-    ids: &HashSet<i64>,
-) -> Result<HashMap<i64, pb::LeaseTimeToLiveResponse>> {
+async fn look_up_all(source: &Cluster, ids: &HashSet<i64>) -> Result<Found> {
     let found = source
         .each(ids, async |mut source, id| {
             look_up(&mut source, *id, false).await

@@ -1,4 +1,4 @@
-//! What a switch would leave behind at the source: keys of the v2 API, and clients that bypass the gateways.
+//! What the replay would leave behind at the source: keys of the v2 API, and clients that bypass the gateways.
 //!
 //! etcd's gRPC API reports neither, so each member is asked over HTTP. Its metrics count the streams of watches and of
 //! lease renewals. A client without a stream cannot be seen. A member that cannot be asked stops the migration.
@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::Cluster;
 use super::error::{Error, Result};
-use crate::client::{Client, method};
+use super::v2;
+use crate::client::{self, Client, method};
 
 /// How long a member may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -69,24 +70,19 @@ impl Leftovers {
         Ok(found)
     }
 
-    /// Fails if a member serves v2 keys, or may do so.
-    pub(super) async fn check_v2_keys(&self) -> Result<()> {
-        let check = async |endpoint: &String| {
-            let answer = self.get(endpoint, "/v2/keys/").await;
-            let (status, body) = answer.map_err(|why| Error::Member(endpoint.clone(), why))?;
-            let listing: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
-            match (status, listing["node"]["nodes"][0]["key"].as_str()) {
-                (StatusCode::OK, Some(key)) => Err(Error::V2Keys(format!("{endpoint} has {key}"))),
-                (StatusCode::OK | StatusCode::NOT_FOUND, _) => Ok(()),
-                _ => Err(Error::V2Keys(format!(
-                    "{endpoint} refuses to list them with {status}"
-                ))),
+    /// The v2 keys that are to be copied; `None` if no member serves them, or they are discarded.
+    pub(super) async fn v2_keys(&self) -> Result<Option<v2::Tree>> {
+        for endpoint in self.endpoints.iter().filter(|_| !self.accepted.v2_keys) {
+            if let Some(tree) = self.v2(endpoint).read_source().await? {
+                return Ok(Some(tree));
             }
-        };
-        if !self.accepted.v2_keys {
-            try_join_all(self.endpoints.iter().map(check)).await?;
         }
-        Ok(())
+        Ok(None)
+    }
+
+    fn v2<'a>(&'a self, endpoint: &'a str) -> v2::Api<'a> {
+        let client = &self.client;
+        v2::Api { client, endpoint }
     }
 
     /// Fails if the members have more streams than the migration's `own`, even after `patience` for closed ones to end.
@@ -97,7 +93,7 @@ impl Leftovers {
         let count = async |endpoint: &String| {
             let page = self.metrics(endpoint).await;
             let page = page.map_err(|why| Error::Member(endpoint.clone(), why))?;
-            Ok::<_, Error>(streams(&page))
+            Ok::<_, Error>(streams(&page) + self.v2(endpoint).watchers().await?)
         };
         let deadline = Instant::now() + patience;
         loop {
@@ -130,15 +126,12 @@ impl Leftovers {
     }
 
     async fn metrics(&self, endpoint: &str) -> Result<String, String> {
-        match self.get(endpoint, "/metrics").await? {
-            (StatusCode::OK, page) => Ok(page),
-            (status, _) => Err(format!("/metrics answers {status}")),
+        let answer = timeout(TIMEOUT, self.client.http(endpoint, client::get("/metrics"))).await;
+        let answer = answer.map_err(|_| "it does not answer")??;
+        match answer.status() {
+            StatusCode::OK => Ok(String::from_utf8_lossy(answer.body()).into_owned()),
+            status => Err(format!("/metrics answers {status}")),
         }
-    }
-
-    async fn get(&self, endpoint: &str, path: &str) -> Result<(StatusCode, String), String> {
-        let answer = timeout(TIMEOUT, self.client.get(endpoint, path)).await;
-        answer.unwrap_or_else(|_| Err("it does not answer".to_owned()))
     }
 }
 

@@ -2,29 +2,37 @@
 //!
 //! Several transactions are in flight at once, so that they share the target's disk syncs. Each requires that the one
 //! before it was applied and that it was not itself, so one that arrives out of order has no effect and is sent again.
+//! Pintle mostly starts transactions in the order of their arrival. etcd does so only if they arrive apart.
 
 use std::collections::HashSet;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::StreamExt as _;
+use futures::future::Either;
+use futures::stream::FuturesOrdered;
 use proto::etcdserverpb as pb;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tonic::Code;
 
 use super::chain::Chain;
-use super::changes::{Change, Revision, transaction};
-use super::cluster::{CALL_TIMEOUT, CONCURRENCY, Cluster};
+use super::changes::{Change, Revision, read_at, transaction};
+use super::cluster::{CALL_TIMEOUT, CONCURRENCY, Cluster, TARGET_CONCURRENCY};
 use super::condense::{self, Condensed};
-use super::error::{COMPACTED, Error, LEASE_NOT_FOUND, Result, unless};
+use super::error::{COMPACTED, Error, FUTURE_REVISION, LEASE_NOT_FOUND, Result, unless};
 use super::leases::{self, Leases};
 use super::spool::Spool;
 use crate::client::{method, status};
 
 /// The bytes of keys and values in flight, beyond the first revision.
 const WINDOW_BYTES_MAX: usize = 4 << 20;
-/// The fewest revisions that are sent together, if there are as many. Go starts the last request of a burst first, so
-/// etcd would apply only one of every two.
+/// The fewest revisions that are sent together, if there are as many.
 const WINDOW_MIN: usize = 16;
+/// The bounds of the time between two transactions to etcd.
+const GAP_MIN: Duration = Duration::from_millis(1);
+const GAP_MAX: Duration = Duration::from_millis(32);
+/// The gap doubles when a transaction is out of order, and shrinks by this factor with each that is not. So it settles
+/// where about seven in a row are in order.
+const GAP_DECAY: f64 = 0.9;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 pub(super) struct Replay {
@@ -42,8 +50,10 @@ pub(super) struct Replay {
     spool: Spool,
     /// The revisions after `applied` that were taken from the spool.
     pending: Vec<Revision>,
-    /// How many revisions are sent at once: twice as many as last arrived in order.
+    /// The most revisions of the next step: twice as many as last arrived in order.
     window: usize,
+    /// The time between two transactions of a step.
+    gap: Duration,
     /// When `applied` last grew.
     advanced_at: Instant,
     /// Since when the target has failed to apply the next revision.
@@ -65,6 +75,11 @@ impl Replay {
         let oldest = source.oldest_revision(1).await?;
         spool.seek(applied).await?;
         Ok(Self {
+            gap: if leases.is_suspended {
+                Duration::ZERO
+            } else {
+                GAP_MIN
+            },
             spool,
             source,
             target,
@@ -74,7 +89,7 @@ impl Replay {
             oldest,
             compacted: 1,
             pending: Vec::new(),
-            window: WINDOW_MIN,
+            window: CONCURRENCY,
             advanced_at: Instant::now(),
             failing_since: None,
         })
@@ -88,11 +103,16 @@ impl Replay {
                 let Ok(next) = timeout_at(deadline, self.spool.next()).await else {
                     break;
                 };
+                // A spool that has stopped for lack of room gets it back here.
+                let next = next.or_else(|why| self.spool.release(self.applied).and(Err(why)));
                 self.pending.push(next?);
             }
-            while self.pending.len() < CONCURRENCY
+            let mut bytes: usize = self.pending.iter().map(Revision::bytes).sum();
+            while self.pending.len() < TARGET_CONCURRENCY
+                && bytes < WINDOW_BYTES_MAX
                 && let Some(next) = self.spool.try_next()?
             {
+                bytes += next.bytes();
                 self.pending.push(next);
             }
             self.step().await?;
@@ -105,7 +125,7 @@ impl Replay {
         self.spool.stop();
     }
 
-    /// Compacts the target where the source is compacted, once it has come that far. Returns that revision.
+    /// Compacts the target where the source is compacted, or as far as it has come. Returns the source's revision.
     pub(super) async fn compact(&mut self) -> Result<i64> {
         // An older etcd omits the deletions of the compact revision, and in a quiet store no later event shows the gap.
         let last = self.spool.last();
@@ -114,13 +134,14 @@ impl Replay {
         }
         self.spool.release(self.applied)?;
         self.oldest = self.source.oldest_revision(self.oldest).await?;
-        if self.compacted < self.oldest && self.oldest <= self.applied {
+        let revision = self.oldest.min(self.applied);
+        if self.compacted < revision {
             let request = pb::CompactionRequest {
-                revision: self.oldest,
+                revision,
                 physical: false,
             };
             unless(COMPACTED, self.target.call(&method::COMPACT, request).await)?;
-            self.compacted = self.oldest;
+            self.compacted = revision;
         }
         Ok(self.oldest)
     }
@@ -129,22 +150,18 @@ impl Replay {
     async fn step(&mut self) -> Result<()> {
         let mut followers = self.followers();
         let ids = leases_of(&self.pending[..=followers.len()]);
+        let mut wanted = ids.clone();
         if ids.iter().any(|id| !self.leases.has(*id)) {
             // Those of later windows come along, so that not every window waits for a grant.
-            let mut ahead = leases_of(&self.pending);
-            ahead.retain(|id| !self.leases.has(*id));
-            self.leases
-                .provide(&mut self.source, &self.target, &ahead)
-                .await?;
+            let ahead = leases_of(&self.pending).into_iter();
+            wanted.extend(ahead.filter(|id| !self.leases.has(*id)));
         }
-        if !self
-            .leases
-            .provide(&mut self.source, &self.target, &ids)
-            .await?
-        {
+        let differing = self.leases.provide(&mut self.source, &self.target, &wanted);
+        if differing.await?.iter().any(|id| ids.contains(id)) {
             // The lease can be granted anew only at the revision where it has no keys.
             followers.clear();
         }
+        let offered = followers.len() + 1;
         let next = self.applied + 1;
         let outcome = self.send(followers).await;
         let reached = match outcome {
@@ -167,7 +184,16 @@ impl Replay {
         }
         self.pending.drain(..done.min(self.pending.len()));
         self.applied = reached;
-        self.window = (done * 2).clamp(WINDOW_MIN, CONCURRENCY);
+        if self.gap.is_zero() {
+            // A step that had fewer revisions to offer says nothing about the order.
+            if done < offered || offered == self.window {
+                self.window = (done * 2).clamp(WINDOW_MIN, TARGET_CONCURRENCY);
+            }
+        } else {
+            let growth = if done < offered { 2.0 } else { 1.0 };
+            let gap = self.gap.mul_f64(growth * GAP_DECAY.powi(done as i32));
+            self.gap = gap.clamp(GAP_MIN, GAP_MAX);
+        }
         self.advanced_at = Instant::now();
         self.failing_since = None;
         Ok(())
@@ -183,8 +209,16 @@ impl Replay {
             if bytes > WINDOW_BYTES_MAX || pair.iter().any(condense::is_needed) {
                 return None;
             }
-            let conditions = [chain.push(&pair[0])?, pair[1].is_due()].concat();
-            let requests = pair[1].changes.iter().map(Change::request);
+            let mut conditions = pair[1].is_due();
+            let mut requests = Vec::from_iter(pair[1].changes.iter().map(Change::request));
+            // Each member of Pintle fails a transaction that reads a future revision. See `chain` for etcd.
+            if self.leases.is_suspended && requests.len() < condense::OPS_MAX {
+                requests.insert(0, read_at(pair[0].number));
+            } else if self.leases.is_suspended {
+                return None;
+            } else {
+                conditions.extend(chain.push(&pair[0])?);
+            }
             Some(transaction(conditions, requests))
         });
         followers.collect()
@@ -205,24 +239,45 @@ impl Replay {
                 }
             }
         }
-        let mut clones = vec![self.target.clone(); followers.len()];
-        let transactions = std::iter::once(transaction(first.is_due(), requests)).chain(followers);
-        let clients = std::iter::once(&mut self.target).chain(&mut clones);
-        let calls = clients
-            .zip(transactions)
-            .map(|(target, request)| target.call_once(&method::TXN, request, CALL_TIMEOUT));
-        let mut outcome = Ok(None);
-        for (reply, number) in join_all(calls).await.into_iter().zip(first.number..) {
-            match reply {
-                Ok(reply) if !reply.succeeded => {}
-                Ok(reply) if reply.header.unwrap_or_default().revision != number => {
+        let mut unsent = followers.into_iter();
+        let follow = async |mut target: Cluster, request| {
+            target.call_once(&method::TXN, request, CALL_TIMEOUT).await
+        };
+        let spare = self.target.clone();
+        let leading = transaction(first.is_due(), requests);
+        // The first goes through the connection that is kept, which thus learns of a failover.
+        let leading = self.target.call_once(&method::TXN, leading, CALL_TIMEOUT);
+        let mut calls = FuturesOrdered::from_iter([Either::Left(leading)]);
+        let mut due = Instant::now() + self.gap;
+        let (mut outcome, mut number) = (Ok(None), first.number);
+        loop {
+            while (calls.is_empty() || Instant::now() >= due)
+                && let Some(request) = unsent.next()
+            {
+                calls.push_back(Either::Right(follow(spare.clone(), request)));
+                due = Instant::now() + self.gap;
+            }
+            let reply = tokio::select! {
+                biased;
+                reply = calls.next() => reply,
+                () = sleep_until(due), if unsent.len() > 0 => continue,
+            };
+            let Some(reply) = reply else {
+                return outcome;
+            };
+            match unless(FUTURE_REVISION, reply).map(|reply| reply.filter(|it| it.succeeded)) {
+                Ok(Some(reply)) if reply.header.unwrap_or_default().revision != number => {
                     return Err(Error::Diverged(number));
                 }
-                Ok(_) => outcome = outcome.and(Ok(Some(number))),
-                Err(error) => outcome = outcome.and(Err(error)),
+                Ok(Some(_)) => outcome = outcome.and(Ok(Some(number))),
+                // The rest would fail too.
+                failed => {
+                    unsent = Vec::new().into_iter();
+                    outcome = outcome.and_then(|reached| failed.map(|_| reached));
+                }
             }
+            number += 1;
         }
-        outcome
     }
 
     /// Decides whether the next revision is sent again after `error`.

@@ -152,7 +152,7 @@ impl<'a> Migration<'a> {
             .ask(self.state.id, &Step::Check(Vec::new()))
             .await?;
         fence::check_clear(&mut source, &self.state).await?;
-        self.leftovers(&mut source).await?.check_v2_keys().await?;
+        let v2_keys = self.leftovers(&mut source).await?.v2_keys().await?;
         let is_seeding = self.state.phase == Phase::Seeding;
         if is_seeding {
             self.directory.save(&mut self.state, Phase::Seeding)?;
@@ -162,16 +162,21 @@ impl<'a> Migration<'a> {
         let mut spool = Spool::open(self.directory.path(SPOOL), &source.client, revision)?;
         if is_seeding {
             self.say("Taking a snapshot of the source.".to_owned());
-            seed::make(&mut source, self.directory, &mut self.state).await?;
-            // Pintle's snapshot also shows the keys that are hidden, or not served.
-            if self.state.seed.has_v2_keys && !self.options.accepted.v2_keys {
-                return Err(Error::V2Keys("its snapshot has them".to_owned()));
+            let v2_index = v2_keys.as_ref().map(|tree| tree.index);
+            let unlisted = seed::make(&mut source, self.directory, &mut self.state, v2_index);
+            if let Some(key) = unlisted.await?.filter(|_| !self.options.accepted.v2_keys) {
+                let why = format!("the source has {key:?}, but does not list it");
+                return Err(Error::V2Keys(why));
             }
             self.directory.save(&mut self.state, Phase::Following)?;
         }
         seed::publish(self.directory)?;
+        if v2_keys.is_some() {
+            self.announce_v2();
+        }
         access::check_unchanged(&mut source, &self.state.seed).await?;
         let mut target = self.await_target(&mut spool).await?;
+        self.announce_rules(&mut source, &mut target).await?;
         let mut replay = Replay::start(source, target.any.clone(), spool).await?;
         self.state.suspends_leases = replay.leases.is_suspended;
         let needs_renewals = !replay.leases.is_suspended;
@@ -208,6 +213,39 @@ impl<'a> Migration<'a> {
             spool.check().await?;
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    fn announce_v2(&mut self) {
+        self.say(
+            "Warning: v2 keys carry over only to Pintle with --enable-v2. etcd does not list those with a name that begins \
+            with `_`, so they stay behind."
+                .to_owned(),
+        );
+        if self.state.seed.auth_enabled {
+            self.say(
+                "Warning: while v3's authentication is on, Pintle's v2 API refuses anonymous clients. To let them in, run \
+                `ETCDCTL_API=2 etcdctl --username USER:PASSWORD` with `user add root` and `auth enable` right after the switch."
+                    .to_owned(),
+            );
+        }
+    }
+
+    /// Names what the clients of an older source may do today, and not after the switch.
+    async fn announce_rules(&mut self, source: &mut Cluster, target: &mut Target) -> Result<()> {
+        let is_older = |version: &str| {
+            ["3.4.", "3.5.", "3.6."]
+                .iter()
+                .any(|it| version.starts_with(it))
+        };
+        let (from, to) = (source.status().await?, target.any.status().await?);
+        if self.state.seed.auth_enabled && is_older(&from.version) && !is_older(&to.version) {
+            self.say(format!(
+                "Warning: the target follows the rules of etcd 3.7, which {} may lack: compacting needs the root role, and \
+                `member list`, `endpoint status`, `alarm list` and `lease grant` need a login. Check your clients and monitoring.",
+                from.version
+            ));
+        }
+        Ok(())
     }
 
     async fn leftovers(&self, source: &mut Cluster) -> Result<Leftovers> {

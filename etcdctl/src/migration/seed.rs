@@ -5,30 +5,43 @@ use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use proto::authpb::User;
 use proto::etcdserverpb as pb;
 use sha2::{Digest as _, Sha256};
 use store::snapshot::{self, Digest, Import};
+use store::v2::Persisted;
 
 use super::access;
 use super::cluster::Cluster;
 use super::error::{Error, Result};
 use super::state::{Directory, SEED, SEED_PART, SNAPSHOT_PART, Seed, State};
+use super::v2::INDEX_GAP;
 use crate::client::method;
 use crate::progress;
 
-/// Writes the seed under its temporary name, and describes it in `state`.
+/// Writes the seed under its temporary name, and describes it in `state`. Returns a v2 key of the snapshot that cannot be
+/// copied; only Pintle's snapshots show those.
 pub(super) async fn make(
     source: &mut Cluster,
     directory: Directory<'_>,
     state: &mut State,
-) -> Result<()> {
-    let original = directory.path(SNAPSHOT_PART);
+    v2_index: Option<u64>,
+) -> Result<Option<String>> {
+    let (original, path) = (directory.path(SNAPSHOT_PART), directory.path(SEED_PART));
     download(source, &original).await?;
     let spinner = progress::of_unknown("writing the seed".to_owned());
-    let rewritten = rewrite(&original, &directory.path(SEED_PART), state);
+    let user = access::user(state)?;
+    // On another thread, since the watch must go on.
+    let rewritten = tokio::task::spawn_blocking(move || {
+        let rewritten = rewrite(&original, &path, user, v2_index);
+        fs::remove_file(&original).map_err(Error::file(&original))?;
+        rewritten
+    });
+    let rewritten = rewritten.await;
     spinner.finish_and_clear();
-    fs::remove_file(&original).map_err(Error::file(&original))?;
-    rewritten
+    let (seed, unlisted) = rewritten.map_err(|_| Error::Interrupted)??;
+    state.seed = seed;
+    Ok(unlisted)
 }
 
 /// Gives the seed its name. The state must be saved first, so that no target is restored from a seed that is made again.
@@ -59,15 +72,19 @@ async fn download(source: &mut Cluster, path: &Path) -> Result<()> {
     Ok(())
 }
 
-fn rewrite(original: &Path, path: &Path, state: &mut State) -> Result<()> {
+fn rewrite(
+    original: &Path,
+    path: &Path,
+    user: User,
+    v2_index: Option<u64>,
+) -> Result<(Seed, Option<String>)> {
     let import = Import::open(original, Digest::Required)?;
     let mut description = import.description().clone();
-    // No watch reports v2 keys, so a copy of them would be out of date.
-    state.seed = Seed {
-        has_v2_keys: description.v2.take().is_some_and(|v2| v2.has_keys()),
-        ..Seed::default()
-    };
-    access::close(&mut description.auth, state)?;
+    let mut seed = access::close(&mut description.auth, user);
+    // No watch reports v2 keys, so the snapshot's would be out of date.
+    let v2 = description.v2.take().unwrap_or_default();
+    let unlisted = v2.keys().find(|it| v2_index.is_none() || it.contains("/_"));
+    description.v2 = v2_index.map(|index| Persisted::at(index + INDEX_GAP));
     description.alarms.clear();
     // An older etcd would refuse these versions, although it can read all of the content.
     description.storage_version = None;
@@ -80,11 +97,12 @@ fn rewrite(original: &Path, path: &Path, state: &mut State) -> Result<()> {
     let (file, _) = snapshot::export(&description, create(path)?, |records| {
         import.records().try_for_each(|record| {
             let record = record?;
-            state.seed.is_bumped |= record.decode().is_ok_and(|pair| pair.key.is_empty());
+            seed.is_bumped |= record.decode().is_ok_and(|pair| pair.key.is_empty());
             records.put(&record)
         })
     })?;
-    append_checksum(file).map_err(Error::file(path))
+    append_checksum(file).map_err(Error::file(path))?;
+    Ok((seed, unlisted.map(str::to_owned)))
 }
 
 fn append_checksum(mut file: File) -> io::Result<()> {

@@ -84,6 +84,9 @@ pub(super) struct State {
     pub(super) leases: Vec<(i64, i64)>,
     /// How many switches have begun. A request that raises or clears the alarm of one can arrive after it was undone.
     pub(super) switches: u64,
+    /// The source's member from which the v2 keys were copied, from `Opening` on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) v2_endpoint: Option<String>,
 }
 
 /// What the source's snapshot held.
@@ -95,7 +98,6 @@ pub(super) struct Seed {
     pub(super) grants: Vec<(String, String)>,
     /// Whether it has the keyless record of `--bump-revision`, which only etcd's HashKV covers.
     pub(super) is_bumped: bool,
-    pub(super) has_v2_keys: bool,
 }
 
 impl State {
@@ -197,12 +199,17 @@ impl Directory<'_> {
         let _ = fs::write(&part, line).and_then(|()| fs::rename(&part, self.path(REPORT)));
     }
 
-    /// Removes the copies of the data.
-    pub(super) fn remove_copies(self) -> Result<()> {
+    pub(super) fn remove_spool(self) -> Result<()> {
         let spool = self.path(SPOOL);
         if spool.exists() {
             fs::remove_dir_all(&spool).map_err(Error::file(&spool))?;
         }
+        Ok(())
+    }
+
+    /// Removes the copies of the data.
+    pub(super) fn remove_copies(self) -> Result<()> {
+        self.remove_spool()?;
         for path in [SEED, SEED_PART, SNAPSHOT_PART].map(|name| self.path(name)) {
             if path.exists() {
                 fs::remove_file(&path).map_err(Error::file(&path))?;
@@ -224,6 +231,8 @@ fn a_state_of_version_1_is_read_whole() {
     let directory = Directory(dir.path());
     fs::write(directory.path(STATE), text).unwrap();
     let state = directory.load().unwrap();
+    // Only the command that made the seed has read this field.
+    let text = text.replace(",\n    \"has_v2_keys\": false", "");
     assert_eq!(
         serde_json::to_string_pretty(&state).unwrap(),
         text.trim_end()

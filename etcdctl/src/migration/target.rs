@@ -6,15 +6,17 @@ use std::time::Duration;
 use futures::future::join_all;
 use proto::etcdserverpb as pb;
 
-use super::cluster::{CALL_TIMEOUT, Cluster};
+use super::cluster::{CALL_TIMEOUT, Cluster, TARGET_CONCURRENCY};
 use super::error::{AUTH_FAILED, Error, Result, unless};
 use super::state::State;
+use super::v2;
 use crate::client::{Client, method};
 use crate::globals::{Globals, Login};
 use crate::io::Clock;
 
 /// How long the gateways' clients wait for a member that is slow to open.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Clone)]
 pub(super) struct Target {
@@ -35,6 +37,7 @@ impl Target {
         let client = Client::new(globals, clock).with_login();
         let cluster = |client| Cluster {
             side: "target",
+            concurrency: TARGET_CONCURRENCY,
             client,
         };
         let members = state
@@ -79,6 +82,21 @@ impl Target {
             });
         }
         Ok(id)
+    }
+
+    /// The endpoint of a member that does not answer.
+    pub(super) async fn silent_member(&mut self) -> Option<&str> {
+        let reads = self.members.iter_mut().map(async |(endpoint, member)| {
+            let answer = tokio::time::timeout(PROBE_TIMEOUT, member.header()).await;
+            answer.is_err().then_some(endpoint.as_str())
+        });
+        join_all(reads).await.into_iter().flatten().next()
+    }
+
+    /// Makes its v2 keys equal to `wanted`, and returns them.
+    pub(super) async fn write_v2(&self, wanted: &v2::Tree) -> Result<v2::Tree> {
+        let (endpoint, Cluster { client, .. }) = &self.members[0];
+        v2::Api { client, endpoint }.write(wanted).await
     }
 
     /// Waits until each member has applied what any has acknowledged, unless it is down.

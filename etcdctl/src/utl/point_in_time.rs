@@ -26,8 +26,8 @@ pub(super) const COMMAND: Command = Command {
     run: Some(run),
 };
 
-static FLAGS: [Flag; 13] = {
-    let [a, b, c, d, e, f, g, h, i, j] = restore::FLAGS;
+static FLAGS: [Flag; 14] = {
+    let [identity, a, b, c, d, e, f, g, h, i, j] = restore::FLAGS;
     let archive = Flag::new(
         "archive-dir",
         Kind::List,
@@ -41,7 +41,9 @@ static FLAGS: [Flag; 13] = {
         "",
         "Time to restore, such as 2006-01-02T15:04:05Z (default: the latest)",
     );
-    [archive, revision, time, a, b, c, d, e, f, g, h, i, j]
+    [
+        archive, revision, time, identity, a, b, c, d, e, f, g, h, i, j,
+    ]
 };
 
 fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
@@ -62,6 +64,9 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let failed = |why: std::io::Error| Failure::new(exit::ERROR, dial::os_error(&why));
     let scratch = tempfile::tempdir().map_err(failed)?;
     let file = scratch.path().join("moment.db");
+    let plain = base.map(|base| status::decrypt(parsed, base, scratch.path()));
+    let plain = plain.transpose()?.flatten();
+    let base = plain.as_ref().map(|it| it.path()).or(base);
     let rebuilt = rebuild(base, &directories, restore_point, &file);
     let rebuilt = rebuilt.map_err(|error| status::failure(&error))?;
     writeln!(

@@ -29,7 +29,8 @@ pub(super) const COMMAND: Command = Command {
 };
 
 /// Flags of all commands that create a data directory.
-pub(super) const FLAGS: [Flag; 10] = [
+pub(super) const FLAGS: [Flag; 11] = [
+    status::IDENTITY,
     Flag::new(
         "data-dir",
         Kind::Text,
@@ -139,6 +140,13 @@ pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dy
         data_dir.display().to_string()
     );
     writeln!(err, "info\trestoring snapshot\t{paths}")?;
+    // On the disk that is about to hold the same data.
+    let mut existing = data_dir.ancestors().skip(1).filter(|it| it.is_dir());
+    let plain = status::decrypt(parsed, file, existing.next().unwrap_or(Path::new(".")))?;
+    let restore = Restore {
+        file: plain.as_ref().map_or(file, |it| it.path()),
+        ..restore
+    };
     match member::data_dir_of(file) {
         Some(_) if matches!(digest, Digest::Required) => {
             return Err(status::failure(&snapshot::Error::NoDigest));

@@ -30,7 +30,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 static FLAGS: [Flag; 9] = {
-    let [_, wal, cluster, token, urls, name, _, _, bump, compacted] = restore::FLAGS;
+    let [_, _, wal, cluster, token, urls, name, _, _, bump, compacted] = restore::FLAGS;
     let data_dir = Flag::new(
         "data-dir",
         Kind::Text,

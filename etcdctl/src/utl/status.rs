@@ -2,28 +2,37 @@
 
 use std::ffi::OsStr;
 use std::fs::{self, File, TryLockError};
-use std::io::Write;
+use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use snapshots::encryption;
 use store::{bolt, snapshot};
+use tempfile::NamedTempFile;
 
 use super::command::Command;
 use super::printer::{self, Format};
 use super::text;
 use crate::exit::{self, Done, Failure};
-use crate::flag::Parsed;
+use crate::flag::{Flag, Kind, Parsed};
 
 /// The retry interval for a file lock that another process holds, as in bbolt.
 const LOCK_RETRY: Duration = Duration::from_millis(50);
+
+pub(super) const IDENTITY: Flag = Flag::new(
+    "identity",
+    Kind::Text,
+    "",
+    "File with the age private key of an encrypted snapshot (not in etcd)",
+);
 
 pub(super) const COMMAND: Command = Command {
     name: "status",
     synopsis: "status <filename>",
     summary: "Prints a snapshot's hash, revision, key count and size",
-    flags: &[],
+    flags: &[IDENTITY],
     required: &[],
     argument_count: None,
     children: &[],
@@ -40,8 +49,45 @@ fn run(parsed: &Parsed, out: &mut dyn Write, _: &mut dyn Write) -> Done {
     check_exists(path)?;
     let format = Format::parse(&text(parsed, "write-out"))?;
     let _lock = lock(path, parsed.duration("timeout"))?;
+    let plain = decrypt(parsed, path, &std::env::temp_dir())?;
+    let path = plain.as_ref().map_or(path, NamedTempFile::path);
     let status = snapshot::status(path).map_err(|error| failure(&error))?;
     printer::status(&status, format, out)
+}
+
+/// Decrypts a snapshot into a private file in `directory`, if it is encrypted.
+pub(super) fn decrypt(
+    parsed: &Parsed,
+    path: &Path,
+    directory: &Path,
+) -> Result<Option<NamedTempFile>, Failure> {
+    // The caller reports a file that cannot be read.
+    let Ok(mut file) = File::open(path) else {
+        return Ok(None);
+    };
+    if !encryption::is_encrypted(&mut file).unwrap_or(false) {
+        return Ok(None);
+    }
+    let identity = Some(Path::new(OsStr::from_bytes(parsed.text("identity"))));
+    let identity = identity.filter(|it| !it.as_os_str().is_empty());
+    let copy = || {
+        let mut content = encryption::read(file, identity)?;
+        let mut plain = NamedTempFile::new_in(directory)?;
+        match io::copy(&mut content, &mut plain) {
+            Ok(_) => Ok(Some(plain)),
+            Err(why)
+                if why.raw_os_error().is_none() && why.kind() != io::ErrorKind::StorageFull =>
+            {
+                Err(encryption::Error::Damaged)
+            }
+            Err(why) => Err(why.into()),
+        }
+    };
+    copy().map_err(|why| {
+        let cause = std::error::Error::source(&why).map(|it| format!(": {it}"));
+        let text = format!("failed to decrypt {}: {why}", path.display());
+        Failure::new(exit::ERROR, text + &cause.unwrap_or_default())
+    })
 }
 
 /// Fails if the file does not exist.

@@ -17,7 +17,7 @@ use http::StatusCode;
 use http::header::LOCATION;
 use tokio::time::Instant;
 
-pub(super) use self::action::{Action, HttpResponse};
+pub(crate) use self::action::{Action, HttpResponse};
 pub(super) use self::error::Error;
 pub(super) use self::url::Url;
 pub(super) use self::wire::Secure;
@@ -26,7 +26,7 @@ mod action;
 pub(super) mod auth;
 mod error;
 mod json;
-pub(super) mod keys;
+pub(crate) mod keys;
 pub(super) mod members;
 pub(super) mod url;
 mod wire;

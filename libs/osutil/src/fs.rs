@@ -18,6 +18,25 @@ pub fn parent(path: &Path) -> &Path {
     }
 }
 
+/// Fails unless `bytes` fit into a directory and leave room for others: 512 MiB, which a store needs for its WAL, or else
+/// half of the file system.
+///
+/// # Errors
+/// [`io::ErrorKind::StorageFull`], or the directory cannot be examined.
+pub fn check_room(directory: &Path, bytes: u64) -> io::Result<()> {
+    let disk = rustix::fs::statvfs(directory)?;
+    let kept = (disk.f_blocks * disk.f_frsize / 2).min(512 << 20);
+    // Some network file systems report no size.
+    if disk.f_blocks == 0 || disk.f_bavail * disk.f_frsize >= kept + bytes {
+        return Ok(());
+    }
+    let text = format!(
+        "less than {} MiB are free",
+        (kept + bytes).div_ceil(1 << 20)
+    );
+    Err(io::Error::new(io::ErrorKind::StorageFull, text))
+}
+
 /// Makes the content of a file, or the names in a directory, durable.
 ///
 /// # Errors

@@ -1,5 +1,5 @@
-//! Certificate and key hot reloading: when the files change, the next connection presents the new certificate. If they
-//! cannot be read, that connection fails, as in etcd.
+//! Certificate and key hot reloading: when the files change, the next connection presents the new certificate. Two files
+//! are not replaced at once, so the earlier pair stays until both can be read and fit together.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,6 +23,8 @@ pub(crate) struct Keys {
     key: PathBuf,
     provider: Arc<CryptoProvider>,
     kept: Mutex<([Stamp; 2], Arc<CertifiedKey>)>,
+    /// The files of the last warning.
+    reported: Mutex<Option<Option<[Stamp; 2]>>>,
 }
 
 impl Keys {
@@ -38,6 +40,7 @@ impl Keys {
             key: key.to_owned(),
             provider,
             kept: Mutex::new(kept),
+            reported: Mutex::new(None),
         }))
     }
 
@@ -52,16 +55,18 @@ impl Keys {
     }
 
     fn presented(&self) -> Option<Arc<CertifiedKey>> {
-        self.current()
-            .inspect_err(|error| {
+        Some(self.current().unwrap_or_else(|error| {
+            let stamps = stamps(&self.cert, &self.key).ok();
+            if self.reported.lock().replace(stamps) != Some(stamps) {
                 tracing::warn!(
                     "cert-file" = %self.cert.display(),
                     "key-file" = %self.key.display(),
                     %error,
-                    "failed to create peer certificate"
+                    "failed to reload a certificate; keeping the earlier one"
                 );
-            })
-            .ok()
+            }
+            self.kept.lock().1.clone()
+        }))
     }
 }
 

@@ -54,7 +54,7 @@ impl<T: Clone> Trusted<T> {
         let stamp = has_file.then(|| files::stamp(&self.path).ok()).flatten();
         let mut kept = self.kept.lock();
         if stamp != kept.built {
-            match files::chain(&self.path).and_then(|_| (self.build)()) {
+            match is_whole(&self.path).and_then(|()| (self.build)()) {
                 Ok(value) => (kept.value, kept.built) = (value, stamp),
                 Err(error) if stamp != kept.tried => {
                     FAILED_RELOADS.fetch_add(1, Ordering::Relaxed);
@@ -66,5 +66,21 @@ impl<T: Clone> Trusted<T> {
             kept.tried = stamp;
         }
         kept.value.clone()
+    }
+}
+
+/// The parser would take the beginning of a certificate's first line for a comment.
+fn is_whole(path: &Path) -> Result<(), Error> {
+    files::chain(path)?;
+    let text = std::fs::read(path).unwrap_or_default();
+    let last = text
+        .rsplit(|byte| *byte == b'\n')
+        .next()
+        .unwrap_or_default();
+    match !last.is_empty() && b"-----BEGIN ".starts_with(last) {
+        true => Err(Error::NoCertificate {
+            instead: Vec::new(),
+        }),
+        false => Ok(()),
     }
 }

@@ -17,9 +17,9 @@ use crate::operations::backup::encryption::Header;
 use crate::operations::backup::file::Standing;
 use crate::operations::backup::history::{self, Times};
 use crate::operations::backup::name::{Kind, Name};
-use crate::operations::backup::s3::S3;
 use crate::operations::backup::target::Target;
 use crate::operations::volume_backup::policy::PasswordFlag;
+use snapshots::s3::S3;
 
 /// Enough of a snapshot for its manifest.
 const HEAD_BYTES: u64 = 64 << 10;

@@ -108,7 +108,11 @@ impl Save {
             let name = saved.manifest.name().to_string();
             let progress = Progress::shown();
             // An upload that is dropped deletes its parts.
-            interruptible("the upload", s3.upload(&saved.path, &name, &progress)).await?;
+            interruptible(
+                "the upload",
+                s3.upload(&saved.path, &name, progress.transfer("uploading", 0)),
+            )
+            .await?;
             drop(progress);
             writeln!(out, "uploaded {}", s3.url(&name))?;
         }

@@ -39,7 +39,8 @@ pub(super) async fn locate(
         bail!("there is no snapshot {name}, here or in {}", dir.display());
     };
     let path = scratch.join("download");
-    s3.download(&name, &path, progress).await?;
+    s3.download(&name, &path, progress.transfer("downloading", 0))
+        .await?;
     Ok(path)
 }
 

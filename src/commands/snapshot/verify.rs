@@ -122,7 +122,8 @@ impl Verify {
         }
         let copy = scratch.join("download");
         let progress = Progress::shown();
-        s3.download(name, &copy, &progress).await?;
+        s3.download(name, &copy, progress.transfer("downloading", 0))
+            .await?;
         let unpacked = unpack(
             &copy,
             self.identity.as_deref(),

@@ -1,21 +1,15 @@
 //! A local directory of snapshots.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::Context;
-use tempfile::NamedTempFile;
+pub(crate) use snapshots::directory::{entries, file_name, partial};
 
 use super::encryption;
 use super::file::{self, Manifest};
 use super::name::SUFFIX;
-
-/// The beginning of the names of files that are being written.
-const PARTIAL: &str = ".pintle-partial-";
-/// A partial file that has not been written for this long was left by a process that was killed.
-const ABANDONED: Duration = Duration::from_secs(60 * 60);
 
 /// A snapshot in a local file.
 pub(crate) struct Local {
@@ -60,37 +54,4 @@ pub(crate) fn list(dir: &Path) -> anyhow::Result<Vec<Local>> {
     let mut found: Vec<Local> = paths(dir)?.into_iter().flat_map(open).collect();
     found.sort_by_key(|it| it.manifest.created);
     Ok(found)
-}
-
-/// Creates a private temporary file, and removes abandoned ones.
-pub(super) fn partial(dir: &Path) -> anyhow::Result<NamedTempFile> {
-    for path in entries(dir).unwrap_or_default() {
-        let age = || path.metadata().ok()?.modified().ok()?.elapsed().ok();
-        if file_name(&path).starts_with(PARTIAL) && age().is_some_and(|age| age > ABANDONED) {
-            // It is tried again with the next snapshot.
-            let _ = fs::remove_file(&path);
-        }
-    }
-    let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(dir);
-    let file = file.map_err(|error| io::Error::from(error.kind()));
-    file.with_context(|| format!("failed to create a file in {}", dir.display()))
-}
-
-/// The paths in a directory, sorted. A missing directory has none.
-pub(super) fn entries(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let read = || -> io::Result<Vec<PathBuf>> {
-        fs::read_dir(dir)?.map(|entry| Ok(entry?.path())).collect()
-    };
-    let mut paths = match read() {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-        paths => paths.with_context(|| format!("failed to read {}", dir.display()))?,
-    };
-    paths.sort();
-    Ok(paths)
-}
-
-/// The last component of a path.
-pub(crate) fn file_name(path: &Path) -> String {
-    let name = path.file_name().unwrap_or_default();
-    name.to_string_lossy().into_owned()
 }

@@ -11,9 +11,9 @@ use anyhow::Context as _;
 use clap::builder::BoolishValueParser;
 
 use super::encryption::Encryption;
-use super::s3::S3Flags;
 use super::target::Target;
 use crate::state::cluster_record::{ClusterRecord, LocalCopy};
+use snapshots::s3::S3Flags;
 
 /// The flags that change those settings.
 #[derive(clap::Args, Clone)]

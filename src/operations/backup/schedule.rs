@@ -3,7 +3,6 @@
 //! Each round derives what to do from the files that exist, so that neither a restart nor a failed upload shifts the
 //! schedule or takes an extra snapshot. Every server of a cluster keeps snapshots of its own.
 
-mod ledger;
 #[cfg(test)]
 mod tests;
 
@@ -15,17 +14,18 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
 use apiserver::storage::Route;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use prometheus::{GaugeVec, IntCounterVec};
-use reconcile::Backoff;
 use reconcile::metrics::{self, NO_LABELS};
+use snapshots::ledger::Ledger;
+use snapshots::s3::Unavailable;
+use snapshots::schedule::{self, CHECK_INTERVAL, DEFAULT_RETENTION};
 use tokio::sync::watch;
 
 use super::directory::{self, Local};
 use super::history::{ARCHIVE, Archive};
 use super::name::{self, Kind, Name, store_id};
 use super::policy::PolicyFlags;
-use super::s3::{S3, Unavailable};
 use super::save::{self, Destination};
 use super::target::{Refusal, Target};
 use crate::host::progress::Progress;
@@ -35,24 +35,16 @@ use crate::state::cluster_record::ClusterRecord;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;
 use crate::state::key_digests::KeyDigests;
-use ledger::Ledger;
 
-/// The longest time between two rounds. Timers stand still while the machine is suspended, and the archive grows.
-const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The same while uploads are refused, which a command or another server may end.
+/// The longest time between two rounds while uploads are refused, which a command or another server may end.
 const REFUSED_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Until a snapshot has the new keys, a restore on a new machine would bring back the withdrawn ones.
 const KEYS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// A new or restored cluster has this long to settle before its first snapshot.
-const FIRST_SNAPSHOT_AFTER: Duration = Duration::from_secs(2 * 60);
 /// That of `--snapshot-interval`.
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
-const DEFAULT_RETENTION: usize = 5;
-const FIRST_BACKOFF: Duration = Duration::from_secs(1);
 /// When the archive has grown by this much, a snapshot is taken early, so that retention bounds the archive's size.
 const ARCHIVE_BYTES_PER_SNAPSHOT: u64 = 1 << 30;
-/// An unfinished upload of a manual snapshot of this age belongs to a command that was killed.
-const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
+const MEMBER_DIRECTORY: &str = "store/member";
 
 static FAILURES: LazyLock<IntCounterVec> = LazyLock::new(|| {
     let help = "Failed attempts to take, upload or prune scheduled snapshots.";
@@ -202,7 +194,7 @@ impl ScheduleFlags {
             taken,
         };
         let mut ledger = None;
-        let mut backoff = Backoff::new(FIRST_BACKOFF, CHECK_INTERVAL.min(interval));
+        let mut backoff = schedule::backoff(interval);
         loop {
             let keys_changed = change_of(data_dir.join("pki"));
             let wait = match schedule.round(&mut ledger).await {
@@ -261,7 +253,7 @@ impl Schedule<'_> {
         });
         let ledger = match ledger {
             Some(ledger) => ledger,
-            None => ledger.insert(Ledger::open(self.data_dir, &own, status.raft_index)?),
+            None => ledger.insert(open_ledger(self.data_dir, &own, status.raft_index)?),
         };
         own.retain(|it| ledger.contains(&it.manifest.name()));
         own.sort_by_cached_key(|it| {
@@ -342,24 +334,18 @@ impl Schedule<'_> {
         let stored: Vec<Name> = s3.list().await?.into_iter().map(|it| it.0).collect();
         self.infer_retention(stored.iter().cloned(), ledger);
         if let Some(newest) = newest {
-            upload(&s3, newest, stored, ledger, self.retention).await?;
+            let name = newest.manifest.name();
+            schedule::upload(&s3, &newest.path, &name, &stored, ledger).await?;
+            note_success("s3", name.created);
+            schedule::prune(&s3, &name, &stored, ledger, self.retention).await?;
         }
         (self.has_reached_s3, self.uploaded) = (true, name);
         Ok(())
     }
 
-    /// The time until the next snapshot is due. The first one is due soon after the creation of the store.
     fn remaining(&self, newest: Option<&Local>) -> Duration {
-        let created = || self.data_dir.join("store").metadata().ok()?.modified().ok();
-        let since = newest
-            .map(|it| SystemTime::from(it.manifest.created))
-            .or_else(created);
-        let age = since.and_then(|since| since.elapsed().ok());
-        let interval = match newest {
-            Some(_) => interval(&self.target),
-            None => interval(&self.target).min(FIRST_SNAPSHOT_AFTER),
-        };
-        age.map_or(Duration::ZERO, |age| interval.saturating_sub(age))
+        let newest = newest.map(|it| it.manifest.created);
+        schedule::remaining(interval(&self.target), newest, &self.data_dir.join("store"))
     }
 
     /// Whether the cluster's keys have been replaced since the newest snapshot, whose restore would undo that.
@@ -423,38 +409,16 @@ impl Schedule<'_> {
     }
 }
 
-/// Uploads a scheduled snapshot unless it is among the bucket's `names`, and only then applies the retention there.
-async fn upload(
-    s3: &S3,
-    snapshot: &Local,
-    names: Vec<Name>,
-    ledger: &Ledger,
-    keep: usize,
-) -> anyhow::Result<()> {
-    let name = snapshot.manifest.name();
-    let is_abandoned = |other: &Name| match other.kind {
-        Kind::Scheduled => ledger.contains(other),
-        Kind::Manual => {
-            (&other.cluster, &other.member) == (&name.cluster, &name.member)
-                && Timestamp::now().duration_since(other.created) > ABANDONED_AFTER
-        }
-    };
-    // The credentials may not allow this.
-    if let Err(error) = s3.abort_uploads(is_abandoned).await {
-        tracing::info!(
-            error = format!("{error:#}"),
-            "failed to clean up unfinished uploads"
-        );
-    }
-    if !names.contains(&name) {
-        let (text, hidden) = (name.to_string(), Progress::hidden());
-        s3.upload(&snapshot.path, &text, &hidden).await?;
-    }
-    note_success("s3", name.created);
-    for expired in name.expired(ledger.order(&names), keep) {
-        s3.delete(&expired.to_string()).await?;
-    }
-    Ok(())
+/// A store of an earlier release has no ledger, and adopts those of `candidates` that fit its history: taken after its
+/// creation, and not beyond its `raft_index`.
+fn open_ledger(data_dir: &Path, candidates: &[Local], raft_index: u64) -> anyhow::Result<Ledger> {
+    let directory = data_dir.join(MEMBER_DIRECTORY);
+    let born = directory.metadata().and_then(|it| it.created()).ok();
+    let own = candidates.iter().map(|it| &it.manifest).filter(|it| {
+        born.is_some_and(|born| born <= SystemTime::from(it.created))
+            && it.store.raft_index <= raft_index
+    });
+    Ledger::open(&directory, own.map(|it| it.name()).collect())
 }
 
 fn interval(settings: &Target) -> Duration {

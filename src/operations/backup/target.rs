@@ -14,9 +14,9 @@ use anyhow::Context;
 use serde::{Deserialize, Serialize};
 
 use super::directory::{self, Local};
-use super::s3::{S3, S3Flags};
 use crate::state::cluster_record::{ClusterRecord, ServerRecord};
 use crate::state::data_dir::SNAPSHOT_TARGET;
+use snapshots::s3::{S3, S3Flags};
 
 /// The flags that say where snapshots are kept.
 #[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use bytes::Bytes;
 
-use crate::operations::backup::s3::S3;
 use crate::operations::backup::target::Target;
+use snapshots::s3::S3;
 
 /// Names are paths below the cluster's folder.
 pub(super) struct Storage {

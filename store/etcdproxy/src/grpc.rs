@@ -83,6 +83,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
     };
     let paths = http::router(state);
     let services = Services {
+        kv: None,
         routes: routes(&flags, &upstream, proxies, &metrics),
         http: paths.clone(),
         metrics_http: paths,

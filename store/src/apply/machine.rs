@@ -157,6 +157,13 @@ impl Machine {
             self.entries_since_checkpoint += 1;
             self.bytes_since_checkpoint += entry.data.len() + LOG_OVERHEAD;
             let before = effects.len();
+            let (term, revision) = (state.applied.1, state.store.revision());
+            assert!(
+                entry.term >= term,
+                "entry {} has term {}, after one of term {term}",
+                entry.index,
+                entry.term
+            );
             let outcome = match try_execute(&mut state, &entry, &mut effects) {
                 Ok(outcome) => outcome,
                 Err(halted) => {
@@ -164,6 +171,12 @@ impl Machine {
                     break;
                 }
             };
+            assert!(
+                (revision..=revision + 1).contains(&state.store.revision()),
+                "entry {} has moved the revision from {revision} to {}",
+                entry.index,
+                state.store.revision()
+            );
             if let Some(outcome) = &outcome {
                 stats.record(&entry.data, outcome, &effects[before..]);
             }

@@ -40,6 +40,10 @@ fn steps(
     let mut settings = Settings::new();
     let rest = flag::parse(&mut settings, args).map_err(|error| match error {
         flag::Error::Undefined(name) if name == "help" || name == "h" => Error::Help,
+        flag::Error::Undefined(ref name) => {
+            let hint = successor(name).map(|it| format!("\netcd 3.7 has replaced it by {it}"));
+            Error::Usage(format!("{error}{}", hint.unwrap_or_default()))
+        }
         error => Error::Usage(error.to_string()),
     })?;
     if let Some(argument) = rest.first() {
@@ -78,6 +82,24 @@ fn steps(
     Config::new(settings, log.clone(), notices)
 }
 
+/// What has become of an `--experimental` flag of etcd 3.6 or earlier.
+fn successor(name: &str) -> Option<String> {
+    let gate = match name.strip_prefix("experimental-")? {
+        "compact-hash-check-enabled" => "CompactHashCheck",
+        "enable-lease-checkpoint" => "LeaseCheckpoint",
+        "enable-lease-checkpoint-persist" => "LeaseCheckpointPersist",
+        "initial-corrupt-check" => "InitialCorruptCheck",
+        "set-member-localaddr" => "SetMemberLocalAddr",
+        "stop-grpc-service-on-defrag" => "StopGRPCServiceOnDefrag",
+        "txn-mode-write-with-shared-buffer" => "TxnModeWriteWithSharedBuffer",
+        rest => {
+            let rest = rest.replace("catch-up", "catchup");
+            return flags::find(&rest).map(|_| format!("--{rest}"));
+        }
+    };
+    Some(format!("--feature-gates={gate}=true"))
+}
+
 impl FlagSet for Settings {
     /// An index into [`flags::ALL`].
     type Flag = usize;
@@ -91,6 +113,12 @@ impl FlagSet for Settings {
     }
 
     fn set(&mut self, flag: usize, value: &[u8]) -> Result<(), String> {
-        self.read(flag, &String::from_utf8_lossy(value))
+        let mut text = String::from_utf8_lossy(value).into_owned();
+        // As for a server and for age, a second recipient does not replace the first.
+        let name = flags::ALL[flag].name;
+        if name == "snapshot-recipient" {
+            text = [self.list(name), &[text]].concat().join(",");
+        }
+        self.read(flag, &text)
     }
 }

@@ -302,6 +302,23 @@ fn invalid_flags_get_etcds_exit_code_and_message() {
 }
 
 #[test]
+fn a_removed_experimental_flag_names_its_successor() {
+    for (flag, successor) in [
+        (
+            "--experimental-initial-corrupt-check=true",
+            "--feature-gates=InitialCorruptCheck=true",
+        ),
+        (
+            "--experimental-watch-progress-notify-interval=5s",
+            "--watch-progress-notify-interval",
+        ),
+    ] {
+        let error = result(&[flag]).unwrap_err().to_string();
+        assert!(error.ends_with(successor), "{error}");
+    }
+}
+
+#[test]
 fn defaults_parse_and_names_are_unique() {
     for (at, flag) in flags::ALL.iter().enumerate() {
         assert!(

@@ -235,6 +235,10 @@ pub struct Config {
     pub tracing: Option<Tracing>,
     /// `--archive-dir`, if set.
     pub archive_dir: Option<PathBuf>,
+    /// The scheduled snapshots, if there are any.
+    pub schedule: Option<super::Schedule>,
+    /// `--audit-log-path`, if set, and its rotation.
+    pub audit_log: Option<(PathBuf, Rotation)>,
     /// TLS for clients.
     pub client_security: Security,
     /// TLS between members.
@@ -298,7 +302,13 @@ impl Config {
             }
             configured.max(PEER_TIMEOUT_MIN)
         };
+        let audit_rotation = Rotation::parse(settings.text("audit-log-rotation-config-json"));
+        let audit_rotation = audit_rotation.map_err(Error::Invalid)?;
         Ok(Self {
+            schedule: super::schedule::of(&settings, &data_dir)?,
+            audit_log: Some(settings.text("audit-log-path"))
+                .filter(|path| !path.is_empty())
+                .map(|path| (path.into(), audit_rotation)),
             data_dir,
             snapshot_count: settings.uint("snapshot-count"),
             snapshot_catchup_entries: settings.uint("snapshot-catchup-entries"),

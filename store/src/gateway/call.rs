@@ -57,6 +57,9 @@ pub(super) async fn execute(
     if let Some(headers) = inner.headers_mut() {
         metadata(&parts.headers, headers);
     }
+    if let Some(origin) = parts.extensions.get::<Origin>() {
+        inner = inner.extension(*origin);
+    }
     let inner = inner
         .body(body)
         .map_err(|why| Status::internal(why.to_string()))?;

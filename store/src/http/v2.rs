@@ -34,9 +34,11 @@ use tonic::Status;
 use super::percent;
 use super::response::{page_not_found, plain, typed};
 use crate::apply::{self, Reply};
+use crate::audit::Line;
 use crate::clock;
 use crate::command::Command;
-use crate::rpc::Member;
+use crate::rpc::{CommonName, Member};
+use crate::slow::Origin;
 use crate::v2::{self, Event, path};
 
 /// The content type of all responses but plain text.
@@ -67,6 +69,44 @@ pub fn router(member: Arc<Member>) -> Router {
 }
 
 async fn handle(State(api): State<Arc<V2Api>>, request: Request) -> Response {
+    let Some(log) = api
+        .member
+        .audit
+        .clone()
+        .filter(|_| !only_reads(request.method()))
+    else {
+        return dispatch(api, request).await;
+    };
+    let client = request
+        .extensions()
+        .get::<Origin>()
+        .and_then(|it| it.remote);
+    let mut line = Line::new(log, client, request.method().as_str());
+    // Not the query, which may hold values.
+    let path = request.uri().path();
+    line.add(
+        "path",
+        percent::decode_path(path).as_deref().unwrap_or(path),
+    );
+    if let Some(CommonName(name)) = request.extensions().get() {
+        line.add("certificate", &**name);
+    }
+    if let Some(user) = auth::verified_user(&api, request.headers()).await {
+        line.add("user", user);
+    }
+    let response = dispatch(api, request).await;
+    let index = response.headers().get("x-etcd-index");
+    if let Some(index) = index.and_then(|it| it.to_str().ok()?.parse::<u64>().ok()) {
+        line.add("index", index);
+    }
+    line.result = match response.status() {
+        status if status.is_success() => "OK",
+        status => status.canonical_reason().unwrap_or_default(),
+    };
+    response
+}
+
+async fn dispatch(api: Arc<V2Api>, request: Request) -> Response {
     let Ok(path) = percent::decode_path(request.uri().path()) else {
         return plain(StatusCode::BAD_REQUEST, "400 Bad Request");
     };

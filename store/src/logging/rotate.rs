@@ -9,6 +9,7 @@ mod tests;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::thread;
 
@@ -26,38 +27,49 @@ const TIME: &str = "%Y-%m-%dT%H-%M-%S%.3f";
 const COMPRESSED: &str = ".gz";
 
 /// A log file that is rotated when it reaches its size limit.
-pub(super) struct Rotating {
+pub(crate) struct Rotating {
     path: PathBuf,
     rotation: Rotation,
     file: File,
-    size: u64,
+    /// The permissions of new files.
+    mode: u32,
 }
 
 impl Rotating {
     /// Opens the file for appending, creating it and its directories if needed.
-    pub(super) fn open(path: &Path, rotation: Rotation) -> io::Result<Self> {
+    pub(crate) fn open(path: &Path, rotation: Rotation, mode: u32) -> io::Result<Self> {
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory)?;
         }
-        let file = append(path)?;
-        let size = file.metadata()?.len();
+        let file = append(path, mode)?;
         Ok(Self {
             path: path.to_owned(),
             rotation,
             file,
-            size,
+            mode,
         })
     }
 
-    /// Writes one line, into a new file if it does not fit into this one.
-    pub(super) fn write(&mut self, line: &[u8]) -> io::Result<()> {
-        let len = line.len() as u64;
-        if self.size > 0 && self.size + len > self.rotation.bytes_max() {
-            self.rotate()?;
+    /// Writes whole lines, into a new file if they do not fit into this one.
+    pub(crate) fn write(&mut self, line: &[u8]) -> io::Result<()> {
+        let mut open = self.file.metadata()?;
+        // Another program may have moved, deleted or truncated it.
+        let is_same = |named: fs::Metadata| (named.dev(), named.ino()) == (open.dev(), open.ino());
+        if !self.path.metadata().is_ok_and(is_same) {
+            self.file = append(&self.path, self.mode)?;
+            open = self.file.metadata()?;
         }
-        self.file.write_all(line)?;
-        self.size += len;
-        Ok(())
+        let mut size = open.len();
+        let is_full = size > 0 && size + line.len() as u64 > self.rotation.bytes_max();
+        // A link such as /dev/stdout must keep its name.
+        if is_full && self.path.symlink_metadata()?.is_file() {
+            self.rotate()?;
+            size = 0;
+        }
+        self.file.write_all(line).inspect_err(|_| {
+            // Half a line would spoil the next one.
+            let _ = self.file.set_len(size);
+        })
     }
 
     fn rotate(&mut self) -> io::Result<()> {
@@ -74,8 +86,7 @@ impl Rotating {
             rotated = names.at(time.to_zoned(zone.clone()).datetime());
         }
         fs::rename(&self.path, &rotated)?;
-        self.file = append(&self.path)?;
-        self.size = 0;
+        self.file = append(&self.path, self.mode)?;
         let rotation = self.rotation;
         // Runs in the background; failures are retried at the next rotation.
         let cleanup = thread::Builder::new().spawn(move || clean_up(&names, &rotation));
@@ -84,8 +95,12 @@ impl Rotating {
     }
 }
 
-fn append(path: &Path) -> io::Result<File> {
-    File::options().create(true).append(true).open(path)
+fn append(path: &Path, mode: u32) -> io::Result<File> {
+    File::options()
+        .create(true)
+        .append(true)
+        .mode(mode)
+        .open(path)
 }
 
 /// The naming scheme of rotated files.
@@ -179,7 +194,9 @@ fn compress(path: &Path) -> io::Result<()> {
 
 fn write_compressed(path: &Path, compressed: &Path) -> io::Result<()> {
     let mut from = File::open(path)?;
-    let mut to = GzEncoder::new(File::create(compressed)?, Compression::default());
+    let to = File::create(compressed)?;
+    to.set_permissions(from.metadata()?.permissions())?;
+    let mut to = GzEncoder::new(to, Compression::default());
     io::copy(&mut from, &mut to)?;
     to.finish()?.sync_all()
 }

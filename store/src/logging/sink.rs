@@ -64,7 +64,7 @@ fn open(name: &str, rotation: Option<Rotation>) -> Result<Sink, Error> {
         path => {
             let path = path.strip_prefix("file://").unwrap_or(path);
             let opened = match rotation {
-                Some(rotation) => Rotating::open(Path::new(path), rotation)
+                Some(rotation) => Rotating::open(Path::new(path), rotation, 0o666)
                     .map(|file| Sink::Rotating(Mutex::new(file))),
                 None => File::options()
                     .create(true)

@@ -33,6 +33,7 @@ pub(super) fn services(running: &Running, config: &Config, spans: Option<Arc<Spa
         .then(|| http::v2::router(running.member.clone()));
     Services {
         routes,
+        kv: Some(running.member.kv_service()),
         http: http::client_router(probe, metrics.clone(), gateway, v2, access),
         metrics_http: axum::Router::new(),
         metrics,

@@ -38,6 +38,7 @@ impl MetricsPort {
             unfit,
         });
         let services = Services {
+            kv: None,
             routes: tonic::service::Routes::default(),
             http: axum::Router::new(),
             metrics_http: http::metrics_router(probe.clone(), metrics.clone()),

@@ -4,9 +4,10 @@
 mod tests;
 
 use std::collections::BTreeMap;
+use std::io;
 use std::num::NonZero;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::thread::JoinHandle;
@@ -23,6 +24,7 @@ use crate::apply::Shared;
 use crate::apply::machine::Machine;
 use crate::apply::worker::{Task, Worker};
 use crate::archive::Archive;
+use crate::audit;
 use crate::auth::{Passwords, Scheme, Tokens};
 use crate::cluster::Members;
 use crate::combining_queue::CombiningQueue;
@@ -102,6 +104,12 @@ pub(super) fn start_with(
     let marked = opened.wal.marked_index();
     let scheme = Scheme::parse(&config.auth_token).map_err(Error::AuthToken)?;
     let limits = limits(config);
+    let open_audit_log = |(path, rotation): &(PathBuf, crate::config::Rotation)| {
+        let lost = metrics.add_lost_audit_lines().map_err(io::Error::other);
+        let log = lost.and_then(|lost| audit::Log::open(path, *rotation, lost));
+        log.map_err(Error::io("open the audit log", path))
+    };
+    let audit = config.audit_log.as_ref().map(open_audit_log).transpose()?;
     let Opened {
         identity,
         state,
@@ -188,6 +196,7 @@ pub(super) fn start_with(
         metrics.clone(),
     );
     let member = Arc::new(Member {
+        audit,
         room: MemoryBudget::of_machine(limits.request_timeout),
         identity,
         limits,

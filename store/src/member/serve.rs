@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use rustix::mm::MlockAllFlags;
 use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
 
 use super::clients::{self, Listeners};
 use super::local::Local;
 use super::metrics_port::MetricsPort;
-use super::{Error, Running, bootstrap, corrupt, defrag, health, repair, run};
+use super::{Error, Running, bootstrap, corrupt, defrag, health, repair, run, schedule};
 use crate::cluster::Members;
 use crate::config::Config;
 use crate::etcd::{Failure, Start};
@@ -77,6 +78,10 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     let spans = config.tracing.as_ref().map(Spans::start).transpose()?;
     let spans = spans.map(Arc::new);
     let metrics = Arc::new(Metrics::new(config.metrics_extensive)?);
+    let schedule = match config.schedule.clone() {
+        Some(it) => Some((metrics.add_snapshots(it.interval.as_secs() as i64)?, it)),
+        None => None,
+    };
     let config = Arc::new(config);
     let (for_metrics, bound) = bound.into_iter().partition(Bound::is_for_metrics);
     let limit = ConnectionLimit::of_process();
@@ -195,6 +200,10 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
             };
             metrics_port.serving();
             ready.notify();
+            let mut scheduled = JoinSet::new();
+            if let Some((metrics, settings)) = schedule {
+                scheduled.spawn(schedule::run(running.member.clone(), settings, metrics));
+            }
             serve_clients(&running, listeners, bound, end).await
         }
         Err(end) => end,
@@ -208,7 +217,12 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         if let Some(spans) = spans {
             spans.stop();
         }
-        running.stop()
+        let audit = running.member.audit.clone();
+        let stopped = running.stop();
+        if let Some(audit) = audit {
+            audit.close();
+        }
+        stopped
     })
     .await?;
     connecting.abort();
@@ -300,6 +314,7 @@ fn serve_peers(
     }
     let probe: Arc<dyn Probe> = running.member.clone();
     let services = Services {
+        kv: None,
         routes: peers.routes(),
         http: peers
             .off_control(http::peer_router(probe.clone()))

@@ -139,6 +139,12 @@ impl Code {
         )
     }
 
+    /// Returns its name, as in the metrics.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        CODES[usize::from(self.0)]
+    }
+
     /// Returns the numeric status code.
     #[must_use]
     pub fn number(self) -> i32 {

@@ -10,6 +10,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -200,6 +201,16 @@ impl Cache {
         self.entries.get(slot as usize)?.clone()
     }
 
+    /// Keeps only the heads of these chunks.
+    fn retain(&mut self, chunks: &[Chunk]) {
+        let mut all = std::mem::take(self).entries;
+        for chunk in chunks {
+            if let Some(head) = all.get_mut(chunk.slot as usize).and_then(Option::take) {
+                self.put(chunk.slot, head);
+            }
+        }
+    }
+
     fn put(&mut self, slot: u32, entry: Head) {
         let at = slot as usize;
         self.entries.resize(self.entries.len().max(at + 1), None);
@@ -222,7 +233,43 @@ impl Cache {
 pub(super) struct Chunks {
     pub(super) directory: Vec<Chunk>,
     pub(super) slots: Slots,
+    pub(super) heads: Arc<Heads>,
+}
+
+/// The cached heads of one directory. A reader may keep it beyond the store's lock.
+#[derive(Debug, Default)]
+pub(super) struct Heads {
     cache: Mutex<Cache>,
+    is_replaced: AtomicBool,
+}
+
+impl Heads {
+    /// Loads the blocks of a chunk that have the values in `revs`.
+    pub(super) fn some_values(
+        &self,
+        backend: &dyn Backend,
+        chunk: &Chunk,
+        revs: RangeInclusive<Revision>,
+    ) -> Result<Values, Error> {
+        let cached = self.cache.lock().get(chunk.slot);
+        let head = match cached {
+            Some(head) => head,
+            None => {
+                let head = chunk.head(backend)?;
+                self.cache.lock().put(chunk.slot, head.clone());
+                head
+            }
+        };
+        let values = head
+            .select(revs)
+            .map_err(|detail| chunk.damaged_values(detail))?;
+        values.fetch(|part| chunk.read_values(backend, part))
+    }
+
+    /// Whether another directory has been published, so that the slots of this one may have been written again.
+    pub(super) fn is_replaced(&self) -> bool {
+        self.is_replaced.load(Ordering::SeqCst)
+    }
 }
 
 impl Chunks {
@@ -253,28 +300,6 @@ impl Chunks {
         true
     }
 
-    /// Loads the blocks of a chunk that have the values in `revs`.
-    pub(super) fn some_values(
-        &self,
-        backend: &dyn Backend,
-        chunk: &Chunk,
-        revs: RangeInclusive<Revision>,
-    ) -> Result<Values, Error> {
-        let cached = self.cache.lock().get(chunk.slot);
-        let head = match cached {
-            Some(head) => head,
-            None => {
-                let head = chunk.head(backend)?;
-                self.cache.lock().put(chunk.slot, head.clone());
-                head
-            }
-        };
-        let values = head
-            .select(revs)
-            .map_err(|detail| chunk.damaged_values(detail))?;
-        values.fetch(|part| chunk.read_values(backend, part))
-    }
-
     /// Takes over the directory that a checkpoint has made durable.
     pub(super) fn publish(&mut self, directory: Vec<Chunk>, slots: Slots) {
         assert!(
@@ -286,7 +311,13 @@ impl Chunks {
         self.directory = directory;
         self.slots = slots;
         self.slots.pins.outdate();
-        // A slot may hold another chunk now.
-        *self.cache.lock() = Cache::default();
+        self.heads.is_replaced.store(true, Ordering::SeqCst);
+        // A slot of the new directory is either one that the old one had with the same chunk, or one that it lacked.
+        let mut cache = std::mem::take(&mut *self.heads.cache.lock());
+        cache.retain(&self.directory);
+        self.heads = Arc::new(Heads {
+            cache: Mutex::new(cache),
+            is_replaced: AtomicBool::new(false),
+        });
     }
 }

@@ -25,6 +25,9 @@ pub enum Error {
         /// The underlying I/O error.
         source: std::io::Error,
     },
+    /// A checkpoint has been published during a read without the store's lock, which must be repeated with it.
+    #[error("the value has moved during the read")]
+    Moved,
     /// The checkpoint is corrupt.
     #[error("the checkpoint is damaged: chunk {chunk}: {detail}")]
     Damaged {
@@ -54,7 +57,7 @@ impl Error {
     /// Whether this is a local storage failure, as opposed to an error that every member would return.
     pub fn is_damage(&self) -> bool {
         match self {
-            Self::Compacted | Self::Future | Self::KeyNotFound => false,
+            Self::Compacted | Self::Future | Self::KeyNotFound | Self::Moved => false,
             Self::Backend(_) | Self::Log { .. } | Self::Damaged { .. } | Self::DamagedMeta(_) => {
                 true
             }

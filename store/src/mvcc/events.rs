@@ -189,6 +189,7 @@ impl Store {
         };
         let values = self
             .chunks
+            .heads
             .some_values(&*self.backend, chunk, first.rev..=last.rev)?;
         for header in headers {
             let (value, lease) = values

@@ -3,17 +3,20 @@
 //! Chunk records are read in revision order regardless of the response's order, so a range over all keys opens each
 //! chunk once.
 
+use std::sync::Arc;
+
 use bytes::{Bytes, BytesMut};
 use proto::mvccpb::KeyValue;
 
 use super::chunk::Values;
-use super::chunks::Chunk;
+use super::chunks::{Chunk, Heads};
 use super::error::Error;
 use super::range::Hit;
 use super::recent::Record;
 use super::revision::{Revision, Version};
 use super::state::Store;
 use super::values::{Unread, ValueReader};
+use crate::backend::Backend;
 
 /// A read of at least this fraction (a quarter) of a chunk shares its memory instead of copying values.
 const SHARE_DIVISOR: usize = 4;
@@ -28,7 +31,10 @@ impl Store {
         }
         let mut kv = indexed(Bytes::copy_from_slice(key), version);
         let chunk = self.chunk_of(rev);
-        let values = self.chunks.some_values(&*self.backend, chunk, rev..=rev)?;
+        let values = self
+            .chunks
+            .heads
+            .some_values(&*self.backend, chunk, rev..=rev)?;
         let (value, lease) = value_in(chunk, &values, version)?;
         kv.value = Bytes::copy_from_slice(&value);
         kv.lease = lease;
@@ -48,7 +54,7 @@ impl Store {
         Ok(kvs)
     }
 
-    /// Loads the hits, except for values that are only in the WAL.
+    /// Loads the hits, except for values that are only in the WAL, and that of a single hit in a chunk.
     pub(super) fn load_most(&self, hits: &[Hit<'_>]) -> Result<(Vec<KeyValue>, Unread), Error> {
         let mut kvs = Vec::with_capacity(hits.len());
         let mut cold: Vec<(Revision, usize)> = Vec::new();
@@ -61,7 +67,16 @@ impl Store {
                     let value = unread.take(&mut record, kvs.len(), self.values.as_ref());
                     kvs.push(recent(hit.key, hit.version, record, value));
                 }
-                None if hits.len() == 1 => kvs.push(self.load(hit.key, hit.version)?),
+                None if hits.len() == 1 => {
+                    kvs.push(without_record(hit));
+                    unread.cold = Some(Box::new(Cold {
+                        backend: self.backend.clone(),
+                        heads: self.chunks.heads.clone(),
+                        chunk: self.chunk_of(hit.version.rev()).clone(),
+                        version: *hit.version,
+                        at: 0,
+                    }));
+                }
                 None => {
                     cold.push((hit.version.rev(), kvs.len()));
                     keys.extend_from_slice(hit.key);
@@ -129,7 +144,7 @@ impl Store {
             .sum();
         let share = wanted * SHARE_DIVISOR >= chunk.bytes;
         let revs = run[0].0..=run[run.len() - 1].0;
-        let values = self.chunks.some_values(&*self.backend, chunk, revs)?;
+        let values = self.chunks.heads.some_values(&*self.backend, chunk, revs)?;
         for &(_, at) in run {
             let (value, lease) = value_in(chunk, &values, hits[at].version)?;
             kvs[at].value = match share {
@@ -138,6 +153,32 @@ impl Store {
             };
             kvs[at].lease = lease;
         }
+        Ok(())
+    }
+}
+
+/// The record of a single hit, which is in a chunk and is read without the store's lock.
+pub(super) struct Cold {
+    backend: Arc<dyn Backend>,
+    heads: Arc<Heads>,
+    chunk: Chunk,
+    version: Version,
+    /// The index of its pair.
+    pub(super) at: usize,
+}
+
+impl Cold {
+    pub(super) fn read_into(&self, kvs: &mut [KeyValue]) -> Result<(), Error> {
+        let rev = self.version.rev();
+        let values = self
+            .heads
+            .some_values(&*self.backend, &self.chunk, rev..=rev);
+        if self.heads.is_replaced() {
+            return Err(Error::Moved);
+        }
+        let (value, lease) = value_in(&self.chunk, &values?, &self.version)?;
+        kvs[self.at].value = Bytes::copy_from_slice(&value);
+        kvs[self.at].lease = lease;
         Ok(())
     }
 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use proto::mvccpb::KeyValue;
 
 use super::error::Error;
+use super::load::Cold;
 use super::recent::{LogRef, Record, Value, ValueCursor, ValueSource};
 
 /// The page size of the page cache.
@@ -49,13 +50,14 @@ impl<'a> ValueReader<'a> {
     }
 }
 
-/// Values that a read left out because they are only in the WAL: the store's lock must not be held while waiting for
+/// Values that a read left out because they are not in memory: the store's lock must not be held while waiting for
 /// the disk.
 #[derive(Default)]
 pub struct Unread {
     source: Option<Arc<dyn ValueSource>>,
     /// Each value's WAL location, the index of its pair, and its revision.
     values: Vec<(LogRef, usize, i64)>,
+    pub(super) cold: Option<Box<Cold>>,
 }
 
 impl Unread {
@@ -80,7 +82,7 @@ impl Unread {
     /// The number of 4 KiB pages that the values span, assuming that none is shared.
     pub fn pages(&self) -> usize {
         let pages = |(location, ..): &(LogRef, usize, i64)| location.len as usize / PAGE_BYTES + 1;
-        self.values.iter().map(pages).sum()
+        self.values.iter().map(pages).sum::<usize>() + usize::from(self.cold.is_some())
     }
 
     /// Remaps the pairs' indexes.
@@ -88,10 +90,15 @@ impl Unread {
         for (_, at, _) in &mut self.values {
             *at = location(*at);
         }
+        if let Some(cold) = &mut self.cold {
+            cold.at = location(cold.at);
+        }
     }
 
-    /// Reads the values that are available without blocking; the others stay deferred.
+    /// Reads the values that are available without blocking; the others stay deferred. One in a chunk is read in any case,
+    /// since it is mostly in the page cache, and another thread would cost more than the read.
     pub fn read_ready(&mut self, kvs: &mut [KeyValue]) {
+        self.cold.take_if(|cold| cold.read_into(kvs).is_ok());
         let Some(mut cursor) = self.source.as_ref().map(|source| source.cursor()) else {
             return;
         };
@@ -118,8 +125,11 @@ impl Unread {
     /// Reads the values in WAL order.
     ///
     /// # Errors
-    /// A checkpoint has removed the WAL segment, or it is corrupt. The caller must read from the store again.
+    /// A checkpoint has removed the WAL segment or the chunk, or it is corrupt. The caller must read from the store again.
     pub fn read_into(mut self, kvs: &mut [KeyValue]) -> Result<(), Error> {
+        if let Some(cold) = &self.cold {
+            cold.read_into(kvs)?;
+        }
         self.sort();
         let mut reader = ValueReader::new(self.source.as_deref());
         for (location, at, revision) in self.values {

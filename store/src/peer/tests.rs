@@ -252,6 +252,7 @@ impl Node {
         member.id.store(id, Ordering::Relaxed);
         peers.start(member.clone());
         let services = Services {
+            kv: None,
             routes: peers.routes(),
             http: peers.callback_router(),
             metrics_http: axum::Router::new(),

@@ -12,7 +12,7 @@
 //! The queue itself is unbounded, but its inputs are not: at most [`crate::propose::PROPOSALS_MAX`] proposals and
 //! [`crate::read::READS_MAX`] reads are in flight, and each passes through it once.
 
-use std::sync::atomic::{AtomicUsize, Ordering, fence};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::Thread;
@@ -40,6 +40,8 @@ pub const GATHER: Duration = Duration::from_millis(2);
 
 /// With more requests in flight, rounds run only on the Raft thread.
 const INLINE_IN_FLIGHT_MAX: usize = 4;
+/// The same for a sole voter, whose rounds send nothing.
+const SOLE_INLINE_IN_FLIGHT_MAX: usize = 32;
 
 /// The maximum number of rounds that one caller runs inline, since other threads may keep adding events.
 const ROUNDS_MAX: usize = 4;
@@ -51,6 +53,8 @@ pub(super) struct Engine {
     queued: AtomicUsize,
     /// The number of this member's requests in flight.
     in_flight: AtomicUsize,
+    /// Whether a sole voter's WAL is being written. A round follows that, and none before it could start another write.
+    is_writing: AtomicBool,
     /// `None` once the member stops.
     rounds: Mutex<Option<Rounds>>,
     thread: OnceLock<Thread>,
@@ -74,6 +78,7 @@ impl Engine {
             events,
             queued: AtomicUsize::new(0),
             in_flight: AtomicUsize::new(0),
+            is_writing: AtomicBool::new(false),
             rounds: Mutex::new(None),
             thread: OnceLock::new(),
             log,
@@ -101,6 +106,9 @@ impl Engine {
     /// Queues an event and processes it inline, unless the member is busy.
     pub(super) fn push_and_run(&self, event: Event) {
         self.push(event);
+        if self.is_writing.load(Ordering::SeqCst) {
+            return;
+        }
         match self.is_busy() {
             false => self.run_inline(),
             true => self.wake(),
@@ -128,6 +136,15 @@ impl Engine {
         self.apply_queue.run_inline();
     }
 
+    /// Runs a write of the WAL. Afterwards the caller must cause a round, for the events that have waited.
+    pub(super) fn while_writing<T>(&self, write: impl FnOnce() -> T) -> T {
+        let is_sole = self.fast_path.is_sole_voter();
+        self.is_writing.store(is_sole, Ordering::SeqCst);
+        let written = write();
+        self.is_writing.store(false, Ordering::SeqCst);
+        written
+    }
+
     /// Reports entries as durable. With few requests in flight, the entries that this commits are
     /// also applied on this thread. The caller checks for more to write afterwards.
     pub(super) fn persisted(&self, event: Event) {
@@ -143,7 +160,11 @@ impl Engine {
 
     /// Whether this member has many requests in flight.
     pub(super) fn is_busy(&self) -> bool {
-        self.in_flight.load(Ordering::Relaxed) > INLINE_IN_FLIGHT_MAX
+        let max = match self.fast_path.is_sole_voter() {
+            true => SOLE_INLINE_IN_FLIGHT_MAX,
+            false => INLINE_IN_FLIGHT_MAX,
+        };
+        self.in_flight.load(Ordering::Relaxed) > max
     }
 
     /// Wakes the Raft thread.

@@ -65,6 +65,10 @@ impl FastPath {
             .store(took <= INLINE_LATENCY_MAX, Ordering::Relaxed);
     }
 
+    pub(super) fn is_sole_voter(&self) -> bool {
+        self.link.is_sole_voter()
+    }
+
     /// Whether the WAL should be written inline.
     pub(super) fn should_write_inline(&self) -> bool {
         self.low_load_streak.load(Ordering::Relaxed) >= LOW_LOAD_STREAK_MIN

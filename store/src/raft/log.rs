@@ -159,6 +159,16 @@ impl Log {
         }
         self.positions.truncate(keep);
         for entry in entries {
+            if let Some(last) = self.entries.back() {
+                assert!(
+                    entry.index == last.index + 1 && entry.term >= last.term,
+                    "entry {} of term {} does not follow entry {} of term {}",
+                    entry.index,
+                    entry.term,
+                    last.index,
+                    last.term
+                );
+            }
             self.bytes += entry.data.len();
             self.entries.push_back(entry.clone());
         }

@@ -206,7 +206,12 @@ impl Persister {
     fn append(&mut self, gathered: &Gathered) -> Result<bool, wal::Error> {
         let batch = &gathered.batch;
         let started = Instant::now();
-        let positions = match self.wal.append(batch) {
+        let appended = self.engine.while_writing(|| self.wal.append(batch));
+        // Otherwise the report below causes a round.
+        if appended.is_err() || gathered.number.is_none() {
+            self.engine.wake();
+        }
+        let positions = match appended {
             Ok(positions) => positions,
             Err(wal::Error::NoSpace { .. }) => {
                 self.link.disk_space.is_wal_exhausted.set(true);

@@ -38,7 +38,7 @@ const BATCHES_MAX: usize = 4;
 /// How often a backup that waits for its client checks whether it may go on.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-pub(super) type Responses = BoxStream<'static, Result<pb::SnapshotResponse, Status>>;
+pub(crate) type Responses = BoxStream<'static, Result<pb::SnapshotResponse, Status>>;
 
 /// Why a backup ended early.
 #[derive(Debug, thiserror::Error)]
@@ -56,7 +56,7 @@ enum Error {
 }
 
 /// Starts a backup, which ends when the stream is dropped.
-pub(super) fn stream(member: Arc<Member>) -> Responses {
+pub(crate) fn stream(member: Arc<Member>) -> Responses {
     let (queue, batches) = mpsc::channel(BATCHES_MAX);
     // An error bypasses the queue, which may be full for good.
     let (report, failure) = oneshot::channel();

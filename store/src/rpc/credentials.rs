@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use http::{Extensions, HeaderMap};
 use tonic::{Request, Status};
 
 use super::Member;
@@ -42,15 +43,31 @@ impl Member {
 
     /// Extracts the credentials of a stream or a blocking call, during which authentication may be enabled.
     pub(super) fn lasting_credentials<T>(&self, request: &Request<T>) -> Credentials {
-        let metadata = request.metadata();
+        self.presented(request.metadata().as_ref(), request.extensions())
+    }
+
+    pub(super) fn presented(&self, metadata: &HeaderMap, extensions: &Extensions) -> Credentials {
         if let Some(token) = TOKEN.iter().find_map(|name| metadata.get(*name)) {
             let token = String::from_utf8_lossy(token.as_bytes());
             let token = token.strip_prefix(BEARER).unwrap_or(&token);
             return Credentials(Some(Box::new(Presented::Token(token.to_owned()))));
         }
-        let name = request.extensions().get::<CommonName>();
+        let name = extensions.get::<CommonName>();
         let name = name.filter(|_| !metadata.contains_key(GATEWAY));
         Credentials(name.map(|name| Box::new(Presented::Name(name.0.clone()))))
+    }
+
+    /// Replaces a token by its user, for a call that may wait for longer than the token lives. The user's permissions are
+    /// still checked at each step.
+    pub(super) async fn outlasting(&self, by: Credentials) -> Result<Credentials, Status> {
+        let caller = self.caller(&by).await?;
+        if caller.user.is_empty() {
+            return Ok(by);
+        }
+        self.state.read().auth.is_current(&caller)?;
+        Ok(Credentials(Some(Box::new(Presented::Name(
+            caller.user.into(),
+        )))))
     }
 
     /// Resolves credentials to a caller.

@@ -31,6 +31,7 @@ impl election::election_server::Election for Service {
         request: Request<election::CampaignRequest>,
     ) -> Result<Response<election::CampaignResponse>, Status> {
         let by = self.0.lasting_credentials(&request);
+        let by = self.0.outlasting(by).await.map_err(without_code)?;
         let response = self
             .enqueue_candidate(&by, request.into_inner())
             .await

@@ -74,8 +74,10 @@ impl pb::kv_server::Kv for Service {
             true => self.0.range(&by, &query, request.serializable).await,
             false => {
                 let member = self.0.clone();
-                spawn_scoped(async move { member.range(&by, &query, request.serializable).await })
-                    .await
+                let is_serializable = request.serializable;
+                let read = async move { member.range(&by, &query, is_serializable).await };
+                // Boxed, to keep the future of short reads small.
+                spawn_scoped(Box::pin(read)).await
             }
         };
         let requests = &self.0.metrics.requests;

@@ -23,6 +23,7 @@ impl lock::lock_server::Lock for Service {
         request: Request<lock::LockRequest>,
     ) -> Result<Response<lock::LockResponse>, Status> {
         let by = self.0.lasting_credentials(&request);
+        let by = self.0.outlasting(by).await.map_err(without_code)?;
         let response = self
             .acquire(&by, request.into_inner())
             .await

@@ -6,7 +6,7 @@ use super::executor::RequestExecutor;
 use super::godebug;
 use super::http1::{Drained, Escaping, UNREAD_BYTES_MAX};
 use super::listen::Traffic;
-use super::measured::{GRPC_STATUS, Measured, Meter, outcome};
+use super::measured::{Measured, Meter, outcome};
 use super::messages::Messages;
 use super::read_ahead::{Buffered, ReadAhead};
 use super::receive_budget::ReceiveBudget;
@@ -26,13 +26,15 @@ use crate::rpc::{CommonName, MemoryPermit};
 use crate::slow::{Origin, Slow};
 use authority::Lenient;
 use axum::body::Body;
+use futures::FutureExt as _;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderValue, Request, Response};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::convert::Infallible;
+use std::future::ready;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -42,13 +44,15 @@ use tokio::sync::watch;
 use tokio_util::either::Either;
 use tower::Service as _;
 
+/// The beginning of the KV service's paths.
+const KV: &str = "/etcdserverpb.KV/";
 /// The header with the client's API version.
-const CLIENT_API_VERSION: &str = "client-api-version";
+const CLIENT_API_VERSION: HeaderName = HeaderName::from_static("client-api-version");
 /// The header that holds the text of an error.
-const GRPC_MESSAGE: &str = "grpc-message";
+const GRPC_MESSAGE: HeaderName = HeaderName::from_static("grpc-message");
 /// The compression of a message, and those that the other side understands.
-const GRPC_ENCODING: &str = "grpc-encoding";
-const GRPC_ACCEPT_ENCODING: &str = "grpc-accept-encoding";
+const GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+const GRPC_ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 /// Streams that a client may reset before the server has accepted them. Go clients legitimately cancel thousands of
 /// calls at once when a context ends.
 const RESET_STREAMS_MAX: usize = 4096;
@@ -122,14 +126,15 @@ impl Frontend {
         }
     }
 
-    /// Handles one request.
-    async fn handle(
-        &self,
+    /// Handles one request. Not an `async fn`, which would hold a copy of it: futures are moved several times, and their size
+    /// is a good part of a small call's cost.
+    fn handle(
+        self: &Arc<Self>,
         mut request: Request<RequestBody>,
         traffic: Traffic,
         common_name: Option<CommonName>,
         remote: Option<SocketAddr>,
-    ) -> Response<Measured> {
+    ) -> impl Future<Output = Response<Measured>> + use<> {
         // Members of etcd do not speak HTTP/2 to each other.
         if self.logs_headers && traffic != Traffic::Peer {
             godebug::log_headers(&request);
@@ -141,10 +146,25 @@ impl Frontend {
             remote,
             warn_after: self.options.warn_after,
         };
+        if !matches!(traffic, Traffic::Both | Traffic::Grpc) || !reject::is_grpc(&request) {
+            let frontend = self.clone();
+            let other = async move { frontend.handle_other(request, traffic, origin).await };
+            return other.boxed().right_future();
+        }
+        let kind = reject::echoed(request.headers());
+        match reject::rejected(&request) {
+            Some(response) => ready(plain(of_kind(response, kind))).boxed().right_future(),
+            None => self.handle_grpc(request, origin, kind).left_future(),
+        }
+    }
+
+    async fn handle_other(
+        &self,
+        mut request: Request<RequestBody>,
+        traffic: Traffic,
+        origin: Origin,
+    ) -> Response<Measured> {
         match traffic {
-            Traffic::Both | Traffic::Grpc if reject::is_grpc(&request) => {
-                self.handle_grpc(request, origin).await
-            }
             Traffic::Grpc => plain(reject::no_grpc(request.headers())),
             Traffic::Both if reject::looks_like_grpc(&request) => {
                 plain(reject::no_grpc(request.headers()))
@@ -186,18 +206,18 @@ impl Frontend {
         plain(response).map(|body| body.until(stop).breaking_off(is_v2).holding(held))
     }
 
-    async fn handle_grpc(
+    fn handle_grpc(
         &self,
         mut request: Request<RequestBody>,
         origin: Origin,
-    ) -> Response<Measured> {
-        let kind = reject::echoed(request.headers());
-        if let Some(response) = reject::rejected(&request) {
-            return plain(of_kind(response, kind));
-        }
+        kind: Option<HeaderValue>,
+    ) -> impl Future<Output = Response<Measured>> + use<> {
         compress_alike(request.headers_mut());
+        if self.options.names_clients {
+            request.extensions_mut().insert(origin);
+        }
         let metrics = &self.services.metrics;
-        let uri = request.uri().clone();
+        let uri = request.uri();
         let started = metrics.grpc.start(uri.path()).map(Arc::new);
         let sent = metrics.network.grpc_sent_bytes.clone();
         let version = request.headers().get(CLIENT_API_VERSION);
@@ -216,27 +236,32 @@ impl Frontend {
         let received = metrics.network.grpc_received_bytes.clone();
         let max = self.options.max_receive_bytes;
         let share = self.arriving.share();
-        let request = request.map(|body| {
-            Body::new(Messages::new(body, max, share, received, started).keeping(head))
-        });
-        let mut response = call(&self.grpc, request).await;
-        if let Some(meter) = &mut meter
-            && let Some(code) = outcome(response.headers())
-        {
-            meter.record(code);
-        }
-        if response
-            .headers()
-            .get(GRPC_STATUS)
-            .is_some_and(|status| status == "12")
-            && !response.headers().contains_key(GRPC_MESSAGE)
-            && let Some(text) = unknown_method(uri.path())
-        {
-            response.headers_mut().insert(GRPC_MESSAGE, text);
-        }
-        let held = response.extensions_mut().remove::<MemoryPermit>();
+        let unknown = started.is_none().then(|| unknown_method(uri.path()));
         let stop = LONG_LIVED.contains(&uri.path()).then(|| self.stop.clone());
-        of_kind(response, kind).map(|body| Measured::new(body, meter).until(stop).holding(held))
+        let kv = self.services.kv.as_ref();
+        let kv = kv.filter(|_| uri.path().starts_with(KV));
+        let request =
+            request.map(|body| Messages::new(body, max, share, received, started).keeping(head));
+        let called = match kv {
+            Some(kv) => kv(request.map(tonic::body::Body::new)),
+            None => {
+                let called = self.grpc.clone().call(request.map(Body::new));
+                called.map(|Ok(response)| response).boxed()
+            }
+        };
+        called.map(move |mut response| {
+            let code = outcome(response.headers());
+            if let Some((meter, code)) = meter.as_mut().zip(code) {
+                meter.record(code);
+            }
+            if let Some(text) = unknown.flatten()
+                && code.is_some_and(|code| code.number() == tonic::Code::Unimplemented as i32)
+            {
+                response.headers_mut().entry(GRPC_MESSAGE).or_insert(text);
+            }
+            let held = response.extensions_mut().remove::<MemoryPermit>();
+            of_kind(response, kind).map(|body| Measured::new(body, meter).until(stop).holding(held))
+        })
     }
 }
 
@@ -336,17 +361,18 @@ pub(super) async fn serve(
         {
             request.extensions_mut().insert(handover.clone());
         }
-        let (frontend, common_name) = (Arc::clone(&shared), common_name.clone());
-        let in_flight = frontend.in_flight.load(Ordering::Relaxed);
+        let in_flight = shared.in_flight.load(Ordering::Relaxed);
         match traffic {
             Traffic::Peer if peer::brings_entries(&request) => shared_placement.request_move(),
             Traffic::Peer => {}
             _ => shared_placement.began(request.uri().path(), in_flight),
         }
-        async move {
-            let _under_way = InFlight::new(&frontend.in_flight);
-            Ok::<_, Infallible>(frontend.handle(request, traffic, common_name, remote).await)
-        }
+        let under_way = InFlight::new(&shared.in_flight);
+        let response = shared.handle(request, traffic, common_name.clone(), remote);
+        response.map(move |response| {
+            drop(under_way);
+            Ok::<_, Infallible>(response)
+        })
     });
     match protocol {
         // As in Go, a gRPC-only port closes HTTP/1 connections.

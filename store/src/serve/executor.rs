@@ -4,7 +4,8 @@
 //! connection's task sends the response. Most requests finish quickly or just wait for Raft, so they run where they
 //! were read. A handler that may take longer must avoid blocking the others; see [`crate::rpc`].
 //!
-//! Watch streams all run there, however many: an event then wakes one task per connection, and leaves in one write.
+//! Watch streams all run there, however many: an event then wakes one task per connection, and leaves in one write. So do
+//! transactions, which thus seldom overtake each other. A migration's replay is slow otherwise.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -24,6 +25,7 @@ pub(super) struct RequestExecutor {
     /// The number of open watch streams.
     pub(super) watches: Arc<AtomicUsize>,
     is_watch: Arc<AtomicBool>,
+    is_txn: Arc<AtomicBool>,
 }
 
 impl RequestExecutor {
@@ -31,11 +33,16 @@ impl RequestExecutor {
     pub(super) fn announce(&self, path: &str) {
         self.is_watch
             .store(path == "/etcdserverpb.Watch/Watch", Ordering::Relaxed);
+        self.is_txn
+            .store(path == "/etcdserverpb.KV/Txn", Ordering::Relaxed);
     }
 }
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for RequestExecutor {
     fn execute(&self, request: F) {
+        if self.is_txn.load(Ordering::Relaxed) {
+            return self.executor.execute(request);
+        }
         let count = if self.is_watch.load(Ordering::Relaxed) {
             self.watches.clone()
         } else if self.inline_count.load(Ordering::Relaxed) < INLINE_MAX {

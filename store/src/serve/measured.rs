@@ -21,9 +21,6 @@ use std::task::{Context, Poll, ready};
 use tokio::sync::watch;
 use tonic::Status;
 
-/// The header and trailer that holds the outcome of a call.
-pub(super) const GRPC_STATUS: &str = "grpc-status";
-
 /// The maximum size of a data frame. The connection takes more only as the client reads, so the body keeps its memory
 /// permit until then.
 const PIECE: usize = 1 << 20;
@@ -31,7 +28,7 @@ const PIECE: usize = 1 << 20;
 /// The outcome in headers or trailers.
 pub(super) fn outcome(headers: &HeaderMap) -> Option<Code> {
     headers
-        .get(GRPC_STATUS)
+        .get(Status::GRPC_STATUS)
         .map(|status| Code::parse(status.as_bytes()))
 }
 

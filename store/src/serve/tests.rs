@@ -68,6 +68,7 @@ impl Served {
         let metrics = Arc::new(Metrics::new(false).unwrap());
         let health = HealthServer::new(Echo).max_decoding_message_size(usize::MAX);
         let services = Services {
+            kv: None,
             routes: tonic::service::Routes::new(health),
             http: axum::Router::new().route("/hello", get(async || "http")),
             metrics_http: axum::Router::new().route("/hello", get(async || "metrics")),

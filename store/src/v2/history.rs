@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::store::FIRST_INDEX;
 use super::{Code, Error, Event, path};
 
 /// Events that are kept, as many as etcd keeps.
@@ -42,11 +43,9 @@ impl History {
         from: u64,
         at: u64,
     ) -> Result<Option<Arc<Event>>, Error> {
-        let Some(first) = self.events.front().map(|event| event.index()) else {
-            return Ok(None);
-        };
-        // Until the history is full, no event has been dropped.
-        let from = match self.events.len() < EVENTS_MAX {
+        let first = self.events.front().map_or(at + 1, |event| event.index());
+        // No event precedes that of the first change.
+        let from = match first == FIRST_INDEX + 1 && self.events.len() < EVENTS_MAX {
             true => from.max(first),
             false => from,
         };

@@ -61,11 +61,20 @@ impl Persisted {
         })
     }
 
-    /// Whether it has a key or directory of a client.
+    /// An empty store that has reached `index`, and has forgotten how.
     #[must_use]
-    pub fn has_keys(&self) -> bool {
-        let prefix = format!("{KEYS}/");
-        self.nodes.iter().any(|node| node.path.starts_with(&prefix))
+    pub fn at(index: u64) -> Self {
+        let store = Store {
+            index,
+            ..Store::default()
+        };
+        Self::of(&store).unwrap_or_default()
+    }
+
+    /// The keys and directories of clients.
+    pub fn keys(&self) -> impl Iterator<Item = &str> {
+        let paths = self.nodes.iter().map(|node| node.path.strip_prefix(KEYS));
+        paths.flatten().filter(|key| key.starts_with('/'))
     }
 
     /// Rebuilds the store.

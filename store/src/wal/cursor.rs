@@ -12,8 +12,9 @@ use super::error::Error;
 use super::reader::{EntryLocation, Reader};
 use crate::disk::{AlignedBuffer, SECTOR};
 
-/// The read size, which takes a disk hardly longer than one page.
-const WINDOW_BYTES: u64 = 64 * 1024;
+/// The size of the first read, which takes a disk hardly longer than one page. Each further one doubles, up to the maximum.
+const WINDOW_BYTES_MIN: u64 = 64 * 1024;
+const WINDOW_BYTES_MAX: u64 = 2 * 1024 * 1024;
 /// The largest gap that still counts as sequential; beyond it, most of a window would be wasted.
 const NEAR_BYTES: u64 = 4 * 1024;
 
@@ -23,6 +24,8 @@ pub struct Cursor {
     /// The segment read last, and where in it the next entry is expected, in bytes.
     next: (u64, u64),
     window: Window,
+    /// The size of the next sequential read.
+    window_bytes: u64,
 }
 
 /// Sectors of one segment, not checked yet.
@@ -65,6 +68,7 @@ impl Cursor {
             reader,
             next: (0, 0),
             window: Window::default(),
+            window_bytes: WINDOW_BYTES_MIN,
         }
     }
 
@@ -89,6 +93,7 @@ impl Cursor {
                 return self.reader.take(raw, position, location);
             }
         }
+        self.window_bytes = WINDOW_BYTES_MIN;
         self.reader.read(position)
     }
 
@@ -126,7 +131,9 @@ impl Cursor {
     fn fill(&mut self, segment: u64, location: EntryLocation) -> Result<(), Error> {
         let open = self.reader.open(segment)?;
         let start = location.start();
-        let len = open.end().saturating_sub(start).min(WINDOW_BYTES);
+        let len = open.end().saturating_sub(start).min(self.window_bytes);
+        let len = len.max(location.end() - start);
+        self.window_bytes = (len * 2).clamp(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
         self.next = (segment, start + len);
         self.window.buffer.reset(len as usize);
         let read = self.window.fill(segment, location, |buffer, start| {

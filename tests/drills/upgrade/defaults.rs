@@ -1,8 +1,5 @@
 //! A site of release 0.1.3 that relies on each of its unsafe defaults is upgraded by the changelog's steps.
 
-#[path = "../../../src/operations/backup/s3/mock.rs"]
-mod mock;
-
 use std::fs;
 use std::path::Path;
 
@@ -47,7 +44,7 @@ fn a_site_that_relies_on_the_old_defaults_goes_forward_and_back() {
     let Some(network) = Network::isolated() else {
         return;
     };
-    let (endpoint, bucket) = mock::start_at("10.99.0.254");
+    let (endpoint, bucket) = harness::bucket::start_at("10.99.0.254");
     let mut server = old_site(&network, &released, &endpoint);
     let build = harness::binary("pintle").unwrap();
     let upgrade = |server: &Machine, arguments: &[&str]| {
@@ -163,7 +160,7 @@ fn old_site(network: &Network, released: &Path, endpoint: &str) -> Machine {
     server.start(&["up", "--no-node"]);
     server.stop();
     fs::remove_file(server.data_dir().join("pki/addons")).unwrap();
-    fs::write(directory.join("credentials"), mock::CREDENTIALS).unwrap();
+    fs::write(directory.join("credentials"), harness::bucket::CREDENTIALS).unwrap();
     let config = format!(
         "enable: [ingress, load-balancer, local-storage]\n\
          s3-bucket: backups\ns3-endpoint: {endpoint}\ns3-credentials-file: credentials\n"

@@ -4,7 +4,7 @@ use std::fs;
 
 use super::fixture::{Migration, NO_GATEWAY};
 use super::gateway::Gateway;
-use super::store::{Kind, Store, etcdctl, failed, put, succeeded};
+use crate::stores::{Kind, Store, etcdctl, failed, put, succeeded};
 
 fn pintle() -> Store {
     Store::new(Kind::Pintle, 1, "")
@@ -180,4 +180,37 @@ fn wrong_flags_and_files_are_refused() {
     fs::remove_file(migration.path("state.json")).unwrap();
     failed(etcdctl(&migration.line), "holds no migration");
     assert!(seed.exists());
+}
+
+#[test]
+fn a_switch_names_a_target_member_that_is_down() {
+    let source = Store::running(Kind::Etcd);
+    let mut target = Store::new(Kind::Pintle, 3, "");
+    let mut migration = Migration::ready(&source, &mut target, NO_GATEWAY);
+    target.cluster.kill(2);
+    let mut switch = migration.begin_switch();
+    switch.wait_for_line(&[&target.cluster.client_url(2), "does not answer"]);
+    source.ok("put still serving");
+    target.cluster.launch(&[2]).unwrap();
+    assert!(switch.wait().success(), "{}", switch.log());
+    assert!(migration.process.wait().success());
+    assert_eq!(target.content(), source.content());
+}
+
+#[test]
+fn a_switch_that_cannot_be_short_enough_is_not_begun() {
+    let source = Store::running(Kind::Etcd);
+    source.grant(1, 600);
+    let mut target = Store::new(Kind::Pintle, 1, "");
+    let flags = format!("{NO_GATEWAY} --switch-timeout=1us");
+    let mut migration = Migration::ready(&source, &mut target, &flags);
+    assert!(
+        migration
+            .process
+            .log()
+            .contains("Clients will pause for about")
+    );
+    failed(migration.command("switch"), "was not begun");
+    migration.stops("--switch-timeout above", &source);
+    assert!(!migration.process.log().contains("Switching"));
 }

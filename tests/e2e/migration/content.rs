@@ -5,12 +5,13 @@ use std::path::Path;
 use harness::{free_port, wait_until};
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::auth_client::AuthClient;
+use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::request_op::Request;
 
 use super::fixture::{Migration, NO_GATEWAY, spawn};
 use super::gateway::Gateway;
-use super::store::{Kind, Store, block_on, put, transaction};
 use crate::secure::certificates;
+use crate::stores::{Kind, Store, block_on, put, transaction};
 
 #[test]
 fn revisions_beyond_the_limits_carry_over() {
@@ -249,4 +250,29 @@ fn a_simple_token_is_rejected_at_once_and_a_jwt_stays_valid() {
             target.ok(&line);
         }
     }
+}
+
+#[test]
+fn a_backlog_of_locks_carries_over_although_they_leave_no_key() {
+    const LOCKS: usize = 400;
+    let source = Store::running(Kind::Etcd);
+    let mut target = Store::new(Kind::Pintle, 3, "");
+    let mut migration = Migration::start(&source, &target, NO_GATEWAY);
+    let seed = migration.seed();
+    block_on(async {
+        let mut client = KvClient::connect(source.urls.clone()).await.unwrap();
+        for number in 0..LOCKS {
+            let key = format!("lock/{number}");
+            client.txn(transaction([put(&key, 1, 0)])).await.unwrap();
+            let release = pb::DeleteRangeRequest {
+                key: key.into(),
+                ..Default::default()
+            };
+            client.delete_range(release).await.unwrap();
+        }
+    });
+    target.restore(&seed, "");
+    migration.await_ready();
+    migration.switch();
+    assert_eq!(target.content(), source.content());
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use harness::Process;
 use tempfile::TempDir;
 
-use super::store::{Store, etcdctl, failed, succeeded};
+use crate::stores::{Store, etcdctl, failed, succeeded};
 
 pub(super) const NO_GATEWAY: &str = "--gateways=none";
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::fixture::spawn;
-use super::store::{Store, etcdctl, succeeded};
+use crate::stores::{Store, etcdctl, succeeded};
 
 const READY: &str = "ready to proxy client requests";
 

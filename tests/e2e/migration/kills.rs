@@ -4,7 +4,7 @@ use harness::{Process, Signal, wait_until};
 
 use super::fixture::{Migration, NO_GATEWAY};
 use super::gateway::{Gateway, Relay};
-use super::store::{Kind, Store, etcdctl, failed, put, succeeded};
+use crate::stores::{Kind, Store, etcdctl, failed, put, succeeded};
 
 /// A migration that is ready to switch.
 struct Scene {

@@ -11,11 +11,11 @@ use proto::etcdserverpb as pb;
 use proto::etcdserverpb::kv_client::KvClient;
 use tempfile::TempDir;
 
-use super::fixture::Migration;
+use super::fixture::{Migration, NO_GATEWAY};
 use super::gateway::Gateway;
-use super::store::{Kind, Store, block_on};
 use crate::SERIAL;
 use crate::program::Traffic;
+use crate::stores::{Kind, Store, block_on};
 
 const FLAGS: &str = "--watch-progress-notify-interval=300ms";
 const LOCK_TTL: i64 = 10;
@@ -28,10 +28,8 @@ fn three_members_move_to_pintle_and_back_under_load() {
     let gateway = Gateway::start(&source);
     let mut kubernetes = Kubernetes::start(&gateway.address);
     let mut watch = kubernetes.watch();
-    let mut traffic = Traffic::start(
-        &["--rate=150".to_owned()],
-        &vec![gateway.address.clone(); 3],
-    );
+    // On a busy machine, etcd takes little more than one replayed revision for each of its commits.
+    let mut traffic = Traffic::start(&["--rate=60".to_owned()], &vec![gateway.address.clone(); 3]);
     let mut lock = Command::new(peers::etcdctl().unwrap());
     lock.args([
         "--endpoints",
@@ -78,6 +76,50 @@ fn three_members_move_to_pintle_and_back_under_load() {
     let (report, holds) = traffic.end(Duration::from_secs(600));
     println!("{report}");
     assert!(holds);
+}
+
+#[test]
+fn each_earlier_release_moves_to_pintle_and_back() {
+    for kind in [
+        Kind::Etcd34,
+        Kind::Built("etcd-3.5"),
+        Kind::Built("etcd-3.6"),
+    ] {
+        let mut source = Store::running(kind);
+        for line in [
+            "user add root:secret",
+            "user grant-role root root",
+            "auth enable",
+        ] {
+            source.ok(line);
+        }
+        let mut lease = 0;
+        for kind in [Kind::Pintle, kind] {
+            source.credentials = "--user=root:secret".to_owned();
+            let mut target = Store::new(kind, 3, "");
+            let mut migration = Migration::start(&source, &target, NO_GATEWAY);
+            let seed = migration.seed();
+            // All of this reaches the target through the spool, from before a compaction.
+            for _ in 0..10 {
+                lease = source.json("lease grant 600")["ID"].as_i64().unwrap();
+                source.ok(&format!("put /lock held --lease={lease:x}"));
+                source.ok("del /lock");
+            }
+            source.ok(&format!("put /{kind:?} held --lease={lease:x}"));
+            source.ok(&format!("compact {}", source.revision() - 1));
+            target.restore(&seed, "");
+            migration.await_ready();
+            let warns = migration.process.log().contains("rules of etcd 3.7");
+            assert_eq!(warns, kind == Kind::Pintle);
+            let content = source.content();
+            migration.switch();
+            target.credentials = source.credentials.clone();
+            assert_eq!(target.content(), content);
+            source.refuses("put late 1", "corrupt cluster");
+            source = target;
+        }
+        assert_eq!(source.ttl(lease).1, 600);
+    }
 }
 
 /// Waits until a lease has expired that is longer than the lock's.

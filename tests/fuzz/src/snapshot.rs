@@ -11,10 +11,8 @@
 #[rustfmt::skip]
 #[path = "../../../src/operations/backup/file.rs"]
 mod file;
-#[rustfmt::skip]
-#[allow(dead_code, reason = "the target uses only the parser")]
-#[path = "../../../src/operations/backup/name.rs"]
-mod name;
+
+use snapshots::name;
 
 use std::io::{self, Cursor};
 

@@ -30,6 +30,15 @@ pub fn go(directory: &str) -> PathBuf {
     program
 }
 
+/// Builds a tool of the Go module in a directory of the workspace, and returns its path in Go's cache.
+pub fn go_tool(directory: &str, package: &str) -> PathBuf {
+    let (_, _lock) = lock_output(directory);
+    let mut build = go_command(directory);
+    succeed(build.args(["tool", "-n", package]), TIMEOUT)
+        .trim()
+        .into()
+}
+
 /// Installs the `requirements.txt` of a directory of the workspace in a virtual environment, and returns its `python`.
 pub fn python(directory: &str) -> PathBuf {
     let (output, _lock) = lock_output(directory);

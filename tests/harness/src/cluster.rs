@@ -40,6 +40,8 @@ pub struct ClusterOptions {
     pub links: bool,
     /// The scheme of the peer URLs: `http` or `https`.
     pub peer_scheme: &'static str,
+    /// The same for the client URLs of members on the loopback.
+    pub client_scheme: &'static str,
     /// The timeout for a member to become ready.
     pub ready_limit: Duration,
     /// The timeout for exiting after SIGTERM.
@@ -55,6 +57,7 @@ impl ClusterOptions {
             flags: Vec::new(),
             links: true,
             peer_scheme: "http",
+            client_scheme: "http",
             ready_limit: Duration::from_secs(60),
             stop_limit: Duration::from_secs(30),
         }
@@ -291,7 +294,7 @@ impl Cluster {
     #[must_use]
     pub fn client_url(&self, member: usize) -> String {
         let host = self.members[member].host.as_ref();
-        let scheme = host.map_or("http", |host| host.client_scheme);
+        let scheme = host.map_or(self.options.client_scheme, |host| host.client_scheme);
         format!("{scheme}://{}", self.endpoint(member))
     }
 

@@ -25,6 +25,7 @@
 //! Invariants: traffic stays on 127.0.0.1 or in private namespaces; a process is killed by its PID and never by name;
 //! a dropped [`Server`] leaves neither a process nor a file behind.
 
+pub mod bucket;
 pub mod build;
 mod cluster;
 mod command;

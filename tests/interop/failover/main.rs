@@ -3,6 +3,8 @@
 //! The server is ours, or the one named by `PINTLE_TEST_ETCD`: these tests pass against etcd.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+#[path = "../embedded.rs"]
+mod embedded;
 mod example;
 mod load;
 #[path = "../../../docs/examples/failover.rs"]

@@ -38,6 +38,8 @@ pub struct Quota {
     budget: Budget,
     began: Instant,
     is_over: AtomicBool,
+    /// The time between two requests, if their rate is fixed.
+    interval: Option<Duration>,
 }
 
 impl Quota {
@@ -54,7 +56,29 @@ impl Quota {
             budget,
             began: Instant::now(),
             is_over: AtomicBool::new(false),
+            interval: None,
         }
+    }
+
+    /// Fixes the requests per second of all clients together; 0 leaves the loop closed.
+    #[must_use]
+    pub fn at_rate(mut self, rate: f64) -> Self {
+        self.interval = (rate > 0.0).then(|| Duration::from_secs_f64(1.0 / rate));
+        self
+    }
+
+    /// Waits until a request is due, and returns the time from which its latency counts. That of a request which has
+    /// found no free client includes its wait.
+    pub async fn due(&self, number: u64) -> Instant {
+        let Some(interval) = self.interval else {
+            return Instant::now();
+        };
+        let due = self.began + interval.mul_f64((number - self.first) as f64);
+        if due <= Instant::now() {
+            return due;
+        }
+        tokio::time::sleep_until(due.into()).await;
+        Instant::now()
     }
 
     /// The number of the next request, `None` when there is none to be made.

@@ -16,7 +16,9 @@ use super::range::Range;
 use super::stage::Stage;
 use crate::client::{Connection, Rpc, framed};
 use crate::cluster::Connect;
-use crate::drive::{Budget, Operation, Order, Outcome, Quota, closed_loop, warm_up};
+use crate::drive::{
+    Budget, Operation, Order, Outcome, Quota, closed_loop, closed_loop_of, warm_up,
+};
 use crate::keys::Keys;
 use crate::metric::Row;
 use crate::reply::Outline;
@@ -47,6 +49,9 @@ pub struct Crowd {
     /// Overload mode: put values of this many bytes on keys that the others do not read, and continue when rejected
     #[arg(long, value_name = "BYTES")]
     pub overload: Option<usize>,
+    /// Renewals and gets per second, with a tenth as many lists; 0 for a closed loop, in which a faster store does more
+    #[arg(long, default_value_t = 0.0)]
+    pub rate: f64,
     /// Seconds to run
     #[arg(long, default_value_t = 10.0)]
     pub seconds: f64,
@@ -89,6 +94,7 @@ impl Crowd {
             keys,
             limit: self.limit,
             budget: self.budget(),
+            rate: self.rate,
         };
         // On their own thread: on the writers' they would wait for the generator, not for the store.
         let others = tokio::task::spawn_blocking(move || {
@@ -154,6 +160,7 @@ struct Others {
     keys: Keys,
     limit: u64,
     budget: Budget,
+    rate: f64,
 }
 
 impl Others {
@@ -178,11 +185,12 @@ impl Others {
         if prepared.send(()).is_err() || may_go.await.is_err() {
             bail!("writers stopped early");
         }
-        let quota = Arc::new(Quota::new(self.budget));
+        let [renewals, listings, getting_quota] = [1.0, 0.1, 1.0]
+            .map(|share| Arc::new(Quota::new(self.budget).at_rate(self.rate * share)));
         let (renewed, listed, got) = tokio::join!(
-            renewers.run(&quota),
-            closed_loop(&listing, clients, &lists, self.budget),
-            closed_loop(&getting, clients, &gets, self.budget),
+            renewers.run(&renewals),
+            closed_loop_of(&listing, clients, &lists, &listings),
+            closed_loop_of(&getting, clients, &gets, &getting_quota),
         );
         Ok([("renewal", renewed), ("list", listed), ("get", got)])
     }

@@ -1,7 +1,6 @@
 //! LeaseKeepAlive workload: many leases, renewed over several streams.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use bytes::Bytes;
 use clap::Args;
@@ -119,11 +118,11 @@ async fn keep_alive(
     leases: Vec<u64>,
 ) -> Result<(), CallError> {
     for lease in leases.iter().cycle() {
-        if quota.take().is_none() {
+        let Some(number) = quota.take() else {
             break;
-        }
+        };
         let id = lease.cast_signed();
-        let began = Instant::now();
+        let began = quota.due(number).await;
         stream.send(framed(&LeaseKeepAliveRequest { id }))?;
         let reply = stream.next().await?;
         if (reply.number(2), reply.number(3)) != (*lease, TTL.cast_unsigned()) {

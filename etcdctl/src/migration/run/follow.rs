@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Migration, POLL_INTERVAL};
-use crate::migration::error::Result;
+use super::{Migration, POLL_INTERVAL, switch};
+use crate::migration::error::{Error, Result};
 use crate::migration::replay::Replay;
 use crate::migration::state::{SWITCH, SWITCHING};
 use crate::migration::target::Target;
@@ -37,6 +37,8 @@ impl Migration<'_> {
         let mut check_at = Instant::now();
         let mut was_verified = false;
         let mut earlier = None;
+        // Whether the last report names a member that is down, and must stay.
+        let mut lacks_member = false;
         // Set once the switch that is being asked for is prepared.
         let mut hash_time = None;
         loop {
@@ -53,7 +55,10 @@ impl Migration<'_> {
                     source: goal,
                     target: replay.applied,
                 };
-                self.report(now, earlier.replace(now), padding, was_verified);
+                let earlier = earlier.replace(now);
+                if !std::mem::take(&mut lacks_member) {
+                    self.report(now, earlier, padding, was_verified);
+                }
                 self.check(replay).await?;
                 check_at = Instant::now() + CHECK_INTERVAL;
                 continue;
@@ -77,26 +82,53 @@ impl Migration<'_> {
                 replay.advance(i64::MAX, POLL_INTERVAL).await?;
                 continue;
             }
-            // What is done now need not be done while the clients wait.
-            self.check(replay).await?;
-            let ids = replay
-                .leases
-                .prune(&mut replay.source, &mut replay.target)
-                .await?;
-            replay
-                .leases
-                .provide(&mut replay.source, &replay.target, &ids)
-                .await?;
+            if let Some(endpoint) = target.silent_member().await {
+                self.say(format!(
+                    "Following: the target's member at {endpoint} does not answer, and the switch needs every member."
+                ));
+                lacks_member = true;
+                continue;
+            }
+            let copy_time = self.rehearse(replay, target).await?;
+            let limit = self.options.switch_timeout;
+            if is_asked && copy_time > limit {
+                return Err(Error::LongPause(copy_time, limit));
+            }
             let began = Instant::now();
             if let Some(hash) = verify(replay, target, &self.state.seed).await? {
+                let (took, revision) = (began.elapsed(), replay.applied);
+                let pause = copy_time + switch::fixed_time(replay, took).await?;
                 self.say(format!(
-                    "Ready to switch: both sides have hash {hash} at revision {}.",
-                    replay.applied
+                    "Ready to switch: both sides have hash {hash} at revision {revision}. \
+                    Clients will pause for about {} ms.",
+                    pause.as_millis()
                 ));
                 was_verified = true;
-                hash_time = is_asked.then(|| began.elapsed());
+                hash_time = is_asked.then_some(took);
             }
         }
+    }
+
+    /// Copies the leases and v2 keys, so that less is left for the pause. Returns how long the rest will take.
+    async fn rehearse(&self, replay: &mut Replay, target: &Target) -> Result<Duration> {
+        self.check(replay).await?;
+        let (source, leases) = (&mut replay.source, &mut replay.leases);
+        let ids = leases.prune(source, &mut replay.target).await?;
+        leases.provide(source, &replay.target, &ids).await?;
+        let leftovers = self.leftovers(source).await?;
+        let is_pintle = leases.is_suspended;
+        let copy_v2_keys = async || match leftovers.v2_keys().await? {
+            Some(tree) if !is_pintle && !tree.is_empty() => Err(Error::V2Keys(
+                "the target is etcd, and only Pintle takes them".to_owned(),
+            )),
+            Some(tree) => target.write_v2(&tree).await.map(drop),
+            None => Ok(()),
+        };
+        copy_v2_keys().await?;
+        let began = Instant::now();
+        copy_v2_keys().await?;
+        leases.rehearse(source, &replay.target, &ids).await?;
+        Ok(began.elapsed())
     }
 
     async fn check(&self, replay: &mut Replay) -> Result<()> {

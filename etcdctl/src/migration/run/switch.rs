@@ -6,17 +6,33 @@ use switchover::Step;
 use tokio::time::{Instant, timeout};
 
 use super::Migration;
+use crate::client::Client;
 use crate::migration::error::{Error, Result};
 use crate::migration::replay::Replay;
 use crate::migration::state::Phase;
 use crate::migration::target::Target;
 use crate::migration::verify::verify;
-use crate::migration::{access, fence, leases, renew};
+use crate::migration::{access, fence, leases, renew, v2};
 
 /// A verification that is this quick is repeated while the clients wait.
 const HASH_TIME_MAX: Duration = Duration::from_millis(300);
 /// How long the source may take to notice that clients have been disconnected.
 const DISCONNECT_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The calls that a switch makes one after the other, at the source and at the target.
+const SOURCE_ROUND_TRIPS: u32 = 20;
+const TARGET_ROUND_TRIPS: u32 = 20;
+
+/// Estimates the part of the pause that does not grow with the leases and v2 keys.
+pub(super) async fn fixed_time(replay: &mut Replay, hash_time: Duration) -> Result<Duration> {
+    let began = Instant::now();
+    replay.source.header().await?;
+    let at_source = began.elapsed();
+    replay.target.append_nothing().await?;
+    let at_target = began.elapsed() - at_source;
+    let hash = Some(hash_time).filter(|time| *time <= HASH_TIME_MAX);
+    Ok(at_source * SOURCE_ROUND_TRIPS + at_target * TARGET_ROUND_TRIPS + hash.unwrap_or_default())
+}
 
 impl Migration<'_> {
     /// Holds the clients back, fences the source, and brings the target to its final state.
@@ -27,7 +43,6 @@ impl Migration<'_> {
         hash_time: Duration,
     ) -> Result<()> {
         let leftovers = self.leftovers(&mut replay.source).await?;
-        leftovers.check_v2_keys().await?;
         let id = self.state.id;
         // One link per gateway carries all steps, so `Close` fails if a hold has ended in between.
         let mut gateways = self.state.gateways.connect(id).await?;
@@ -46,20 +61,33 @@ impl Migration<'_> {
             leftovers.check_clients(1, patience).await?;
             fence::raise(&mut replay.source, &self.state).await?;
             self.drain(replay, target, hash_time).await?;
+            let copied = match leftovers.v2_keys().await? {
+                Some(tree) => Some((target.write_v2(&tree).await?, tree)),
+                None => None,
+            };
             replay.stop_watching();
             gateways.ask(&Step::Close).await?;
             // The fence stops neither new clients nor writes of v2 keys.
-            tokio::try_join!(
-                leftovers.check_v2_keys(),
-                leftovers.check_clients(0, patience)
-            )?;
+            leftovers.check_clients(0, patience).await?;
+            if let Some((copy, original)) = &copied {
+                let now = leftovers.v2_keys().await?.unwrap_or_default();
+                if !self.options.accepted.clients {
+                    if let Some(key) = now.written_since(original) {
+                        return Err(Error::V2Client(key.to_owned()));
+                    }
+                    if let Some(key) = now.missing_in(copy) {
+                        return Err(Error::V2Expired(key.to_owned()));
+                    }
+                }
+            }
             let is_fenced = fence::is_raised(&mut replay.source, &self.state).await?;
             if !is_fenced || replay.source.header().await?.revision != replay.applied {
                 return Err(Error::Unfenced);
             }
-            access::check_unchanged(&mut replay.source, &self.state.seed).await
+            access::check_unchanged(&mut replay.source, &self.state.seed).await?;
+            Ok(copied.map(|(_, original)| original.endpoint))
         };
-        timeout(limit, steps)
+        self.state.v2_endpoint = timeout(limit, steps)
             .await
             .map_err(|_| Error::SwitchTimeout(limit))??;
         self.state.last_revision = replay.applied;
@@ -139,9 +167,19 @@ impl Migration<'_> {
         let pause = self
             .paused_at
             .map(|at| format!(" after a pause of {} ms", at.elapsed().as_millis()));
+        let mut advice = "Stop the source; it stays fenced.".to_owned();
+        if let Some(endpoint) = &self.state.v2_endpoint {
+            let client = &Client::new(self.options.source.clone(), self.options.clock);
+            let source = v2::Api { client, endpoint };
+            if self.state.phase < Phase::Done && source.fence(&self.state.password).await.is_err() {
+                advice = format!(
+                    "Stop the source at once: its v2 API at {endpoint} could not be fenced."
+                );
+            }
+        }
         self.directory.save(&mut self.state, Phase::Done)?;
         self.say(format!(
-            "Switched at revision {last}{}. Stop the source; it stays fenced.",
+            "Switched at revision {last}{}. {advice}",
             pause.unwrap_or_default()
         ));
         self.directory.remove_copies()

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use http::{HeaderMap, Method, Request, StatusCode};
+use http::{HeaderMap, Method, Request, Response, StatusCode};
 use http_body_util::Full;
 use serde::de::DeserializeOwned;
 
@@ -128,6 +128,12 @@ impl Action {
         url
     }
 
+    /// Builds the HTTP request for a client that adds the host and the login.
+    pub(crate) fn bare(&self) -> Result<Request<Full<Bytes>>, Error> {
+        let anywhere = Url::parse("http://etcd").map_err(Error::Other)?;
+        self.request(&self.url(&anywhere), None)
+    }
+
     /// Builds the HTTP request for an endpoint.
     pub(super) fn request(
         &self,
@@ -168,6 +174,17 @@ pub(crate) struct HttpResponse {
     pub(super) body: Bytes,
 }
 
+impl From<Response<Bytes>> for HttpResponse {
+    fn from(response: Response<Bytes>) -> Self {
+        let (head, body) = response.into_parts();
+        Self {
+            status: head.status,
+            headers: head.headers,
+            body,
+        }
+    }
+}
+
 impl HttpResponse {
     /// Decodes the body as JSON.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
@@ -175,7 +192,7 @@ impl HttpResponse {
     }
 
     /// Whether this is a member's default 404; those of the v2 API have a JSON body.
-    pub(super) fn is_unrouted(&self) -> bool {
+    pub(crate) fn is_unrouted(&self) -> bool {
         self.status == StatusCode::NOT_FOUND && self.body.starts_with(b"404 page not found")
     }
 

@@ -54,6 +54,10 @@ impl Error {
         )
     }
 
+    pub(crate) fn is_key_not_found(&self) -> bool {
+        matches!(self, Self::Rejected(ApiError { code: 100, .. }))
+    }
+
     /// Whether all causes are connection errors.
     pub(crate) fn is_connection_error(&self) -> bool {
         match self {

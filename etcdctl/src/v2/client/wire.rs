@@ -102,11 +102,7 @@ pub(super) async fn read(response: Response<Incoming>) -> Result<HttpResponse, E
     let (head, body) = response.into_parts();
     let body = body.collect().await;
     let body = body.map_err(|error| transport_error(&error, "unexpected EOF"))?;
-    Ok(HttpResponse {
-        status: head.status,
-        headers: head.headers,
-        body: body.to_bytes(),
-    })
+    Ok(Response::from_parts(head, body.to_bytes()).into())
 }
 
 /// Converts a transport error to Go's message; `end` is the message for a closed connection.

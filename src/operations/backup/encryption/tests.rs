@@ -1,6 +1,9 @@
 use std::io::Cursor;
 
+use std::path::Path;
+
 use age::secrecy::ExposeSecret as _;
+use age::x25519;
 use tempfile::NamedTempFile;
 
 use super::*;
@@ -58,7 +61,7 @@ fn without_recipients_nothing_is_encrypted() {
 fn a_changed_or_truncated_file_is_refused() {
     let (key, identity) = key_pair();
     let bytes = written(&[key]);
-    for at in (MAGIC.len()..bytes.len()).step_by(7) {
+    for at in (b"age-encryption.org/".len()..bytes.len()).step_by(7) {
         let mut changed = bytes.clone();
         changed[at] ^= 1;
         assert!(decrypted(&changed, Some(identity.path())).is_err(), "{at}");

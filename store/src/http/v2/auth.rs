@@ -8,7 +8,7 @@ mod users;
 
 #[cfg(test)]
 pub(super) use access::credentials;
-pub(super) use access::{Access, may, may_access_members, may_enter};
+pub(super) use access::{Access, may, may_access_members, may_enter, verified_user};
 
 use axum::extract::Request;
 use axum::http::StatusCode;

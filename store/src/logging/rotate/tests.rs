@@ -35,7 +35,7 @@ fn a_full_file_is_rotated_and_backups_are_limited() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("logs").join("etcd.log");
     let kept = rotation(r#"{"maxsize":1,"maxbackups":2}"#);
-    let mut file = Rotating::open(&path, kept).unwrap();
+    let mut file = Rotating::open(&path, kept, 0o600).unwrap();
     let line = vec![b'x'; 600 * 1024];
     for _ in 0..5 {
         file.write(&line).unwrap();
@@ -46,7 +46,7 @@ fn a_full_file_is_rotated_and_backups_are_limited() {
     assert_eq!(names[2], "etcd.log");
     assert_eq!(fs::metadata(&path).unwrap().len(), line.len() as u64);
     // Reopening appends to the file.
-    let mut file = Rotating::open(&path, kept).unwrap();
+    let mut file = Rotating::open(&path, kept, 0o600).unwrap();
     file.write(b"short\n").unwrap();
     assert_eq!(fs::metadata(&path).unwrap().len(), line.len() as u64 + 6);
 }
@@ -60,7 +60,7 @@ fn rotated_files_are_compressed_and_old_ones_removed() {
     fs::write(&old, "old").unwrap();
     fs::write(&other, "kept").unwrap();
     let compressing = rotation(r#"{"maxsize":1,"maxage":7,"compress":true,"localtime":true}"#);
-    let mut file = Rotating::open(&path, compressing).unwrap();
+    let mut file = Rotating::open(&path, compressing, 0o600).unwrap();
     let line = vec![b'x'; 1024 * 1024];
     file.write(&line).unwrap();
     file.write(b"y").unwrap();

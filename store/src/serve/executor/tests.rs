@@ -25,11 +25,12 @@ async fn the_first_requests_run_inline_and_further_ones_are_spawned() {
 }
 
 #[tokio::test]
-async fn watch_streams_run_inline_and_leave_the_slots_to_other_requests() {
+async fn watch_streams_and_transactions_run_inline_and_leave_the_slots_to_other_requests() {
     let requests = RequestExecutor::default();
     let connection = requests.executor.run(async {});
     let completed = Arc::new(AtomicUsize::new(0));
-    for path in ["/etcdserverpb.Watch/Watch"; 100]
+    for path in ["/etcdserverpb.Watch/Watch", "/etcdserverpb.KV/Txn"]
+        .repeat(50)
         .into_iter()
         .chain(["/etcdserverpb.KV/Put"])
     {

@@ -71,6 +71,17 @@ pub(in crate::http::v2) async fn may_access_members(api: &V2Api, parts: &Parts) 
     may(api, parts, Access::RootToWrite).await
 }
 
+/// The user whose password the request has, while either API's authentication is on.
+pub(in crate::http::v2) async fn verified_user(api: &V2Api, headers: &HeaderMap) -> Option<String> {
+    let (name, password) = credentials(headers)?;
+    let store = Store(api);
+    if store.is_enabled().await {
+        return by_password(&store, headers).await.map(|_| name);
+    }
+    let is_root = has_v3_users(api) && api.member.is_administrator(name.clone(), password).await;
+    is_root.then_some(name)
+}
+
 fn has_v3_users(api: &V2Api) -> bool {
     api.member.state.read().auth.is_enabled()
 }

@@ -2,8 +2,6 @@
 
 mod credentials;
 mod flags;
-#[cfg(test)]
-pub(super) mod mock;
 mod multipart;
 mod objects;
 mod request;
@@ -16,6 +14,7 @@ use std::path::Path;
 use anyhow::Context;
 use backon::{ExponentialBuilder, Retryable as _};
 use bytes::Bytes;
+use indicatif::ProgressBar;
 use reqwest::Response;
 use rusty_s3::{Bucket, Credentials, S3Action};
 use tokio::fs::File;
@@ -23,8 +22,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::OnceCell;
 
 use super::name::{self, Name};
-use crate::host::progress::Progress;
-pub(super) use flags::{S3Flags, Unavailable};
+pub use flags::{Lookup, S3Flags, Unavailable};
 use request::Error;
 
 /// S3's limit for the parts of one object.
@@ -32,7 +30,7 @@ const PARTS_MAX: u64 = 10_000;
 const LISTING: &str = "<ListBucketResult";
 
 /// A client of one prefix in a bucket.
-pub(crate) struct S3 {
+pub struct S3 {
     http: reqwest::Client,
     /// Has no connections, which would belong to the caller's runtime.
     abort_http: reqwest::Client,
@@ -52,12 +50,12 @@ pub(crate) struct S3 {
 
 impl S3 {
     /// The `s3://` URL of an object.
-    pub(crate) fn url(&self, name: &str) -> String {
+    pub fn url(&self, name: &str) -> String {
         format!("s3://{}/{}", self.configured.name(), self.key(name))
     }
 
     /// The objects that are named like snapshots, with their sizes.
-    pub(crate) async fn list(&self) -> anyhow::Result<Vec<(Name, u64)>> {
+    pub async fn list(&self) -> anyhow::Result<Vec<(Name, u64)>> {
         let objects = self.list_below(name::PREFIX, "").await?.into_iter();
         Ok(objects
             .filter_map(|(name, size)| Some((Name::parse(&name)?, size)))
@@ -96,30 +94,21 @@ impl S3 {
     }
 
     /// Uploads a file. The object appears only when it is complete.
-    pub(crate) async fn upload(
-        &self,
-        path: &Path,
-        name: &str,
-        progress: &Progress,
-    ) -> anyhow::Result<()> {
-        let uploaded = self.put(path, &self.key(name), progress).await;
+    pub async fn upload(&self, path: &Path, name: &str, bar: &ProgressBar) -> anyhow::Result<()> {
+        let uploaded = self.put(path, &self.key(name), bar).await;
         uploaded.with_context(|| self.failed("upload", name))
     }
 
     /// Downloads an object to a file.
-    pub(crate) async fn download(
-        &self,
-        name: &str,
-        path: &Path,
-        progress: &Progress,
-    ) -> anyhow::Result<()> {
+    pub async fn download(&self, name: &str, path: &Path, bar: &ProgressBar) -> anyhow::Result<()> {
         let key = self.key(name);
         let failed = || self.failed("download", name);
         let bucket = self.bucket().await.with_context(failed)?;
         let download = || async {
             let action = bucket.get_object(Some(&self.credentials), &key);
             let mut response = self.send(action, Bytes::new()).await?;
-            let bar = progress.transfer("downloading", response.content_length().unwrap_or(0));
+            bar.set_length(response.content_length().unwrap_or(0));
+            bar.reset();
             let mut file = File::create(path).await?;
             let copied = async {
                 while let Some(chunk) = response.chunk().await? {
@@ -137,7 +126,7 @@ impl S3 {
     }
 
     /// Deletes an object.
-    pub(crate) async fn delete(&self, name: &str) -> anyhow::Result<()> {
+    pub async fn delete(&self, name: &str) -> anyhow::Result<()> {
         let (key, failed) = (self.key(name), || self.failed("delete", name));
         let bucket = self.bucket().await.with_context(failed)?;
         let action = bucket.delete_object(Some(&self.credentials), &key);
@@ -147,10 +136,10 @@ impl S3 {
             .with_context(failed)
     }
 
-    async fn put(&self, path: &Path, key: &str, progress: &Progress) -> anyhow::Result<()> {
+    async fn put(&self, path: &Path, key: &str, bar: &ProgressBar) -> anyhow::Result<()> {
         let mut file = File::open(path).await?;
         let size = file.metadata().await?.len();
-        let bar = progress.transfer("uploading", size);
+        bar.set_length(size);
         let part_bytes = self.part_bytes.max(size.div_ceil(PARTS_MAX));
         if size > part_bytes {
             return self.put_in_parts(key, file, part_bytes, bar).await;

@@ -1,7 +1,11 @@
 //! An S3 server for tests, with one bucket, `backups`, in memory. It checks the access key, not signatures, and
 //! requires checksums like a bucket with Object Lock.
 
-#![allow(dead_code, reason = "two test binaries share this module")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::missing_panics_doc,
+    reason = "a test that cannot unwrap has failed"
+)]
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
@@ -15,35 +19,37 @@ use parking_lot::Mutex;
 use url::Url;
 
 /// The content of a credentials file that the server accepts.
-pub(crate) const CREDENTIALS: &str =
+pub const CREDENTIALS: &str =
     "[default]\naws_access_key_id = known\naws_secret_access_key = hidden\n";
 /// Objects in one page of a listing.
 const PAGE: usize = 2;
 
+/// The content of the bucket, and its faults.
 #[derive(Default)]
-pub(crate) struct State {
-    pub(crate) objects: BTreeMap<String, Vec<u8>>,
+pub struct State {
+    /// The objects by key.
+    pub objects: BTreeMap<String, Vec<u8>>,
     /// The parts of the unfinished upload.
-    pub(crate) parts: BTreeMap<u16, Vec<u8>>,
+    pub parts: BTreeMap<u16, Vec<u8>>,
     /// The key of the unfinished upload.
-    pub(crate) upload: Option<String>,
+    pub upload: Option<String>,
     /// This many requests fail, of those whose method or target has each of these words.
-    pub(crate) failing: (&'static str, usize),
+    pub failing: (&'static str, usize),
     /// Their status and error code; 503 by default.
-    pub(crate) failure: Option<(u16, &'static str)>,
+    pub failure: Option<(u16, &'static str)>,
     /// This many responses end before their last byte.
-    pub(crate) truncated: usize,
+    pub truncated: usize,
     /// Whether the host name selects the bucket, instead of the path.
-    pub(crate) is_virtual_host: bool,
+    pub is_virtual_host: bool,
 }
 
 /// Starts a server on loopback, and returns its URL and state.
-pub(crate) fn start() -> (String, Arc<Mutex<State>>) {
+pub fn start() -> (String, Arc<Mutex<State>>) {
     start_at("127.0.0.1")
 }
 
 /// Starts a server at an address of the test's own network namespace.
-pub(crate) fn start_at(address: &str) -> (String, Arc<Mutex<State>>) {
+pub fn start_at(address: &str) -> (String, Arc<Mutex<State>>) {
     let listener = TcpListener::bind((address, 0)).unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let state = Arc::new(Mutex::new(State::default()));

@@ -11,12 +11,12 @@ use super::request::{self, Error};
 
 impl S3 {
     /// The names that begin with `start`, with their sizes.
-    pub(crate) async fn objects(&self, start: &str) -> anyhow::Result<Vec<(String, u64)>> {
+    pub async fn objects(&self, start: &str) -> anyhow::Result<Vec<(String, u64)>> {
         self.list_below(start, start).await
     }
 
     /// An object, or as much of a range of it as there is. `None` if it does not exist.
-    pub(crate) async fn read(
+    pub async fn read(
         &self,
         name: &str,
         range: Option<Range<u64>>,
@@ -51,7 +51,7 @@ impl S3 {
     }
 
     /// Creates or replaces an object.
-    pub(crate) async fn write(&self, name: &str, content: Bytes) -> anyhow::Result<()> {
+    pub async fn write(&self, name: &str, content: Bytes) -> anyhow::Result<()> {
         let key = self.key(name);
         let failed = || self.failed("upload", name);
         let bucket = self.bucket().await.with_context(failed)?;

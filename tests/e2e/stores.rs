@@ -1,4 +1,4 @@
-//! A cluster on either side of a migration.
+//! A cluster of Pintle or etcd, driven with `etcdctl` and `etcdutl`.
 
 use std::path::{Path, PathBuf};
 
@@ -12,10 +12,12 @@ use serde_json::Value;
 use crate::command::capture;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Pintle,
     Etcd,
     Etcd34,
+    /// The release in this directory of `tests/peers`, which is built on demand.
+    Built(&'static str),
 }
 
 impl Kind {
@@ -25,23 +27,30 @@ impl Kind {
             Self::Pintle => [harness::binary("etcd"), harness::binary("etcdutl")],
             Self::Etcd => [peers::etcd(), peers::etcdutl()],
             Self::Etcd34 => [peers::etcd_of_api_2(), peers::etcdctl_of_api_2()],
+            Self::Built(module) => ["server", "etcdutl"].map(|it| {
+                let package = format!("go.etcd.io/etcd/{it}/v3");
+                Ok(harness::build::go_tool(
+                    &format!("tests/peers/{module}"),
+                    &package,
+                ))
+            }),
         };
         found.map(Result::unwrap)
     }
 }
 
-pub(super) struct Store {
-    pub(super) kind: Kind,
-    pub(super) cluster: Cluster,
+pub(crate) struct Store {
+    pub(crate) kind: Kind,
+    pub(crate) cluster: Cluster,
     /// The client URLs, separated by commas.
-    pub(super) urls: String,
+    pub(crate) urls: String,
     /// The flags of `etcdctl` for TLS and the login.
-    pub(super) credentials: String,
+    pub(crate) credentials: String,
 }
 
 impl Store {
     /// Members that do not run yet.
-    pub(super) fn new(kind: Kind, size: usize, flags: &str) -> Self {
+    pub(crate) fn new(kind: Kind, size: usize, flags: &str) -> Self {
         let [server, _] = kind.programs();
         let mut options = ClusterOptions::new(server, 0).flags(["--bcrypt-cost=4"]);
         if size == 1 {
@@ -64,21 +73,21 @@ impl Store {
     }
 
     /// One running member with the key `a`.
-    pub(super) fn running(kind: Kind) -> Self {
+    pub(crate) fn running(kind: Kind) -> Self {
         let mut store = Self::new(kind, 1, "");
         store.launch();
         store.ok("put a 1");
         store
     }
 
-    pub(super) fn launch(&mut self) {
+    pub(crate) fn launch(&mut self) {
         self.cluster
             .launch(&Vec::from_iter(0..self.cluster.len()))
             .unwrap();
     }
 
     /// Restores all members from a snapshot, and starts them.
-    pub(super) fn restore(&mut self, snapshot: &Path, flags: &str) {
+    pub(crate) fn restore(&mut self, snapshot: &Path, flags: &str) {
         let [_, program] = self.kind.programs();
         let cluster = &self.cluster;
         let peers =
@@ -98,7 +107,7 @@ impl Store {
     }
 
     /// The flags with which `etcdctl` reaches it.
-    pub(super) fn flags(&self) -> String {
+    pub(crate) fn flags(&self) -> String {
         format!(
             "--endpoints={} {} --dial-timeout=30s --command-timeout=30s",
             self.urls, self.credentials
@@ -106,25 +115,25 @@ impl Store {
     }
 
     #[track_caller]
-    pub(super) fn ok(&self, line: &str) -> String {
+    pub(crate) fn ok(&self, line: &str) -> String {
         succeeded(etcdctl(&format!("{} {line}", self.flags())))
     }
 
     #[track_caller]
-    pub(super) fn refuses(&self, line: &str, text: &str) {
+    pub(crate) fn refuses(&self, line: &str, text: &str) {
         failed(etcdctl(&format!("{} {line}", self.flags())), text);
     }
 
-    pub(super) fn json(&self, line: &str) -> Value {
+    pub(crate) fn json(&self, line: &str) -> Value {
         serde_json::from_str(&self.ok(&format!("{line} -w json"))).unwrap()
     }
 
-    pub(super) fn revision(&self) -> i64 {
+    pub(crate) fn revision(&self) -> i64 {
         self.json("get a")["header"]["revision"].as_i64().unwrap()
     }
 
     /// The revision, all keys with their metadata, and the users.
-    pub(super) fn content(&self) -> (i64, Value, String) {
+    pub(crate) fn content(&self) -> (i64, Value, String) {
         (
             self.revision(),
             self.json("get ! --from-key")["kvs"].take(),
@@ -133,7 +142,7 @@ impl Store {
     }
 
     /// The remaining and the granted TTL of a lease.
-    pub(super) fn ttl(&self, id: i64) -> (i64, i64) {
+    pub(crate) fn ttl(&self, id: i64) -> (i64, i64) {
         let lease = self.json(&format!("lease timetolive {id:x}"));
         (
             lease["ttl"].as_i64().unwrap(),
@@ -141,7 +150,7 @@ impl Store {
         )
     }
 
-    pub(super) fn grant(&self, id: i64, ttl: i64) {
+    pub(crate) fn grant(&self, id: i64, ttl: i64) {
         block_on(async {
             let mut client = LeaseClient::connect(self.cluster.client_url(0))
                 .await
@@ -153,7 +162,7 @@ impl Store {
         });
     }
 
-    pub(super) fn txn(&self, requests: impl IntoIterator<Item = Request>) {
+    pub(crate) fn txn(&self, requests: impl IntoIterator<Item = Request>) {
         block_on(async {
             let mut client = KvClient::connect(self.cluster.client_url(0)).await.unwrap();
             client.txn(transaction(requests)).await.unwrap();
@@ -161,7 +170,7 @@ impl Store {
     }
 }
 
-pub(super) fn put(key: &str, bytes: usize, lease: i64) -> Request {
+pub(crate) fn put(key: &str, bytes: usize, lease: i64) -> Request {
     Request::RequestPut(pb::PutRequest {
         key: key.to_owned().into(),
         value: vec![b'v'; bytes].into(),
@@ -170,7 +179,7 @@ pub(super) fn put(key: &str, bytes: usize, lease: i64) -> Request {
     })
 }
 
-pub(super) fn transaction(requests: impl IntoIterator<Item = Request>) -> pb::TxnRequest {
+pub(crate) fn transaction(requests: impl IntoIterator<Item = Request>) -> pb::TxnRequest {
     let ops = requests.into_iter().map(|request| pb::RequestOp {
         request: Some(request),
     });
@@ -181,7 +190,7 @@ pub(super) fn transaction(requests: impl IntoIterator<Item = Request>) -> pb::Tx
 }
 
 /// Runs our `etcdctl` with the words of `line`.
-pub(super) fn etcdctl(line: &str) -> (bool, String) {
+pub(crate) fn etcdctl(line: &str) -> (bool, String) {
     capture(
         &harness::binary("etcdctl").unwrap(),
         &Vec::from_iter(line.split_whitespace()),
@@ -189,20 +198,20 @@ pub(super) fn etcdctl(line: &str) -> (bool, String) {
 }
 
 #[track_caller]
-pub(super) fn succeeded((success, output): (bool, String)) -> String {
+pub(crate) fn succeeded((success, output): (bool, String)) -> String {
     assert!(success, "{output}");
     output
 }
 
 #[track_caller]
-pub(super) fn failed((success, output): (bool, String), text: &str) {
+pub(crate) fn failed((success, output): (bool, String), text: &str) {
     assert!(
         !success && output.contains(text),
         "expected a failure with {text:?}: {output}"
     );
 }
 
-pub(super) fn block_on<T>(work: impl Future<Output = T>) -> T {
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build();

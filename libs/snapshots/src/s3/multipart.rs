@@ -9,11 +9,11 @@ use indicatif::ProgressBar;
 use rusty_s3::actions::AbortMultipartUpload;
 use rusty_s3::{Bucket, S3Action as _};
 use tokio::fs::File;
+use tokio::runtime::Builder;
 
 use super::request::{self, element};
 use super::{S3, read};
-use crate::operations::admin::block_on;
-use crate::operations::backup::name::{self, Name};
+use crate::name::{self, Name};
 
 /// How long a process that is stopping waits for the abort.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -67,10 +67,7 @@ impl S3 {
     }
 
     /// Aborts the unfinished uploads of those snapshots that are `selected`.
-    pub(in crate::operations::backup) async fn abort_uploads(
-        &self,
-        selected: impl Fn(&Name) -> bool,
-    ) -> anyhow::Result<()> {
+    pub async fn abort_uploads(&self, selected: impl Fn(&Name) -> bool) -> anyhow::Result<()> {
         let abort = async {
             let (bucket, credentials) = (self.bucket().await?, Some(&self.credentials));
             let listing = self.list_uploads(bucket).await?;
@@ -109,7 +106,13 @@ impl Drop for AbortOnDrop<'_> {
             let sent = request::send(&s3.abort_http, s3.configured.region(), action, Bytes::new());
             anyhow::Ok(tokio::time::timeout(ABORT_TIMEOUT, sent).await??)
         };
-        let aborted = std::thread::scope(|scope| scope.spawn(|| block_on(abort)).join());
+        let run = || {
+            Builder::new_current_thread()
+                .enable_all()
+                .build()?
+                .block_on(abort)
+        };
+        let aborted = std::thread::scope(|scope| scope.spawn(run).join());
         if let Ok(Err(error)) = aborted {
             tracing::warn!(%error, bucket = s3.configured.name(), "failed to abort an upload");
         }

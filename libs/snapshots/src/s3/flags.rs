@@ -27,12 +27,13 @@ const DOMAINS: [(&str, &str); 2] = [("cn-", "amazonaws.com.cn"), ("eusc-", "amaz
 /// The credentials or CAs cannot be loaded. Unlike a mistake in the flags, this may pass.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-pub(in crate::operations::backup) struct Unavailable(anyhow::Error);
+pub struct Unavailable(anyhow::Error);
 
 /// Where requests name the bucket.
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Lookup {
+#[allow(missing_docs, reason = "the flag explains them")]
+pub enum Lookup {
     Auto,
     Dns,
     Path,
@@ -41,13 +42,13 @@ pub(super) enum Lookup {
 /// The flags that select an S3 bucket.
 #[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(in crate::operations::backup) struct S3Flags {
+pub struct S3Flags {
     /// S3 bucket that also holds the snapshots
     #[arg(long = "s3-bucket", id = "s3_bucket", value_name = "BUCKET")]
-    pub(super) bucket: Option<String>,
+    pub bucket: Option<String>,
     /// URL of an S3-compatible server [default: Amazon S3 in the region]
     #[arg(long = "s3-endpoint", id = "s3_endpoint", value_name = "URL")]
-    pub(super) endpoint: Option<String>,
+    pub endpoint: Option<String>,
     /// Where requests name the bucket: in the host name (dns) or in the path [default: auto]
     #[arg(
         long = "s3-bucket-lookup-type",
@@ -55,28 +56,28 @@ pub(in crate::operations::backup) struct S3Flags {
         value_name = "TYPE",
         value_enum
     )]
-    pub(super) bucket_lookup_type: Option<Lookup>,
+    pub bucket_lookup_type: Option<Lookup>,
     /// Folder of the snapshots in the S3 bucket
     #[arg(long = "s3-prefix", id = "s3_prefix", value_name = "PREFIX")]
-    pub(super) prefix: Option<String>,
+    pub prefix: Option<String>,
     /// Region of the S3 bucket [default: $AWS_REGION, $AWS_DEFAULT_REGION, or us-east-1]
     #[arg(long = "s3-region", id = "s3_region", value_name = "REGION")]
-    pub(super) region: Option<String>,
+    pub region: Option<String>,
     /// PEM file with CAs to trust for the S3 endpoint, besides the system's
     #[arg(long = "s3-ca-file", id = "s3_ca_file", value_name = "FILE")]
-    pub(super) ca_file: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
     /// S3 credentials in the format of ~/.aws/credentials [default: $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY]
     #[arg(
         long = "s3-credentials-file",
         id = "s3_credentials_file",
         value_name = "FILE"
     )]
-    pub(super) credentials_file: Option<PathBuf>,
+    pub credentials_file: Option<PathBuf>,
 }
 
 impl S3Flags {
     /// Takes what is not set from `other`. Credentials that were meant for one endpoint are not sent to another.
-    pub(in crate::operations::backup) fn or(self, other: Self) -> Self {
+    pub fn or(self, other: Self) -> Self {
         if self.endpoint.is_some() && self.endpoint != other.endpoint {
             return self;
         }
@@ -92,12 +93,12 @@ impl S3Flags {
     }
 
     /// The flags that are paths.
-    pub(in crate::operations::backup) fn paths(&mut self) -> [&mut Option<PathBuf>; 2] {
+    pub fn paths(&mut self) -> [&mut Option<PathBuf>; 2] {
         [&mut self.ca_file, &mut self.credentials_file]
     }
 
     /// Builds a client if a bucket is set.
-    pub(in crate::operations::backup) fn client(&self) -> anyhow::Result<Option<S3>> {
+    pub fn client(&self) -> anyhow::Result<Option<S3>> {
         let Some(name) = &self.bucket else {
             ensure!(
                 *self == Self::default(),

@@ -7,21 +7,20 @@
 mod tests;
 
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 use std::{fs, io};
 
 use anyhow::Context;
 
-use crate::operations::backup::directory::Local;
-use crate::operations::backup::name::Name;
+use crate::name::Name;
 
-const DIRECTORY: &str = "store/member";
 /// One name on each line, the oldest first.
 const FILE: &str = "pintle.scheduled-snapshots";
 /// Names that are kept beyond the retention, for snapshots in a bucket or on a disk that is unavailable for a while.
 const SPARE_NAMES: usize = 1000;
 
-pub(super) struct Ledger {
+/// The names, in memory.
+#[derive(Clone)]
+pub struct Ledger {
     path: PathBuf,
     names: Vec<Name>,
     /// How many of the first names are from before this start.
@@ -30,24 +29,11 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    /// Reads the ledger. A store of an earlier release has none, and adopts those of `candidates` that fit its history:
-    /// taken after its creation, and not beyond its `raft_index`.
-    pub(super) fn open(
-        data_dir: &Path,
-        candidates: &[Local],
-        raft_index: u64,
-    ) -> anyhow::Result<Self> {
-        let directory = data_dir.join(DIRECTORY);
+    /// Reads the ledger in a store's `member` directory. If there is none, it begins with the `adopted` names.
+    pub fn open(directory: &Path, adopted: Vec<Name>) -> anyhow::Result<Self> {
         let path = directory.join(FILE);
         let (names, is_saved): (Vec<Name>, _) = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let born = directory.metadata().and_then(|it| it.created()).ok();
-                let own = candidates.iter().map(|it| &it.manifest).filter(|it| {
-                    born.is_some_and(|born| born <= SystemTime::from(it.created))
-                        && it.store.raft_index <= raft_index
-                });
-                (own.map(|it| it.name()).collect(), false)
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => (adopted, false),
             bytes => {
                 let bytes = bytes.with_context(|| format!("failed to read {}", path.display()))?;
                 let text = String::from_utf8_lossy(&bytes);
@@ -62,17 +48,18 @@ impl Ledger {
         })
     }
 
-    pub(super) fn contains(&self, name: &Name) -> bool {
+    /// Whether the store took this snapshot.
+    pub fn contains(&self, name: &Name) -> bool {
         self.names.contains(name)
     }
 
     /// The names, the first taken first.
-    pub(super) fn names(&self) -> &[Name] {
+    pub fn names(&self) -> &[Name] {
         &self.names
     }
 
     /// Those of `names` that it has, in its own order.
-    pub(super) fn order(&self, names: &[Name]) -> Vec<Name> {
+    pub fn order(&self, names: &[Name]) -> Vec<Name> {
         self.names
             .iter()
             .filter(|it| names.contains(it))
@@ -81,18 +68,18 @@ impl Ledger {
     }
 
     /// Whether the store took this snapshot before the ledger was opened.
-    pub(super) fn is_inherited(&self, name: &Name) -> bool {
+    pub fn is_inherited(&self, name: &Name) -> bool {
         self.names[..self.inherited].contains(name)
     }
 
     /// Whether the store's last `count` snapshots are all among `found`.
-    pub(super) fn are_last_among(&self, count: usize, found: &[Name]) -> bool {
+    pub fn are_last_among(&self, count: usize, found: &[Name]) -> bool {
         let mut last = self.names.iter().rev().take(count);
         last.all(|name| found.contains(name))
     }
 
     /// Adds a new snapshot, in memory.
-    pub(super) fn add(&mut self, name: Name, retention: usize) {
+    pub fn add(&mut self, name: Name, retention: usize) {
         self.names.push(name);
         let excess = self.names.len().saturating_sub(retention + SPARE_NAMES);
         self.names.drain(..excess);
@@ -101,7 +88,7 @@ impl Ledger {
     }
 
     /// Writes the ledger if it has changed.
-    pub(super) fn save(&mut self) -> anyhow::Result<()> {
+    pub fn save(&mut self) -> anyhow::Result<()> {
         if !self.is_saved {
             let text: String = self.names.iter().map(|name| format!("{name}\n")).collect();
             osutil::fs::write_private(&self.path, text.as_bytes())

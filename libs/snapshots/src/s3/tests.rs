@@ -3,8 +3,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::flags::Lookup;
-use super::{S3, S3Flags, credentials, mock};
-use crate::host::progress::Progress;
+use harness::bucket as mock;
+use indicatif::ProgressBar;
+
+use super::{S3, S3Flags, credentials};
 
 fn flags(endpoint: &str, dir: &Path, credentials: &str) -> S3Flags {
     fs::write(dir.join("credentials"), credentials).unwrap();
@@ -30,7 +32,7 @@ fn client(endpoint: &str, dir: &Path, credentials: &str) -> S3 {
 async fn files_are_uploaded_in_parts_listed_in_pages_and_downloaded() {
     let ((endpoint, state), dir) = (mock::start(), tempfile::tempdir().unwrap());
     let s3 = client(&endpoint, dir.path(), mock::CREDENTIALS);
-    let (file, progress) = (dir.path().join("file"), Progress::hidden());
+    let (file, progress) = (dir.path().join("file"), ProgressBar::hidden());
     let name = |size: usize| format!("pintle-20260102T150405.000Z-manual-c-{size}.snapshot");
     state.lock().failing = ("partNumber=2", 1);
     state
@@ -78,7 +80,7 @@ async fn errors_name_the_cause_and_hold_no_credentials() {
 async fn transient_failures_are_retried_and_others_are_not() {
     let ((endpoint, state), dir) = (mock::start(), tempfile::tempdir().unwrap());
     let s3 = client(&endpoint, dir.path(), mock::CREDENTIALS);
-    let (file, progress) = (dir.path().join("file"), Progress::hidden());
+    let (file, progress) = (dir.path().join("file"), ProgressBar::hidden());
     fs::write(&file, [7; 1500]).unwrap();
     for (request, failure, is_retried) in [
         ("PUT", (429, "TooManyRequests"), true),
@@ -103,7 +105,7 @@ async fn uploads_that_are_dropped_or_abandoned_are_aborted() {
     let ((endpoint, state), dir) = (mock::start(), tempfile::tempdir().unwrap());
     let mut s3 = client(&endpoint, dir.path(), mock::CREDENTIALS);
     s3.backoff = s3.backoff.with_min_delay(Duration::from_secs(60));
-    let (file, progress) = (dir.path().join("file"), Progress::hidden());
+    let (file, progress) = (dir.path().join("file"), ProgressBar::hidden());
     fs::write(&file, [7; 1500]).unwrap();
     state.lock().failing = ("partNumber=2", 1);
     // The mock serves one connection at a time, so the upload is dropped while it backs off, not within a request.
@@ -138,7 +140,9 @@ async fn an_endpoint_that_is_named_like_the_bucket_is_probed() {
             .no_proxy();
         s3.http = http.resolve("backups.localhost", address).build().unwrap();
         let file = dir.path().join("credentials");
-        s3.upload(&file, "name", &Progress::hidden()).await.unwrap();
+        s3.upload(&file, "name", &ProgressBar::hidden())
+            .await
+            .unwrap();
         assert_eq!(Vec::from_iter(state.lock().objects.keys()), ["site/a/name"]);
     }
 }

@@ -1,0 +1,34 @@
+use std::collections::BTreeSet;
+
+use prost_reflect::{Kind, MessageDescriptor};
+
+use super::request::Methods;
+
+/// Collects the fields that can hold text.
+fn texts(message: &MessageDescriptor, seen: &mut BTreeSet<String>, names: &mut BTreeSet<String>) {
+    if !seen.insert(message.full_name().to_owned()) {
+        return;
+    }
+    for field in message.fields() {
+        match field.kind() {
+            Kind::Message(inner) => texts(&inner, seen, names),
+            Kind::String | Kind::Bytes => drop(names.insert(field.name().to_owned())),
+            _ => {}
+        }
+    }
+}
+
+/// A new field fails this, until someone has decided whether it belongs to `SECRETS`.
+#[test]
+fn every_text_of_an_audited_request_is_known() {
+    let (mut seen, mut names) = Default::default();
+    let methods = Methods::new();
+    methods
+        .0
+        .values()
+        .for_each(|method| texts(&method.input(), &mut seen, &mut names));
+    assert_eq!(
+        Vec::from_iter(names).join(" "),
+        "hashedPassword key name password peerURLs range_end role user value version"
+    );
+}
