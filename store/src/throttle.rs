@@ -11,7 +11,7 @@ use std::num::NonZero;
 use std::time::{Duration, Instant};
 
 /// Background threads get the machine's CPU time divided by this.
-const CPU_DIVISOR: u32 = 4;
+const CPU_DIVISOR: u32 = 8;
 /// Work that blocks the apply loop gets its time divided by this.
 const TIME_DIVISOR: u32 = 5;
 /// How long a thread works between checks for client writes.

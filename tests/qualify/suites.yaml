@@ -218,7 +218,7 @@ suites:
     shards:
       - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: keys:: problems:: servers:: systemd:: upgrade::'}
       - {name: networks, minutes: 13, run: 'cargo xtask test drills coredns:: doctor:: network:: networks::'}
-      - {name: floating, minutes: 8, run: 'cargo xtask test drills floating::'}
+      - {name: floating, minutes: 4, run: 'cargo xtask test drills floating::'}
       - {name: nodes, minutes: 4, run: 'cargo xtask test drills kubelet_settings:: pressure::'}
       - {name: local-clusters, minutes: 10, run: 'cargo xtask test drills local_clusters:: pages::'}
       - {name: applications, minutes: 8, run: 'cargo xtask test drills alerts:: cka:: postgres::'}
@@ -260,12 +260,13 @@ suites:
   - name: apps
     needs: [root, go, micromamba, mvn]
     setup: package
-    sources: [tasks, harness, tests/apps, docs/applications/programs.md]
+    sources: [tasks, harness, tests/apps, docs/applications/programs.md, docs/store/programs.md]
     shards:
       - {name: programs, minutes: 8, run: "cargo xtask test apps quick:: programs::"}
       - {name: operators, minutes: 6, run: "cargo xtask test apps operators::"}
       - {name: replacements, minutes: 6, run: "cargo xtask test apps replacements::"}
       - {name: clients, minutes: 5, run: "cargo xtask test apps clients:: oracles::"}
+      - {name: store, minutes: 4, run: "cargo xtask test apps store::"}
 
   - name: clusterdiff
     needs: [root, go, python3]

@@ -4,9 +4,12 @@ use std::collections::HashMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use prost::Message as _;
 use prost_reflect::{
     DescriptorPool, DynamicMessage, FieldDescriptor, MethodDescriptor, ReflectMessage as _, Value,
 };
+use proto::etcdserverpb::PutRequest;
 use serde::ser::{Serialize, SerializeMap as _, Serializer};
 
 /// The methods that change nothing and export no more than a range. Any other is audited, and so would be a new one.
@@ -60,8 +63,44 @@ impl Methods {
     }
 }
 
+/// A request, which serializes without its secrets.
+pub(crate) enum Decoded {
+    /// The key of a put that has nothing else to show. Most calls are such, and reflection would double their line's cost.
+    Put(String),
+    Any(DynamicMessage),
+}
+
+impl Decoded {
+    pub(crate) fn of(method: &MethodDescriptor, message: Bytes) -> Option<Self> {
+        if method.name() == "Put" {
+            let mut put = PutRequest::decode(message.clone()).ok()?;
+            let key = String::from_utf8(std::mem::take(&mut put.key).to_vec());
+            put.value.clear();
+            if let Some(key) = key.ok().filter(|_| put == PutRequest::default()) {
+                return Some(Self::Put(key));
+            }
+        }
+        DynamicMessage::decode(method.input(), message)
+            .ok()
+            .map(Self::Any)
+    }
+
+    pub(crate) fn only_reads(&self) -> bool {
+        matches!(self, Self::Any(request) if only_reads(request))
+    }
+}
+
+impl Serialize for Decoded {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Put(key) => serializer.collect_map([("key", key)]),
+            Self::Any(request) => Shown(request).serialize(serializer),
+        }
+    }
+}
+
 /// Whether a request of an audited method only reads: a list of alarms, or a transaction without writes.
-pub(crate) fn only_reads(request: &DynamicMessage) -> bool {
+fn only_reads(request: &DynamicMessage) -> bool {
     let mut nested = request.fields().flat_map(|(_, value)| {
         let items = value.as_list().unwrap_or(std::slice::from_ref(value));
         items.iter().filter_map(Value::as_message)
@@ -74,7 +113,7 @@ pub(crate) fn only_reads(request: &DynamicMessage) -> bool {
 }
 
 /// A message as JSON, without its secrets. Bytes are text, or else base64 in a field whose name says so.
-pub(crate) struct Shown<'a>(pub(crate) &'a DynamicMessage);
+struct Shown<'a>(&'a DynamicMessage);
 
 impl Serialize for Shown<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -210,6 +210,11 @@ impl Driver {
         actions
     }
 
+    /// Whether further reads would wait for the response to a ReadIndex request.
+    pub(super) fn awaits_read_index(&self) -> bool {
+        self.reads.is_pending()
+    }
+
     /// The number of this member's requests in flight.
     pub(super) fn in_flight(&self) -> usize {
         self.proposals.in_flight() + self.reads.in_flight()

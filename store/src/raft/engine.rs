@@ -55,6 +55,8 @@ pub(super) struct Engine {
     in_flight: AtomicUsize,
     /// Whether a sole voter's WAL is being written. A round follows that, and none before it could start another write.
     is_writing: AtomicBool,
+    /// Whether a new read would wait for a response or a timer, which brings a round with it.
+    are_reads_held: AtomicBool,
     /// `None` once the member stops.
     rounds: Mutex<Option<Rounds>>,
     thread: OnceLock<Thread>,
@@ -79,6 +81,7 @@ impl Engine {
             queued: AtomicUsize::new(0),
             in_flight: AtomicUsize::new(0),
             is_writing: AtomicBool::new(false),
+            are_reads_held: AtomicBool::new(false),
             rounds: Mutex::new(None),
             thread: OnceLock::new(),
             log,
@@ -106,6 +109,10 @@ impl Engine {
     /// Queues an event and processes it inline, unless the member is busy.
     pub(super) fn push_and_run(&self, event: Event) {
         self.push(event);
+        self.run_queued();
+    }
+
+    fn run_queued(&self) {
         if self.is_writing.load(Ordering::SeqCst) {
             return;
         }
@@ -120,6 +127,14 @@ impl Engine {
             }
         }
         self.apply_queue.wake();
+    }
+
+    /// Queues a read, and causes a round unless that could not start a ReadIndex request.
+    pub(super) fn push_read(&self, read: Event) {
+        self.push(read);
+        if !self.are_reads_held.load(Ordering::SeqCst) {
+            self.run_queued();
+        }
     }
 
     /// Enqueues events from a thread that may block: small batches are also written and applied on it.
@@ -211,6 +226,8 @@ impl Engine {
         let is_alive = rounds.run(&self.queued);
         let in_flight = rounds.driver.in_flight();
         self.in_flight.store(in_flight, Ordering::Relaxed);
+        let are_held = rounds.gathering_until.is_some() || rounds.driver.awaits_read_index();
+        self.are_reads_held.store(are_held, Ordering::SeqCst);
         is_alive
     }
 

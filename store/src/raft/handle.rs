@@ -36,7 +36,7 @@ impl Handle {
 
     /// Requests a notification when everything committed by now is applied.
     pub fn read(&self, waiter: ReadWaiter) {
-        self.engine.push_and_run(Event::Read(waiter));
+        self.engine.push_read(Event::Read(waiter));
     }
 
     /// Reports the applied index to Raft.

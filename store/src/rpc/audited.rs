@@ -5,22 +5,22 @@ use std::io::Read as _;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use flate2::read::GzDecoder;
 use futures::future::Either;
+use http::request::Parts;
 use http::{HeaderMap, Request, Response};
 use http_body_util::{BodyExt as _, Full, Limited};
 use prost::Message as _;
-use prost_reflect::{DynamicMessage, MethodDescriptor};
 use proto::etcdserverpb as pb;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::BoxFuture;
 use tonic::server::NamedService;
-use tower::Service;
+use tower::{BoxError, Service};
 
 use super::{CommonName, Member};
-use crate::audit::request::{Shown, only_reads};
+use crate::audit::request::Decoded;
 use crate::audit::{Line, Log};
 use crate::metrics::Code;
 use crate::slow::Origin;
@@ -52,83 +52,109 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let audit = self.1.audit.as_ref();
-        let found = audit.and_then(|log| Some((log, log.methods.find(request.uri().path())?)));
-        let Some((log, method)) = found else {
+        let is_audited = |log: &Arc<Log>| log.methods.find(request.uri().path()).is_some();
+        if !self.1.audit.as_ref().is_some_and(is_audited) {
             return Either::Left(self.0.call(request));
-        };
-        let (log, method, service) = (log.clone(), method.clone(), self.clone());
-        Either::Right(Box::pin(service.audit(log, method, request)))
+        }
+        let Self(mut service, member) = self.clone();
+        let (head, body) = request.into_parts();
+        let mut body = Limited::new(body, PREFIX_BYTES + member.limits.message_bytes_max());
+        Either::Right(Box::pin(async move {
+            let received = receive(&mut body).await;
+            let mut audited = begin(&member, &head, received.as_ref().ok());
+            if let Some((line, _)) = audited.as_mut().filter(|_| member.tokens.is_enabled()) {
+                // Before the call, which may end the token's life.
+                let by = member.presented(&head.headers, &head.extensions);
+                let user = member.caller(&by).await.unwrap_or_default().user;
+                if !user.is_empty() {
+                    line.add("user", user);
+                }
+            }
+            let called = match received {
+                Ok(frame) => service.call(Request::from_parts(head, Body::new(Full::new(frame)))),
+                Err(error) => return Ok(end(audited, Status::from_error(error).into_http())),
+            };
+            let response = called.await?;
+            Ok(end(audited, response))
+        }))
     }
 }
 
-impl<S> Audited<S>
-where
-    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
-{
-    async fn audit(
-        self,
-        log: Arc<Log>,
-        method: MethodDescriptor,
-        request: Request<Body>,
-    ) -> Result<Response<Body>, Infallible> {
-        let Self(mut service, member) = self;
-        let (head, body) = request.into_parts();
-        let limit = member.limits.message_bytes_max();
-        let received = Limited::new(body, PREFIX_BYTES + limit).collect().await;
-        let received = received.map(|body| body.to_bytes());
-        let content = received.as_ref().ok().map(|frame| message(frame, limit));
-        let decoded = content.and_then(|it| DynamicMessage::decode(method.input(), it).ok());
-        let mut line = None;
-        if !decoded.as_ref().is_some_and(only_reads) {
-            let client = head.extensions.get::<Origin>().and_then(|it| it.remote);
-            let line = line.insert(Line::new(log, client, method.name()));
-            if let Some(CommonName(name)) = head.extensions.get() {
-                line.add("certificate", &**name);
-            }
-            if let Some(decoded) = decoded {
-                line.add("request", Shown(&decoded));
-            }
-            // Before the call, which may end the token's life.
-            let by = member.presented(&head.headers, &head.extensions);
-            if let Some(caller) = member
-                .caller(&by)
-                .await
-                .ok()
-                .filter(|it| !it.user.is_empty())
-            {
-                line.add("user", caller.user);
-            }
+/// What a method's response adds to its line.
+#[derive(Clone, Copy, PartialEq)]
+enum Answer {
+    Header,
+    Txn,
+    Grant,
+    Stream,
+}
+
+/// The whole body, which mostly is one frame.
+async fn receive(body: &mut Limited<Body>) -> Result<Bytes, BoxError> {
+    let mut whole = Bytes::new();
+    while let Some(frame) = body.frame().await {
+        let data = frame?.into_data().unwrap_or_default();
+        if whole.is_empty() {
+            whole = data;
+        } else if !data.is_empty() {
+            let mut joined = BytesMut::from(whole);
+            joined.extend_from_slice(&data);
+            whole = joined.freeze();
         }
-        let response = match received {
-            Ok(frame) => {
-                let body = Body::new(Full::new(frame));
-                service.call(Request::from_parts(head, body)).await?
-            }
-            Err(error) => Status::from_error(error).into_http(),
-        };
-        let Some(mut line) = line else {
-            return Ok(response);
-        };
-        if add_status(&mut line, response.headers()) {
-            return Ok(response);
-        }
-        // Only a snapshot can fail after this.
-        if !method.is_server_streaming() {
-            line.result = "OK";
-        }
-        let mut unread = (!method.is_server_streaming()).then_some(method);
-        Ok(response.map(|body| {
-            Body::new(body.map_frame(move |frame| {
-                if let Some((data, method)) = frame.data_ref().zip(unread.take()) {
-                    add_outcome(&mut line, &message(data, HEAD_BYTES), method.name());
-                } else if let Some(trailers) = frame.trailers_ref() {
-                    add_status(&mut line, trailers);
-                }
-                frame
-            }))
-        }))
     }
+    Ok(whole)
+}
+
+/// Begins the line of a call, unless it only reads.
+fn begin(member: &Member, head: &Parts, frame: Option<&Bytes>) -> Option<(Line, Answer)> {
+    let log = member.audit.as_ref()?;
+    let method = log.methods.find(head.uri.path())?;
+    let content = frame.map(|frame| message(frame, member.limits.message_bytes_max()));
+    let request = content.and_then(|content| Decoded::of(method, content));
+    if request.as_ref().is_some_and(Decoded::only_reads) {
+        return None;
+    }
+    let client = head.extensions.get::<Origin>().and_then(|it| it.remote);
+    let mut line = Line::new(log.clone(), client, method.name());
+    if let Some(CommonName(name)) = head.extensions.get() {
+        line.add("certificate", &**name);
+    }
+    if let Some(request) = request {
+        line.add("request", request);
+    }
+    let answer = match method.name() {
+        "Txn" => Answer::Txn,
+        "LeaseGrant" => Answer::Grant,
+        _ if method.is_server_streaming() => Answer::Stream,
+        _ => Answer::Header,
+    };
+    Some((line, answer))
+}
+
+/// Completes the line while the response is sent.
+fn end(audited: Option<(Line, Answer)>, response: Response<Body>) -> Response<Body> {
+    let Some((mut line, answer)) = audited else {
+        return response;
+    };
+    if add_status(&mut line, response.headers()) {
+        return response;
+    }
+    // Only a stream can fail after this.
+    let mut is_unread = answer != Answer::Stream;
+    if is_unread {
+        line.result = "OK";
+    }
+    response.map(|body| {
+        Body::new(body.map_frame(move |frame| {
+            if let Some(data) = frame.data_ref().filter(|_| std::mem::take(&mut is_unread)) {
+                add_outcome(&mut line, &message(data, HEAD_BYTES), answer);
+            } else if let Some(trailers) = frame.trailers_ref().filter(|_| answer == Answer::Stream)
+            {
+                add_status(&mut line, trailers);
+            }
+            frame
+        }))
+    })
 }
 
 /// As much of the first message as a frame has, up to `limit` bytes.
@@ -163,7 +189,7 @@ fn add_status(line: &mut Line, headers: &HeaderMap) -> bool {
 }
 
 /// Every response begins with its header. The second field, if it is not zero, is a transaction's `succeeded` or a grant's ID.
-fn add_outcome(line: &mut Line, response: &[u8], method: &str) {
+fn add_outcome(line: &mut Line, response: &[u8], answer: Answer) {
     let Some(mut rest) = response.strip_prefix(&[0x0a]) else {
         return;
     };
@@ -176,9 +202,9 @@ fn add_outcome(line: &mut Line, response: &[u8], method: &str) {
     }
     let second = rest.strip_prefix(&[0x10]);
     let second = second.and_then(|mut rest| prost::encoding::decode_varint(&mut rest).ok());
-    match (method, second) {
-        ("Txn", succeeded) => line.add("succeeded", succeeded.is_some()),
-        ("LeaseGrant", Some(id)) => line.add("lease", format_args!("{id:x}")),
+    match (answer, second) {
+        (Answer::Txn, succeeded) => line.add("succeeded", succeeded.is_some()),
+        (Answer::Grant, Some(id)) => line.add("lease", format_args!("{id:x}")),
         _ => {}
     }
 }

@@ -13,7 +13,7 @@ fn only_a_slice_with_concurrent_writes_is_delayed() {
 fn more_cpus_shorten_the_delay() {
     let delay = |processors| Throttle::on(NonZero::new(processors).unwrap(), 0).delay(WORKED, 1);
     let delays = [1, 2, 4, 8, 64].map(|processors| delay(processors).as_millis());
-    assert_eq!(delays, [3, 1, 0, 0, 0]);
+    assert_eq!(delays, [7, 3, 1, 0, 0]);
 }
 
 #[test]

@@ -49,3 +49,20 @@ fn a_torn_end_is_dropped_and_written_again() {
         assert_eq!(fs::read(&path).unwrap(), whole);
     }
 }
+
+#[test]
+fn a_segment_of_version_1_is_read() {
+    let directory = tempfile::tempdir().unwrap();
+    // Revision 5 puts k=v, and revision 6 deletes it.
+    let bytes = b"\x10Z\x0e\x12\x0c\n\x01k\x10\x05\x18\x05 \x01*\x01v\x0bZ\x09\x08\x01\x12\x05\n\x01k\x18\x06";
+    fs::write(segment(directory.path(), 5), bytes).unwrap();
+    let mut reader = Reader::open(directory.path(), 5).unwrap();
+    for (number, is_put, value) in [(5, true, "v"), (6, false, "")] {
+        let revision = reader.advance().unwrap();
+        let [change] = &revision.changes[..] else {
+            panic!("revision {number} has another number of changes");
+        };
+        assert_eq!((revision.number, change.is_put), (number, is_put));
+        assert_eq!([&change.pair.key, &change.pair.value], ["k", value]);
+    }
+}

@@ -93,6 +93,11 @@ impl Reads {
         self.waiting.len() + pending.sum::<usize>()
     }
 
+    /// Whether a request is in flight.
+    pub(super) fn is_pending(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
     /// Whether reads are being held for batching.
     pub(super) fn is_gathering(&self) -> bool {
         self.is_busy && self.pending.is_empty() && !self.waiting.is_empty()
