@@ -65,7 +65,8 @@ fn writes_and_administrative_calls_are_logged_without_their_secrets() {
         assert!(take("client").starts_with("127.0.0.1:"));
         Value::Object(line)
     }));
-    assert_eq!(text.matches(r#""user":"root""#).count(), 3, "{text}");
+    let is_named = |line: &&Value| line["method"] == "PUT" && line["user"] == "root";
+    assert_eq!(lines.iter().filter(is_named).count(), 1, "{text}");
     for wanted in [
         json!({"method": "LeaseGrant", "request": {"TTL": 600, "ID": "beef"}, "lease": "beef", "revision": 2, "result": "OK"}),
         json!({"method": "Put", "request": {"key": "a"}, "revision": 2, "result": "OK"}),

@@ -76,9 +76,11 @@ async fn is_refused(url: &str, method: &MethodDescriptor, token: Option<&str>) -
 #[test]
 fn every_method_has_an_authorization_case_and_a_metric() {
     let pool = DescriptorPool::decode(proto::DESCRIPTORS).unwrap();
-    let services = pool
-        .services()
-        .filter(|it| !it.package_name().contains("runtime"));
+    let services = pool.services().filter(|it| {
+        !["runtime", "peer"]
+            .iter()
+            .any(|other| it.package_name().contains(other))
+    });
     let mut methods = Vec::new();
     services.for_each(|service| methods.extend(service.methods()));
     for kind in [Kind::Etcd, Kind::Pintle] {

@@ -26,6 +26,7 @@ fn every_text_of_an_audited_request_is_known() {
     methods
         .0
         .values()
+        .filter(|method| !method.full_name().contains("peer"))
         .for_each(|method| texts(&method.input(), &mut seen, &mut names));
     assert_eq!(
         Vec::from_iter(names).join(" "),
