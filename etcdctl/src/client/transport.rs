@@ -3,17 +3,21 @@
 use std::sync::Arc;
 
 use dial::Connection;
+use futures::FutureExt as _;
 use http::uri::PathAndQuery;
+use http_body_util::{BodyExt as _, Full};
 use prost::Message;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::body::Body;
 use tonic::client::Grpc;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 use tonic::{ConnectError, Request, Status, Streaming};
 use tonic_prost::ProstCodec;
+use tower::util::MapRequest;
 
 use super::{Client, Method};
 
@@ -22,7 +26,7 @@ const REQUESTS_MAX: usize = 8;
 
 /// A connection, with the metadata and limits of one call.
 pub(super) struct Transport {
-    grpc: Grpc<Channel>,
+    grpc: Grpc<MapRequest<Channel, Prepare>>,
     token: Option<AsciiMetadataValue>,
     send_max: usize,
     /// Passed to the server as the call's timeout.
@@ -33,7 +37,10 @@ pub(super) struct Transport {
 
 impl Transport {
     pub(super) fn new(client: &Client, connection: &Connection) -> Self {
-        let grpc = Grpc::new(connection.channel.clone());
+        let grpc = Grpc::new(MapRequest::new(
+            connection.channel.clone(),
+            in_one_frame as Prepare,
+        ));
         Self {
             grpc: grpc.max_decoding_message_size(client.globals.receive_max),
             token: client.token.clone(),
@@ -49,7 +56,8 @@ impl Transport {
         R: Message + Default + 'static,
     {
         self.check_size(&body)?;
-        let (request, path) = self.prepare(method.path, body).await?;
+        let (mut request, path) = self.prepare(method.path, body).await?;
+        request.extensions_mut().insert(IsUnary);
         let reply = self.grpc.unary(request, path, ProstCodec::default());
         Ok(reply.await?.into_inner())
     }
@@ -127,6 +135,24 @@ impl Transport {
         }
         Ok(())
     }
+}
+
+type Prepare = fn(http::Request<Body>) -> http::Request<Body>;
+
+#[derive(Clone)]
+struct IsUnary;
+
+/// Ends a unary request with its message, not in a frame of its own. The frames of concurrent requests would interleave
+/// otherwise, and the server would begin them out of order.
+fn in_one_frame(request: http::Request<Body>) -> http::Request<Body> {
+    if request.extensions().get::<IsUnary>().is_none() {
+        return request;
+    }
+    request.map(|body| {
+        let whole = body.collect().now_or_never().and_then(Result::ok);
+        let whole = whole.expect("one message is encoded at once, into memory");
+        Body::new(Full::new(whole.to_bytes()))
+    })
 }
 
 /// An open bidirectional stream, which ends when its member has no leader.

@@ -163,7 +163,8 @@ impl Replay {
         }
         let offered = followers.len() + 1;
         let next = self.applied + 1;
-        let outcome = self.send(followers).await;
+        // tokio would make the calls yield after 128 of them, and wake them in reverse.
+        let outcome = tokio::task::coop::unconstrained(self.send(followers)).await;
         let reached = match outcome {
             Ok(Some(revision)) => revision,
             Err(error @ Error::Diverged(_)) => return Err(error),
