@@ -13,7 +13,6 @@ use crate::tree::{Action, Command, Group};
 mod alarm;
 mod auth;
 mod check;
-pub(crate) mod child;
 mod compaction;
 mod completion;
 mod defrag;

@@ -45,6 +45,7 @@ mod help;
 mod tree;
 
 // The v3 commands.
+mod child;
 mod command;
 
 // Entry points.

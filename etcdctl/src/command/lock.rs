@@ -17,9 +17,9 @@ use std::process::ExitStatus;
 use bytes::Bytes;
 use tokio::time::timeout;
 
-use super::child;
 use super::holder::{Holder, Role};
 use super::process_tree::ProcessTree;
+use crate::child;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
 use crate::session::{Context, Session};

@@ -7,8 +7,8 @@ use proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
-use super::child;
 use super::get::span;
+use crate::child;
 use crate::client::watch::{Event, Watch, is_progress, reason};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed, lossy};

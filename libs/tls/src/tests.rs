@@ -274,11 +274,10 @@ async fn a_renewed_certificate_is_shown_to_the_next_client() {
         (None, None)
     );
     fs::write(&settings.key, "nonsense").unwrap();
-    assert!(
-        handshake_as(&server, &client, "elsewhere")
-            .await
-            .0
-            .is_some()
+    // The earlier pair stays while the files do not make one.
+    assert_eq!(
+        handshake_as(&server, &client, "elsewhere").await,
+        (None, None)
     );
 }
 

@@ -23,7 +23,7 @@ use tokio::process::Child;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::relay::Relay;
-use crate::command::child;
+use crate::child;
 use crate::command::process_tree::ProcessTree;
 use crate::exit::{self, Failure};
 

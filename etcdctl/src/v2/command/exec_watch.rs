@@ -11,7 +11,7 @@ use tokio::process::Child;
 use tokio::task::JoinSet;
 
 use super::watch::{AFTER_INDEX, RECURSIVE, Watch};
-use crate::command::child;
+use crate::child;
 use crate::exit::{Done, Failure};
 use crate::io::Io;
 use crate::v2::cli::Command;

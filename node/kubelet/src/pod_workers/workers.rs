@@ -14,7 +14,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
 use crate::admit::admit_with;
-use crate::pod::PodExt;
+use crate::pod::{PodExt, is_static};
 use crate::pod_workers::storage_limits;
 use crate::pod_workers::worker::{Desired, Worker};
 use crate::pods::Pods as _;
@@ -84,11 +84,13 @@ impl Workers {
                 return;
             }
         }
-        let failure = self.check(pod, self.shared.node(), &all);
-        if failure
-            .as_ref()
-            .is_some_and(|it| it.reason == "NodeAffinity")
-        {
+        let node = self.shared.node();
+        // Right after a start, a pod can arrive before the Node. A static pod does not wait for the API server.
+        let is_early = node.is_none() && pod.status().start_time.is_none() && !is_static(pod);
+        let selects = pod.spec().node_selector.is_some() || pod.spec().affinity.is_some();
+        let failure = self.check(pod, node, &all);
+        let is_misplaced = |it: &Failure| it.reason == "NodeAffinity";
+        if failure.as_ref().map_or(is_early && selects, is_misplaced) {
             self.doubted
                 .lock()
                 .insert(pod.uid().to_owned(), pod.clone());

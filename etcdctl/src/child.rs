@@ -15,7 +15,7 @@ use crate::io::ChildOutput;
 use crate::session::Context;
 
 /// Runs `command` to completion with extra environment variables. The inner error is a failure to start it.
-pub(super) fn run(
+pub(crate) fn run(
     context: &mut Context<'_>,
     command: &[Vec<u8>],
     variables: &[(&str, OsString)],
@@ -63,7 +63,7 @@ pub(crate) fn start(
 }
 
 /// Describes a failure to start `command` as Go does.
-pub(super) fn not_started(command: &[Vec<u8>], why: &std::io::Error) -> String {
+pub(crate) fn not_started(command: &[Vec<u8>], why: &std::io::Error) -> String {
     let name = command.first().map(Vec::as_slice).unwrap_or_default();
     match name.contains(&b'/') {
         true => {
@@ -78,7 +78,7 @@ pub(super) fn not_started(command: &[Vec<u8>], why: &std::io::Error) -> String {
 }
 
 /// Describes an unsuccessful exit status as Go does.
-pub(super) fn failed(status: ExitStatus) -> Option<String> {
+pub(crate) fn failed(status: ExitStatus) -> Option<String> {
     match (status.success(), status.code(), status.signal()) {
         (true, ..) => None,
         (_, Some(code), _) => Some(format!("exit status {code}")),
