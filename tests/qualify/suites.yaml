@@ -303,7 +303,7 @@ suites:
   - name: interop
     needs: [go, java, mvn, node, npm, python3]
     setup: package
-    sources: [tasks, harness, tests/interop, tests/apiserver, docs/examples/failover.rs]
+    sources: [tasks, harness, tests/interop, tests/apiserver, docs/examples/failover.rs, docs/store/clients.md]
     shards:
       - {minutes: 5, run: cargo xtask test interop}
 
