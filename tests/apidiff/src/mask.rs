@@ -7,6 +7,7 @@
 //! | the current time, and ages in tables | `<now>`, `<age>` |
 //! | generated names, ClusterIPs, node ports, tokens, the server's port, Go pointers | a placeholder |
 //! | the order of causes, warnings, reviewed rules and custom resources in discovery (Go's map order), and of managedFields (by the second) | sorted |
+//! | the place in a list of an object that the server has named by a random UID, such as a LimitRange without a name | the first |
 //! | in errors, the index of a template's volume, and which undeclared field is found first (Go's map order) | a placeholder |
 //! | periodic bookmarks; whether a CRD's deletion ends within its first second; the leading slash of a continue key | dropped |
 //! | the objects of other episodes in discovery | dropped |
@@ -139,6 +140,7 @@ impl Masker {
                     {
                         items.sort_by_cached_key(Value::to_string);
                     }
+                    "items" | "rows" => items.sort_by_cached_key(order_of_random_names),
                     "managedFields" => items.sort_by_cached_key(|entry| {
                         ["operation", "manager", "apiVersion", "subresource"]
                             .map(|key| text(&entry[key]).to_owned())
@@ -236,6 +238,16 @@ impl Masker {
     }
 }
 
+/// Sorts the objects or table rows whose name is a masked UID before the others, which keep their order.
+fn order_of_random_names(item: &Value) -> (bool, Option<String>) {
+    let name = text(
+        item.pointer("/cells/0")
+            .unwrap_or(&item["metadata"]["name"]),
+    );
+    let random = name.starts_with("<uid of").then(|| name.to_owned());
+    (random.is_none(), random)
+}
+
 /// Whether this is an API group in discovery that an episode's CRD or APIService added.
 fn is_episode_group(group: &Value) -> bool {
     let name = group.get("name").unwrap_or(&group["metadata"]["name"]);
@@ -269,5 +281,26 @@ fn remove_causes_from_message(status: &mut Map<String, Value>) {
         for cause in causes {
             *message = message.replace(&cause, "<cause>");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::mask;
+
+    #[test]
+    fn a_random_name_has_one_place_in_a_list() {
+        let masked = |names: [&str; 3]| {
+            let items = names.map(|name| json!({"metadata": {"name": name}}));
+            let mut responses = [json!({"body": {"items": items}})];
+            mask(&mut responses);
+            responses
+        };
+        assert_eq!(
+            masked(["00000000-0000-4000-8000-000000000000", "e-1", "e-2"]),
+            masked(["e-1", "e-2", "ffffffff-0000-4000-8000-000000000000"])
+        );
     }
 }
