@@ -75,7 +75,12 @@ impl Log {
     /// Writes what has gathered.
     fn flush(&self) {
         let mut file = self.file.lock();
-        let lines = std::mem::take(&mut *self.buffer.lock());
+        let lines = {
+            let mut buffer = self.buffer.lock();
+            // The next batch is likely as large.
+            let next = Vec::with_capacity(buffer.len());
+            std::mem::replace(&mut *buffer, next)
+        };
         if lines.is_empty() {
             return;
         }

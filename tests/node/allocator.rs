@@ -23,3 +23,15 @@ fn jemalloc_has_our_options() {
         assert!(printed.contains(&line), "{printed}");
     }
 }
+
+#[test]
+fn a_process_on_one_cpu_prints_no_warning() {
+    let allowed = rustix::thread::sched_getaffinity(None).unwrap();
+    let cpu = (0..rustix::thread::CpuSet::MAX_CPU).rfind(|cpu| allowed.is_set(*cpu));
+    let mut taskset = Command::new("taskset");
+    taskset.args(["--cpu-list", &cpu.unwrap().to_string()]);
+    taskset.arg(harness::binary("pintle").unwrap());
+    let output = harness::output(taskset.arg("--version"), DEADLINE).unwrap();
+    assert!(output.status.success());
+    assert_eq!(String::from_utf8_lossy(&output.stderr), "");
+}

@@ -21,6 +21,8 @@ pub enum Metric {
     /// The server's user and system time per operation, over all threads and the whole window. Like all process
     /// metrics, it is summed over the members.
     CpuUsPerOp,
+    /// The rate at which the busiest of Pintle's single threads would use a whole core.
+    BoundOpsPerSecond,
     /// CPU time relative to the first point of the sweep, in the same round.
     TimesFirstCpu,
     /// Bytes that the server wrote to disk, per operation. It includes one second after the window, so that deferred
@@ -59,6 +61,7 @@ impl Metric {
             Self::TimesQuietP99 => "p99 / quiet",
             Self::TookMs => "took ms",
             Self::CpuUsPerOp => "CPU us/op",
+            Self::BoundOpsPerSecond => "bound ops/s",
             Self::TimesFirstCpu => "CPU / first",
             Self::WrittenBytesPerOp => "written B/op",
             Self::RssMib => "RSS MiB",
@@ -98,6 +101,7 @@ impl Metric {
         !matches!(
             self,
             Self::GeneratorCpuUsPerOp
+                | Self::BoundOpsPerSecond
                 | Self::OthersCpuPercent
                 | Self::Elections
                 | Self::TimesFirstCpu

@@ -14,13 +14,14 @@ use crate::plan::Goal;
 pub use self::json::json;
 
 /// The columns of the results table.
-const RESULT_COLUMNS: [Metric; 17] = [
+const RESULT_COLUMNS: [Metric; 18] = [
     Metric::OpsPerSecond,
     Metric::P50Us,
     Metric::P99Us,
     Metric::TimesQuietP99,
     Metric::TookMs,
     Metric::CpuUsPerOp,
+    Metric::BoundOpsPerSecond,
     Metric::GeneratorCpuUsPerOp,
     Metric::WrittenBytesPerOp,
     Metric::RssMib,

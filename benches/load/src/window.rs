@@ -103,6 +103,21 @@ impl<'a, S: Servers> Window<'a, S> {
             (Metric::RssMib, settled.rss_kib as f64 / 1024.0),
             (Metric::PeakRssMib, settled.peak_kib as f64 / 1024.0),
         ]);
+        let threads = after
+            .servers
+            .single_threads
+            .iter()
+            .zip(self.before.servers.single_threads);
+        let busiest = threads
+            .map(|(after, before)| after.saturating_sub(before))
+            .max();
+        // Less would be a few ticks of the clock.
+        if let Some(busiest) = busiest.filter(|time| time.as_millis() >= 100) {
+            measurements.insert(
+                Metric::BoundOpsPerSecond,
+                operations / busiest.as_secs_f64(),
+            );
+        }
         if let (Some(before), Some(now)) = (self.term, self.cluster.term().await?) {
             let elections = now.saturating_sub(before);
             measurements.insert(Metric::Elections, elections as f64);

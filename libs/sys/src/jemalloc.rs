@@ -7,8 +7,10 @@
 
 /// One arena for each CPU. Memory that has been free for a second is returned to the kernel. A large allocation gets no
 /// extra page for a random offset.
+///
+/// Arenas are created on demand. Without `narenas`, jemalloc prints a warning in a process that may use only some CPUs.
 const OPTIONS: &[u8] =
-    c"percpu_arena:percpu,dirty_decay_ms:1000,muzzy_decay_ms:0,cache_oblivious:false"
+    c"percpu_arena:percpu,narenas:1024,dirty_decay_ms:1000,muzzy_decay_ms:0,cache_oblivious:false"
         .to_bytes_with_nul();
 
 /// The options as a `const char *`. jemalloc reads them before its first allocation; `_RJEM_MALLOC_CONF` in the

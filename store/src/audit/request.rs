@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use prost::Message as _;
 use prost_reflect::{
     DescriptorPool, DynamicMessage, FieldDescriptor, MethodDescriptor, ReflectMessage as _, Value,
 };
@@ -64,38 +63,48 @@ impl Methods {
 }
 
 /// A request, which serializes without its secrets.
-pub(crate) enum Decoded {
-    /// The key of a put that has nothing else to show. Most calls are such, and reflection would double their line's cost.
-    Put(String),
-    Any(DynamicMessage),
+pub(crate) struct Decoded(DynamicMessage);
+
+/// A put that has nothing to show but its key. Most calls are such, and reflection would double their line's cost.
+#[derive(serde::Serialize)]
+pub(crate) struct PlainPut<'a> {
+    key: &'a str,
 }
 
 impl Decoded {
     pub(crate) fn of(method: &MethodDescriptor, message: Bytes) -> Option<Self> {
-        if method.name() == "Put" {
-            let mut put = PutRequest::decode(message.clone()).ok()?;
-            let key = String::from_utf8(std::mem::take(&mut put.key).to_vec());
-            put.value.clear();
-            if let Some(key) = key.ok().filter(|_| put == PutRequest::default()) {
-                return Some(Self::Put(key));
-            }
-        }
         DynamicMessage::decode(method.input(), message)
             .ok()
-            .map(Self::Any)
+            .map(Self)
     }
 
     pub(crate) fn only_reads(&self) -> bool {
-        matches!(self, Self::Any(request) if only_reads(request))
+        only_reads(&self.0)
+    }
+}
+
+impl<'a> PlainPut<'a> {
+    pub(crate) fn of(put: &'a PutRequest) -> Option<Self> {
+        let PutRequest {
+            key,
+            value: _,
+            lease: 0,
+            prev_kv: false,
+            ignore_value: false,
+            ignore_lease: false,
+        } = put
+        else {
+            return None;
+        };
+        Some(Self {
+            key: str::from_utf8(key).ok()?,
+        })
     }
 }
 
 impl Serialize for Decoded {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self {
-            Self::Put(key) => serializer.collect_map([("key", key)]),
-            Self::Any(request) => Shown(request).serialize(serializer),
-        }
+        Shown(&self.0).serialize(serializer)
     }
 }
 
@@ -146,6 +155,9 @@ impl Serialize for Field<'_> {
             Value::U64(id) if is_id => serializer.collect_str(&format_args!("{id:x}")),
             Value::I64(number) => number.serialize(serializer),
             Value::Bool(flag) => flag.serialize(serializer),
+            Value::String(url) if field.name() == "peerURLs" => {
+                without_credentials(url).serialize(serializer)
+            }
             Value::String(text) => text.serialize(serializer),
             Value::EnumNumber(number) => {
                 match field.kind().as_enum().and_then(|it| it.get_value(*number)) {
@@ -159,4 +171,13 @@ impl Serialize for Field<'_> {
             _ => serializer.serialize_none(),
         }
     }
+}
+
+/// A URL, which need not be valid, without anything between its scheme and its last `@`.
+fn without_credentials(url: &str) -> String {
+    let Some((before, after)) = url.rsplit_once('@') else {
+        return url.to_owned();
+    };
+    let scheme = before.find("://").map_or("", |at| &before[..at + 3]);
+    format!("{scheme}{after}")
 }

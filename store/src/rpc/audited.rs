@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use flate2::read::GzDecoder;
 use futures::future::Either;
 use http::request::Parts;
-use http::{HeaderMap, Request, Response};
+use http::{Extensions, HeaderMap, Request, Response};
 use http_body_util::{BodyExt as _, Full, Limited};
 use prost::Message as _;
 use proto::etcdserverpb as pb;
@@ -19,8 +19,9 @@ use tonic::codegen::BoxFuture;
 use tonic::server::NamedService;
 use tower::{BoxError, Service};
 
+use super::credentials::Credentials;
 use super::{CommonName, Member};
-use crate::audit::request::Decoded;
+use crate::audit::request::{Decoded, PlainPut};
 use crate::audit::{Line, Log};
 use crate::metrics::Code;
 use crate::slow::Origin;
@@ -29,6 +30,8 @@ use crate::slow::Origin;
 const PREFIX_BYTES: usize = 5;
 /// The start of a response that holds its header.
 const HEAD_BYTES: usize = 64;
+/// The most frequent write. Its handler calls [`begin_put`], which saves buffering and decoding it twice.
+const PUT: &str = "/etcdserverpb.KV/Put";
 
 #[derive(Clone)]
 pub(super) struct Audited<S>(pub(super) S, pub(super) Arc<Member>);
@@ -52,7 +55,8 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let is_audited = |log: &Arc<Log>| log.methods.find(request.uri().path()).is_some();
+        let path = request.uri().path();
+        let is_audited = |log: &Arc<Log>| path != PUT && log.methods.find(path).is_some();
         if !self.1.audit.as_ref().is_some_and(is_audited) {
             return Either::Left(self.0.call(request));
         }
@@ -62,13 +66,13 @@ where
         Either::Right(Box::pin(async move {
             let received = receive(&mut body).await;
             let mut audited = begin(&member, &head, received.as_ref().ok());
-            if let Some((line, _)) = audited.as_mut().filter(|_| member.tokens.is_enabled()) {
-                // Before the call, which may end the token's life.
-                let by = member.presented(&head.headers, &head.extensions);
-                let user = member.caller(&by).await.unwrap_or_default().user;
-                if !user.is_empty() {
-                    line.add("user", user);
-                }
+            if let Some((line, _)) = &mut audited {
+                add_user(
+                    line,
+                    &member,
+                    &member.presented(&head.headers, &head.extensions),
+                )
+                .await;
             }
             let called = match received {
                 Ok(frame) => service.call(Request::from_parts(head, Body::new(Full::new(frame)))),
@@ -114,11 +118,7 @@ fn begin(member: &Member, head: &Parts, frame: Option<&Bytes>) -> Option<(Line, 
     if request.as_ref().is_some_and(Decoded::only_reads) {
         return None;
     }
-    let client = head.extensions.get::<Origin>().and_then(|it| it.remote);
-    let mut line = Line::new(log.clone(), client, method.name());
-    if let Some(CommonName(name)) = head.extensions.get() {
-        line.add("certificate", &**name);
-    }
+    let mut line = new_line(log, &head.extensions, method.name());
     if let Some(request) = request {
         line.add("request", request);
     }
@@ -129,6 +129,57 @@ fn begin(member: &Member, head: &Parts, frame: Option<&Bytes>) -> Option<(Line, 
         _ => Answer::Header,
     };
     Some((line, answer))
+}
+
+/// Begins the line of a put.
+pub(super) fn begin_put(log: &Arc<Log>, request: &tonic::Request<pb::PutRequest>) -> Line {
+    let (mut line, put) = (
+        new_line(log, request.extensions(), "Put"),
+        request.get_ref(),
+    );
+    match PlainPut::of(put) {
+        Some(plain) => line.add("request", plain),
+        None => {
+            let message = pb::PutRequest {
+                value: Bytes::new(),
+                ..put.clone()
+            }
+            .encode_to_vec();
+            line.add(
+                "request",
+                log.methods
+                    .find(PUT)
+                    .and_then(|it| Decoded::of(it, message.into())),
+            );
+        }
+    }
+    line
+}
+
+/// Completes the line of a put.
+pub(super) fn end_put(mut line: Line, outcome: &Result<pb::PutResponse, Status>) {
+    line.result = Code::of(outcome).name();
+    match outcome {
+        Ok(response) => line.add("revision", response.header.map(|it| it.revision)),
+        Err(status) => line.add("error", status.message()),
+    }
+}
+
+/// It must come before the call, which may end the token's life.
+pub(super) async fn add_user(line: &mut Line, member: &Member, by: &Credentials) {
+    let user = member.caller(by).await.unwrap_or_default().user;
+    if !user.is_empty() {
+        line.add("user", user);
+    }
+}
+
+fn new_line(log: &Arc<Log>, extensions: &Extensions, method: &str) -> Line {
+    let client = extensions.get::<Origin>().and_then(|it| it.remote);
+    let mut line = Line::new(log.clone(), client, method);
+    if let Some(CommonName(name)) = extensions.get() {
+        line.add("certificate", &**name);
+    }
+    line
 }
 
 /// Completes the line while the response is sent.

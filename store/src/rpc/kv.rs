@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 use super::credentials::{Credentials, GATEWAY};
 use super::memory_budget::MemoryPermit;
 use super::range::{self, RangeRead};
-use super::{Member, check, long, mismatched, read_txn};
+use super::{Member, audited, check, long, mismatched, read_txn};
 use crate::apply::{Reply, cost, execute_readonly, is_readonly, is_serializable, permit};
 use crate::auth::Caller;
 use crate::command::Command;
@@ -117,16 +117,34 @@ impl pb::kv_server::Kv for Service {
         request: Request<pb::PutRequest>,
     ) -> Result<Response<pb::PutResponse>, Status> {
         let by = self.0.credentials(&request);
+        let mut line = self
+            .0
+            .audit
+            .as_ref()
+            .map(|log| audited::begin_put(log, &request));
         let request = request.into_inner();
-        self.0.reject_on_learner()?;
-        check::put(&request)?;
-        match self.0.propose(&by, Command::Put(request)).await? {
+        if let Some(line) = &mut line {
+            audited::add_user(line, &self.0, &by).await;
+        }
+        let outcome = match self
+            .0
+            .reject_on_learner()
+            .and_then(|()| check::put(&request))
+        {
+            Ok(()) => self.0.propose(&by, Command::Put(request)).await,
+            Err(status) => Err(status),
+        };
+        let outcome = outcome.and_then(|reply| match reply {
             Reply::Put(mut response) => {
                 response.header = self.0.complete(response.header);
-                Ok(Response::new(response))
+                Ok(response)
             }
             other => mismatched(&other),
+        });
+        if let Some(line) = line {
+            audited::end_put(line, &outcome);
         }
+        outcome.map(Response::new)
     }
 
     async fn delete_range(

@@ -5,12 +5,17 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 
+/// The threads of Pintle's store that no number of cores multiplies.
+const SINGLE_THREADS: [&str; 5] = ["raft", "wal", "apply", "control", "entries"];
+
 /// A process's resource counters. The difference of two readings is a window's cost.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
     /// User and system time of all its threads, those that ended included (`stat`; the clock
     /// ticks every 10 ms).
     pub cpu: Duration,
+    /// The time of each of [`SINGLE_THREADS`].
+    pub single_threads: [Duration; SINGLE_THREADS.len()],
     /// Bytes it caused to be sent to the storage layer (`io`).
     pub written_bytes: u64,
     /// Resident memory in KiB (`status`).
@@ -30,6 +35,7 @@ impl Usage {
         let status = read("status")?;
         Ok(Self {
             cpu: Duration::from_secs(ticks) / clock_ticks_per_second(),
+            single_threads: single_threads(process)?,
             written_bytes: labelled(&read("io")?, "write_bytes:").context("no write_bytes")?,
             rss_kib: labelled(&status, "VmRSS:").context("no VmRSS: the process ended")?,
             peak_kib: labelled(&status, "VmHWM:").context("no VmHWM: the process ended")?,
@@ -38,15 +44,36 @@ impl Usage {
 }
 
 impl Sum for Usage {
-    /// All processes as one. The sum of the peaks is a bound on the peak of the sum.
+    /// All processes as one. The sum of the peaks is a bound on the peak of the sum. Of the members' single threads,
+    /// the busiest counts.
     fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
         all.fold(Self::default(), |sum, one| Self {
             cpu: sum.cpu + one.cpu,
+            single_threads: std::array::from_fn(|at| {
+                sum.single_threads[at].max(one.single_threads[at])
+            }),
             written_bytes: sum.written_bytes + one.written_bytes,
             rss_kib: sum.rss_kib + one.rss_kib,
             peak_kib: sum.peak_kib + one.peak_kib,
         })
     }
+}
+
+fn single_threads(process: &str) -> anyhow::Result<[Duration; SINGLE_THREADS.len()]> {
+    let mut times = [Duration::ZERO; SINGLE_THREADS.len()];
+    for thread in std::fs::read_dir(format!("/proc/{process}/task"))? {
+        // A thread may end meanwhile.
+        let stat = std::fs::read_to_string(thread?.path().join("stat")).unwrap_or_default();
+        let is_named = |name: &&str| stat.contains(&format!("({name})"));
+        if let Some((at, ticks)) = SINGLE_THREADS
+            .iter()
+            .position(is_named)
+            .zip(cpu_ticks(&stat))
+        {
+            times[at] += Duration::from_secs(ticks) / clock_ticks_per_second();
+        }
+    }
+    Ok(times)
 }
 
 /// The busy time of all cores since boot.

@@ -160,7 +160,16 @@ pub(crate) fn response(http_response: &HttpResponse) -> Result<Response, Error> 
         return Err(Error::Empty);
     }
     let response = serde_json::from_slice(&http_response.body);
-    let mut response: Response = response.map_err(|_| Error::invalid_json())?;
+    let mut response: Response = response.map_err(|error| {
+        // serde_json has no kind for this.
+        if error.to_string().starts_with("recursion limit") {
+            Error::other(
+                "the directories are nested more than 60 deep; list or move the inner ones first",
+            )
+        } else {
+            Error::invalid_json()
+        }
+    })?;
     let index = http_response.headers.get("x-etcd-index");
     if let Some(index) = index.filter(|index| !index.is_empty()) {
         let number = gocompat::strconv::parse_uint(index.as_bytes(), 10);

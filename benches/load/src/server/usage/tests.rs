@@ -33,12 +33,14 @@ fn busy_is_all_but_idle_and_iowait() {
 #[test]
 fn processes_add_up() {
     let one = Usage {
+        single_threads: [Duration::from_secs(1); 5],
         cpu: Duration::from_millis(10),
         written_bytes: 1,
         rss_kib: 2,
         peak_kib: 3,
     };
     let sum = [one, one].into_iter().sum::<Usage>();
+    assert_eq!(sum.single_threads, one.single_threads);
     assert_eq!(sum.cpu, Duration::from_millis(20));
     assert_eq!((sum.written_bytes, sum.rss_kib, sum.peak_kib), (2, 4, 6));
 }
