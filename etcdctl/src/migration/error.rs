@@ -105,7 +105,7 @@ pub(crate) enum Error {
         "clients are still connected to the source itself (watch and renewal streams: {0}), and would keep locks that \
         others get at the target; send them through a gateway or stop them, and {RESUME}\n\
         A client may have been overlooked, or have found the members by itself: turn off AutoSyncInterval in etcd's \
-        Go client, and set Patroni's `use_proxies: true` and Vault's `sync = \"false\"`, and restart them. --leave-clients-behind switches anyway."
+        Go client, and set Patroni's `use_proxies: true` and Vault's `sync = \"false\"`, and restart them. `migration run --leave-clients-behind` switches anyway."
     )]
     Clients(u64),
     #[error(

@@ -29,7 +29,7 @@ pub(crate) struct Accepted {
 /// The source's running members, and what they may keep.
 pub(super) struct Leftovers {
     client: Client,
-    /// One for each member.
+    /// One for each member, unless all losses are accepted.
     endpoints: Vec<String>,
     accepted: Accepted,
 }
@@ -47,6 +47,7 @@ impl Leftovers {
             accepted,
         };
         if accepted.v2_keys && accepted.clients {
+            found.endpoints = given.to_vec();
             return Ok(found);
         }
         let list = source.call(&method::MEMBER_LIST, pb::MemberListRequest::default());
@@ -78,6 +79,15 @@ impl Leftovers {
             }
         }
         Ok(None)
+    }
+
+    /// A member that serves the v2 API, whether or not its keys are copied.
+    pub(super) async fn v2_endpoint(&self) -> Option<String> {
+        let asked = self.endpoints.iter().map(async |endpoint| {
+            let is_served = self.v2(endpoint).is_served().await;
+            is_served.then(|| endpoint.clone())
+        });
+        join_all(asked).await.into_iter().flatten().next()
     }
 
     fn v2<'a>(&'a self, endpoint: &'a str) -> v2::Api<'a> {

@@ -84,7 +84,7 @@ pub(super) struct State {
     pub(super) leases: Vec<(i64, i64)>,
     /// How many switches have begun. A request that raises or clears the alarm of one can arrive after it was undone.
     pub(super) switches: u64,
-    /// The source's member from which the v2 keys were copied, from `Opening` on.
+    /// A member of the source that serves the v2 API, from `Fencing` on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) v2_endpoint: Option<String>,
 }

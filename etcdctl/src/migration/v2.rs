@@ -35,7 +35,6 @@ pub(super) struct Api<'a> {
 /// The keys and directories at one index, without the hidden ones.
 #[derive(Default)]
 pub(super) struct Tree {
-    pub(super) endpoint: String,
     pub(super) index: u64,
     nodes: BTreeMap<String, Node>,
 }
@@ -122,7 +121,6 @@ impl Api<'_> {
         }
         let listing = keys::response(&response).map_err(|why| self.failed(&why))?;
         let mut tree = Tree {
-            endpoint: self.endpoint.to_owned(),
             index: listing.index,
             nodes: BTreeMap::new(),
         };
@@ -175,6 +173,14 @@ impl Api<'_> {
             Err(_) if self.has_authentication().await? => Ok(()),
             _ => Err(self.failed(&"it still serves guests")),
         }
+    }
+
+    pub(super) async fn is_served(&self) -> bool {
+        let auth = self.send(client::get("/v2/auth/enable")).await;
+        auth.is_ok_and(|it| {
+            it.json::<Value>()
+                .is_ok_and(|it| it["enabled"].is_boolean())
+        })
     }
 
     async fn has_authentication(&self) -> Result<bool> {

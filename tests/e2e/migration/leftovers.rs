@@ -122,6 +122,7 @@ fn v2_keys_that_cannot_carry_over_stop_the_migration() {
     migration.await_ready();
     migration.switch();
     assert_eq!(target.content(), source.content());
+    assert_eq!(v2_get(&source, "/leader")["errorCode"], 110);
 }
 
 #[test]
@@ -163,7 +164,7 @@ fn a_client_that_bypasses_the_gateway_stops_the_switch() {
         }
         migration.resume();
         migration.await_ready();
-        migration.switch();
+        assert_eq!(migration.switch().contains("at once: clients"), accepts);
         gateway.assert_leads_to(&target);
     }
 }

@@ -18,6 +18,8 @@ use crate::migration::{access, fence, leases, renew, v2};
 const HASH_TIME_MAX: Duration = Duration::from_millis(300);
 /// How long the source may take to notice that clients have been disconnected.
 const DISCONNECT_TIME_MAX: Duration = Duration::from_secs(2);
+/// How long the clients wait for the fence of the source's v2 API.
+const V2_FENCE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The calls that a switch makes one after the other, at the source and at the target.
 const SOURCE_ROUND_TRIPS: u32 = 20;
@@ -43,6 +45,7 @@ impl Migration<'_> {
         hash_time: Duration,
     ) -> Result<()> {
         let leftovers = self.leftovers(&mut replay.source).await?;
+        self.state.v2_endpoint = leftovers.v2_endpoint().await;
         let id = self.state.id;
         // One link per gateway carries all steps, so `Close` fails if a hold has ended in between.
         let mut gateways = self.state.gateways.connect(id).await?;
@@ -84,10 +87,9 @@ impl Migration<'_> {
             if !is_fenced || replay.source.header().await?.revision != replay.applied {
                 return Err(Error::Unfenced);
             }
-            access::check_unchanged(&mut replay.source, &self.state.seed).await?;
-            Ok(copied.map(|(_, original)| original.endpoint))
+            access::check_unchanged(&mut replay.source, &self.state.seed).await
         };
-        self.state.v2_endpoint = timeout(limit, steps)
+        timeout(limit, steps)
             .await
             .map_err(|_| Error::SwitchTimeout(limit))??;
         self.state.last_revision = replay.applied;
@@ -139,6 +141,7 @@ impl Migration<'_> {
         if is_resumed && self.state.phase < Phase::Done {
             self.say("Finishing the interrupted switch.".to_owned());
         }
+        let mut is_v2_fenced = self.state.phase == Phase::Done;
         if self.state.phase == Phase::Opening {
             if target
                 .any
@@ -149,6 +152,8 @@ impl Migration<'_> {
             {
                 return Err(Error::Regressed(last));
             }
+            // Before anyone can get a lock at the target. A source that is gone must not hold the clients up.
+            is_v2_fenced = timeout(V2_FENCE_TIME_MAX, self.fence_v2()).await == Ok(true);
             if is_resumed && !self.state.suspends_leases {
                 renew::all(&mut target).await?;
                 leases::restore(&mut target.any, &self.state.leases, last).await?;
@@ -167,21 +172,28 @@ impl Migration<'_> {
         let pause = self
             .paused_at
             .map(|at| format!(" after a pause of {} ms", at.elapsed().as_millis()));
-        let mut advice = "Stop the source; it stays fenced.".to_owned();
-        if let Some(endpoint) = &self.state.v2_endpoint {
-            let client = &Client::new(self.options.source.clone(), self.options.clock);
-            let source = v2::Api { client, endpoint };
-            if self.state.phase < Phase::Done && source.fence(&self.state.password).await.is_err() {
-                advice = format!(
-                    "Stop the source at once: its v2 API at {endpoint} could not be fenced."
-                );
-            }
-        }
+        let advice = if !is_v2_fenced && !self.fence_v2().await {
+            "Stop the source at once: its v2 API could not be fenced."
+        } else if self.options.accepted.clients {
+            "Stop the source at once: clients that were left there still renew their leases, and so keep their locks."
+        } else {
+            "Stop the source; it stays fenced."
+        };
         self.directory.save(&mut self.state, Phase::Done)?;
         self.say(format!(
             "Switched at revision {last}{}. {advice}",
             pause.unwrap_or_default()
         ));
         self.directory.remove_copies()
+    }
+
+    /// Returns false if the source may still serve clients of the v2 API.
+    async fn fence_v2(&self) -> bool {
+        let Some(endpoint) = &self.state.v2_endpoint else {
+            return true;
+        };
+        let client = &Client::new(self.options.source.clone(), self.options.clock);
+        let source = v2::Api { client, endpoint };
+        source.fence(&self.state.password).await.is_ok()
     }
 }
