@@ -10,6 +10,7 @@ use anyhow::{Context, bail, ensure};
 use crate::host::progress::warn;
 use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
 use crate::running::local_node::lasting_data::Purge;
+use crate::running::local_node::stop_order::StopOrder;
 use crate::running::local_node::{claim, pods};
 use crate::state::admin_kubeconfig::Access;
 use crate::state::data_dir;
@@ -61,8 +62,9 @@ impl Down {
             bail!("{shown} is not a data directory of `pintle up`");
         }
         let other = self.missed_node(&path);
-        let _lock = Lock::take_over(&path)?;
-        if pods::end(&path, &self.grace(&path, deletion))? && other.is_none() {
+        let grace = self.grace(&path, deletion);
+        let _lock = StopOrder::with_grace(&path, &grace).take_over(&path)?;
+        if pods::end(&path, &grace)? && other.is_none() {
             writeln!(out, "ended all pods")?;
         }
         if self.purge {

@@ -20,6 +20,7 @@ use units::systemctl;
 
 use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
 use crate::running::local_node::pods;
+use crate::running::local_node::stop_order::StopOrder;
 use crate::running::systemd::shutdown;
 use crate::state::data_dir::lock::Lock;
 use plan::Plan;
@@ -234,10 +235,17 @@ fn uninstall(flags: &GraceFlags, out: &mut dyn Write) -> anyhow::Result<()> {
         .ok()
         .map(|plan| plan.up.data_dir);
     systemctl::run(&["disable", "--quiet", MAIN])?;
-    systemctl::run(&["stop", MAIN])?;
-    // The second unit would give the pods neither their hooks nor their whole grace periods.
     let data_dir = data_dir.filter(|path| crate::state::data_dir::exists(path));
-    let ended = data_dir.as_deref().map_or(Ok(()), |it| end_pods(it, flags));
+    let grace = if flags.now { Grace::None } else { Grace::All };
+    let order = data_dir
+        .as_deref()
+        .map(|it| StopOrder::with_grace(it, &grace));
+    systemctl::run(&["stop", MAIN])?;
+    drop(order);
+    // The second unit would give the pods neither their hooks nor their whole grace periods.
+    let ended = data_dir
+        .as_deref()
+        .map_or(Ok(()), |it| end_pods(it, &grace));
     systemctl::run(&["stop", PODS])?;
     let units = Path::new(UNIT_DIR);
     write(&[units.join(MAIN), units.join(PODS), FLAGS_FILE.into()].map(|path| (path, None)))?;
@@ -253,12 +261,11 @@ fn uninstall(flags: &GraceFlags, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn end_pods(data_dir: &Path, flags: &GraceFlags) -> anyhow::Result<()> {
+fn end_pods(data_dir: &Path, grace: &Grace) -> anyhow::Result<()> {
     let path = fs::canonicalize(data_dir)
         .with_context(|| format!("failed to find {}", data_dir.display()))?;
-    let _lock = Lock::take_over(&path)?;
-    let grace = if flags.now { Grace::None } else { Grace::All };
-    pods::end(&path, &grace).map(drop)
+    let _lock = StopOrder::with_grace(&path, grace).take_over(&path)?;
+    pods::end(&path, grace).map(drop)
 }
 
 /// Installs the service of a member of the store, which is independent of this one.

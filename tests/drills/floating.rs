@@ -5,3 +5,4 @@ mod lan;
 mod outage;
 mod services;
 mod settings;
+mod site;

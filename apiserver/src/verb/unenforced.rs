@@ -3,14 +3,20 @@
 //! Rejecting them would break kubeadm and most charts. Remove a row when its feature is implemented.
 
 mod gateway;
+mod service;
+#[cfg(test)]
+mod site_tests;
 #[cfg(test)]
 mod tests;
 
+use api::balancer;
+use api::ingress::CONTROLLER;
 use api::validate::tree::map;
 use serde_json::Value;
 
 use self::Scope::{Container, Kind, Pod};
 use super::admit::lookup::CacheLookup;
+use crate::admission::Lookup;
 use crate::cache::Cache;
 use crate::kind::pod;
 use crate::request_context::RequestContext;
@@ -30,13 +36,23 @@ enum Scope {
 /// not enforced; the consequence.
 type Row = (Scope, &'static str, fn(&Value) -> bool, &'static str);
 
+const GATEWAY_API: &str = "gateway.networking.k8s.io";
+const NETWORKING: &str = "networking.k8s.io";
 const STORAGE: &str = "storage.k8s.io";
 
 const NO_SELINUX: &str = "the built-in container runtime applies no SELinux label";
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
-    (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic without the network-policy add-on"),
+    (Kind(NETWORKING, "NetworkPolicy"), "", any, "the built-in pod network allows all traffic without the network-policy add-on"),
+    (Kind(NETWORKING, "IngressClass"), "spec.parameters", any,
+        "the built-in gateway takes its settings from the ConfigMap kube-system/pintle-gateway"),
+    (Kind(GATEWAY_API, "Gateway"), "spec.infrastructure.annotations", keeps_clients_out,
+        "one of them keeps clients out, so the built-in gateway does not serve this Gateway; remove it, and choose a private address with spec.addresses"),
+    (Kind(GATEWAY_API, "Gateway"), "spec.infrastructure.annotations", has_fields,
+        "the built-in gateway does not copy them to its Service; to choose an address, use spec.addresses"),
+    (Kind(GATEWAY_API, "Gateway"), "spec.infrastructure.labels", has_fields, "the built-in gateway does not copy them to its Service"),
+    (Kind(GATEWAY_API, "TLSRoute"), "spec.useDefaultGateways", |it| it == "All", "the built-in gateway attaches a route only to its parentRefs"),
     (Kind(STORAGE, "CSIDriver"), "spec.nodeAllocatableUpdatePeriodSeconds", any,
         "the built-in kubelet reads a driver's volume limit only when the driver registers"),
     (Kind(STORAGE, "CSIDriver"), "spec.seLinuxMount", |it| it == true, NO_SELINUX),
@@ -64,6 +80,15 @@ fn has_bandwidth_annotation(annotations: &Value) -> bool {
     keys.iter().any(|key| annotations.get(key).is_some())
 }
 
+fn keeps_clients_out(annotations: &Value) -> bool {
+    strings(annotations).any(|(key, value)| balancer::closes_gateway(key, value))
+}
+
+fn strings(object: &Value) -> impl Iterator<Item = (&str, &str)> {
+    let entries = object.as_object().into_iter().flatten();
+    entries.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
+}
+
 /// Warns of what is not enforced in an object that is about to be written.
 pub(super) fn warn(cache: &Cache, ctx: &RequestContext, object: &Value) {
     let endpoint = &ctx.endpoint;
@@ -72,14 +97,38 @@ pub(super) fn warn(cache: &Cache, ctx: &RequestContext, object: &Value) {
     if !is_spec {
         return;
     }
-    if !is_enforced && endpoint.custom.is_none() {
-        for warning in warnings(&endpoint.group, &endpoint.kind, object) {
+    let (kind, lookup) = ((&*endpoint.group, &*endpoint.kind), CacheLookup(cache));
+    if !is_enforced && (endpoint.custom.is_none() || kind.0 == GATEWAY_API) {
+        for warning in own_warnings(kind, object, &lookup) {
             ctx.warn(warning);
         }
     }
-    let kind = (&*endpoint.group, &*endpoint.kind);
-    for warning in gateway::warnings(kind, object, &ctx.info.namespace, &CacheLookup(cache)) {
+    for warning in gateway::warnings(kind, object, &ctx.info.namespace, &lookup) {
         ctx.warn(warning);
+    }
+}
+
+/// The warnings for an object of a group and kind, unless it names another implementation.
+fn own_warnings(kind: (&str, &str), object: &Value, lookup: &dyn Lookup) -> Vec<String> {
+    let spec = &object["spec"];
+    let is_own = match kind {
+        ("", "Service") => spec["loadBalancerClass"].is_null(),
+        (NETWORKING, "IngressClass") => spec["controller"] == CONTROLLER,
+        (GATEWAY_API, "Gateway") => {
+            let name = spec["gatewayClassName"].as_str();
+            let class = name.and_then(|it| lookup.get(GATEWAY_API, "gatewayclasses", "", it));
+            class.is_some_and(|it| it["spec"]["controllerName"] == CONTROLLER)
+        }
+        _ => true,
+    };
+    match kind {
+        _ if !is_own => Vec::new(),
+        ("", "Service") => [
+            warnings("", "Service", object),
+            service::warnings(object, lookup),
+        ]
+        .concat(),
+        (group, kind) => warnings(group, kind, object),
     }
 }
 

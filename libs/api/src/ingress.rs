@@ -11,11 +11,16 @@ use std::fmt;
 
 /// The controller name of the built-in gateway in IngressClasses and GatewayClasses.
 pub const CONTROLLER: &str = "pintle.io/gateway";
+/// With this label, the gateway matches NetworkPolicies as a pod of `kube-system`.
+pub const GATEWAY_LABEL: (&str, &str) = ("k8s-app", "pintle-gateway");
+/// The TTL or hop limit of the gateway's packets, by which a node tells them from those that a server has only forwarded
+/// from the same address (docs/adr/0040).
+pub const GATEWAY_HOP_LIMIT: u8 = u8::MAX;
 
 /// Parts of the domains that ingress controllers use as annotation prefixes.
 const DOMAINS: &str =
     "ingress nginx traefik haproxy konghq.com projectcontour.io contour.heptio.com apisix f5.com
-    zalando.org getambassador.io bunkerweb.io k8s.ngrok.com";
+    higress.io zalando.org getambassador.io bunkerweb.io k8s.ngrok.com";
 
 /// Parts of names that restrict nothing, although they may contain a word of [`WORDS`].
 const HARMLESS: &str =
@@ -105,6 +110,17 @@ pub fn protections<'a>(
         .iter()
         .filter_map(|(key, value)| Some((*key, protection(key, value.trim())?)));
     requested.filter(|(key, _)| !is_switched_off(key)).collect()
+}
+
+/// The first annotation of a Service by which another controller would restrict the access to it.
+pub fn service_protection<'a>(
+    annotations: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> Option<&'a str> {
+    use Protection::{AccessList, Authentication, Firewall, Middleware};
+    // On a Service, the words of the other kinds describe the connection to the backend.
+    let mut all = protections(annotations).into_iter();
+    all.find(|it| matches!(it.1, AccessList | Authentication | Firewall | Middleware))
+        .map(|it| it.0)
 }
 
 fn protection(key: &str, value: &str) -> Option<Protection> {

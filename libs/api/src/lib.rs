@@ -36,6 +36,7 @@ pub mod semantic;
 pub mod toleration;
 
 // Foundations.
+pub mod balancer;
 pub mod ingress;
 pub mod pem;
 pub mod quantity;

@@ -18,6 +18,14 @@ const OLD_PREFIX: &str = "ingress.kubernetes.io/";
 const TUNING: [&str; 2] = ["auth-cache-", "auth-keepalive"];
 /// Beginnings of names whose invalid value closes the Ingress, although they restrict no client.
 const CRITICAL: [&str; 2] = ["proxy-ssl-", "canary"];
+/// Beginnings of the keys for Google's controller, whose domains do not tell that they are an ingress controller's.
+const GOOGLE: [&str; 3] = [
+    "networking.gke.io/",
+    "kubernetes.io/ingress.global-static-ip-name",
+    "kubernetes.io/ingress.regional-static-ip-name",
+];
+/// Names the object from which that controller takes its redirect to HTTPS.
+const FRONTEND_CONFIG: &str = "networking.gke.io/v1beta1.FrontendConfig";
 
 pub(crate) struct Reader<'a> {
     namespace: &'a str,
@@ -163,16 +171,22 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn finish(self) -> Vec<Finding> {
-        let requested = BTreeMap::from_iter(protections(self.annotations.clone()));
+        let mut requested = BTreeMap::from_iter(protections(self.annotations.clone()));
+        let frontend = self.annotations.get(FRONTEND_CONFIG);
+        if frontend.is_some_and(|it| !it.trim().is_empty()) {
+            requested.insert(FRONTEND_CONFIG, Protection::HttpsOnly);
+        }
         let finding = |(key, text): (&&str, &&str)| {
             let name = key.strip_prefix(PREFIX).unwrap_or_default();
             let is_in = |names: [&str; 2]| names.iter().any(|it| name.starts_with(it));
             let protection = requested.get(key).copied().filter(|_| !is_in(TUNING));
+            let is_for_controller =
+                is_controller_annotation(key) || GOOGLE.iter().any(|it| key.starts_with(*it));
             let expected = match self.taken.get(key) {
                 Some(expected) => Some((*expected)?),
                 None if self.repeats_current_key(key, text) => return None,
                 None if protection.is_some() => None,
-                None if is_controller_annotation(key) && !text.trim().is_empty() => None,
+                None if is_for_controller && !text.trim().is_empty() => None,
                 None => return None,
             };
             let effect = match protection {

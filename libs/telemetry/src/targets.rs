@@ -16,9 +16,10 @@ use parking_lot::Mutex;
 pub const PARAMETER: &str = "component";
 
 /// The prefixes of the metrics in the process-wide registry that only the kubelet exports.
-const OF_NODE: [&str; 6] = [
+const OF_NODE: [&str; 7] = [
     "kubelet_",
     "kubeproxy_",
+    "pintle_floating_",
     "pintle_volume",
     "rest_client_",
     "storage_operation_",

@@ -8,6 +8,7 @@
 mod claims;
 mod contact;
 mod planner;
+mod trace;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -83,7 +84,7 @@ impl Agent {
                     let _ = reports.changed().await;
                 }
             };
-            tokio::join!(sources.plan(&shared.plan), reporting);
+            tokio::join!(sources.plan(&shared.plan, &shared.report), reporting);
         }));
     }
 

@@ -15,6 +15,7 @@ mod ports;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use api::balancer;
 use floating::pool::Pool;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, Service};
@@ -31,8 +32,6 @@ const FIELD_MANAGER: &str = "pintle-load-balancer";
 const GATEWAY_LABEL: &str = "pintle.io/gateway-address";
 /// Requests addresses of the pool, separated by commas.
 const IPS_ANNOTATION: &str = "pintle.io/load-balancer-ips";
-/// The older form of `loadBalancerSourceRanges`.
-const RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 /// The most ports of all Services, so that a node's report fits the 256 KiB that its annotations share.
 const MAX_PORTS: usize = 10_000;
 
@@ -42,7 +41,7 @@ type PortReport = BTreeMap<String, String>;
 /// A Service of the type LoadBalancer.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Balancer {
-    reference: ObjectReference,
+    pub(crate) reference: ObjectReference,
     created: Option<Timestamp>,
     /// It has a class, or another controller has written its addresses.
     pub(crate) is_foreign: bool,
@@ -54,6 +53,14 @@ pub(crate) struct Balancer {
     requested_ip: Option<String>,
     /// Those of [`IPS_ANNOTATION`].
     requested_ips: Vec<String>,
+    /// The annotation by which it asks another load balancer for addresses, and those. Its own request goes first.
+    foreign_request: Option<(&'static str, Vec<String>)>,
+    sharing_key: Option<String>,
+    /// It wants no public address.
+    is_internal: bool,
+    /// The annotation by which it keeps clients out in a way that is not supported.
+    restriction: Option<String>,
+    selector: BTreeMap<String, String>,
     /// `ipFamilies`, the primary first.
     families: Vec<String>,
     addresses: Vec<String>,
@@ -103,17 +110,60 @@ impl Balancer {
             .requested_ip
             .iter()
             .filter(|it| !self.requested_ips.contains(it));
-        self.requested_ips.iter().chain(field).collect()
+        let foreign = self.foreign_request.iter().flat_map(|it| &it.1);
+        self.requested_ips
+            .iter()
+            .chain(field)
+            .chain(foreign)
+            .collect()
+    }
+
+    /// Whether an address is as private as the Service has asked for.
+    fn admits(&self, address: &str) -> bool {
+        !self.is_internal || is_private(address)
+    }
+
+    fn has_same_pods(&self, other: &Self) -> bool {
+        !self.selector.is_empty()
+            && self.selector == other.selector
+            && self.reference.namespace == other.reference.namespace
+    }
+
+    /// Whether the two get one address without asking for it: by a key, or as the TCP and UDP halves of one server.
+    fn belongs_with(&self, other: &Self) -> bool {
+        let number = |port: &String| port.rsplit('/').next().map(str::to_owned);
+        let numbers = |it: &Self| BTreeSet::from_iter(it.ports.iter().filter_map(number));
+        (self.sharing_key.is_some() && self.sharing_key == other.sharing_key)
+            || (self.has_same_pods(other) && !numbers(self).is_disjoint(&numbers(other)))
     }
 
     pub(crate) fn of(service: Service) -> Self {
         let is_gateway = service.metadata.namespace.as_deref() == Some("kube-system")
             && service.labels().contains_key(GATEWAY_LABEL);
-        let [requested_ips, annotated_ranges] = [IPS_ANNOTATION, RANGES_ANNOTATION].map(|key| {
+        let listed = |key: &str| {
             let listed = service.annotations().get(key).map_or("", String::as_str);
             let listed = listed.split(',').map(str::trim).filter(|it| !it.is_empty());
             Vec::from_iter(listed.map(str::to_owned))
-        });
+        };
+        let [requested_ips, annotated_ranges] =
+            [IPS_ANNOTATION, balancer::SOURCE_RANGES].map(listed);
+        let mut foreign_requests = balancer::ADDRESSES.iter().map(|key| (*key, listed(key)));
+        let foreign_request = foreign_requests.find(|it| !it.1.is_empty());
+        let mut keys = balancer::SHARING_KEYS
+            .iter()
+            .filter_map(|key| service.annotations().get(*key));
+        let sharing_key = keys.find(|it| !it.is_empty()).cloned();
+        let find = |asks: fn(&str, &str) -> bool| {
+            service
+                .annotations()
+                .iter()
+                .find(|it| asks(it.0, it.1))
+                .map(|it| it.0.clone())
+        };
+        let (is_internal, restriction) = (
+            find(balancer::is_internal).is_some(),
+            find(balancer::closes_service),
+        );
         let reference = service.object_ref(&());
         let spec = service.spec.unwrap_or_default();
         let ingress = service.status.and_then(|it| it.load_balancer?.ingress);
@@ -128,7 +178,14 @@ impl Balancer {
         let ports = spec.ports.iter().flatten();
         let ports =
             ports.map(|it| format!("{}/{}", it.protocol.as_deref().unwrap_or("TCP"), it.port));
+        let requested_ip = spec.load_balancer_ip.filter(|it| !it.is_empty());
         Self {
+            foreign_request: foreign_request
+                .filter(|_| requested_ips.is_empty() && requested_ip.is_none()),
+            sharing_key,
+            is_internal,
+            restriction,
+            selector: spec.selector.unwrap_or_default(),
             reference,
             created: service.metadata.creation_timestamp.map(|it| it.0),
             is_foreign: spec.load_balancer_class.is_some() || !(is_ours || ingress.is_empty()),
@@ -140,7 +197,7 @@ impl Balancer {
             requested_ips,
             ports: ports.collect(),
             is_local: spec.external_traffic_policy.as_deref() == Some("Local"),
-            requested_ip: spec.load_balancer_ip.filter(|it| !it.is_empty()),
+            requested_ip,
             families: spec.ip_families.unwrap_or_default(),
             addresses: ingress.into_iter().filter_map(|it| it.ip).collect(),
         }
@@ -159,6 +216,17 @@ fn over_limit<'a>(services: &[(&'a Key, &'a Balancer)]) -> BTreeSet<&'a Key> {
         is_over
     });
     services.into_iter().map(|it| it.0).collect()
+}
+
+/// Whether an address is unreachable from the internet, as also those of carrier-grade NAT (RFC 6598) are.
+fn is_private(address: &str) -> bool {
+    match address.parse() {
+        Ok(IpAddr::V4(it)) => {
+            it.is_private() || it.is_link_local() || matches!(it.octets(), [100, 64..=127, ..])
+        }
+        Ok(IpAddr::V6(it)) => it.is_unique_local(),
+        Err(_) => true,
+    }
 }
 
 pub(crate) fn only_load_balancers(config: Config) -> Config {

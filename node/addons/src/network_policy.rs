@@ -16,6 +16,7 @@ mod budget;
 mod connection;
 mod distributor;
 mod gate;
+mod gateways;
 mod grace;
 mod group;
 mod index;
@@ -57,11 +58,12 @@ pub use connection::STREAM_PATH;
 pub use connection::{Connection, POLICIES_PATH};
 pub use distributor::Distributor;
 use gate::{Gate, Listed, Waiter};
+use gateways::Gateways;
 use grace::Grace;
 use kernel::Kernel;
 pub use kernel::cleanup;
 use model::{Labels, PodInfo};
-use ruleset::{Cluster, DNS_NAMESPACE, Isolation, Ruleset};
+use ruleset::{Cluster, Isolation, Ruleset, SYSTEM_NAMESPACE};
 use sandboxes::{LastSandboxes, RunningPods, Runtime, Sandbox};
 use selection::Selections;
 use source::{Policies, PolicyMap, Source, View};
@@ -93,6 +95,7 @@ struct Details {
     selections: Selections,
     running: RunningPods,
     last_sandboxes: LastSandboxes,
+    gateways: Gateways,
 }
 
 /// What one reconcile has found.
@@ -259,6 +262,7 @@ impl Enforcer {
             selections: Selections::default(),
             running: RunningPods::default(),
             last_sandboxes: LastSandboxes::default(),
+            gateways: Gateways::default(),
             pods: changes.watch(Api::all(kubelet.clone()), own, PodInfo::of),
             namespaces: changes.watch(Api::all(client.clone()), all(), labels),
         }
@@ -290,6 +294,11 @@ impl Enforcer {
         let cluster = Cluster::new(pods, namespaces, view.groups.unwrap_or_default(), self.dns);
         let listed = Vec::from_iter(policies.clone());
         let mut ruleset = blocking(move || cluster.ruleset(&listed)).await;
+        let (is_admitted, client) = (ruleset.admits_gateway(), &details.client);
+        ruleset.gateways = details
+            .gateways
+            .addresses(is_admitted, client, &self.changes)
+            .await;
         let running = sandboxes.as_deref();
         sandboxes::keep_isolated(&mut ruleset, before, &settled, running);
         let is_exempt = |name: &str| {
@@ -389,7 +398,7 @@ impl Details {
         let with_labels = |name: &str| Some((name.to_owned(), labels_of(&self.namespaces, name)?));
         let names = pods.iter().map(|it| &*it.namespace);
         names
-            .chain([DNS_NAMESPACE])
+            .chain([SYSTEM_NAMESPACE])
             .filter_map(with_labels)
             .collect()
     }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::Node;
 use serde::de::DeserializeOwned;
 
+/// Marks the Node of a server. A worker cannot give itself this label.
+pub const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
 const EXCLUDED: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 
 /// A Node, without the fields that change with every heartbeat.

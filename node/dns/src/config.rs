@@ -26,6 +26,8 @@ pub(crate) struct Config {
     stub_domains: Vec<(Name, Vec<SocketAddr>)>,
     upstreams: Vec<SocketAddr>,
     hosts: BTreeMap<Name, Vec<IpAddr>>,
+    /// By the domain after the `*`.
+    wildcards: BTreeMap<Name, Vec<IpAddr>>,
 }
 
 impl Config {
@@ -69,8 +71,14 @@ impl Config {
                     let invalid = |_| format!("{address:?} is not an IP address");
                     let address: IpAddr = address.parse().map_err(invalid)?;
                     for name in words {
-                        let addresses = self.hosts.entry(parse_name(name)?).or_default();
-                        addresses.push(address);
+                        let (hosts, plain) = match name.strip_prefix("*.") {
+                            Some(domain) => (&mut self.wildcards, domain),
+                            None => (&mut self.hosts, name),
+                        };
+                        if plain.is_empty() || plain.contains('*') {
+                            return Err(format!("{name:?} is not a wildcard like *.home.example"));
+                        }
+                        hosts.entry(parse_name(plain)?).or_default().push(address);
                     }
                 }
             }
@@ -92,9 +100,15 @@ impl Config {
         (!servers.is_empty()).then(|| servers.clone())
     }
 
-    /// The response for an extra host.
+    /// The response for an extra host. `*.DOMAIN` stands for the names at any depth below it, and the closest one wins.
     pub(crate) fn host(&self, query: &Query) -> Option<Reply> {
-        let addresses = self.hosts.get(&query.name)?.iter();
+        let by_wildcard = || {
+            let mut domains = (0..query.name.iter().len())
+                .rev()
+                .map(|it| query.name.trim_to(it));
+            domains.find_map(|it| self.wildcards.get(&it))
+        };
+        let addresses = self.hosts.get(&query.name).or_else(by_wildcard)?.iter();
         let data = addresses.map(|address| RData::from(*address));
         let answers = data
             .filter(|data| data.record_type() == query.query_type)
@@ -186,6 +200,23 @@ mod tests {
         assert_eq!(query("nas", RecordType::A), Some(1));
         assert_eq!(query("nas.example", RecordType::AAAA), Some(0));
         assert_eq!(query("disk", RecordType::A), None);
+    }
+
+    #[test]
+    fn the_closest_wildcard_answers_for_a_name_without_a_line() {
+        let lines = "192.0.2.1 *.home.test\n192.0.2.2 *.Lab.home.test\n192.0.2.3 nas.home.test";
+        let config = parse(&[("hosts", lines)]).unwrap();
+        let address = |name| {
+            let mut query = Query::default();
+            (query.name, query.query_type) = (parse_name(name).unwrap(), RecordType::A);
+            Some(config.host(&query)?.answers[0].data.to_string())
+        };
+        assert_eq!(address("a.b.home.test").unwrap(), "192.0.2.1");
+        assert_eq!(address("lab.home.test").unwrap(), "192.0.2.1");
+        assert_eq!(address("a.lab.home.test").unwrap(), "192.0.2.2");
+        assert_eq!(address("nas.home.test").unwrap(), "192.0.2.3");
+        assert_eq!(address("home.test"), None);
+        assert!(parse(&[("hosts", "192.0.2.1 a.*.test")]).is_err());
     }
 
     #[test]

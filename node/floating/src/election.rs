@@ -7,7 +7,8 @@
 //!    └──────────────────── Released ◀──────── a fitter bidder, or a better holder ─────────────────┘
 //! ```
 //! Heartbeats decide who may try, and ARP or NDP has the last word: nobody takes an address that a machine answers
-//! for. So only a partition of the link itself leads to two holders.
+//! for. So only a partition of the link itself leads to two holders. When they meet, the fitter one keeps the address,
+//! and of two equal ones the one that has held it longer.
 
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,8 @@ const ACTIVE_INTERVAL: Duration = Duration::from_millis(200);
 const STANDBY_INTERVAL: Duration = Duration::from_secs(2);
 /// A holder or bidder that has been silent for this long counts as gone.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Tenures that differ by less count as equal. A heartbeat's delay makes each holder seem younger to the other.
+const TENURE_TOLERANCE: Duration = Duration::from_millis(500);
 /// So many probes must stay unanswered, unless the holder has said that it has released the address.
 const PROBES: u8 = 3;
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
@@ -54,6 +57,10 @@ pub(crate) struct Election {
     id: u64,
     address: IpAddr,
     stance: Stance,
+    /// When this machine last took the address.
+    held_since: Instant,
+    /// The other machine that was last seen to hold it, since this one did.
+    last_holder: Option<Mac>,
     /// A machine listens for a while after its start and after a release.
     listens_until: Instant,
     peers: BTreeMap<u64, Peer>,
@@ -80,6 +87,8 @@ struct Peer {
     mac: Mac,
     stance: Stance,
     rank: Rank,
+    /// As of `heard`.
+    tenure: Option<Duration>,
     heard: Instant,
 }
 
@@ -114,6 +123,8 @@ impl Election {
             id,
             address,
             stance: Stance::Standby,
+            held_since: now,
+            last_holder: None,
             listens_until: now + PEER_TIMEOUT,
             peers: BTreeMap::new(),
             fitter_since: None,
@@ -126,17 +137,32 @@ impl Election {
         }
     }
 
-    /// What this machine says in its heartbeats.
+    /// What this machine says in a heartbeat.
+    pub(crate) fn heartbeat(&self, now: Instant) -> Entry {
+        let tenure = self.is_holding().then(|| now - self.held_since);
+        Entry {
+            tenure,
+            ..self.entry()
+        }
+    }
+
+    /// The part of that whose change calls for a heartbeat at once.
     pub(crate) fn entry(&self) -> Entry {
         Entry {
             address: self.address,
             stance: self.stance,
             fitness: self.fitness as u8,
+            tenure: None,
         }
     }
 
     pub(crate) fn is_holding(&self) -> bool {
         self.stance == Stance::Holding
+    }
+
+    /// The machine from which this one has just taken the address over.
+    pub(crate) fn take_predecessor(&mut self) -> Option<Mac> {
+        self.last_holder.take()
     }
 
     /// The machine outside the election that answers for the address.
@@ -164,6 +190,7 @@ impl Election {
     /// Becomes the holder. The caller does so for an address that an earlier process has left.
     pub(crate) fn hold(&mut self, now: Instant) {
         self.stance = Stance::Holding;
+        self.held_since = now;
         self.has_had_holder = true;
         self.begin_burst(now);
     }
@@ -196,11 +223,15 @@ impl Election {
             mac: sender.mac,
             stance: entry.stance,
             rank: self.rank_of(sender.id, entry.fitness),
+            tenure: entry.tenure,
             heard: now,
         };
         self.peers.insert(sender.id, peer);
         let is_holder = entry.stance == Stance::Holding;
         self.has_had_holder |= is_holder;
+        if is_holder {
+            self.last_holder = Some(sender.mac);
+        }
         self.conflict
             .take_if(|it| is_holder || it.mac == sender.mac);
         // Clients may have learned the other machine's MAC, as during a partition.
@@ -272,7 +303,15 @@ impl Election {
 
     fn is_outranked(&self, now: Instant) -> bool {
         let own = self.own_rank();
-        self.best(Stance::Holding, now) > Some(own)
+        let is_better = |peer: &Peer| {
+            let own_tenure = peer.heard.saturating_duration_since(self.held_since);
+            match peer.tenure.filter(|_| peer.rank.fitness == own.fitness) {
+                Some(tenure) if tenure > own_tenure => true,
+                Some(tenure) if tenure + TENURE_TOLERANCE < own_tenure => false,
+                _ => peer.rank > own,
+            }
+        };
+        self.live(Stance::Holding, now).any(is_better)
             || self
                 .best(Stance::Bidding, now)
                 .is_some_and(|it| it.fitness > own.fitness)
@@ -338,13 +377,12 @@ impl Election {
 
     /// The highest rank among the live peers with a stance.
     fn best(&self, stance: Stance, now: Instant) -> Option<Rank> {
-        let live = self
-            .peers
-            .values()
-            .filter(|it| now < it.heard + PEER_TIMEOUT);
-        live.filter(|it| it.stance == stance)
-            .map(|it| it.rank)
-            .max()
+        self.live(stance, now).map(|it| it.rank).max()
+    }
+
+    fn live(&self, stance: Stance, now: Instant) -> impl Iterator<Item = &Peer> {
+        let peers = self.peers.values();
+        peers.filter(move |it| it.stance == stance && now < it.heard + PEER_TIMEOUT)
     }
 
     fn own_rank(&self) -> Rank {

@@ -18,7 +18,7 @@ use nftables::{
 };
 
 use crate::host::Owner;
-use crate::plan::{Claim, Plan, Purpose};
+use crate::plan::{Claim, Plan, Port, Purpose};
 
 const ICMP: [u8; 2] = [1, 58];
 /// After conntrack, and before the rules of kube-proxy and of host ports.
@@ -96,13 +96,21 @@ fn add_chains(batch: &mut Batch, table: &Table) {
 }
 
 fn add_claim(batch: &mut Batch, table: &Table, address: IpAddr, claim: &Claim) {
-    for rule in admitted(address, claim) {
+    let guests = to_ports(address, &claim.guest_ports);
+    for rule in admitted(address, claim).into_iter().chain(guests.clone()) {
         batch.add_rule(table, PREROUTING, &rule.accept());
     }
-    if claim.purpose == Purpose::Service {
-        let is_tcp = to(address).is(Field::Protocol, nftables::TCP);
+    let is_service = claim.purpose == Purpose::Service;
+    if let Some(unforwarded) = if is_service {
+        Some(to(address))
+    } else {
+        guests
+    } {
+        let is_tcp = unforwarded.clone().is(Field::Protocol, nftables::TCP);
         batch.add_rule(table, INPUT, &is_tcp.step(Expression::Reset));
-        batch.add_rule(table, INPUT, &to(address).drop());
+        batch.add_rule(table, INPUT, &unforwarded.drop());
+    }
+    if is_service {
         return;
     }
     for port in &claim.ports {
@@ -119,16 +127,9 @@ fn add_claim(batch: &mut Batch, table: &Table, address: IpAddr, claim: &Claim) {
 
 /// The matches of the connections that a claim admits.
 fn admitted(address: IpAddr, claim: &Claim) -> Vec<Rule> {
-    if claim.ports.is_empty() {
+    let Some(rule) = to_ports(address, &claim.ports) else {
         return Vec::new();
-    }
-    let set = Set::new("", &[Type::Protocol, Type::Port]);
-    let elements = claim
-        .ports
-        .iter()
-        .map(|it| Element::new((it.protocol, it.number)));
-    let ports = SetUse::Inline(Box::new(set), elements.collect());
-    let rule = to(address).is_in(&[Field::Protocol, Field::DestinationPort], ports);
+    };
     if claim.source_ranges.is_empty() {
         return vec![rule];
     }
@@ -138,6 +139,17 @@ fn admitted(address: IpAddr, claim: &Claim) -> Vec<Rule> {
         .filter_map(|it| it.trim().parse::<Prefix>().ok());
     let of_family = ranges.filter(|it| it.is_ipv6() == address.is_ipv6());
     of_family.map(|range| rule.clone().from(&range)).collect()
+}
+
+/// `None` without ports.
+fn to_ports(address: IpAddr, ports: &BTreeSet<Port>) -> Option<Rule> {
+    ports.first()?;
+    let set = Set::new("", &[Type::Protocol, Type::Port]);
+    let elements = ports
+        .iter()
+        .map(|it| Element::new((it.protocol, it.number)));
+    let ports = SetUse::Inline(Box::new(set), elements.collect());
+    Some(to(address).is_in(&[Field::Protocol, Field::DestinationPort], ports))
 }
 
 fn to(address: IpAddr) -> Rule {

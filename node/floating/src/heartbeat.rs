@@ -1,15 +1,17 @@
 //! Heartbeats: the broadcast frames in which a machine states its part in each election.
 //!
 //! ```text
-//! Ethernet header (14) │ "pintle", version (7) │ sender (8) │ count (1) │ entries │ HMAC-SHA-256 (32)
+//! Ethernet header (14) │ "pintle", version (7) │ sender (8) │ count (1) │ entries │ HMAC (32) │ tenures │ HMAC (32)
 //! entry: address, IPv4 mapped to IPv6 (16) │ stance (1) │ fitness (1)
+//! tenure: for how long the sender has held the entry's address, in tenths of a second (4)
 //! ```
-//! The HMAC covers everything between the Ethernet header and itself.
+//! Each HMAC-SHA-256 covers everything between the Ethernet header and itself. Release 0.1.3 ends after the first.
 
 #[cfg(test)]
 mod tests;
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use ring::hmac;
 
@@ -19,10 +21,12 @@ use crate::plan::Key;
 /// IEEE 802 sets this type aside for protocols that stay within one network.
 pub(crate) const ETHER_TYPE: u16 = 0x88b5;
 /// So many fit a link with an MTU of 1,280 bytes.
-const MAX_ENTRIES: usize = 64;
+const MAX_ENTRIES: usize = 48;
 const MAGIC: &[u8] = b"pintle\x01";
 const ENTRY_BYTES: usize = 18;
 const TAG_BYTES: usize = 32;
+const TENURE_BYTES: usize = 4;
+const TENURE_UNIT: Duration = Duration::from_millis(100);
 
 /// A machine's part in one election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +45,8 @@ pub(crate) struct Entry {
     pub(crate) stance: Stance,
     /// The number of a [`crate::plan::Fitness`], which may be a later release's.
     pub(crate) fitness: u8,
+    /// For how long it has held the address. Release 0.1.3 does not say.
+    pub(crate) tenure: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,16 +70,21 @@ impl Heartbeat {
         let (id, rest) = payload.strip_prefix(MAGIC)?.split_first_chunk()?;
         let (count, rest) = rest.split_first()?;
         let (entries, rest) = rest.split_at_checked(usize::from(*count) * ENTRY_BYTES)?;
+        let entries = entries.as_chunks().0;
+        let later = rest.get(TAG_BYTES..)?;
+        let (tenures, rest) = match later {
+            [] => (later, rest),
+            _ => later.split_at_checked(entries.len() * TENURE_BYTES)?,
+        };
+        let tenure =
+            |at: usize| Some(TENURE_UNIT * u32::from_be_bytes(*tenures.as_chunks().0.get(at)?));
         Some(Self {
             sender: Sender {
                 id: u64::from_be_bytes(*id),
                 mac: Mac(*header[6..].first_chunk()?),
             },
-            entries: entries
-                .as_chunks()
-                .0
-                .iter()
-                .filter_map(parse_entry)
+            entries: (entries.iter().enumerate())
+                .filter_map(|(at, bytes)| parse_entry(bytes, tenure(at)))
                 .collect(),
             signed: payload[..payload.len() - rest.len()].to_vec(),
             tag: *rest.first_chunk()?,
@@ -95,7 +106,7 @@ fn frame(sender: Sender, entries: &[Entry], key: &Key) -> Vec<u8> {
     let mut frame = neighbor::broadcast_header(sender.mac, ETHER_TYPE);
     frame.extend(MAGIC);
     frame.extend(sender.id.to_be_bytes());
-    frame.push(u8::try_from(entries.len()).expect("a frame has at most 64 entries"));
+    frame.push(u8::try_from(entries.len()).expect("a frame has at most 48 entries"));
     for entry in entries {
         let address = match entry.address {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
@@ -104,12 +115,21 @@ fn frame(sender: Sender, entries: &[Entry], key: &Key) -> Vec<u8> {
         frame.extend(address.octets());
         frame.extend([entry.stance as u8, entry.fitness]);
     }
-    let tag = hmac::sign(&key.hmac(), &frame[ETHERNET_HEADER_BYTES..]);
-    frame.extend(tag.as_ref());
+    sign(&mut frame, key);
+    for entry in entries {
+        let tenure = entry.tenure.unwrap_or_default().as_millis() / TENURE_UNIT.as_millis();
+        frame.extend(u32::try_from(tenure).unwrap_or(u32::MAX).to_be_bytes());
+    }
+    sign(&mut frame, key);
     frame
 }
 
-fn parse_entry(bytes: &[u8; ENTRY_BYTES]) -> Option<Entry> {
+fn sign(frame: &mut Vec<u8>, key: &Key) {
+    let tag = hmac::sign(&key.hmac(), &frame[ETHERNET_HEADER_BYTES..]);
+    frame.extend(tag.as_ref());
+}
+
+fn parse_entry(bytes: &[u8; ENTRY_BYTES], tenure: Option<Duration>) -> Option<Entry> {
     let [address @ .., stance, fitness] = *bytes;
     let stances = [
         Stance::Standby,
@@ -121,5 +141,6 @@ fn parse_entry(bytes: &[u8; ENTRY_BYTES]) -> Option<Entry> {
         address: IpAddr::from(address).to_canonical(),
         stance: stances.into_iter().find(|it| *it as u8 == stance)?,
         fitness,
+        tenure,
     })
 }

@@ -36,6 +36,9 @@ pub struct Report {
     /// The addresses that are known to lead to this cluster. Only the machine itself needs them.
     #[serde(skip)]
     pub confirmed: BTreeSet<IpAddr>,
+    /// How often it has taken each address of its plan.
+    #[serde(skip)]
+    pub takeovers: BTreeMap<IpAddr, u64>,
     /// The addresses that a machine has apart from their election.
     pub conflicts: BTreeMap<IpAddr, Mac>,
 }
@@ -122,6 +125,11 @@ impl Keeper {
                 .speaker
                 .as_ref()
                 .map(Speaker::confirmed)
+                .unwrap_or_default(),
+            takeovers: self
+                .speaker
+                .as_ref()
+                .map(Speaker::takeovers)
                 .unwrap_or_default(),
             conflicts,
         })

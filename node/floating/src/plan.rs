@@ -22,6 +22,9 @@ pub struct Claim {
     pub ports: BTreeSet<Port>,
     /// The CIDRs of the clients that are admitted. All are if it is empty.
     pub source_ranges: Vec<String>,
+    /// The ports of the Services that share a gateway's address. They admit any client, and reach no socket.
+    #[serde(default)]
+    pub guest_ports: BTreeSet<Port>,
 }
 
 /// What serves an address.

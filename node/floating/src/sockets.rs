@@ -20,8 +20,6 @@ const NDP_HOP_LIMIT: u32 = 255;
 
 pub(crate) struct Sockets {
     interface: Interface,
-    /// Another interface of this machine on the same link answers for its addresses too.
-    own_macs: Vec<Mac>,
     heartbeats: Socket,
     arp: Socket,
     /// It is missing if the kernel has no IPv6.
@@ -30,10 +28,7 @@ pub(crate) struct Sockets {
 
 impl Sockets {
     pub(crate) fn open(interface: Interface) -> io::Result<Self> {
-        let all = nix::ifaddrs::getifaddrs()?;
-        let links: Vec<LinkAddr> = all
-            .filter_map(|it| it.address?.as_link_addr().copied())
-            .collect();
+        let links = links()?;
         let link = links
             .iter()
             .find(|it| it.ifindex() == interface.index as usize)
@@ -44,7 +39,6 @@ impl Sockets {
         };
         Ok(Self {
             interface,
-            own_macs: links.iter().filter_map(LinkAddr::addr).map(Mac).collect(),
             heartbeats: packet_socket(link, heartbeat::ETHER_TYPE)?,
             arp: packet_socket(link, neighbor::ARP)?,
             ndp,
@@ -89,7 +83,7 @@ impl Sockets {
         if let Some(socket) = &self.ndp {
             answers.extend(drain(socket, neighbor::parse_advertisement));
         }
-        answers.retain(|it| !self.own_macs.contains(&it.mac));
+        answers.retain(|it| it.mac != self.interface.mac);
         answers
     }
 
@@ -103,6 +97,18 @@ impl Sockets {
         let destination = SocketAddrV6::new(group, 0, 0, self.interface.index);
         socket.send_to(message, &destination.into()).map(drop)
     }
+}
+
+/// Whether an interface of this machine has a MAC now. That of a Wi-Fi interface may change with each scan.
+pub(crate) fn is_own(mac: Mac) -> bool {
+    links().is_ok_and(|all| all.iter().any(|it| it.addr() == Some(mac.0)))
+}
+
+fn links() -> io::Result<Vec<LinkAddr>> {
+    let all = nix::ifaddrs::getifaddrs()?;
+    Ok(all
+        .filter_map(|it| it.address?.as_link_addr().copied())
+        .collect())
 }
 
 fn packet_socket(link: &LinkAddr, ether_type: u16) -> io::Result<Socket> {
@@ -137,4 +143,11 @@ fn drain<T>(mut socket: &Socket, parse: fn(&[u8]) -> Option<T>) -> Vec<T> {
         messages.extend(parse(&buffer[..length]));
     }
     messages
+}
+
+#[test]
+fn the_macs_of_this_machine_are_its_own() {
+    // That of the loopback interface.
+    assert!(is_own(Mac([0; 6])));
+    assert!(!is_own(Mac([2, 0, 0x5e, 0xff, 0xff, 0xfe])));
 }

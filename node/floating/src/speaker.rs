@@ -39,6 +39,7 @@ struct Mailbox {
     stop_deadline: Option<Instant>,
     conflicts: BTreeMap<IpAddr, Mac>,
     confirmed: BTreeSet<IpAddr>,
+    takeovers: BTreeMap<IpAddr, u64>,
 }
 
 struct Worker {
@@ -72,6 +73,11 @@ impl Speaker {
         self.mailbox.lock().confirmed.clone()
     }
 
+    /// How often this machine has taken each address of its plan.
+    pub(crate) fn takeovers(&self) -> BTreeMap<IpAddr, u64> {
+        self.mailbox.lock().takeovers.clone()
+    }
+
     /// The addresses that machines outside their elections answer for.
     pub(crate) fn conflicts(&self) -> BTreeMap<IpAddr, Mac> {
         self.mailbox.lock().conflicts.clone()
@@ -98,7 +104,12 @@ impl Worker {
         loop {
             let now = Instant::now();
             let stop_deadline = mailbox.lock().stop_deadline;
-            if let Some(plan) = mailbox.lock().new_plan.take() {
+            let new_plan = mailbox.lock().new_plan.take();
+            if let Some(plan) = new_plan {
+                mailbox
+                    .lock()
+                    .takeovers
+                    .retain(|it, _| plan.contains_key(it));
                 self.plan = plan;
                 next_survey = now;
             }
@@ -118,7 +129,9 @@ impl Worker {
                 );
             }
             for segment in self.segments.values_mut() {
-                segment.tick(Instant::now());
+                for address in segment.tick(Instant::now()) {
+                    *mailbox.lock().takeovers.entry(address).or_default() += 1;
+                }
             }
             let conflicts = self
                 .segments

@@ -24,6 +24,8 @@ pub(crate) struct ServiceInfo {
     /// The primary one comes first.
     pub(crate) cluster_ips: Vec<IpAddr>,
     pub(crate) external_name: Option<String>,
+    /// The annotation by which another controller would restrict the access to it.
+    pub(crate) protection: Option<String>,
 }
 
 /// A TCP port of a Service.
@@ -38,6 +40,9 @@ pub(crate) struct PortInfo {
 
 impl ServiceInfo {
     pub(crate) fn of(service: Service) -> Self {
+        let annotations = service.metadata.annotations.iter().flatten();
+        let protection =
+            api::ingress::service_protection(annotations.map(|(key, value)| (&**key, &**value)));
         let spec = service.spec.unwrap_or_default();
         let ports = spec.ports.into_iter().flatten();
         let ports = ports.filter(|it| it.protocol.as_deref().is_none_or(|it| it == "TCP"));
@@ -57,6 +62,7 @@ impl ServiceInfo {
             .cluster_ips
             .unwrap_or_else(|| Vec::from_iter(spec.cluster_ip));
         Self {
+            protection: protection.map(str::to_owned),
             ports: ports.collect(),
             cluster_ips: cluster_ips
                 .iter()

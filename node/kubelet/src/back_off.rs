@@ -47,7 +47,10 @@ impl BackOffs {
             return None;
         }
         let until = event.checked_add(entry.delay).ok()?;
-        (now < until).then_some((entry.delay, until))
+        // A failure in the future is from before the clock was set back.
+        (event..until)
+            .contains(&now)
+            .then_some((entry.delay, until))
     }
 
     /// As [`BackOffs::waits`], counted from the last failure itself.
@@ -98,4 +101,13 @@ fn only_backoffs_that_have_reset_are_removed() {
     back_offs.count("recent", at(500), at(500));
     assert_eq!(back_offs.remove_expired(at(601)), ["old"]);
     assert_eq!(Vec::from_iter(back_offs.entries.keys()), ["recent"]);
+}
+
+#[test]
+fn a_failure_in_the_future_delays_nothing() {
+    let at = |seconds| Timestamp::constant(seconds, 0);
+    let mut back_offs = BackOffs::new(Duration::from_secs(300));
+    back_offs.count("a", at(0), at(0));
+    assert_eq!(back_offs.waits("a", at(5), at(5)), Some((FIRST, at(15))));
+    assert_eq!(back_offs.waits("a", at(500), at(5)), None);
 }

@@ -24,12 +24,13 @@ pub struct RuntimeContainer {
 }
 
 impl RuntimePodStatus {
-    /// Sorts sandboxes and containers, newest first.
+    /// Sorts the sandboxes, and the instances of each container, newest first. Their counters decide, since a machine may
+    /// boot with its clock behind.
     pub fn sort(&mut self) {
         self.sandboxes
-            .sort_by_key(|sandbox| std::cmp::Reverse(sandbox.created_at));
+            .sort_by_key(|sandbox| std::cmp::Reverse((attempt(sandbox), sandbox.created_at)));
         self.containers
-            .sort_by_key(|found| std::cmp::Reverse(found.status.created_at));
+            .sort_by_key(|found| std::cmp::Reverse((found.attempt(), found.status.created_at)));
     }
 
     /// The newest instance of the named container.
@@ -166,4 +167,25 @@ pub fn time(nanoseconds: i64) -> Option<Timestamp> {
         return None;
     }
     Timestamp::from_nanosecond(i128::from(nanoseconds)).ok()
+}
+
+#[test]
+fn a_later_attempt_is_newer_whatever_the_clock_said() {
+    let instance = |attempt, created_at| RuntimeContainer {
+        status: ContainerStatus {
+            metadata: Some(proto::cri::ContainerMetadata {
+                name: "main".to_owned(),
+                attempt,
+            }),
+            created_at,
+            ..ContainerStatus::default()
+        },
+        ..RuntimeContainer::default()
+    };
+    let mut observed = RuntimePodStatus {
+        containers: vec![instance(0, 3600), instance(1, 0)],
+        ..RuntimePodStatus::default()
+    };
+    observed.sort();
+    assert_eq!(observed.latest("main").unwrap().attempt(), 1);
 }

@@ -6,6 +6,7 @@
 mod tests;
 
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -80,6 +81,7 @@ pub struct Pressures {
     seen: Mutex<Vec<(Kind, Timestamp)>>,
     /// How long a condition stays true after it was last observed, so that it does not flap.
     transition_period: Duration,
+    is_shutting_down: AtomicBool,
     /// Notified when a condition begins or ends.
     pub(crate) changed: Notify,
 }
@@ -96,7 +98,18 @@ impl Pressures {
             seen: Mutex::default(),
             transition_period,
             changed: Notify::new(),
+            is_shutting_down: AtomicBool::new(false),
         }
+    }
+
+    /// Makes the node NotReady for the rest of this kubelet's life.
+    pub(crate) fn shut_down(&self) {
+        self.is_shutting_down.store(true, Ordering::Relaxed);
+        self.changed.notify_one();
+    }
+
+    pub(crate) fn is_shutting_down(&self) -> bool {
+        self.is_shutting_down.load(Ordering::Relaxed)
     }
 
     /// Records the resources that are below their thresholds now.

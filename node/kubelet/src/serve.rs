@@ -28,6 +28,7 @@ use crate::machine::Machine;
 use crate::objects::{Collection, Objects};
 use crate::pod::PodExt;
 use crate::pod_workers::workers::Workers;
+use crate::pod_workers::workers::shutdown::Shutdown;
 use crate::pressure::Pressures;
 use crate::settings::Settings;
 use crate::state::config::Config;
@@ -83,43 +84,15 @@ pub async fn serve(
     client: Client,
     stop: CancellationToken,
 ) -> Result<(), Error> {
-    serve_with_shutdown(settings, client, stop, watch::channel(None).1).await
-}
-
-/// As [`serve`], with graceful node shutdown: when `shutdown` yields a time limit, the kubelet stops all pods within
-/// it, and then drops the receiver.
-///
-/// # Errors
-///
-/// As [`serve`].
-pub async fn serve_with_shutdown(
-    settings: Settings,
-    client: Client,
-    stop: CancellationToken,
-    shutdown: watch::Receiver<Option<Duration>>,
-) -> Result<(), Error> {
-    serve_with_hooks(settings, client, stop, shutdown, Arc::new(NoHooks)).await
-}
-
-/// As [`serve_with_shutdown`], with further steps in the start of pods.
-///
-/// # Errors
-///
-/// As [`serve`].
-pub async fn serve_with_hooks(
-    settings: Settings,
-    client: Client,
-    stop: CancellationToken,
-    shutdown: watch::Receiver<Option<Duration>>,
-    hooks: Arc<dyn Hooks>,
-) -> Result<(), Error> {
+    let (never, hooks) = (watch::channel(None).1, Arc::new(NoHooks));
     Config::from(settings)
-        .serve(client, stop, shutdown, hooks)
+        .serve(client, stop, never, hooks)
         .await
 }
 
 impl Config {
-    /// As [`serve_with_hooks`].
+    /// As [`serve`], with further steps in the start of pods. When `shutdown` yields an order, the kubelet carries it
+    /// out, and then drops the receiver.
     ///
     /// # Errors
     ///
@@ -128,7 +101,7 @@ impl Config {
         self,
         client: Client,
         stop: CancellationToken,
-        shutdown: watch::Receiver<Option<Duration>>,
+        shutdown: watch::Receiver<Option<Shutdown>>,
         hooks: Arc<dyn Hooks>,
     ) -> Result<(), Error> {
         if let Some(Err(error)) = self.oom_score_adj.map(sys::process::set_oom_score_adj) {
@@ -144,7 +117,7 @@ impl Config {
 async fn run(
     mut config: Config,
     client: Client,
-    shutdown: watch::Receiver<Option<Duration>>,
+    shutdown: watch::Receiver<Option<Shutdown>>,
     hooks: Arc<dyn Hooks>,
 ) -> Result<(), Error> {
     let settings = &mut config.settings;
@@ -347,14 +320,14 @@ async fn watch_node(shared: &Shared, store: Store<Node>) {
     tokio::join!(watching, updating_runtime);
 }
 
-async fn watch_shutdown(workers: &Workers, mut shutdown: watch::Receiver<Option<Duration>>) {
-    let limit = shutdown
+async fn watch_shutdown(workers: &Workers, mut shutdown: watch::Receiver<Option<Shutdown>>) {
+    let order = shutdown
         .wait_for(Option::is_some)
         .await
         .ok()
-        .and_then(|limit| *limit);
-    if let Some(limit) = limit {
-        workers.shut_down(limit).await;
+        .and_then(|order| *order);
+    if let Some(order) = order {
+        workers.shut_down(order).await;
     }
     drop(shutdown);
     std::future::pending().await

@@ -49,6 +49,9 @@ pub use crate::state::pod_files::disk_usage::disk_usage;
 use crate::steps::pod_certificates::PodCertificates;
 use payload::{Certificates, Payload, Sources};
 
+/// The annotation of a PV on which no pod starts. It would take the empty directory for a new volume.
+pub const AWAITS_RESTORE: &str = "pintle.io/awaits-restore";
+
 /// A volume that failed to mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unmounted {

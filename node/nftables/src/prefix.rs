@@ -51,6 +51,17 @@ impl Prefix {
         self.0.contains(&address)
     }
 
+    /// An address that no host is given, and that a node's tunnel device can have: the first in IPv4, and the last in IPv6,
+    /// whose first is the routers' anycast address.
+    #[must_use]
+    pub fn spare_address(self) -> IpAddr {
+        if self.is_ipv6() {
+            self.0.broadcast()
+        } else {
+            self.0.network()
+        }
+    }
+
     /// The netmask.
     pub(crate) fn mask(&self) -> Vec<u8> {
         match self.0 {

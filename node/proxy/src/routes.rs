@@ -14,7 +14,7 @@ mod tunnel_tests;
 mod vxlan;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -61,19 +61,6 @@ pub struct PodRoutes {
 pub async fn clear() -> std::io::Result<()> {
     let cleared = Kernel::default().set(&Topology::default()).await;
     cleared.map_err(std::io::Error::other)
-}
-
-/// The address of a node's tunnel device, which no pod gets: the first of an IPv4 pod CIDR, and the last of an IPv6
-/// one, whose first is the routers' anycast address.
-#[must_use]
-pub fn tunnel_address(pods: Prefix) -> IpAddr {
-    match pods.address() {
-        first @ IpAddr::V4(_) => first,
-        IpAddr::V6(first) => {
-            let hosts = u128::MAX.checked_shr(pods.length().into()).unwrap_or(0);
-            Ipv6Addr::from_bits(first.to_bits() | hosts).into()
-        }
-    }
 }
 
 /// The addresses of the other nodes, as our routes and tunnels have them.
@@ -205,7 +192,12 @@ impl NodeNetwork {
     fn endpoint(&self) -> Option<Endpoint> {
         (!self.pods.is_empty()).then(|| Endpoint {
             outer: self.addresses.clone(),
-            inner: self.pods.iter().copied().map(tunnel_address).collect(),
+            inner: self
+                .pods
+                .iter()
+                .copied()
+                .map(Prefix::spare_address)
+                .collect(),
         })
     }
 

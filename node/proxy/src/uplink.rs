@@ -24,7 +24,7 @@ use rtnetlink::{Handle, RouteMessageBuilder};
 use tokio_util::sync::CancellationToken;
 
 use crate::netlink::{blocking, connect, list_routes};
-use crate::routes::{OURS, tunnel_address};
+use crate::routes::OURS;
 
 /// The name of the nftables table.
 pub(crate) const TABLE: &str = "pintle-forward";
@@ -241,7 +241,7 @@ impl Uplink {
             }
             first => (
                 Ipv6Addr::UNSPECIFIED.into(),
-                [first, tunnel_address(self.services)],
+                [first, self.services.spare_address()],
             ),
         };
         ends.into_iter().all(|address| {

@@ -106,7 +106,7 @@ impl PodNetwork {
         };
         let target = match transport {
             Transport::Direct => bridge_address(pods),
-            Transport::Vxlan | Transport::WireGuard => proxy::routes::tunnel_address(pods),
+            Transport::Vxlan | Transport::WireGuard => pods.spare_address(),
         };
         let is_relayed = self.connected.is_some() && self.endpoint(peer).is_none();
         let outside = async {

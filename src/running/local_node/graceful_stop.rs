@@ -21,6 +21,10 @@ use super::node;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How many pods a message names.
 const MAX_NAMED: usize = 5;
+const WHOLE_GRACE: Policy = Policy {
+    runs_hooks: true,
+    max_grace: u32::MAX,
+};
 
 /// Which pods get their hooks, SIGTERM and their grace period before a node is taken down.
 pub(crate) enum Grace {
@@ -105,20 +109,21 @@ impl Grace {
                 pods.push(pod);
             }
         }
-        let policy = Policy {
-            runs_hooks: true,
-            max_grace: u32::MAX,
-        };
-        if let Some(longest) = pods.iter().map(|pod| policy.grace(pod)).max() {
-            // A failed write to stderr cannot be reported anywhere.
-            let _ = writeln!(
-                std::io::stderr(),
-                "waiting up to {longest} s for pods to stop (--now kills them): {}",
-                names(&pods)
-            );
-        }
-        stop(cri, &pods, policy).await
+        announce(&pods);
+        stop(cri, &pods, WHOLE_GRACE).await
     }
+}
+
+/// Says on stderr which pods a command waits for, and returns their longest grace period.
+pub(super) fn announce(pods: &[Vec<Container>]) -> Option<Duration> {
+    let longest = pods.iter().map(|pod| WHOLE_GRACE.grace(pod)).max()?;
+    // A failed write to stderr cannot be reported anywhere.
+    let _ = writeln!(
+        std::io::stderr(),
+        "waiting up to {longest} s for pods to stop (--now kills them): {}",
+        names(pods)
+    );
+    Some(Duration::from_secs(longest.into()))
 }
 
 fn names(pods: &[Vec<Container>]) -> String {

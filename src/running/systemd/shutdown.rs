@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures::future::join_all;
+use kubelet::Shutdown;
 use kubelet::cri::Cri;
 use kubelet::offline_stop::Policy;
 use proto::cri::ListPodSandboxRequest;
@@ -20,8 +21,8 @@ use super::notify;
 use crate::running::local_node::container_runtime::ContainerRuntime;
 use crate::running::local_node::identity::NodeId;
 use crate::running::local_node::node_config::NodeConfig;
+use crate::running::local_node::stop_order::StopOrder;
 use crate::running::local_node::{claim, graceful_stop};
-use crate::state::data_dir::lock::Lock;
 
 /// What the runtime gets beyond the pods' grace period, to kill containers and remove sandboxes.
 const SLACK: Duration = Duration::from_secs(15);
@@ -31,30 +32,42 @@ const POLICY: Policy = Policy {
     max_grace: 30,
 };
 
-/// Returns a future that completes after SIGTERM: at once, or when the pods have stopped if the machine shuts down.
+/// Returns a future that completes after SIGTERM. If the machine shuts down or a command has [ordered](StopOrder) it, the
+/// node is taken down first, unless a second SIGTERM cuts that short.
 pub(crate) fn terminated(node_config: Option<&NodeConfig>) -> io::Result<impl Future<Output = ()>> {
     let mut terminate = signal(SignalKind::terminate())?;
     Ok(async move {
         terminate.recv().await;
-        let Some(node_config) = node_config.filter(|it| !it.shutdown_grace_period.is_zero()) else {
+        let Some(node_config) = node_config else {
             return;
         };
-        let is_last = crate::host::container::init::is_child();
-        if !(is_last || (notify::is_supervised() && is_shutting_down().await)) {
-            return;
-        }
-        let limit = node_config.shutdown_grace_period;
-        notify::stopping(limit + SLACK * 2);
-        crate::running::greeting::say("The machine is shutting down: stopping all pods.");
-        node_config.shutdown.send_replace(Some(limit));
-        let stopped = tokio::time::timeout(limit + SLACK, node_config.shutdown.closed());
-        if stopped.await.is_err() {
-            tracing::warn!(?limit, "failed to stop all pods in time");
+        let order = match StopOrder::read(node_config.id) {
+            Some(order) => order,
+            None if ends_with_machine(node_config).await => {
+                crate::running::greeting::say("The machine is shutting down: stopping all pods.");
+                Shutdown::Stop(node_config.shutdown_grace_period)
+            }
+            None => return,
+        };
+        let limit = order.duration() + SLACK;
+        notify::stopping(limit + SLACK);
+        node_config.shutdown.send_replace(Some(order));
+        tokio::select! {
+            () = node_config.shutdown.closed() => {}
+            _ = terminate.recv() => {}
+            () = tokio::time::sleep(limit) => tracing::warn!(?limit, "failed to stop all pods in time"),
         }
     })
 }
 
-/// Stops this machine's node if it runs, and then its pods, without their preStop hooks. The next start restarts them.
+async fn ends_with_machine(node_config: &NodeConfig) -> bool {
+    let is_last = crate::host::container::init::is_child();
+    !node_config.shutdown_grace_period.is_zero()
+        && (is_last || (notify::is_supervised() && is_shutting_down().await))
+}
+
+/// Stops this machine's node with its pods. If the node is not running, they get no preStop hooks. The next start restarts
+/// them.
 pub(crate) fn stop_pods(out: &mut dyn Write) -> anyhow::Result<()> {
     for (id, record) in claim::holders() {
         // The pods of a deleted directory can only be killed.
@@ -62,7 +75,8 @@ pub(crate) fn stop_pods(out: &mut dyn Write) -> anyhow::Result<()> {
             crate::operations::admin::block_on(crate::running::local_node::teardown::orphan(id))?;
             continue;
         }
-        let _lock = Lock::take_over(&record.data_dir)?;
+        let order = Shutdown::Stop(Duration::from_secs(POLICY.max_grace.into()));
+        let _lock = StopOrder::give(id, order).take_over(&record.data_dir)?;
         let stopped = crate::operations::admin::block_on(stop_node(&record.data_dir, id))?;
         crate::operations::admin::block_on(crate::running::local_node::daemons::end(id))?;
         if stopped > 0 {

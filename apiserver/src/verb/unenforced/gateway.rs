@@ -1,6 +1,11 @@
-//! Warnings about what the built-in gateway will not do for an Ingress, a Gateway, a route or an ExternalName.
+//! Warnings about what the built-in gateway will not do for an Ingress, a Gateway, a route, an ExternalName or a
+//! NetworkPolicy.
 //!
 //! They go by the cached objects. The gateway decides later, and its Events and conditions have the last word.
+
+mod isolation;
+
+use std::collections::BTreeSet;
 
 use api::ingress::CONTROLLER;
 use nginxcompat::permissions::{
@@ -10,6 +15,7 @@ use nginxcompat::permissions::{
 use nginxcompat::{Options, value};
 use serde_json::Value;
 
+use self::isolation::Isolation;
 use crate::admission::Lookup;
 use crate::object::{self, text};
 
@@ -40,6 +46,7 @@ pub(super) fn warnings(
     let site = || Site::new(lookup, namespace);
     let all = match kind {
         (NETWORKING, "Ingress") => site().of_ingress(object),
+        (NETWORKING, "NetworkPolicy") => Some(site().of_policy(object)),
         (GATEWAY_API, "Gateway") => site().of_gateway(object),
         (GATEWAY_API, "HTTPRoute" | "GRPCRoute" | "TLSRoute") => site().of_route(object),
         ("", "Service") if object["spec"]["type"] == "ExternalName" => site().of_service(object),
@@ -81,6 +88,7 @@ impl<'a> Site<'a> {
         let findings = findings.iter().map(ToString::to_string);
         let mut all = messages(&refusals);
         all.extend(self.wide_rule(ingress));
+        all.extend(self.closed_services(services(ingress), None));
         Some(findings.chain(all).collect())
     }
 
@@ -93,17 +101,53 @@ impl<'a> Site<'a> {
     }
 
     fn of_route(&self, route: &Value) -> Option<Vec<String>> {
+        let mut all = messages(&self.check_services(self.backends(route)));
+        all.extend(self.closed_services(self.backends(route), None));
+        (!all.is_empty() && self.is_attached(route)).then_some(all)
+    }
+
+    /// For a policy that is written after the Ingresses and HTTPRoutes of its namespace.
+    fn of_policy(&self, policy: &Value) -> Vec<String> {
+        let mut ingresses = self.lookup.list(NETWORKING, "ingresses", self.namespace);
+        ingresses.retain(|it| self.class_of(it).is_some());
+        let mut routes = self.lookup.list(GATEWAY_API, "httproutes", self.namespace);
+        routes.retain(|it| self.is_attached(it));
+        let routed = routes.iter().flat_map(|it| self.backends(it));
+        self.closed_services(
+            ingresses.iter().flat_map(services).chain(routed),
+            Some(policy),
+        )
+    }
+
+    fn closed_services<'v>(
+        &self,
+        names: impl Iterator<Item = &'v str>,
+        policy: Option<&Value>,
+    ) -> Vec<String> {
+        let names = BTreeSet::from_iter(names);
+        if names.is_empty() {
+            return Vec::new();
+        }
+        let isolation = Isolation::new(self.lookup, self.namespace, policy);
+        let checked = names.into_iter().take(WARNINGS_MAX);
+        checked.filter_map(|it| isolation.warning(it)).collect()
+    }
+
+    /// The names of a route's Services in its own namespace.
+    fn backends<'v>(&'v self, route: &'v Value) -> impl Iterator<Item = &'v str> {
         let references = items(&route["spec"]["rules"]).flat_map(|it| items(&it["backendRefs"]));
         let own = references.filter(|it| self.namespace_of(it) == self.namespace);
-        let refusals = self.check_services(own.filter_map(|it| it["name"].as_str()));
-        let is_served = |parent: &Value| {
+        own.filter_map(|it| it["name"].as_str())
+    }
+
+    /// Whether a route has a parent that the built-in gateway serves.
+    fn is_attached(&self, route: &Value) -> bool {
+        items(&route["spec"]["parentRefs"]).any(|parent| {
             let (namespace, name) = (self.namespace_of(parent), parent["name"].as_str());
             let gateway =
                 name.and_then(|it| self.lookup.get(GATEWAY_API, "gateways", namespace, it));
             gateway.is_some_and(|it| self.is_served(&it))
-        };
-        (!refusals.is_empty() && items(&route["spec"]["parentRefs"]).any(is_served))
-            .then(|| messages(&refusals))
+        })
     }
 
     /// For a Service that is written after its Ingress.

@@ -16,6 +16,8 @@ fn every_row_names_a_field_that_exists() {
     let served = Served::builtin();
     for (scope, path, ..) in TABLE {
         let root = match scope {
+            // These are CRDs, against which `site_tests` checks the rows.
+            Kind(GATEWAY_API, _) => continue,
             Kind(group, kind) => served
                 .registry
                 .resources()

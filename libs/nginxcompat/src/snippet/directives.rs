@@ -24,7 +24,7 @@ const DEFAULTS: [[&str; 2]; 10] = [
 /// Beginnings of names. A site works without these directives and exposes nothing more, but its user should know.
 const DISPENSABLE: &str =
     "absolute_redirect access_log brotli client_body_timeout client_header_timeout expires gzip
-    proxy_cache proxy_pass_header resolver send_timeout";
+    proxy_cache proxy_pass_header resolver send_timeout sub_filter";
 
 /// Parts of names, each with its advice. The first match decides.
 #[rustfmt::skip]
@@ -111,4 +111,14 @@ pub(super) fn hides_guard(arguments: &[&str]) -> bool {
                 .any(|it| word.starts_with(it))
     };
     arguments.iter().any(is_directive)
+}
+
+#[test]
+fn a_theme_is_left_out_unless_it_hides_a_guard() {
+    assert!(is_dispensable(
+        "sub_filter",
+        &["</head>", "<link href=a.css></head>"]
+    ));
+    assert!(is_dispensable("sub_filter_once", &["on"]));
+    assert!(!is_dispensable("sub_filter", &["a", "b", "deny", "all"]));
 }

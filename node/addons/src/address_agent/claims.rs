@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use floating::plan::{Claim, Fitness, Key, Plan, Port, Purpose};
@@ -86,6 +86,7 @@ impl Machine<'_> {
             }]
             .into(),
             source_ranges: Vec::new(),
+            guest_ports: BTreeSet::new(),
         };
         api.iter()
             .map(|address| (*address, claim.clone()))
@@ -130,6 +131,7 @@ impl Machine<'_> {
                     ports: ports(service).collect(),
                     // kube-proxy enforces them.
                     source_ranges: Vec::new(),
+                    guest_ports: BTreeSet::new(),
                 })
             };
             plan.extend(claim.map(|it| (address, it)));
@@ -147,7 +149,9 @@ impl Machine<'_> {
     ) -> Option<Claim> {
         let key = self.server.as_ref()?.key.clone()?;
         let Some(gateway) = &self.gateway else {
-            return self.previous.get(&address).cloned();
+            let mut previous = self.previous.get(&address)?.clone();
+            previous.guest_ports.clear();
+            return Some(previous);
         };
         let is_routed = gateway.addresses.get(&address).is_some_and(|it| it == name);
         let is_open = |port: &Port| {
@@ -164,6 +168,7 @@ impl Machine<'_> {
             key,
             ports: ports(service).filter(is_open).collect(),
             source_ranges: service.source_ranges.clone(),
+            guest_ports: BTreeSet::new(),
         };
         if claim.ports.is_empty() {
             claim.fitness = Fitness::Unable;
@@ -182,6 +187,30 @@ impl Machine<'_> {
             Fitness::Ready
         }
     }
+}
+
+/// One claim for each address, from those of the Services that share it. A gateway's address stays with the servers.
+pub(super) fn merge(mut claimed: Vec<(&Balancer, Plan)>) -> Plan {
+    claimed.sort_by_key(|(service, _)| !service.is_gateway);
+    let gateways = claimed.iter().filter(|(it, _)| it.is_gateway);
+    let of_gateways = BTreeSet::from_iter(gateways.flat_map(|(it, _)| it.ips()));
+    let mut plan = Plan::new();
+    for (service, claims) in claimed {
+        for (address, claim) in claims {
+            match plan.get_mut(&address) {
+                None if service.is_gateway || !of_gateways.contains(&address) => {
+                    drop(plan.insert(address, claim))
+                }
+                Some(own) if own.purpose == Purpose::Service => {
+                    own.ports.extend(claim.ports);
+                    own.fitness = own.fitness.min(claim.fitness);
+                }
+                Some(own) if !service.is_gateway => own.guest_ports.extend(claim.ports),
+                _ => {}
+            }
+        }
+    }
+    plan
 }
 
 fn ports(service: &Balancer) -> impl Iterator<Item = Port> {

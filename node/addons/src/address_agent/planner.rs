@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
+use floating::keeper::Report;
 use floating::plan::Plan;
+use k8s_openapi::api::core::v1::ObjectReference;
 use kube::{Api, Client};
 use reconcile::informer;
 use tokio::sync::watch;
 
-use super::claims::{GatewayState, Machine, NodeState, ServerSettings};
+use super::claims::{self, GatewayState, Machine, NodeState, ServerSettings};
 use super::contact::Contact;
+use super::trace::Trace;
 use crate::address_settings::{NodeSettings, SettingsWatch};
 use crate::annotations::NodeAnnotations;
 use crate::host_ports::GATEWAY_ANNOTATION;
@@ -44,14 +47,19 @@ struct Planner<'a> {
     sources: &'a Sources,
     changes: &'a Changes,
     contact: Contact,
+    trace: Trace,
     node: Option<Informer<NodeState>>,
     services: Option<Informer<Balancer>>,
     slices: Option<Informer<Placement>>,
 }
 
 impl Sources {
-    /// Keeps `plans` up to date for as long as it is polled.
-    pub(super) async fn plan(&self, plans: &watch::Sender<Option<Plan>>) {
+    /// Keeps `plans` up to date for as long as it is polled, and publishes what the `reports` say of moves.
+    pub(super) async fn plan(
+        &self,
+        plans: &watch::Sender<Option<Plan>>,
+        reports: &watch::Sender<Option<Report>>,
+    ) {
         let changes = Changes::default();
         let published = SettingsWatch::start(&changes, &self.client);
         if let Some(mut server) = self.server.clone()
@@ -66,7 +74,10 @@ impl Sources {
             if has_api || !settings.addresses.pool.is_empty() {
                 let planner = planner.get_or_insert_with(|| Planner::start(self, &changes));
                 let previous = plans.borrow().clone().unwrap_or_default();
-                super::update(plans, Some(planner.plan(&settings, &previous).await));
+                let plan = planner.plan(&settings, &previous).await;
+                let report = reports.borrow().clone().unwrap_or_default();
+                planner.trace(&settings, &plan, &report);
+                super::update(plans, Some(plan));
                 changes.wait(Some(POLL_INTERVAL)).await;
             } else {
                 planner = None;
@@ -83,7 +94,18 @@ impl<'a> Planner<'a> {
             let own = informer::config().fields(&format!("metadata.name={}", node.name));
             changes.watch(Api::all(sources.client.clone()), own, NodeState::of)
         };
+        let host = || {
+            rustix::system::uname()
+                .nodename()
+                .to_string_lossy()
+                .into_owned()
+        };
+        let machine = sources
+            .node
+            .as_ref()
+            .map_or_else(host, |it| it.name.clone());
         Self {
+            trace: Trace::new(&sources.client, machine),
             sources,
             changes,
             contact: Contact::start(sources.client.clone(), sources.server.is_some()),
@@ -126,12 +148,36 @@ impl<'a> Planner<'a> {
         if let Some(slices) = slices {
             slices.synced().await;
         }
+        let mut claimed = Vec::new();
         for (key, service) in &services {
             let lacks_endpoint =
                 service.is_local && !Placement::has_endpoint(slices, key, &node.name);
-            plan.extend(machine.service_claims(&key.name, service, lacks_endpoint));
+            claimed.push((
+                &**service,
+                machine.service_claims(&key.name, service, lacks_endpoint),
+            ));
         }
+        plan.extend(claims::merge(claimed));
         plan
+    }
+
+    fn trace(&mut self, settings: &NodeSettings, plan: &Plan, report: &Report) {
+        let users = |address| {
+            if settings.addresses.api.contains(&address) {
+                return vec![ObjectReference {
+                    api_version: Some("v1".to_owned()),
+                    kind: Some("Service".to_owned()),
+                    namespace: Some("default".to_owned()),
+                    name: Some("kubernetes".to_owned()),
+                    ..ObjectReference::default()
+                }];
+            }
+            let all = self.services.iter().flat_map(|it| it.all());
+            let own = all.filter(|(_, it)| it.ips().any(|ip| ip == address));
+            own.map(|(_, it)| it.reference.clone()).collect()
+        };
+        self.trace
+            .update(report, plan.keys().copied().collect(), users);
     }
 
     async fn machine<'b>(&self, settings: &'b NodeSettings, previous: &'b Plan) -> Machine<'b> {

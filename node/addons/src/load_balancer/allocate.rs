@@ -3,6 +3,8 @@
 //! A Service keeps what it has. Then requests are granted, and then the others get the first free addresses. Within
 //! each step the oldest Service goes first. An address that an entry point of the gateway has freed is the first choice
 //! for that one, and the last for all others.
+//!
+//! Services share an address if they ask for it or [belong together](Balancer::belongs_with), and if their ports allow it.
 
 #[cfg(test)]
 mod tests;
@@ -20,7 +22,9 @@ use super::assign::Assignment;
 
 /// The most addresses in use, so that a node's report fits its annotations.
 pub(super) const MAX_ADDRESSES: usize = 1024;
-const UNAVAILABLE: &str = "AddressUnavailable";
+pub(super) const UNAVAILABLE: &str = "AddressUnavailable";
+/// A router may forward these to a gateway's address before the gateway has a listener on them.
+const GATEWAY_PORTS: [&str; 2] = ["TCP/80", "TCP/443"];
 
 /// What is known of the pool's addresses, apart from the Services that get them.
 #[derive(Default)]
@@ -37,6 +41,8 @@ pub(super) struct Network {
     pub(super) occupied: BTreeMap<IpAddr, Mac>,
     /// The name of the gateway's Service that last had each address.
     pub(super) last_gateways: BTreeMap<IpAddr, String>,
+    /// The Services whose ports or pods have changed since they got their addresses. They yield to those that share one.
+    pub(super) changed: BTreeSet<Key>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -45,6 +51,14 @@ enum Refusal {
     OutsidePool(Pool),
     #[error("it belongs to {0}")]
     Taken(String),
+    #[error("its port {1} belongs to Service {0}")]
+    PortTaken(Key, String),
+    #[error(
+        "it belongs to Service {0}, and with externalTrafficPolicy Local only Services of the same pods can share it"
+    )]
+    Local(Key),
+    #[error("it is public, and the Service has an annotation for an internal load balancer")]
+    Public,
     #[error("the machine {0} answers for it")]
     Occupied(Mac),
     #[error("it is no host address on the nodes' links: {0}")]
@@ -54,9 +68,9 @@ enum Refusal {
 }
 
 /// A Service's need for an address of one family.
-struct Slot<'a> {
+struct Slot<'a, 'n> {
     service: &'a Key,
-    is_gateway: bool,
+    balancer: &'n Balancer,
     is_ipv6: bool,
     requested: Option<IpAddr>,
     current: Option<IpAddr>,
@@ -65,7 +79,7 @@ struct Slot<'a> {
 
 struct Allocation<'a, 'n> {
     network: &'n Network,
-    owners: BTreeMap<IpAddr, &'a Key>,
+    owners: BTreeMap<IpAddr, Vec<(&'a Key, &'n Balancer)>>,
     assignments: BTreeMap<&'a Key, Assignment>,
 }
 
@@ -79,7 +93,16 @@ pub(super) fn allocate<'a>(
         assignments: BTreeMap::new(),
     };
     let mut by_age: Vec<_> = services.iter().collect();
-    by_age.sort_by_key(|(key, service)| (service.created, *key));
+    // A gateway that opens a port keeps its address, and a Service with that port has to leave.
+    by_age.sort_by_key(|(key, service)| {
+        let keeps_ports = service.is_gateway && !service.addresses.is_empty();
+        (
+            !keeps_ports,
+            network.changed.contains(*key),
+            service.created,
+            *key,
+        )
+    });
     let mut slots = Vec::new();
     for (key, service) in by_age {
         slots.extend(allocation.slots(key, service));
@@ -87,9 +110,13 @@ pub(super) fn allocate<'a>(
     for step in [Allocation::keep, Allocation::grant, Allocation::choose] {
         for slot in slots.iter_mut().filter(|it| it.granted.is_none()) {
             slot.granted = step(&mut allocation, slot);
-            allocation
-                .owners
-                .extend(slot.granted.map(|it| (it, slot.service)));
+            if let Some(address) = slot.granted {
+                allocation
+                    .owners
+                    .entry(address)
+                    .or_default()
+                    .push((slot.service, slot.balancer));
+            }
         }
     }
     for slot in slots {
@@ -103,11 +130,11 @@ pub(super) fn allocate<'a>(
 
 impl Network {
     /// The addresses of a slot's family, the best first, whether or not they are free.
-    fn choices(&self, slot: &Slot<'_>) -> impl Iterator<Item = IpAddr> {
+    fn choices(&self, slot: &Slot<'_, '_>) -> impl Iterator<Item = IpAddr> {
         let own = self
             .last_gateways
             .iter()
-            .filter(|(_, name)| slot.is_gateway && **name == slot.service.name)
+            .filter(|(_, name)| slot.balancer.is_gateway && **name == slot.service.name)
             .map(|(address, _)| *address);
         let unused = self
             .pool
@@ -120,13 +147,13 @@ impl Network {
     }
 }
 
-impl<'a> Allocation<'a, '_> {
+impl<'a, 'n> Allocation<'a, 'n> {
     /// A Service with a malformed request gets no new address, and loses none.
-    fn slots(&mut self, key: &'a Key, service: &Balancer) -> Vec<Slot<'a>> {
+    fn slots(&mut self, key: &'a Key, service: &'n Balancer) -> Vec<Slot<'a, 'n>> {
         let pool = &self.network.pool;
         let empty_slot = |is_ipv6| Slot {
             service: key,
-            is_gateway: service.is_gateway,
+            balancer: service,
             is_ipv6,
             requested: None,
             current: service
@@ -134,7 +161,7 @@ impl<'a> Allocation<'a, '_> {
                 .find(|it| it.is_ipv6() == is_ipv6 && pool.contains(*it)),
             granted: None,
         };
-        let mut slots: Vec<Slot<'a>> = service
+        let mut slots: Vec<Slot<'a, 'n>> = service
             .pool_families()
             .into_iter()
             .map(empty_slot)
@@ -142,7 +169,7 @@ impl<'a> Allocation<'a, '_> {
         let requests = service.requests();
         for text in &requests {
             let address = text.parse::<IpAddr>().ok();
-            let fits = |slot: &Slot<'_>| {
+            let fits = |slot: &Slot<'_, '_>| {
                 slot.requested.is_none() && address.is_some_and(|it| it.is_ipv6() == slot.is_ipv6)
             };
             let Some(position) = slots.iter().position(fits) else {
@@ -161,11 +188,11 @@ impl<'a> Allocation<'a, '_> {
     }
 
     /// Trouble on the link may pass, and costs no Service its address. Nor does a Node that lists it later.
-    fn keep(&mut self, slot: &Slot<'a>) -> Option<IpAddr> {
+    fn keep(&mut self, slot: &Slot<'a, 'n>) -> Option<IpAddr> {
         let address = slot
             .current
             .filter(|it| slot.requested.is_none_or(|requested| requested == *it))?;
-        self.check_unused(address).ok()?;
+        self.check_unused(slot, address).ok()?;
         if self.network.nodes.contains_key(&address) && !self.network.floating.contains(&address) {
             return None;
         }
@@ -175,23 +202,37 @@ impl<'a> Allocation<'a, '_> {
         Some(address)
     }
 
-    fn grant(&mut self, slot: &Slot<'a>) -> Option<IpAddr> {
+    fn grant(&mut self, slot: &Slot<'a, 'n>) -> Option<IpAddr> {
         let address = slot.requested?;
-        if let Err(refusal) = self.check(address) {
+        if let Err(refusal) = self.check(slot, address) {
             self.refuse(slot, address, &refusal);
             return None;
         }
         Some(address)
     }
 
-    fn choose(&mut self, slot: &Slot<'a>) -> Option<IpAddr> {
+    fn choose(&mut self, slot: &Slot<'a, 'n>) -> Option<IpAddr> {
         if slot.requested.is_some() {
             return None;
         }
         let pool = &self.network.pool;
+        let is_welcome = |address: &&IpAddr| {
+            address.is_ipv6() == slot.is_ipv6
+                && self.owners[*address]
+                    .iter()
+                    .any(|it| it.1.belongs_with(slot.balancer))
+                && self.check(slot, **address).is_ok()
+        };
+        if let Some(shared) = self.owners.keys().find(is_welcome) {
+            return Some(*shared);
+        }
         let mut example = None;
-        for address in self.network.choices(slot) {
-            match self.check(address) {
+        for address in self
+            .network
+            .choices(slot)
+            .filter(|it| !self.owners.contains_key(it))
+        {
+            match self.check(slot, address) {
                 Ok(()) => return Some(address),
                 Err(Refusal::Taken(_)) => {}
                 Err(refusal) => {
@@ -209,20 +250,25 @@ impl<'a> Allocation<'a, '_> {
         None
     }
 
-    fn check(&self, address: IpAddr) -> Result<(), Refusal> {
-        self.check_unused(address)?;
+    fn check(&self, slot: &Slot<'a, 'n>, address: IpAddr) -> Result<(), Refusal> {
+        self.check_unused(slot, address)?;
         self.check_link(address)
     }
 
-    fn check_unused(&self, address: IpAddr) -> Result<(), Refusal> {
+    fn check_unused(&self, slot: &Slot<'a, 'n>, address: IpAddr) -> Result<(), Refusal> {
         if !self.network.pool.contains(address) {
             return Err(Refusal::OutsidePool(self.network.pool.clone()));
+        }
+        if !slot.balancer.admits(&address.to_string()) {
+            return Err(Refusal::Public);
         }
         if self.network.api.contains(&address) {
             return Err(Refusal::Taken("the API".to_owned()));
         }
-        if let Some(owner) = self.owners.get(&address) {
-            return Err(Refusal::Taken(format!("Service {owner}")));
+        if let Some(owners) = self.owners.get(&address) {
+            return owners
+                .iter()
+                .try_for_each(|(key, owner)| check_sharing(key, owner, slot.balancer));
         }
         if self.owners.len() >= MAX_ADDRESSES {
             return Err(Refusal::Limit);
@@ -243,7 +289,7 @@ impl<'a> Allocation<'a, '_> {
         Ok(())
     }
 
-    fn refuse(&mut self, slot: &Slot<'a>, address: IpAddr, refusal: &Refusal) {
+    fn refuse(&mut self, slot: &Slot<'a, 'n>, address: IpAddr, refusal: &Refusal) {
         self.warn(
             slot.service,
             UNAVAILABLE,
@@ -258,4 +304,24 @@ impl<'a> Allocation<'a, '_> {
             .problems
             .push((reason, message));
     }
+}
+
+/// Checks that `guest` can have the address of `owner` too.
+fn check_sharing(key: &Key, owner: &Balancer, guest: &Balancer) -> Result<(), Refusal> {
+    if owner.is_gateway && guest.is_gateway {
+        return Err(Refusal::Taken(format!("Service {key}")));
+    }
+    let has = |service: &Balancer, port: &String| {
+        service.ports.contains(port)
+            || (service.is_gateway && GATEWAY_PORTS.contains(&port.as_str()))
+    };
+    let mut ports = guest.ports.iter().chain(&owner.ports);
+    if let Some(port) = ports.find(|it| has(owner, it) && has(guest, it)) {
+        return Err(Refusal::PortTaken(key.clone(), port.clone()));
+    }
+    // One machine holds the address, and needs an endpoint of each.
+    if (owner.is_local || guest.is_local) && !owner.has_same_pods(guest) {
+        return Err(Refusal::Local(key.clone()));
+    }
+    Ok(())
 }

@@ -13,7 +13,7 @@ use reconcile::FailureLog;
 use reconcile::informer::Key;
 
 use super::Balancer;
-use super::allocate::{Network, allocate};
+use super::allocate::{Network, UNAVAILABLE, allocate};
 use super::assign::Assignment;
 use crate::address_settings::{REPORT_ANNOTATION, Settings};
 use crate::nodes::NodeInfo;
@@ -24,10 +24,18 @@ const PROBE_VALIDITY: Duration = Duration::from_secs(15);
 #[derive(Default)]
 pub(super) struct Allocator {
     /// The last outcome by UID, which the informer may not show yet.
-    given: BTreeMap<Option<String>, Vec<String>>,
+    given: BTreeMap<Option<String>, Given>,
     answers: BTreeMap<IpAddr, Mac>,
     answers_expire: Option<Instant>,
     failures: FailureLog,
+}
+
+/// A Service as of the last outcome.
+struct Given {
+    /// With the addresses that it has got.
+    service: Balancer,
+    /// See [`Allocator::defers_request`].
+    is_request_deferred: bool,
 }
 
 /// The pool as the cluster's objects show it.
@@ -83,14 +91,28 @@ impl Allocator {
         {
             self.answers.clear();
         }
-        let services: Vec<_> = services
-            .iter()
-            .map(|(key, it)| (*key, self.with_given_addresses(it)))
-            .collect();
-        let given = self.given.values().flatten();
-        view.network
-            .floating
-            .extend(given.filter_map(|it| it.parse::<IpAddr>().ok()));
+        let originals = services;
+        let mut services = Vec::new();
+        for &(key, original) in originals {
+            let mut service = original.clone();
+            if let Some(Given {
+                service: before, ..
+            }) = self.given.get(&service.reference.uid)
+            {
+                service.addresses.clone_from(&before.addresses);
+                if (&before.ports, &before.selector, before.is_local)
+                    != (&service.ports, &service.selector, service.is_local)
+                {
+                    view.network.changed.insert(key.clone());
+                }
+            }
+            if self.defers_request(&service, &view.network) {
+                service.foreign_request = None;
+            }
+            services.push((key, service));
+        }
+        let given = self.given.values().flat_map(|it| it.service.ips());
+        view.network.floating.extend(given);
         let mut checked = view.held;
         checked.extend(services.iter().flat_map(|(_, it)| it.ips()));
         let mut assignments = loop {
@@ -107,10 +129,26 @@ impl Allocator {
             self.probe(new).await;
         };
         self.given.clear();
-        for (key, service) in services {
+        for ((key, used), (_, original)) in services.into_iter().zip(originals) {
             let assignment = assignments.entry(key).or_default();
-            self.given
-                .insert(service.reference.uid, assignment.addresses.clone());
+            let deferred = original
+                .foreign_request
+                .as_ref()
+                .filter(|_| used.foreign_request.is_none());
+            if let Some((annotation, _)) = deferred {
+                let message = format!(
+                    "The Service keeps its address, which is not that of {annotation}. To move it, remove the annotation and set it again"
+                );
+                assignment.problems.push((UNAVAILABLE, message));
+            }
+            let given = Given {
+                service: Balancer {
+                    addresses: assignment.addresses.clone(),
+                    ..(*original).clone()
+                },
+                is_request_deferred: deferred.is_some(),
+            };
+            self.given.insert(used.reference.uid, given);
             // The nodes have yet to learn of the pool, and to name their links.
             if !view.has_reports {
                 assignment.problems.clear();
@@ -124,12 +162,24 @@ impl Allocator {
         self.answers_expire.map(|_| PROBE_VALIDITY)
     }
 
-    fn with_given_addresses(&self, service: &Balancer) -> Balancer {
-        let mut service = service.clone();
-        if let Some(given) = self.given.get(&service.reference.uid) {
-            service.addresses.clone_from(given);
-        }
-        service
+    /// Whether a Service had both another controller's annotation and a different address when it was first seen. Release
+    /// 0.1.3 ignored those annotations, and an upgrade must not move an address that a router forwards to.
+    fn defers_request(&self, service: &Balancer, network: &Network) -> bool {
+        let Some((_, requested)) = &service.foreign_request else {
+            return false;
+        };
+        let is_unchanged = |it: &Given| {
+            it.is_request_deferred && it.service.foreign_request == service.foreign_request
+        };
+        let mut own = service
+            .ips()
+            .filter(|it| network.pool.contains(*it))
+            .peekable();
+        self.given
+            .get(&service.reference.uid)
+            .is_none_or(is_unchanged)
+            && own.peek().is_some()
+            && !own.any(|ip| requested.iter().any(|it| it.parse() == Ok(ip)))
     }
 
     /// A leader that is on another link, or is not root, finds nothing. The nodes then report the conflict.
@@ -143,4 +193,43 @@ impl Allocator {
                 .get_or_insert_with(|| Instant::now() + PROBE_VALIDITY);
         }
     }
+}
+
+#[tokio::test]
+async fn a_foreign_annotation_moves_an_address_only_when_it_changes() {
+    let (key, mut allocator) = (Key::default(), Allocator::default());
+    let mut assign = async |requested: &str| {
+        let service = Balancer {
+            families: vec!["IPv4".to_owned()],
+            addresses: vec!["192.0.2.1".to_owned()],
+            foreign_request: Some(("metallb.io/loadBalancerIPs", vec![requested.to_owned()])),
+            ..Balancer::default()
+        };
+        let pool: floating::pool::Pool = "192.0.2.1-192.0.2.3".parse().unwrap();
+        let link = floating::host::Link {
+            name: "eth0".to_owned(),
+            network: "192.0.2.0".parse().unwrap(),
+            prefix_length: 24,
+        };
+        let view = View {
+            // Nothing is probed then.
+            held: pool.addresses(3).collect(),
+            network: Network {
+                pool,
+                links: [link].into(),
+                ..Network::default()
+            },
+            has_reports: true,
+        };
+        let assignment = allocator
+            .assign(&[(&key, &service)], view)
+            .await
+            .remove(&key)
+            .unwrap();
+        (assignment.addresses.join(" "), assignment.problems.len())
+    };
+    for _ in 0..2 {
+        assert_eq!(assign("192.0.2.2").await, ("192.0.2.1".to_owned(), 1));
+    }
+    assert_eq!(assign("192.0.2.3").await, ("192.0.2.3".to_owned(), 0));
 }

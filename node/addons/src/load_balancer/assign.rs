@@ -1,11 +1,10 @@
 //! Decides which node addresses each Service gets.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 use reconcile::informer::Key;
 
-use super::{Balancer, IPS_ANNOTATION, MAX_PORTS, PortReport, over_limit};
+use super::{Balancer, IPS_ANNOTATION, MAX_PORTS, PortReport, is_private, over_limit};
 
 /// An address of a node that can take traffic.
 pub(super) struct Candidate {
@@ -41,9 +40,10 @@ pub(super) fn assign<'a>(
             assignment.problems.push(("TooManyPorts", message));
             continue;
         }
-        if !service.requested_ips.is_empty() {
+        let own = (!service.requested_ips.is_empty()).then_some(IPS_ANNOTATION);
+        if let Some(annotation) = own.or(service.foreign_request.as_ref().map(|it| it.0)) {
             let message =
-                format!("The annotation {IPS_ANNOTATION} has no effect without an address pool");
+                format!("The annotation {annotation} has no effect without an address pool");
             assignment.problems.push(("AddressUnavailable", message));
         }
         let requested = service.requested_ip.as_ref();
@@ -56,13 +56,18 @@ pub(super) fn assign<'a>(
         let mut usable = Vec::from_iter(
             nodes
                 .iter()
-                .filter(|it| service.rank(&it.address).is_some()),
+                .filter(|it| service.rank(&it.address).is_some() && service.admits(&it.address)),
         );
         // Many clients take the first address.
         usable.sort_by_key(|it| (service.rank(&it.address), is_private(&it.address)));
         if usable.is_empty() && !nodes.is_empty() {
             let message = format!(
-                "No ready node has an {} address",
+                "No ready node has {} {} address",
+                if service.is_internal {
+                    "a private"
+                } else {
+                    "an"
+                },
                 service.families.join(" or ")
             );
             assignment.problems.push(("AddressUnavailable", message));
@@ -106,17 +111,6 @@ pub(super) fn assign<'a>(
         }
     }
     assignments
-}
-
-/// Whether an address is unreachable from the internet, as also those of carrier-grade NAT (RFC 6598) are.
-fn is_private(address: &str) -> bool {
-    match address.parse() {
-        Ok(IpAddr::V4(it)) => {
-            it.is_private() || it.is_link_local() || matches!(it.octets(), [100, 64..=127, ..])
-        }
-        Ok(IpAddr::V6(it)) => it.is_unique_local(),
-        Err(_) => true,
-    }
 }
 
 #[cfg(test)]
@@ -196,6 +190,24 @@ mod tests {
                 expected
             );
         }
+    }
+
+    #[test]
+    fn an_internal_service_gets_no_public_address() {
+        let nodes = ["192.0.2.1", "192.168.1.10"].map(|address| Candidate {
+            name: "a".to_owned(),
+            address: address.to_owned(),
+            ports: PortReport::new(),
+        });
+        let annotations = serde_json::json!({"metadata": {"annotations": {"networking.gke.io/load-balancer-type": "Internal"}}});
+        let (key, service) = (
+            Key::default(),
+            Balancer::of(serde_json::from_value(annotations).unwrap()),
+        );
+        assert_eq!(
+            assign(&[(&key, &service)], &nodes, |_, _| true)[&key].addresses,
+            ["192.168.1.10"]
+        );
     }
 
     #[test]

@@ -104,7 +104,13 @@ impl LoadBalancers {
             let own: Vec<(&Key, &Balancer)> = own.map(|it| (&it.0, &*it.1)).collect();
             let mut assignments = BTreeMap::new();
             if self.is_enabled && !own.is_empty() {
-                assignments = inputs.assign(&changes, &client, &own).await;
+                let open =
+                    Vec::from_iter(own.iter().copied().filter(|it| it.1.restriction.is_none()));
+                assignments = inputs.assign(&changes, &client, &open).await;
+                assignments.extend(
+                    own.iter()
+                        .filter_map(|(key, it)| Some((*key, refusal(it.restriction.as_ref()?)))),
+                );
             } else {
                 inputs = Inputs::default();
             }
@@ -136,6 +142,16 @@ impl Controller for LoadBalancers {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         until(&stop, self.reconcile(client)).await
+    }
+}
+
+fn refusal(annotation: &str) -> Assignment {
+    let message = format!(
+        "The annotation {annotation} keeps clients out, and is not supported: replace it with spec.loadBalancerSourceRanges"
+    );
+    Assignment {
+        addresses: Vec::new(),
+        problems: vec![("UnsupportedAnnotation", message)],
     }
 }
 

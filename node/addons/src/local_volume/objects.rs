@@ -79,13 +79,6 @@ impl Volume {
             _ => false,
         };
         let claim = spec.claim_ref.as_ref();
-        let claim_name = |claim: &ObjectReference| {
-            Some(format!(
-                "{}/{}",
-                claim.namespace.as_ref()?,
-                claim.name.as_ref()?
-            ))
-        };
         let is_original = name.strip_prefix("pvc-") == claim.and_then(|it| it.uid.as_deref());
         let created = volume.creation_timestamp().map(|it| it.0.as_second());
         let volume_type = annotations.get(TYPE).and_then(|it| VolumeType::parse(it));
@@ -94,18 +87,7 @@ impl Volume {
         Some(Self {
             node: annotations.get(NODE)?.clone(),
             directory: path.and_then(Disk::name_in).unwrap_or(&name).to_owned(),
-            record: Record {
-                persistent_volume: name,
-                claim: claim.and_then(claim_name).unwrap_or_default(),
-                reclaim_policy: match deletes {
-                    true => ReclaimPolicy::Delete,
-                    false => ReclaimPolicy::Retain,
-                },
-                volume_type: volume_type.unwrap_or(VolumeType::SparseImage),
-                size: storage(spec.capacity.as_ref()),
-                storage_class: spec.storage_class_name.clone().unwrap_or_default(),
-                access_modes: spec.access_modes.clone().unwrap_or_default(),
-            },
+            record: Record::of(&volume, volume_type.unwrap_or(VolumeType::SparseImage)),
             is_released: phase == Some("Released"),
             is_deletable: is_finished && deletes,
             is_pending: annotations.contains_key(PENDING),
@@ -120,6 +102,29 @@ impl Volume {
             },
             claim: spec.claim_ref.clone(),
         })
+    }
+}
+
+impl Record {
+    /// The settings of any PV, for a volume of this type.
+    #[must_use]
+    pub fn of(volume: &PersistentVolume, volume_type: VolumeType) -> Self {
+        let spec = volume.spec.clone().unwrap_or_default();
+        let claim = spec
+            .claim_ref
+            .and_then(|it| Some(format!("{}/{}", it.namespace?, it.name?)));
+        Self {
+            persistent_volume: volume.name_any(),
+            claim: claim.unwrap_or_default(),
+            reclaim_policy: match spec.persistent_volume_reclaim_policy.as_deref() {
+                Some("Delete") => ReclaimPolicy::Delete,
+                _ => ReclaimPolicy::Retain,
+            },
+            volume_type,
+            size: storage(spec.capacity.as_ref()),
+            storage_class: spec.storage_class_name.unwrap_or_default(),
+            access_modes: spec.access_modes.unwrap_or_default(),
+        }
     }
 }
 

@@ -14,8 +14,8 @@ use super::group::{GroupSpec, Groups, Member};
 use super::model::{Labels, Peer, PodInfo, Policy, PolicyRule, Port, selects};
 
 pub(super) const DNS_PORT: u16 = 53;
-/// The namespace in which the built-in DNS server counts as a pod.
-pub(super) const DNS_NAMESPACE: &str = "kube-system";
+/// The namespace in which the built-in DNS server and the gateway count as pods.
+pub(super) const SYSTEM_NAMESPACE: &str = "kube-system";
 /// A few rules cost the kernel less than a set.
 const MAX_RULES_WITHOUT_SET: usize = 8;
 
@@ -34,6 +34,8 @@ pub(super) struct Ruleset {
     pub(super) checks_senders: bool,
     /// Whether packets between pods of the bridge miss the IP tables.
     pub(super) is_bridge_unfiltered: bool,
+    /// The addresses from which the servers' gateways connect, if any policy admits those.
+    pub(super) gateways: BTreeSet<IpAddr>,
 }
 
 /// Where the pods are on their bridge.
@@ -83,6 +85,8 @@ pub(super) struct Allowed {
     pub(super) named: BTreeSet<(IpAddr, u8, u16)>,
     /// The protocols by which the DNS Service may be reached, with its cluster IP.
     pub(super) dns: Vec<(IpAddr, u8)>,
+    /// Whether the gateway is a further peer.
+    pub(super) has_gateway: bool,
 }
 
 /// Whether the addresses are IPv6, the first and the last.
@@ -110,6 +114,11 @@ impl Ruleset {
 
     pub(super) fn is_empty(&self) -> bool {
         self.ingress.is_empty() && self.egress.is_empty()
+    }
+
+    pub(super) fn admits_gateway(&self) -> bool {
+        let mut all = self.ingress.iter().flat_map(|it| &it.allowed);
+        all.any(|it| it.has_gateway)
     }
 
     /// Whether an address of this family is isolated.
@@ -211,7 +220,7 @@ impl<'a> RuleGroup<'a> {
 pub(super) struct Cluster {
     /// The pods of this node, by namespace.
     pods: BTreeMap<String, Vec<Arc<PodInfo>>>,
-    /// Their namespaces, and [`DNS_NAMESPACE`].
+    /// Their namespaces, and [`SYSTEM_NAMESPACE`].
     namespaces: BTreeMap<String, Arc<Labels>>,
     local_ips: BTreeSet<IpAddr>,
     groups: Groups,
@@ -388,7 +397,9 @@ impl Cluster {
                     }
                 }
             }
-            if !is_ingress {
+            if is_ingress {
+                allowed.has_gateway = self.selects_gateway(&key.namespace, &group);
+            } else {
                 allowed.dns = self.dns_protocols(&key.namespace, &group);
             }
             allowed.charge(&group, budget)?;
@@ -466,10 +477,22 @@ impl Cluster {
         }
     }
 
+    /// The gateway is not a pod. Policies are written for ingress controllers, so it matches as one would.
+    fn selects_gateway(&self, namespace: &str, group: &RuleGroup<'_>) -> bool {
+        let (key, value) = api::ingress::GATEWAY_LABEL;
+        let gateway = PodInfo {
+            namespace: SYSTEM_NAMESPACE.to_owned(),
+            labels: [(key.to_owned(), value.to_owned())].into(),
+            ..PodInfo::default()
+        };
+        let mut peers = group.peers.iter().flatten();
+        peers.any(|it| self.is_peer(namespace, it, &gateway))
+    }
+
     /// The built-in DNS server is not a pod. Policies are written for CoreDNS, so it matches as that pod would.
     fn dns_protocols(&self, namespace: &str, group: &RuleGroup<'_>) -> Vec<(IpAddr, u8)> {
         let server = PodInfo {
-            namespace: DNS_NAMESPACE.to_owned(),
+            namespace: SYSTEM_NAMESPACE.to_owned(),
             labels: [("k8s-app".to_owned(), "kube-dns".to_owned())].into(),
             ips: vec![self.dns],
             ..PodInfo::default()

@@ -30,7 +30,8 @@ pub(super) const ICMPV6: u8 = 58;
 /// The ICMPv6 types of neighbor solicitations and advertisements, and of the multicast reports that they depend on,
 /// each with the hop limit that keeps it on the link.
 const NEIGHBOR_DISCOVERY: [(u8, u8); 4] = [(135, 255), (136, 255), (131, 1), (143, 1)];
-const HOP_LIMIT_OFFSET: u32 = 7;
+/// The set of [`Ruleset::gateways`].
+const GATEWAYS: &str = "gateways";
 
 pub(super) fn table(ipv6: bool) -> Table {
     Table::new(if ipv6 { Family::Ip6 } else { Family::Ip }, NAME)
@@ -45,6 +46,13 @@ pub(super) fn batch(ruleset: &Ruleset, ipv6: bool) -> Batch {
     }
     writer.batch.rewrite_table(&writer.table);
     let (source, destination) = (writer.source, writer.destination);
+    if ruleset.admits_gateway() {
+        let set = Set::new(GATEWAYS, &[writer.address]);
+        let own = ruleset.gateways.iter().filter(|it| it.is_ipv6() == ipv6);
+        let elements = Vec::from_iter(own.map(|it| Element::new(*it)));
+        writer.batch.add_set(&writer.table, &set);
+        writer.batch.add_elements(&writer.table, &set, &elements);
+    }
     writer.direction("egress", &ruleset.egress, destination);
     writer.direction("ingress", &ruleset.ingress, source);
     writer
@@ -175,7 +183,16 @@ impl Writer {
             .filter(|it| it.0.is_ipv6() == self.ipv6);
         let named: Vec<Element> = named.map(|it| Element::new(*it)).collect();
         let mut rules = Vec::new();
-        for from_peer in self.match_peers(set_name, allowed, peer) {
+        let gateway = allowed.has_gateway.then(|| {
+            // This node has forwarded the packet once. One that a server has forwarded too has less.
+            let remaining = api::ingress::GATEWAY_HOP_LIMIT - 1;
+            with_hop_limit(Rule::new().is_in(&[peer], GATEWAYS), self.ipv6, remaining)
+        });
+        for from_peer in self
+            .match_peers(set_name, allowed, peer)
+            .into_iter()
+            .chain(gateway)
+        {
             if allowed.ports.is_none() {
                 rules.push(from_peer.clone());
             }
@@ -235,25 +252,29 @@ impl Writer {
     }
 }
 
+/// Continues a rule for the packets with this TTL or hop limit.
+fn with_hop_limit(rule: Rule, ipv6: bool, hop_limit: u8) -> Rule {
+    rule.step(Expression::Payload {
+        to: Register(0),
+        header: Header::Network,
+        offset: if ipv6 { 7 } else { 8 },
+        length: 1,
+    })
+    .step(Expression::Compare {
+        from: Register(0),
+        by: Comparison::Equal,
+        value: hop_limit.into(),
+    })
+}
+
 /// Lets neighbor discovery pass, as ARP does, and drops the pods' other link-local traffic: no pod's status lists those
 /// addresses, so they would bypass the policies.
 fn link_rules() -> Vec<Rule> {
     let discovery = NEIGHBOR_DISCOVERY.map(|(kind, hop_limit)| {
         // The type and code are where other protocols have this port.
         let icmp = Rule::new().is(Field::Protocol, ICMPV6);
-        icmp.is(Field::SourcePort, u16::from_be_bytes([kind, 0]))
-            .step(Expression::Payload {
-                to: Register(0),
-                header: Header::Network,
-                offset: HOP_LIMIT_OFFSET,
-                length: 1,
-            })
-            .step(Expression::Compare {
-                from: Register(0),
-                by: Comparison::Equal,
-                value: hop_limit.into(),
-            })
-            .accept()
+        let icmp = icmp.is(Field::SourcePort, u16::from_be_bytes([kind, 0]));
+        with_hop_limit(icmp, true, hop_limit).accept()
     });
     let mut rules = discovery.to_vec();
     let [unicast, multicast] =

@@ -335,3 +335,27 @@ fn scattered_peers_are_charged_up_to_a_cap() {
     let last = &ruleset.ingress[0].allowed[31];
     assert_eq!(last.peers.as_ref().map(Vec::len), Some(8000));
 }
+
+#[test]
+fn the_gateway_matches_as_a_pod_of_kube_system() {
+    let (system, label) = (
+        json!({"matchLabels": {"name": "kube-system"}}),
+        |it: &str| json!({"matchLabels": {"k8s-app": it}}),
+    );
+    for (peer, is_admitted) in [
+        (json!({"namespaceSelector": system}), true),
+        (
+            json!({"namespaceSelector": {}, "podSelector": label("pintle-gateway")}),
+            true,
+        ),
+        (
+            json!({"namespaceSelector": system, "podSelector": label("kube-dns")}),
+            false,
+        ),
+        (json!({"podSelector": label("pintle-gateway")}), false),
+        (json!({"ipBlock": {"cidr": "10.0.0.0/8"}}), false),
+    ] {
+        let ruleset = resolve(json!({"policyTypes": ["Ingress"], "ingress": [{"from": [peer]}]}));
+        assert_eq!(ruleset.admits_gateway(), is_admitted, "{peer}");
+    }
+}

@@ -65,6 +65,33 @@ fn the_client_learns_the_remaining_holder_when_a_partition_heals() {
 }
 
 #[test]
+fn a_standby_that_was_deaf_gives_the_address_back() {
+    for seed in 0..SEEDS {
+        let mut link = Link::new(seed, 2);
+        let first = link.holder();
+        link.machines[1 - first].partition = 1;
+        assert_eq!(link.run(3_000), 2);
+        link.machines[1 - first].partition = 0;
+        link.run(500);
+        assert_eq!(link.holder(), first, "seed {seed}");
+    }
+}
+
+#[test]
+fn of_two_holders_of_one_age_one_remains() {
+    for seed in 0..SEEDS {
+        let mut link = Link::new(seed, 0);
+        link.add();
+        link.run(seed % 16 * 50);
+        link.add().partition = 1;
+        assert_eq!(link.run(3_000), 2);
+        link.machines[1].partition = 0;
+        link.run(3_000);
+        assert_eq!(link.holders(), [link.client_cache.unwrap()], "seed {seed}");
+    }
+}
+
+#[test]
 fn a_copy_of_the_cluster_does_not_step_in_while_the_original_reboots() {
     let mut link = Link::new(1, 1);
     link.add().cluster = 1;

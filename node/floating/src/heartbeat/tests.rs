@@ -4,12 +4,15 @@ const SENDER: Sender = Sender {
     id: 7,
     mac: Mac([2, 0, 0, 0, 0, 1]),
 };
+/// What release 0.1.3 neither sends nor reads, of a frame with two entries.
+const LATER_BYTES: usize = 2 * TENURE_BYTES + TAG_BYTES;
 
 fn entries() -> [Entry; 2] {
     ["192.0.2.1", "2001:db8::1"].map(|address| Entry {
         address: address.parse().unwrap(),
         stance: Stance::Holding,
         fitness: 50,
+        tenure: Some(Duration::from_millis(86_400_100)),
     })
 }
 
@@ -43,6 +46,17 @@ fn a_frame_with_another_key_or_any_damage_is_not_authentic() {
         let mut damaged = intact.clone();
         damaged[position] ^= 1;
         assert!(!is_authentic(&damaged), "{position}");
-        assert!(!is_authentic(&intact[..position]), "{position}");
+        let is_whole = position == intact.len() - LATER_BYTES;
+        assert_eq!(is_authentic(&intact[..position]), is_whole, "{position}");
     }
+}
+
+#[test]
+fn a_frame_of_the_previous_release_has_no_tenures() {
+    let frame = frame(SENDER, &entries(), &Key::derive(b"secret", "servers"));
+    let received = Heartbeat::parse(&frame[..frame.len() - LATER_BYTES]).unwrap();
+    assert_eq!(
+        received.entries,
+        entries().map(|it| Entry { tenure: None, ..it })
+    );
 }

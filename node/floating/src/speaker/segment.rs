@@ -12,7 +12,7 @@ use crate::heartbeat::{self, Entry, Heartbeat, Sender};
 use crate::host::{self, Interface, Owner};
 use crate::neighbor::Mac;
 use crate::plan::{Key, Plan};
-use crate::sockets::Sockets;
+use crate::sockets::{self, Sockets};
 
 pub(super) struct Segment {
     device: Device,
@@ -93,7 +93,8 @@ impl Segment {
         }
     }
 
-    pub(super) fn tick(&mut self, now: Instant) {
+    /// Returns the addresses that this machine has just taken.
+    pub(super) fn tick(&mut self, now: Instant) -> Vec<IpAddr> {
         for heartbeat in self.device.sockets.heartbeats() {
             // Some switches reflect broadcasts.
             if heartbeat.sender.id != self.device.sender.id {
@@ -101,18 +102,27 @@ impl Segment {
             }
         }
         for answer in self.device.sockets.answers() {
-            if let Some(seat) = self.seats.get_mut(&answer.address) {
+            // Another interface of this machine on the same link answers for its addresses too.
+            if let Some(seat) = self.seats.get_mut(&answer.address)
+                && !(seat.election.is_holding() && sockets::is_own(answer.mac))
+            {
                 seat.election.on_answer(answer.mac, now);
             }
         }
+        let mut taken = Vec::new();
         for (address, seat) in &mut self.seats {
+            let was_holding = seat.election.is_holding();
             self.device.advance(*address, &mut seat.election, now);
+            if seat.election.is_holding() && !was_holding {
+                taken.push(*address);
+            }
         }
         let is_due =
             |seat: &Seat| now >= seat.next_heartbeat || seat.sent != Some(seat.election.entry());
         if self.seats.values().any(is_due) {
             self.send_heartbeats(now);
         }
+        taken
     }
 
     pub(super) fn conflicts(&self) -> impl Iterator<Item = (IpAddr, Mac)> {
@@ -166,7 +176,10 @@ impl Segment {
             let entry = seat.election.entry();
             seat.sent = Some(entry);
             seat.next_heartbeat = now + heartbeat_interval(entry.stance);
-            by_key.entry(&seat.key).or_default().push(entry);
+            by_key
+                .entry(&seat.key)
+                .or_default()
+                .push(seat.election.heartbeat(now));
         }
         for (key, entries) in by_key {
             self.device.send(&entries, key);
@@ -182,7 +195,11 @@ impl Device {
             if !self.assign(address, SHORT_LIFETIME) {
                 return election.release(now);
             }
-            tracing::info!(%address, "took a floating address");
+            // A move breaks connections, so it is in the log by default.
+            match election.take_predecessor() {
+                Some(from) => tracing::warn!(%address, %from, "took a floating address over"),
+                None => tracing::info!(%address, "took a floating address"),
+            }
         } else if was_holding && !election.is_holding() {
             match host::unassign(self.index, address) {
                 Ok(()) => tracing::info!(%address, "released a floating address"),

@@ -101,6 +101,12 @@ impl Builder<'_> {
     ) -> Result<Arc<Backend>, Problem> {
         let info = self.snapshot.services.get(service);
         let info = info.ok_or_else(|| not_found(format!("Service {service} does not exist")))?;
+        if let Some(key) = &info.protection {
+            let message = format!(
+                "Service {service} gets no requests, since its annotation {key} restricts access and is not supported: protect the Ingress instead, and remove it"
+            );
+            return Err(Problem::new("RefNotPermitted", message));
+        }
         let port = info
             .port(wanted)
             .ok_or_else(|| not_found(format!("Service {service} has no such TCP port")))?;

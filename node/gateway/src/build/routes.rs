@@ -18,7 +18,13 @@ use crate::table::{Action, Entry};
 impl Builder<'_> {
     pub(super) fn add_route<'a>(&mut self, key: &Key, object: &'a Arc<Object<Route>>) {
         let route = &object.spec;
-        let (mut parents, mut problems, mut actions) = (Vec::new(), Vec::new(), None);
+        let (mut parents, mut actions) = (Vec::new(), None);
+        let mut problems = Vec::from_iter(
+            route
+                .closure
+                .iter()
+                .map(|it| Problem::new("InvalidKind", it)),
+        );
         let mut attached: Vec<(&'a Key, usize)> = Vec::new();
         for (index, parent) in route.parents.iter().enumerate() {
             if !self.outcome.gateways.contains_key(&parent.gateway) {

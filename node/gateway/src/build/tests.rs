@@ -13,7 +13,7 @@ fn lookup(table: &Table, request: http::request::Builder) -> String {
     let listener = listener.ok_or(http::StatusCode::NOT_FOUND);
     match listener.and_then(|it| table.shared().route(port, it, host, &request)) {
         Err(status) => status.as_str().to_owned(),
-        Ok((action, _)) if action.backends[0].is_none() => "500".to_owned(),
+        Ok((action, _)) if action.backends.first().is_none_or(Option::is_none) => "500".to_owned(),
         Ok((action, _)) => action.rule.backends[0]
             .service
             .as_ref()
@@ -113,6 +113,105 @@ fn an_invalid_route_shows_why_and_affects_no_other() {
     let found =
         ["/", "/missing", "/web"].map(|path| get(&table, &format!("http://a.example{path}")));
     assert_eq!(found, ["404", "500", "web"]);
+}
+
+#[test]
+fn a_gateway_whose_load_balancer_must_keep_clients_out_is_not_served() {
+    for (annotation, value, is_served) in [
+        ("azure-load-balancer-internal", "true", false),
+        ("load-balancer-source-ranges", "192.0.2.0/24", false),
+        ("azure-load-balancer-internal", "false", true),
+        ("aws-load-balancer-type", "nlb", true),
+    ] {
+        let annotation = format!("service.beta.kubernetes.io/{annotation}");
+        let infrastructure = json!({"annotations": {annotation.as_str(): value}});
+        let spec = json!({"listeners": [listener(80, "")], "infrastructure": infrastructure});
+        let gateway = crate::objects::parse(crate::fixtures::object(spec));
+        let mut objects = Objects::default();
+        let gateways = &mut objects.snapshot.gateways;
+        gateways.insert(key("ns", "gateway"), Arc::new(gateway));
+        let (_, outcome) = objects.build();
+        let found = &outcome.gateways[&key("ns", "gateway")];
+        assert_eq!(found.rejected.is_none(), is_served, "{annotation}={value}");
+        assert_eq!(found.listeners[0].is_served, is_served);
+    }
+}
+
+#[test]
+fn a_route_with_plugins_of_kong_has_no_backends() {
+    for (plugins, backends) in [("login", 0), ("", 1)] {
+        let route = json!({
+            "metadata": {"namespace": "ns", "annotations": {"konghq.com/plugins": plugins}},
+            "spec": {"rules": [rule("/", "web")]},
+        });
+        let route = crate::objects::route::parse_http(serde_json::from_value(route).unwrap());
+        assert_eq!(
+            route.spec.rules.unwrap()[0].backends.len(),
+            backends,
+            "{plugins}"
+        );
+    }
+}
+
+#[test]
+fn an_extension_filter_closes_its_path() {
+    let mut objects = with_services(&["web"]);
+    objects.gateway(json!([listener(80, "")]));
+    let mut guarded = rule("/admin", "web");
+    guarded["filters"] = json!([{"type": "ExtensionRef", "extensionRef": {"name": "login"}}]);
+    objects.route("admin", &[], json!([guarded]));
+    objects.route("web", &[], json!([rule("/", "web")]));
+    let (table, outcome) = objects.build();
+    assert_eq!(
+        [get(&table, "http://a/"), get(&table, "http://a/admin")],
+        ["web", "500"]
+    );
+    let mut problems = outcome
+        .routes
+        .iter()
+        .filter_map(|it| it.unresolved.as_ref());
+    assert!(problems.next().unwrap().message.contains("ExtensionRef"));
+}
+
+#[test]
+fn a_service_with_another_controllers_access_control_gets_no_requests() {
+    let mut objects = with_services(&["web"]);
+    objects.gateway(json!([listener(80, "")]));
+    objects.route("web", &[], json!([rule("/", "web")]));
+    let service = json!({"metadata": {"annotations": {"haproxy.org/allow-list": "10.0.0.0/8"}}, "spec": {"ports": [{"port": 80}]}});
+    let info = crate::backend::ServiceInfo::of(serde_json::from_value(service).unwrap());
+    objects
+        .snapshot
+        .services
+        .insert(key("ns", "web"), Arc::new(info));
+    let (table, outcome) = objects.build();
+    assert_eq!(get(&table, "http://a/"), "500");
+    assert!(
+        outcome.routes[0]
+            .unresolved
+            .as_ref()
+            .unwrap()
+            .message
+            .contains("haproxy.org/allow-list")
+    );
+}
+
+#[test]
+fn a_tls_policy_for_a_missing_port_allows_no_plain_requests() {
+    let mut objects = with_services(&["web"]);
+    objects.gateway(json!([listener(80, "")]));
+    objects.route("web", &[], json!([rule("/", "web")]));
+    assert_eq!(get(&objects.build().0, "http://a/"), "web");
+    let policy = crate::objects::parse(crate::fixtures::object(json!({
+        "targetRefs": [{"group": "", "kind": "Service", "name": "web", "sectionName": "htps"}],
+        "validation": {"hostname": "web.example", "wellKnownCACertificates": "System"},
+    })));
+    let policies = &mut objects.snapshot.tls_policies;
+    policies.insert(key("ns", "policy"), Arc::new(policy));
+    let (table, outcome) = objects.build();
+    assert_eq!(get(&table, "http://a/"), "500");
+    let rejected = outcome.tls_policies[0].rejected.as_ref();
+    assert_eq!(rejected.unwrap().reason, "TargetNotFound");
 }
 
 #[test]

@@ -49,6 +49,9 @@ impl<'a> Builder<'a> {
                     ));
                 }
                 older.push((section, index));
+                if outcome.rejected.is_none() {
+                    outcome.rejected = self.missing_port(&local(policy, target), section);
+                }
             }
             self.outcome.tls_policies.push(outcome);
         }
@@ -69,6 +72,14 @@ impl<'a> Builder<'a> {
         let policy = find(Some(port))
             .or_else(|| find(None))
             .map(|it| &self.outcome.tls_policies[it.1]);
+        // A policy whose section is misspelt may be meant for any port that has none.
+        let mut targets = self.tls_targets.get(service).into_iter().flatten();
+        if policy.is_none()
+            && let Some(cause) = targets.find_map(|it| self.missing_port(service, it.0))
+        {
+            let message = format!("A BackendTLSPolicy is invalid: {}", cause.message);
+            return Err(Problem::new(INVALID_POLICY, message));
+        }
         let tls = policy.map(|it| {
             it.tls.clone().ok_or_else(|| {
                 let cause = it
@@ -96,6 +107,17 @@ impl<'a> Builder<'a> {
                 .gateways
                 .insert(gateway.clone());
         }
+    }
+
+    /// The problem of a target whose Service exists, and has no port by the name of its section.
+    fn missing_port(&self, service: &Key, section: Option<&str>) -> Option<Problem> {
+        let (name, info) = (section?, self.snapshot.services.get(service)?);
+        info.ports.iter().all(|it| it.name != name).then(|| {
+            let message = format!(
+                "Service {service} has no TCP port named {name:?}: correct or remove sectionName"
+            );
+            Problem::new("TargetNotFound", message)
+        })
     }
 
     fn resolve_tls_policy(

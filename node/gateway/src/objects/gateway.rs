@@ -1,5 +1,6 @@
 //! The specs of GatewayClasses, Gateways, ReferenceGrants and BackendTLSPolicies.
 
+use api::balancer::closes_gateway;
 use reconcile::informer::Key;
 use serde::Deserialize;
 use serde_json::Value;
@@ -72,6 +73,13 @@ impl Gateway {
     pub(crate) fn wanted_addresses(&self) -> impl Iterator<Item = &str> {
         let values = self.addresses.iter().filter_map(|it| it["value"].as_str());
         values.filter(|it| !it.is_empty())
+    }
+
+    /// The key of an annotation in `spec.infrastructure` by which a load balancer would keep clients out.
+    pub(crate) fn restriction(&self) -> Option<&str> {
+        let mut annotations = self.infrastructure["annotations"].as_object()?.iter();
+        let found = annotations.find(|it| closes_gateway(it.0, it.1.as_str().unwrap_or_default()));
+        found.map(|it| it.0.as_str())
     }
 }
 

@@ -16,6 +16,9 @@ use crate::host::intersect;
 use crate::regexes::Regexes;
 use crate::rule::{BackendRef, Match, Owner, PathMatch, Pattern, Rule, ServicePort};
 
+/// Kong attaches authentication and address lists to a route by this annotation, where others use a filter.
+const KONG_PLUGINS: &str = "konghq.com/plugins";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RouteKind {
     Http,
@@ -50,6 +53,8 @@ pub(crate) struct Route {
     pub(crate) hostnames: Box<[Box<str>]>,
     /// The error names what is invalid or not supported.
     pub(crate) rules: Result<Box<[Arc<Rule>]>, String>,
+    /// Why some of its rules respond with 500.
+    pub(crate) closure: Option<String>,
 }
 
 /// A reference to a Gateway.
@@ -99,7 +104,22 @@ fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
         })
     });
     let regexes = &Regexes::default();
+    let annotations = object.metadata.annotations.as_ref();
+    let has_plugins = annotations
+        .and_then(|it| it.get(KONG_PLUGINS))
+        .is_some_and(|it| !it.trim().is_empty());
+    let mut closure = None;
     let rules = array(spec, "/rules").iter().enumerate().map(|(index, it)| {
+        // Without its rule, a request for /admin would go to the rule for / of another route.
+        let guard = unknown_guard(it).map(|filter| format!("spec.rules[{index}]: filter {filter}"));
+        let guard = guard.or_else(|| has_plugins.then(|| format!("The annotation {KONG_PLUGINS}")));
+        let closed = guard
+            .is_some()
+            .then(|| serde_json::json!({"matches": it["matches"]}));
+        closure = closure.take().or(guard.map(|it| {
+            format!("{it} may restrict access, and is not supported, so requests get 500")
+        }));
+        let it = closed.as_ref().unwrap_or(it);
         let owner = Owner::new(kind.name(), &object.metadata);
         let parsed = rule(it, kind, namespace, regexes).map(|it| Arc::new(Rule { owner, ..it }));
         parsed.map_err(|cause| format!("spec.rules[{index}]: {cause}"))
@@ -117,11 +137,23 @@ fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
             .map(|it| text(it, "").into())
             .collect(),
         rules: rules.collect(),
+        closure,
     };
     if kind == RouteKind::Tls && array(spec, "/rules").len() != 1 {
         route.rules = Err("a TLSRoute must have one rule, with all its backendRefs".to_owned());
     }
     Object::new(object.metadata, &object.data["status"], route)
+}
+
+/// The type of a filter of a rule, or of its backends, that may stand for authentication.
+fn unknown_guard(rule: &Value) -> Option<&str> {
+    let filters = array(rule, "/backendRefs")
+        .iter()
+        .chain([rule])
+        .flat_map(|it| array(it, "/filters"));
+    filters
+        .map(|it| text(it, "/type"))
+        .find(|it| matches!(*it, "ExtensionRef" | "ExternalAuth"))
 }
 
 fn rule(rule: &Value, kind: RouteKind, namespace: &str, regexes: &Regexes) -> Result<Rule, String> {

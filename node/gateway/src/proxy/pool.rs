@@ -2,6 +2,7 @@
 
 mod monitored;
 mod multiplexed;
+mod socket;
 mod suspects;
 
 use std::collections::BTreeMap;
@@ -175,7 +176,7 @@ impl Pool {
 
     /// Opens a TCP connection that is not pooled.
     pub(super) async fn dial(&self, target: Target) -> Result<TcpStream, BoxError> {
-        let mut connecting = pin!(TcpStream::connect(target.address));
+        let mut connecting = pin!(socket::connect(target.address));
         let stream = if let Ok(connected) = timeout(ANSWER_TIMEOUT, &mut connecting).await {
             connected?
         } else {

@@ -1,6 +1,6 @@
 //! The set of pod workers: starts one for each new pod, passes updates to it, and removes it with the pod.
 
-mod shutdown;
+pub(crate) mod shutdown;
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -188,6 +188,12 @@ async fn resolve(
         return Err(unbound());
     }
     let annotations = found.0.metadata.annotations.as_ref();
+    if annotations.is_some_and(|it| it.contains_key(super::AWAITS_RESTORE)) {
+        return Err(format!(
+            "PV {bound} waits for its restore from a backup: see `pintle status`, or remove its annotation {}",
+            super::AWAITS_RESTORE
+        ));
+    }
     state
         .groups
         .extend(annotations.and_then(|it| it.get(GROUP)?.parse::<i64>().ok()));

@@ -127,7 +127,7 @@ fn either_family_carries_both() {
                 routes: pods(other).into_iter().zip(addresses(other)).collect(),
                 own: Some(Endpoint {
                     outer: addresses(node).to_vec(),
-                    inner: pods(node).map(tunnel_address).to_vec(),
+                    inner: pods(node).map(Prefix::spare_address).to_vec(),
                 }),
             };
             apply(node, topology).unwrap();

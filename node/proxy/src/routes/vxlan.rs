@@ -7,7 +7,7 @@
 //! FDB        0a:59:c6:33:64:07 is behind 198.51.100.7, UDP port 4789
 //! ```
 //! A node's MAC address is derived from its IP address, so nodes exchange nothing but their Node objects. The device
-//! has the [tunnel addresses](super::tunnel_address) of the node: the host's own connections use them as their source,
+//! has the [tunnel addresses](nftables::Prefix::spare_address) of the node: the host's own connections use them as their source,
 //! so that replies return through the tunnel and pass strict reverse-path filters.
 
 use std::collections::BTreeSet;

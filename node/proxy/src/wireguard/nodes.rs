@@ -187,7 +187,10 @@ impl Mesh {
                 (mesh.addresses, mesh.pods) = (node.internal.clone(), networks);
                 continue;
             }
-            let tunnel_address = networks.first().copied().map(crate::routes::tunnel_address);
+            let tunnel_address = networks
+                .first()
+                .copied()
+                .map(nftables::Prefix::spare_address);
             for &address in &node.internal {
                 let owner = *owners.entry(address).or_insert(name);
                 if owner != name {

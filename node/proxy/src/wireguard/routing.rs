@@ -21,7 +21,7 @@ use rustix::io::Errno;
 
 use super::Error;
 use crate::netlink::{self, blocking, errno};
-use crate::routes::{MIN_TUNNEL_MTU, OURS, tunnel_address};
+use crate::routes::{MIN_TUNNEL_MTU, OURS};
 
 /// The bit of the packet mark that leads into the device.
 pub(super) const MARK: u32 = 0x1000;
@@ -84,7 +84,7 @@ pub(super) async fn set_up_link(
             .execute()
             .await?;
     }
-    let addresses: Vec<_> = pods.iter().copied().map(tunnel_address).collect();
+    let addresses: Vec<_> = pods.iter().copied().map(Prefix::spare_address).collect();
     netlink::set_addresses(handle, index, &addresses).await?;
     blocking(move || loosen_reverse_path_filter(&name)).await?;
     Ok(index)

@@ -69,3 +69,49 @@ fn workers_and_excluded_or_deleted_nodes_hold_no_address_of_the_gateway() {
     assert!(gateway_claim(|it| it.node = None).is_none());
     assert!(gateway_claim(|it| it.node.as_mut().unwrap().is_excluded = true).is_none());
 }
+
+#[test]
+fn a_service_on_a_gateways_address_is_served_only_where_the_gateway_is() {
+    let address = ADDRESS.parse().unwrap();
+    let balancer = |labels| {
+        let service = json!({
+            "metadata": {"namespace": "kube-system", "labels": labels},
+            "status": {"loadBalancer": {"ingress": [{"ip": ADDRESS}]}},
+        });
+        Balancer::of(serde_json::from_value(service).unwrap())
+    };
+    let (gateway, service) = (
+        balancer(json!({"pintle.io/gateway-address": "true"})),
+        balancer(json!({})),
+    );
+    let own = gateway_claim(|_| {}).unwrap();
+    let guest = |number| {
+        let ports = [Port {
+            protocol: nftables::UDP,
+            number,
+        }]
+        .into();
+        (
+            &service,
+            Plan::from([(
+                address,
+                Claim {
+                    purpose: Purpose::Service,
+                    ports,
+                    ..own.clone()
+                },
+            )]),
+        )
+    };
+    let numbers = |ports: &BTreeSet<Port>| Vec::from_iter(ports.iter().map(|it| it.number));
+    assert_eq!(
+        numbers(&merge(vec![guest(53), guest(67)])[&address].ports),
+        [53, 67]
+    );
+    let on_server = &merge(vec![guest(53), (&gateway, [(address, own.clone())].into())])[&address];
+    assert_eq!(
+        [&on_server.ports, &on_server.guest_ports].map(numbers),
+        [[443], [53]]
+    );
+    assert!(merge(vec![guest(53), (&gateway, Plan::new())]).is_empty());
+}

@@ -21,6 +21,7 @@ fn network() -> Network {
 fn service(current: &str, requested: &str) -> Balancer {
     Balancer {
         families: vec!["IPv4".to_owned()],
+        ports: ["TCP/80".to_owned()].into(),
         addresses: current.split_whitespace().map(str::to_owned).collect(),
         requested_ips: requested.split_whitespace().map(str::to_owned).collect(),
         ..Balancer::default()
@@ -65,7 +66,7 @@ fn present_addresses_go_before_requests_and_those_before_the_rest() {
     ]);
     assert!(found[0].starts_with("PoolExhausted"), "{found:?}");
     assert!(
-        found[1].ends_with("it belongs to Service default/3"),
+        found[1].ends_with("its port TCP/80 belongs to Service default/3"),
         "{found:?}"
     );
     assert_eq!(found[2..], ["192.0.2.253", "192.0.2.252"]);
@@ -160,4 +161,94 @@ fn a_node_that_lists_a_floating_address_does_not_take_it() {
         ["192.0.2.251 AddressUnavailable: Cannot use 192.0.2.251: it belongs to node one"]
     );
     assert_eq!(run_on(&network, &[service("", "")]), ["192.0.2.252"]);
+}
+
+fn on_port(port: &str, service: Balancer) -> Balancer {
+    Balancer {
+        ports: [port.to_owned()].into(),
+        ..service
+    }
+}
+
+#[test]
+fn services_that_ask_for_an_address_share_it_on_distinct_ports() {
+    let asking = |port| on_port(port, service("", "192.0.2.253"));
+    let local = Balancer {
+        is_local: true,
+        ..asking("TCP/22")
+    };
+    let found = run(&[
+        asking("TCP/53"),
+        asking("UDP/53"),
+        asking("UDP/53"),
+        local,
+        on_port("TCP/1", service("", "")),
+    ]);
+    assert_eq!(found[..2], ["192.0.2.253"; 2]);
+    assert!(
+        found[2].ends_with("its port UDP/53 belongs to Service default/1"),
+        "{found:?}"
+    );
+    assert!(
+        found[3].contains("externalTrafficPolicy Local"),
+        "{found:?}"
+    );
+    assert_eq!(found[4], "192.0.2.252");
+}
+
+#[test]
+fn a_key_or_the_two_protocols_of_one_server_give_one_address() {
+    let keyed = |port| Balancer {
+        sharing_key: Some("k".to_owned()),
+        ..on_port(port, service("", ""))
+    };
+    let half = |port| Balancer {
+        selector: [("a".to_owned(), "b".to_owned())].into(),
+        ..on_port(port, service("", ""))
+    };
+    let found = run(&[
+        keyed("TCP/1"),
+        half("TCP/53"),
+        keyed("TCP/2"),
+        half("UDP/53"),
+        half("TCP/54"),
+    ]);
+    assert_eq!(
+        found[..4],
+        ["192.0.2.252", "192.0.2.253", "192.0.2.252", "192.0.2.253"]
+    );
+    assert!(found[4].starts_with("PoolExhausted"), "{found:?}");
+}
+
+#[test]
+fn a_gateway_lends_the_ports_that_it_cannot_want() {
+    let guest = |port| on_port(port, service("192.0.2.253", "192.0.2.253"));
+    let gateway = Balancer {
+        is_gateway: true,
+        ..on_port("TCP/8080", service("192.0.2.253", "192.0.2.253"))
+    };
+    let found = run(&[
+        guest("TCP/22"),
+        guest("TCP/443"),
+        guest("TCP/8080"),
+        gateway,
+    ]);
+    assert_eq!([&found[0], &found[3]], ["192.0.2.253"; 2]);
+    assert!(
+        found[1..3]
+            .iter()
+            .all(|it| it.ends_with("belongs to Service default/3")),
+        "{found:?}"
+    );
+}
+
+#[test]
+fn an_older_service_cannot_take_a_shared_address_by_changing_its_port() {
+    let mut network = network();
+    network.changed.insert(Key {
+        namespace: "default".to_owned(),
+        name: "0".to_owned(),
+    });
+    let both = [service("192.0.2.253", ""), service("192.0.2.253", "")];
+    assert_eq!(run_on(&network, &both), ["192.0.2.252", "192.0.2.253"]);
 }

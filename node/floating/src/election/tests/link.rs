@@ -148,7 +148,7 @@ impl Link {
         let entry = machine.election.entry();
         if machine.sent.replace(entry) != Some(entry) || now >= machine.next_heartbeat {
             machine.next_heartbeat = now + heartbeat_interval(entry.stance);
-            self.broadcast(index, entry);
+            self.broadcast(index, self.machines[index].election.heartbeat(now));
         }
         if due.probe {
             for holder in self.holders() {

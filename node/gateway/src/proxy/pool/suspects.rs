@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -70,7 +69,7 @@ impl Suspects {
     async fn probe(self: Arc<Self>, address: SocketAddr) {
         while self.count_probe(address) <= MAX_UNNEEDED_PROBES {
             let next = Instant::now() + PROBE_INTERVAL;
-            match timeout_at(next, TcpStream::connect(address)).await {
+            match timeout_at(next, super::socket::connect(address)).await {
                 Ok(Ok(_)) => break,
                 // The machine is alive, and a refusal delays no request.
                 Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => break,

@@ -16,7 +16,11 @@ pub(super) fn conditions(
     before: &[NodeCondition],
     now: Timestamp,
 ) -> Vec<NodeCondition> {
-    let not_ready_reason = not_ready_reason(runtime);
+    let not_ready_reason = if pressures.is_shutting_down() {
+        "node is shutting down".to_owned()
+    } else {
+        not_ready_reason(runtime)
+    };
     let ready = if not_ready_reason.is_empty() {
         (
             "True",
