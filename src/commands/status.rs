@@ -104,10 +104,13 @@ fn write(report: &Report, out: &mut dyn Write) -> io::Result<()> {
     if !report.volumes.is_empty() {
         writeln!(out)?;
         let rows = report.volumes.iter().map(|it| {
+            let time = it.last_backup.as_deref().unwrap_or("none");
+            let reason = it.reason.as_ref().map(|it| format!(" ({it})"));
+            let node = if it.node.is_empty() { "-" } else { &it.node };
             [
                 it.claim.clone(),
-                it.node.clone(),
-                it.last_backup.clone().unwrap_or_else(|| "none".to_owned()),
+                node.to_owned(),
+                time.to_owned() + &reason.unwrap_or_default(),
             ]
         });
         table::write(out, ["VOLUME OF", "ON", "LAST BACKUP"], rows)?;

@@ -11,6 +11,7 @@ pub(crate) mod encryption;
 pub(crate) mod file;
 pub(crate) mod history;
 pub(crate) mod install;
+pub(crate) mod local_directory;
 pub(crate) mod name;
 mod policy;
 pub(crate) mod revocations;

@@ -27,6 +27,7 @@ pub(crate) mod pods;
 pub(crate) mod readiness;
 mod sandboxes;
 mod standard_paths;
+pub(crate) mod stop_order;
 pub(crate) mod storage;
 pub(crate) mod teardown;
 mod volume_flags;

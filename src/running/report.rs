@@ -21,7 +21,7 @@ use crate::clients::store::READ_TIMEOUT;
 use crate::operations::admin::Admin;
 use crate::operations::health::disk;
 use crate::operations::members::{self, ServerState};
-use crate::operations::volume_backup::restore;
+use crate::operations::volume_backup::{coverage, restore};
 use crate::operations::{backup, cluster_record};
 use crate::state::certificates::{self, Expiry};
 use crate::state::cluster_record::ClusterRecord;
@@ -56,11 +56,13 @@ pub(crate) struct Report {
     pub(crate) releases: Vec<MachineRelease>,
     /// The machine that is to be upgraded next, while their releases differ.
     pub(crate) next_upgrade: Option<String>,
-    /// The local volumes, if the cluster backs them up.
     pub(crate) volumes: Vec<VolumeState>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) floating_addresses: Vec<AddressState>,
     pub(crate) problems: Vec<String>,
+    /// Those of `problems` that concern the age and coverage of backups. The cluster works in spite of them.
+    #[serde(skip)]
+    pub(crate) backup_problems: Vec<String>,
     #[serde(skip)]
     recorded: ClusterRecord,
 }
@@ -92,7 +94,7 @@ impl Report {
             report.problems.extend(disk::problems(data_dir));
             return Ok(report);
         }
-        let mut findings = Findings::default();
+        let (mut findings, mut has_api) = (Findings::default(), false);
         if report.is_server {
             let latest = backup::latest(data_dir).unwrap_or_else(|error| {
                 report.problems.push(format!("{error:#}"));
@@ -112,6 +114,7 @@ impl Report {
                 servers.map(|servers| report.servers = servers),
                 api.map(|addresses| report.floating_addresses = addresses.states(&report.servers)),
             ];
+            has_api = errors[1].is_ok();
             // A stopped server explains both.
             if report.pid.is_some() {
                 let errors = errors.into_iter().filter_map(Result::err);
@@ -130,6 +133,11 @@ impl Report {
         if report.is_server {
             report.add_record(admin).await;
             report.add_restores(data_dir);
+        }
+        if has_api && let Err(error) = report.add_volumes(admin).await {
+            report
+                .problems
+                .push(format!("failed to read the volumes: {error:#}"));
         }
         if report
             .pid
@@ -170,11 +178,13 @@ impl Report {
             let volumes = call::list(&client, "/api/v1/persistentvolumes").await?;
             let nodes = call::list(&client, "/api/v1/nodes").await?;
             report.nodes = nodes.iter().map(NodeState::of).collect();
-            let missing = nodes::missing(&report.nodes, volumes);
+            // `add_restores` reports a failure.
+            let jobs = restore::pending(&admin.data_dir).unwrap_or_default();
+            let restoring = Vec::from_iter(jobs.iter().map(|it| it.label.as_str()));
+            let missing = nodes::missing(&report.nodes, volumes, &restoring);
             report.problems.extend(missing);
             let too_old = crate::running::rbac::old_nodes::problems(&client, &nodes).await?;
             report.problems.extend(too_old);
-            report.volumes = volumes::read(&client).await?;
             report.controller_manager = holder(&client, CONTROLLER_MANAGER).await?;
             report.scheduler = holder(&client, SCHEDULER).await?;
             Addresses::read(&client, &nodes).await
@@ -205,14 +215,27 @@ impl Report {
                 .iter()
                 .any(|it| format!("{:0>16}", it.id) == id)
         };
+        if self.recorded.wants_volume_backups() {
+            self.recorded.volume_backups.get_or_insert_default();
+        }
         self.recorded.servers.retain(|id, _| is_member(id));
         let is_rotating = Rotation::is_unfinished(&admin.data_dir).unwrap_or(true);
         self.problems
             .extend(self.recorded.key_problems(is_rotating));
         self.problems.extend(self.recorded.protection_problems());
-        if !self.recorded.servers.values().any(|it| it.backs_up_volumes) {
-            self.volumes.retain(|it| it.last_backup.is_some());
-        }
+    }
+
+    /// Needs the record.
+    async fn add_volumes(&mut self, admin: &Admin) -> anyhow::Result<()> {
+        let volumes = call::within(
+            API_TIMEOUT,
+            coverage::read(&admin.api().await?, &self.recorded),
+        )
+        .await?;
+        self.backup_problems = volumes::problems(&volumes);
+        self.problems.extend_from_slice(&self.backup_problems);
+        self.volumes = volumes.into_iter().map(VolumeState::of).collect();
+        Ok(())
     }
 
     fn add_restores(&mut self, data_dir: &Path) {

@@ -7,7 +7,7 @@ use kube::{Api, Client};
 use reconcile::informer::wait_for;
 use reconcile::{FailureLog, call};
 
-pub(crate) const LABEL: &str = "node-role.kubernetes.io/control-plane";
+pub(crate) const LABEL: &str = addons::nodes::SERVER_LABEL;
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Labels the Node each time that it is registered. The gateway tells servers from workers by the label.

@@ -48,8 +48,21 @@ pub(crate) struct ClusterRecord {
     /// What the servers before a restore or an import had, until a server has taken it over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) inherited_protections: Option<Protections>,
+    /// It is there while backups of volumes are wanted, even if no server makes them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) volume_backups: Option<Bequest>,
     #[serde(flatten)]
     later: Map<String, Value>,
+}
+
+/// What another server needs to go on with the backups of volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Bequest {
+    /// The [keys](ServerRecord::backup_key) that open it.
+    pub(crate) recipients: Vec<String>,
+    /// An age file in base64.
+    pub(crate) sealed: String,
 }
 
 /// What a server has said of itself at its last start.
@@ -70,6 +83,9 @@ pub(crate) struct ServerRecord {
     pub(crate) snapshots: Value,
     /// Whether it backs volumes up.
     pub(crate) backs_up_volumes: bool,
+    /// Its public key for the [`Bequest`]. No snapshot has the private one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) backup_key: Option<String>,
     /// Releases up to 0.1.3 do not record them: see [`ServerRecord::protections`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) protections: Option<Protections>,
@@ -127,8 +143,16 @@ impl ClusterRecord {
                 self.note_volume(name, volume);
             }
         }
+        if present.is_some_and(Self::wants_volume_backups) || self.wants_volume_backups() {
+            self.volume_backups.get_or_insert_default();
+        }
         self.raise_epoch();
         self
+    }
+
+    /// Release 0.1.3 says so only in the entries of the servers that make them.
+    pub(crate) fn wants_volume_backups(&self) -> bool {
+        self.volume_backups.is_some() || self.servers.values().any(|it| it.backs_up_volumes)
     }
 
     /// The protections of all servers, which a new one takes.

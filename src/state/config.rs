@@ -2,7 +2,7 @@
 //!
 //! Keys, types and validation come from the clap definitions, so a new flag is a key without further work. The file's
 //! settings become arguments, except for the flags that the command line or the environment gives. Other commands
-//! take from it the keys that locate the server's data.
+//! take from it the keys that locate the server's data and backups.
 
 mod file;
 #[cfg(test)]
@@ -24,6 +24,8 @@ use file::Setting;
 pub(crate) const ID: &str = "pintle-config";
 /// The variable that names the file.
 pub(crate) const VARIABLE: &str = "PINTLE_CONFIG";
+/// The hidden flag that gets the file's password of the volumes' backups. The visible one would make each restore include them.
+pub(crate) const CONFIGURED_PASSWORD: &str = "configured-password-file";
 const DATA_DIR: &str = "data-dir";
 
 /// Adds `--config` to the root command, and to each command that has `--data-dir`.
@@ -82,7 +84,18 @@ pub(crate) fn apply(
         arguments.splice(at..at, added.collect::<Vec<_>>());
         return Ok((command, arguments));
     }
-    let shared = [DATA_DIR, "snapshot-dir", "snapshot-recipient"];
+    let shared = [
+        DATA_DIR,
+        "snapshot-dir",
+        "snapshot-recipient",
+        CONFIGURED_PASSWORD,
+    ];
+    for password in settings
+        .iter_mut()
+        .filter(|it| it.key == "volume-backup-password-file")
+    {
+        CONFIGURED_PASSWORD.clone_into(&mut password.key);
+    }
     settings.retain(|it| shared.contains(&it.key.as_str()) || it.key.starts_with("s3-"));
     Ok((with_defaults(command, &settings), arguments))
 }

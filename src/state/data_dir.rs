@@ -42,6 +42,8 @@ pub(crate) const NODE_NAME: &str = "pintle.node";
 pub(crate) const SNAPSHOT_TARGET: &str = "pintle.snapshots";
 /// Records where the server keeps the backups of volumes, and the file with their password.
 pub(crate) const VOLUME_BACKUPS: &str = "pintle.volume-backups";
+/// Holds the password and the bucket's credentials that a server has inherited from another.
+pub(crate) const INHERITED_SECRETS: &str = "pintle.backup-secrets";
 /// A server's copy of the cluster's record.
 pub(crate) const CLUSTER_RECORD: &str = "pintle.cluster";
 /// Records an upgrade that can still be rolled back.
@@ -81,6 +83,7 @@ const CLUSTER_ENTRIES: &[&str] = &[
     NODE_NAME,
     SNAPSHOT_TARGET,
     VOLUME_BACKUPS,
+    INHERITED_SECRETS,
     CLUSTER_RECORD,
     UPGRADE,
     TRASH_RETENTION,

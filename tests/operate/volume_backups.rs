@@ -1,5 +1,7 @@
 //! Backups of volumes and images with restic. PostgreSQL and a real S3 server are in the drills.
 
+mod outcome;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -7,7 +7,7 @@ product: [., ':!*.md', ':!docs', ':!exercises', ':!tests', ':!*/tests/*', ':!*/t
 
 groups:
   code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
-  pages: [README.md, docs/start, docs/applications/programs.md, docs/store/programs.md, docs/store/clients.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/containerd/*.conflist, docs/examples]
+  pages: [README.md, docs/start, docs/applications/programs.md, docs/store/programs.md, docs/store/clients.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/reference/site-fields.md, docs/containerd/*.conflist, docs/examples]
   tasks: [xtask/src/command.rs, xtask/src/conda.rs, xtask/src/partition.rs, xtask/src/peers*, xtask/src/process.rs, xtask/src/suite.rs, xtask/src/test_target.rs]
   harness: [tests/harness, tests/fixtures, tests/peers/go.*, tests/peers/kube, docs/containerd/*.conflist, ':!*.md']
   cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/peers/kube]

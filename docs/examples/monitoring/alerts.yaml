@@ -68,6 +68,21 @@ spec:
             summary: A local volume has missed two backups in a row, or has never had one.
             description: >-
               PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has no recent backup. `pintle status` has the cause.
+        - alert: PintleVolumeNotBackedUp
+          expr: max by (namespace, persistentvolumeclaim, reason) (pintle_volume_backup_problem{reason!="Stale"}) == 1
+          for: 1h
+          labels: {severity: critical}
+          annotations:
+            summary: A claim has no backup that can be restored.
+            description: >-
+              PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }}: {{ $labels.reason }}. `pintle status` has the remedy.
+        - alert: PintleVolumeBackupDamaged
+          expr: increase(pintle_volume_backup_damages_total[1d]) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: Files of a backup were lost or corrupt.
+            description: >-
+              Server {{ $labels.instance }} makes a complete backup again, but earlier ones may be lost. Check its bucket or disk.
         - alert: PintleVolumeUnhealthy
           expr: pintle_volume_problem{reason!="VolumeSizeExceeded"} == 1
           for: 5m

@@ -46,6 +46,21 @@ pub fn parse_recipient(text: &str) -> Result<String, Error> {
     Ok(recipient(text)?.to_string())
 }
 
+/// Returns the public key of an identity file, which it creates if it is missing.
+pub fn ensure_identity(path: &Path) -> io::Result<String> {
+    if !path.exists() {
+        let secret = x25519::Identity::generate().to_string();
+        osutil::fs::write_private(
+            path,
+            age::secrecy::ExposeSecret::expose_secret(&secret).as_bytes(),
+        )?;
+    }
+    let identity: x25519::Identity = std::fs::read_to_string(path)?
+        .parse()
+        .map_err(io::Error::other)?;
+    Ok(identity.to_public().to_string())
+}
+
 fn recipient(text: &str) -> Result<x25519::Recipient, Error> {
     text.parse().map_err(|_| Error::Recipient)
 }

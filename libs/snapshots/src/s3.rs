@@ -54,6 +54,20 @@ impl S3 {
         format!("s3://{}/{}", self.configured.name(), self.key(name))
     }
 
+    /// The region, which may come from the environment.
+    pub fn region(&self) -> &str {
+        self.configured.region()
+    }
+
+    /// Its credentials, as the content of a credentials file.
+    pub fn credentials_file(&self) -> String {
+        let (key, secret) = (self.credentials.key(), self.credentials.secret());
+        let token = self.credentials.token().unwrap_or_default();
+        format!(
+            "aws_access_key_id={key}\naws_secret_access_key={secret}\naws_session_token={token}\n"
+        )
+    }
+
     /// The objects that are named like snapshots, with their sizes.
     pub async fn list(&self) -> anyhow::Result<Vec<(Name, u64)>> {
         let objects = self.list_below(name::PREFIX, "").await?.into_iter();

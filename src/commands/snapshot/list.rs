@@ -69,8 +69,8 @@ impl List {
         let data_dir = &self.admin.data_dir;
         let target = self.target.or_recorded(data_dir)?;
         if self.volumes {
-            let catalog = volumes::open(&self.password.required(data_dir)?, &target, data_dir)?;
-            return volumes::list(&catalog, self.output, out).await;
+            let policy = self.password.required(data_dir)?;
+            return volumes::list(&policy, &target, data_dir, self.output, out).await;
         }
         let dir = target.dir(data_dir);
         let s3 = if self.local { None } else { target.s3()? };

@@ -44,6 +44,11 @@ impl RestoreVolume {
         let claim = &self.claim;
         let data_dir = &self.admin.data_dir;
         split_claim(claim)?;
+        let existing = if self.replace {
+            Existing::Replace
+        } else {
+            Existing::ReplaceIfEmpty
+        };
         let api = self.admin.api().await?;
         let catalog = volumes::open(
             &self.password.required(data_dir)?,
@@ -51,16 +56,53 @@ impl RestoreVolume {
             data_dir,
         )?;
         let mut present = Cluster::of(api.clone(), "").await?.find(claim).cloned();
-        let backup = self
-            .choose(
-                &catalog,
-                present.as_ref().map(|it| &*it.record.persistent_volume),
-            )
-            .await?;
+        let (namespace, name) = split_claim(claim)?;
+        let object = call::find(
+            &api,
+            &format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims"),
+            name,
+        )
+        .await?;
+        let bound = object
+            .as_ref()
+            .map(|it| call::text(it, "/spec/volumeName"))
+            .filter(|it| !it.is_empty());
+        let volume = present
+            .as_ref()
+            .map(|it| &*it.record.persistent_volume)
+            .or(bound);
+        let backup = self.choose(&catalog, volume).await?;
         let recorded = backup
             .record
             .as_ref()
             .context("that is a backup of images")?;
+        if let Some(bound) = bound
+            && let Some((directory, _)) = restore::find_directory(&api, bound).await?
+        {
+            ensure!(
+                self.node.is_none(),
+                "the PV {bound} decides where {claim} is: omit --node, or delete the claim and the PV to get a volume of Pintle's"
+            );
+            let (path, progress) = (directory.path.clone(), Progress::shown());
+            let source = (&*backup.repository, &*backup.id);
+            let note = restore::directory(
+                &self.admin,
+                &catalog,
+                directory,
+                source,
+                existing,
+                &progress,
+            )
+            .await?;
+            drop(progress);
+            writeln!(
+                out,
+                "Restored {claim} in {} as it was at {:.0}.",
+                path.display(),
+                backup.time
+            )?;
+            return note.map_or(Ok(()), |note| Ok(writeln!(out, "{note}")?));
+        }
         let node = self
             .node
             .as_ref()
@@ -99,11 +141,7 @@ impl RestoreVolume {
             id: &backup.id,
             directory: &directory,
             record: &record,
-            existing: if self.replace {
-                Existing::Replace
-            } else {
-                Existing::ReplaceIfEmpty
-            },
+            existing,
             job: None,
         };
         let cluster = cluster.reread().await?;

@@ -117,12 +117,15 @@ impl Save {
             writeln!(out, "uploaded {}", s3.url(&name))?;
         }
         for catalog in &catalogs {
-            if self.path.is_some() {
-                writeln!(out, "saving the volumes in {}", catalog.location(""))?;
-            }
+            writeln!(out, "saving the volumes in {}", catalog.location(""))?;
             let name = saved.manifest.name();
             let saving = volumes::save(&self.admin, catalog, &name, out);
             interruptible("the backup of the volumes", saving).await?;
+        }
+        if policy.is_none() && !self.no_volumes && record.wants_volume_backups() {
+            warn(
+                "the volumes were not backed up: run this on the server that backs them up, or pass --volume-backup-password-file",
+            );
         }
         match refusal {
             Some(refusal) if !self.local || wants_usual => Err(refusal.into()),

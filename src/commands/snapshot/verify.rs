@@ -12,10 +12,12 @@ use super::volumes;
 use crate::host::progress::{Progress, warn};
 use crate::operations::admin::Admin;
 use crate::operations::backup::file::Manifest;
-use crate::operations::backup::name::Kind;
+use crate::operations::backup::name::{Kind, cluster_of};
 use crate::operations::backup::succession::Contents;
 use crate::operations::backup::target::Target;
 use crate::operations::backup::{self, directory, install, save};
+use crate::operations::cluster_record;
+use crate::operations::volume_backup::audit::{self, Extent};
 use crate::operations::volume_backup::catalog::Catalog;
 use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::volume_backup::{exclusively, restore};
@@ -36,6 +38,11 @@ pub(super) struct Verify {
     #[command(flatten)]
     target: Target,
 }
+
+/// The faults of the volumes' backups, if files are among them.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}; on the running cluster, `pintle snapshot save` makes a complete backup again")]
+struct Damaged(String);
 
 impl Verify {
     pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -82,12 +89,7 @@ impl Verify {
         self.verify_upload(&target, &manifest.name().to_string(), &path, &scratch, out)
             .await?;
         let Some(policy) = self.password.or_recorded(data_dir)? else {
-            if contents
-                .record
-                .servers
-                .values()
-                .any(|it| it.backs_up_volumes)
-            {
+            if contents.record.wants_volume_backups() {
                 warn(
                     "the backups of its volumes were not verified: pass --volume-backup-password-file",
                 );
@@ -96,12 +98,26 @@ impl Verify {
         };
         let (catalog, _) =
             volumes::for_snapshot(&policy, &target, data_dir, &path, &manifest).await?;
-        let verifying = verify_volumes(&catalog, &contents, &manifest, out);
         if Lock::holder(data_dir).is_none() {
-            return verifying.await;
+            return verify_volumes(&catalog, &contents, &manifest, out).await;
         }
+        let api = self.admin.api().await?;
+        let record = cluster_record::read(self.admin.store()?).await?.record;
+        volumes::warn_of_uncovered(&self.admin, &record).await?;
         // The server's retention must not rewrite a repository meanwhile.
-        exclusively(&self.admin.api().await?, verifying).await
+        exclusively(&api, async {
+            let verified = verify_volumes(&catalog, &contents, &manifest, out).await;
+            let is_own =
+                !record.is_copy && cluster_of(data_dir)?.as_ref() == Some(&manifest.cluster);
+            if is_own && verified.as_ref().is_err_and(|it| it.is::<Damaged>()) {
+                // So `status` reports it, and the next backup repairs it.
+                if let Err(error) = audit::run(&api, &catalog, &record, Extent::All).await {
+                    warn(&format!("{error:#}"));
+                }
+            }
+            verified
+        })
+        .await
     }
 
     /// Verifies the copy of a local snapshot in the bucket, which is the one that outlasts the machine.
@@ -150,14 +166,19 @@ async fn verify_volumes(
             .iter()
             .map(|claim| format!("{claim} has no backup")),
     );
+    let mut is_damaged = false;
     for backup in &selection.backups {
         let label = backup.label();
         let progress = Progress::shown();
         progress.step("reading a backup");
-        let verified = catalog.verify(&backup.repository).await;
+        let verified = catalog.verify(backup).await;
         drop(progress);
         match verified {
-            Ok(()) => writeln!(
+            Ok(Some(damage)) => {
+                is_damaged = true;
+                faults.push(format!("{label}: {damage}"));
+            }
+            Ok(None) => writeln!(
                 out,
                 "the backup {} of {label} is intact: {:.0}",
                 backup.short_id(),
@@ -175,6 +196,7 @@ async fn verify_volumes(
             }
         }
     }
+    ensure!(!is_damaged, Damaged(faults.join("; ")));
     ensure!(faults.is_empty(), "{}", faults.join("; "));
     Ok(())
 }

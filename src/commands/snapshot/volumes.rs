@@ -14,9 +14,11 @@ use crate::operations::admin::Admin;
 use crate::operations::backup::file::Manifest;
 use crate::operations::backup::name::{Name, cluster_of};
 use crate::operations::backup::target::Target;
+use crate::operations::cluster_record;
 use crate::operations::volume_backup::catalog::{Backup, Catalog};
 use crate::operations::volume_backup::policy::Policy;
-use crate::operations::volume_backup::save;
+use crate::operations::volume_backup::{coverage, save};
+use crate::state::cluster_record::ClusterRecord;
 
 /// The repositories of the cluster in a data directory.
 pub(super) fn open(policy: &Policy, target: &Target, data_dir: &Path) -> anyhow::Result<Catalog> {
@@ -61,7 +63,17 @@ pub(super) async fn save(
     drop(progress);
     reports.sort_by(|one, other| one.label.cmp(&other.label));
     let mut failures = Vec::new();
-    for save::Report { label, outcome } in reports {
+    for save::Report {
+        label,
+        outcome,
+        damage,
+    } in reports
+    {
+        if let Some(damage) = damage {
+            warn(&format!(
+                "{label}: {damage}, so earlier backups may not be restorable"
+            ));
+        }
         match outcome {
             Ok(Some(stored)) => {
                 let paused = Duration::from_millis(stored.saved.paused_millis).as_secs_f64();
@@ -75,11 +87,28 @@ pub(super) async fn save(
             Err(error) => failures.push(format!("{label}: {error:#}")),
         }
     }
+    let mut record = cluster_record::read(admin.store()?).await?.record;
+    // The command may have a password that no server has.
+    record.volume_backups.get_or_insert_default();
+    warn_of_uncovered(admin, &record).await?;
     ensure!(
         failures.is_empty(),
         "failed to back up {}",
         failures.join("; ")
     );
+    Ok(())
+}
+
+/// Names each claim that no backup includes.
+pub(super) async fn warn_of_uncovered(admin: &Admin, record: &ClusterRecord) -> anyhow::Result<()> {
+    for volume in coverage::read(&admin.api().await?, record).await? {
+        if volume.source.is_none() && volume.verdict.problem().is_some() {
+            warn(&format!(
+                "{} is left out: {}",
+                volume.record.claim, volume.verdict
+            ));
+        }
+    }
     Ok(())
 }
 
@@ -104,13 +133,42 @@ pub(super) async fn all(catalog: &Catalog) -> anyhow::Result<Vec<Backup>> {
     Ok(backups)
 }
 
+/// Lists the backups of the data directory's cluster, or on a new machine those of all clusters.
 pub(super) async fn list(
-    catalog: &Catalog,
+    policy: &Policy,
+    target: &Target,
+    data_dir: &Path,
     format: Format,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
-    let backups = all(catalog).await?;
-    let cells = |it: &Backup| {
+    let clusters = match cluster_of(data_dir)? {
+        Some(own) => [own].into(),
+        None => Catalog::clusters(target, data_dir).await?,
+    };
+    ensure!(
+        !clusters.is_empty(),
+        "found no backups of volumes: pass the --s3-bucket or the --snapshot-dir that has them"
+    );
+    let (mut backups, mut failures) = (Vec::new(), Vec::new());
+    for cluster in &clusters {
+        let catalog = Catalog::open(policy, target, data_dir, cluster)?;
+        match all(&catalog).await {
+            Ok(found) => backups.extend(
+                found
+                    .into_iter()
+                    .map(|it| (catalog.location(&it.repository), it)),
+            ),
+            // It may have another password.
+            Err(error) => failures.push(error),
+        }
+    }
+    if let Some(error) = failures.pop_if(|_| backups.is_empty()) {
+        return Err(error);
+    }
+    failures
+        .iter()
+        .for_each(|error| warn(&format!("{error:#}")));
+    let cells = |(_, it): &(String, Backup)| {
         [
             format!("{:.0}", it.time),
             it.short_id().to_owned(),
@@ -119,10 +177,10 @@ pub(super) async fn list(
             it.snapshot.to_string(),
         ]
     };
-    let object = |it: &Backup| {
+    let object = |(location, it): &(String, Backup)| {
         json!({
             "created": it.time, "id": it.id, "of": it.label(), "node": it.node, "snapshot": it.snapshot.to_string(),
-            "repository": catalog.location(&it.repository),
+            "repository": location,
         })
     };
     match format {

@@ -52,7 +52,11 @@ pub(super) fn not_older(from: Release, to: Release) -> anyhow::Result<()> {
 }
 
 pub(super) async fn is_healthy(admin: &Admin) -> anyhow::Result<()> {
-    let report = Report::collect(admin).await?;
+    let mut report = Report::collect(admin).await?;
+    // An upgrade touches no volume.
+    report
+        .problems
+        .retain(|it| !report.backup_problems.contains(it));
     ensure!(
         report.problems.is_empty(),
         "the cluster is not healthy: {}",

@@ -1,8 +1,10 @@
 //! `pintle volume export`.
 
 use std::io::{IsTerminal as _, Write};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use addons::local_volume::Locked;
 use anyhow::{Context as _, ensure};
 
 use super::archive;
@@ -32,8 +34,10 @@ impl Export {
             self.live || !is_used,
             "a pod uses {name}: stop it first, for example by scaling its workload to 0, or pass --live"
         );
-        let write =
-            |to: &mut dyn Write| with_files(&disk, |files| archive::create(files, to, is_used));
+        let write = |to: &mut dyn Write| match is_used {
+            true => export_live(disk, to),
+            false => with_files(&disk, |files| archive::create(files, to, false)),
+        };
         if self.file == Path::new("-") {
             ensure!(
                 !std::io::stdout().is_terminal(),
@@ -53,4 +57,18 @@ impl Export {
         output_owner::hand_over(&self.file);
         Ok(writeln!(out, "Exported {name} to {shown}.")?)
     }
+}
+
+/// Exports a volume that a pod has mounted. It releases the lock, for which a pod that replaces that one would wait.
+fn export_live(disk: Locked, out: &mut dyn Write) -> anyhow::Result<()> {
+    let files = disk.mount()?;
+    let identity = || files.metadata().map(|it| (it.dev(), it.ino())).ok();
+    let before = identity();
+    drop(disk);
+    archive::create(&files, out, true)?;
+    ensure!(
+        identity() == before,
+        "the volume was replaced or deleted meanwhile, so the archive may lack files"
+    );
+    Ok(())
 }

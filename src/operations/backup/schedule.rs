@@ -27,11 +27,12 @@ use super::history::{ARCHIVE, Archive};
 use super::name::{self, Kind, Name, store_id};
 use super::policy::PolicyFlags;
 use super::save::{self, Destination};
-use super::target::{Refusal, Target};
+use super::target::{DEFAULT_INTERVAL, Refusal, Target};
 use crate::host::progress::Progress;
 use crate::operations::cluster_record;
 use crate::operations::health::Condition;
 use crate::state::cluster_record::ClusterRecord;
+use crate::state::data_dir::SNAPSHOT_TARGET;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;
 use crate::state::key_digests::KeyDigests;
@@ -40,8 +41,6 @@ use crate::state::key_digests::KeyDigests;
 const REFUSED_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Until a snapshot has the new keys, a restore on a new machine would bring back the withdrawn ones.
 const KEYS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// That of `--snapshot-interval`.
-const DEFAULT_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 /// When the archive has grown by this much, a snapshot is taken early, so that retention bounds the archive's size.
 const ARCHIVE_BYTES_PER_SNAPSHOT: u64 = 1 << 30;
 const MEMBER_DIRECTORY: &str = "store/member";
@@ -90,10 +89,6 @@ struct Schedule<'a> {
     store: Route,
     /// The Raft index up to which the archive is known to have no gap since the newest snapshot.
     archived: u64,
-    /// The snapshot that S3 is up to date with.
-    uploaded: Option<Name>,
-    /// Whether the bucket has been listed since the start.
-    has_reached_s3: bool,
     /// Tells the backup of volumes what to follow.
     taken: watch::Sender<Taken>,
 }
@@ -102,9 +97,9 @@ impl ScheduleFlags {
     /// Checks the flags. Unreadable S3 credentials or CAs are only logged: they stop the uploads, not the server.
     pub(crate) fn check(&self, data_dir: &Path) -> anyhow::Result<()> {
         let settings = self.policy.settings(data_dir);
-        let is_off = interval(&settings).is_zero();
+        let is_off = settings.interval().is_zero();
         ensure!(
-            is_off || interval(&settings) >= Duration::from_secs(1),
+            is_off || settings.interval() >= Duration::from_secs(1),
             "--snapshot-interval must be 0 or at least 1s"
         );
         ensure!(
@@ -171,7 +166,7 @@ impl ScheduleFlags {
         condition: watch::Sender<Condition>,
         taken: watch::Sender<Taken>,
     ) -> Infallible {
-        let interval = interval(&self.policy.settings(data_dir));
+        let interval = self.policy.settings(data_dir).interval();
         INTERVAL
             .with_label_values(NO_LABELS)
             .set(interval.as_secs_f64());
@@ -189,14 +184,12 @@ impl ScheduleFlags {
             data_dir,
             store,
             archived: 0,
-            uploaded: None,
-            has_reached_s3: false,
             taken,
         };
         let mut ledger = None;
         let mut backoff = schedule::backoff(interval);
         loop {
-            let keys_changed = change_of(data_dir.join("pki"));
+            let changed = change_of(["pki", SNAPSHOT_TARGET].map(|it| data_dir.join(it)));
             let wait = match schedule.round(&mut ledger).await {
                 Ok(wait) => {
                     let refusals = Vec::from_iter(schedule.refusal.map(|it| it.to_string()));
@@ -216,14 +209,18 @@ impl ScheduleFlags {
                     backoff.next_delay()
                 }
             };
-            let _ = tokio::time::timeout(wait.min(CHECK_INTERVAL), keys_changed).await;
+            let _ = tokio::time::timeout(wait.min(CHECK_INTERVAL), changed).await;
         }
     }
 }
 
-/// Completes soon after a file of the directory is replaced, from this call on.
-fn change_of(directory: PathBuf) -> impl Future<Output = ()> {
-    let modified = move || directory.metadata().and_then(|it| it.modified()).ok();
+/// Completes soon after one of these, or a file in it, is replaced, from this call on.
+fn change_of(paths: [PathBuf; 2]) -> impl Future<Output = ()> {
+    let modified = move || {
+        paths
+            .each_ref()
+            .map(|it| it.metadata().and_then(|it| it.modified()).ok())
+    };
     let before = modified();
     async move {
         loop {
@@ -322,12 +319,8 @@ impl Schedule<'_> {
         }
     }
 
-    /// Uploads the newest snapshot. Until there is one, it only checks that the bucket can be listed.
+    /// Uploads the newest snapshot unless the bucket has it, so also after that was emptied.
     async fn sync_bucket(&mut self, newest: Option<&Local>, ledger: &Ledger) -> anyhow::Result<()> {
-        let name = newest.map(|it| it.manifest.name());
-        if self.has_reached_s3 && self.uploaded == name {
-            return Ok(());
-        }
         let Some(s3) = self.target.s3()? else {
             return Ok(());
         };
@@ -339,13 +332,12 @@ impl Schedule<'_> {
             note_success("s3", name.created);
             schedule::prune(&s3, &name, &stored, ledger, self.retention).await?;
         }
-        (self.has_reached_s3, self.uploaded) = (true, name);
         Ok(())
     }
 
     fn remaining(&self, newest: Option<&Local>) -> Duration {
         let newest = newest.map(|it| it.manifest.created);
-        schedule::remaining(interval(&self.target), newest, &self.data_dir.join("store"))
+        schedule::remaining(self.target.interval(), newest, &self.data_dir.join("store"))
     }
 
     /// Whether the cluster's keys have been replaced since the newest snapshot, whose restore would undo that.
@@ -419,10 +411,6 @@ fn open_ledger(data_dir: &Path, candidates: &[Local], raft_index: u64) -> anyhow
             && it.store.raft_index <= raft_index
     });
     Ledger::open(&directory, own.map(|it| it.name()).collect())
-}
-
-fn interval(settings: &Target) -> Duration {
-    settings.interval.unwrap_or(DEFAULT_INTERVAL)
 }
 
 fn archives(settings: &Target) -> bool {

@@ -8,9 +8,11 @@ use addons::local_volume::{GENERATION, NEWEST_COPY, Volume};
 use anyhow::Context as _;
 use apiserver::storage::encoding;
 use bytes::Bytes;
-use serde_json::Value;
+use k8s_openapi::api::core::v1::PersistentVolume;
+use serde_json::{Value, json};
 use store::snapshot::Import;
 
+use super::local_directory::Directory;
 use crate::operations::key_rotation::plan;
 use crate::state::cluster_record::{self, ClusterRecord, LocalCopy};
 use crate::state::data_dir::cluster_files::ClusterFiles;
@@ -18,7 +20,7 @@ use crate::state::data_dir::rotation::{self, Phase, Rotation};
 use crate::state::key_digests::{self, ENCRYPTION, KeyDigests};
 use crate::state::settings::encryption;
 
-const VOLUMES: &str = "/registry/persistentvolumes/";
+pub(crate) const VOLUMES: &str = "/registry/persistentvolumes/";
 const CLAIMS: &str = "/registry/persistentvolumeclaims/";
 /// The annotation of a claim whose volume is left out of backups if it is `false`.
 pub(crate) const WANTS_BACKUP: &str = "pintle.io/backup";
@@ -31,6 +33,8 @@ pub(crate) struct Contents {
     pub(crate) record: ClusterRecord,
     /// The local volumes, by the names of their PVs.
     pub(crate) volumes: BTreeMap<String, Volume>,
+    /// The claims of the other PVs that are [directories](Directory) of a node, by the names of the PVs.
+    pub(crate) directories: BTreeMap<String, String>,
     /// Whether some PVs are encrypted, and so cannot be edited.
     pub(crate) has_encrypted_volumes: bool,
     /// Whether the snapshot lacks the key of some PVs, which are then missing from `volumes`.
@@ -75,14 +79,30 @@ impl Contents {
         let record = values
             .get(cluster_record::KEY)
             .and_then(|it| serde_json::from_slice(it).ok());
-        let volumes = values.iter().filter_map(|(key, value)| {
+        let (mut volumes, mut directories) = (BTreeMap::new(), BTreeMap::new());
+        let decoded = values.iter().filter_map(|(key, value)| {
             let name = key.strip_prefix(VOLUMES)?.to_owned();
-            let volume = Volume::of(serde_json::from_value(encoding::decode(value).ok()?).ok()?)?;
-            Some((name, volume))
+            let object: PersistentVolume =
+                serde_json::from_value(encoding::decode(value).ok()?).ok()?;
+            Some((name, object))
         });
+        for (name, object) in decoded {
+            let is_bound = object
+                .status
+                .as_ref()
+                .is_some_and(|it| it.phase.as_deref() == Some("Bound"));
+            let directory = Directory::of(&object).ok().filter(|_| is_bound);
+            match (Volume::of(object), directory) {
+                (Some(volume), _) => drop(volumes.insert(name, volume)),
+                (None, directory) => {
+                    directories.extend(directory.map(|it| (name, it.record.claim)))
+                }
+            }
+        }
         Ok(Self {
             record: record.unwrap_or_default(),
-            volumes: volumes.collect(),
+            volumes,
+            directories,
             has_encrypted_volumes,
             has_unreadable_volumes: has_encrypted(&values, VOLUMES),
             excluded: values
@@ -171,9 +191,21 @@ impl Succession {
     pub(crate) fn addition(&self) -> (Bytes, Bytes) {
         (
             cluster_record::KEY.into(),
-            serde_json::json!(self.record).to_string().into(),
+            json!(self.record).to_string().into(),
         )
     }
+}
+
+/// A stored PV of a [`Directory`], changed so that its pods wait for its restore. With `node`, it moves to that one.
+pub(crate) fn awaiting_restore(stored: &[u8], node: Option<&str>) -> Option<Bytes> {
+    let mut object = encoding::decode(stored).ok()?;
+    object["metadata"]["annotations"][kubelet::volume::AWAITS_RESTORE] = "true".into();
+    if let Some(node) = node {
+        let host = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [node]});
+        object["spec"]["nodeAffinity"] =
+            json!({"required": {"nodeSelectorTerms": [{"matchExpressions": [host]}]}});
+    }
+    encoding::encode(&mut object, true).ok()
 }
 
 /// The present files of a data directory, which also decrypt the Secrets of a snapshot with `earlier` files.

@@ -18,6 +18,9 @@ use crate::state::cluster_record::{ClusterRecord, ServerRecord};
 use crate::state::data_dir::SNAPSHOT_TARGET;
 use snapshots::s3::{S3, S3Flags};
 
+/// That of `--snapshot-interval`.
+pub(super) const DEFAULT_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
+
 /// The flags that say where snapshots are kept.
 #[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -26,7 +29,7 @@ pub(crate) struct Target {
     #[arg(long)]
     pub(super) snapshot_dir: Option<PathBuf>,
     #[command(flatten)]
-    pub(super) s3: S3Flags,
+    pub(crate) s3: S3Flags,
     /// The age public keys that the server encrypts to.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -154,6 +157,22 @@ impl Target {
         }
         inherited.record(data_dir)?;
         Ok(true)
+    }
+
+    /// The same with what it lacks of the bucket, retention and schedule of a server whose backups it takes over.
+    pub(crate) fn standing_in_for(mut self, other: Self) -> Self {
+        if !self.has_bucket() {
+            self.s3 = other.s3;
+        }
+        self.retention = self.retention.or(other.retention);
+        // A running schedule cannot be turned off.
+        self.interval = self.interval.or(other.interval.filter(|it| !it.is_zero()));
+        self
+    }
+
+    /// The time between scheduled snapshots; 0 if there are none.
+    pub(crate) fn interval(&self) -> Duration {
+        self.interval.unwrap_or(DEFAULT_INTERVAL)
     }
 
     /// The same with the bucket of a lost server, unless it has one.

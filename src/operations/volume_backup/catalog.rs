@@ -5,6 +5,7 @@
 //! restic/<cluster ID>/images/<name of the node>/
 //! ```
 
+pub(super) mod inventory;
 #[cfg(test)]
 mod tests;
 
@@ -28,7 +29,7 @@ use crate::clients::restic::{self, Restic};
 use crate::operations::backup::Taken;
 use crate::operations::backup::name::Name;
 use crate::operations::backup::target::Target;
-use crate::state::cluster_record::ClusterRecord;
+use crate::state::cluster_record::{ClusterRecord, LocalCopy};
 
 /// The beginnings of the names of repositories.
 pub(crate) const VOLUMES: &str = "volumes/";
@@ -48,6 +49,8 @@ const UNUSED: &str = "unused-";
 pub(crate) struct Catalog {
     storage: Arc<Storage>,
     pub(super) password: String,
+    /// The name of this server, if the repositories are in a directory.
+    server: Option<String>,
 }
 
 /// One backup, which restic calls a snapshot.
@@ -89,8 +92,14 @@ impl Catalog {
         cluster: &str,
     ) -> anyhow::Result<Self> {
         restic::version()?;
+        let copy = LocalCopy::of_present_cluster(data_dir).filter(|_| !target.has_bucket());
         Ok(Self {
-            storage: Arc::new(Storage::new(target, data_dir, cluster)?),
+            server: copy.and_then(|it| Some(it.own()?.name.clone())),
+            storage: Arc::new(Storage::new(
+                &target.absolute()?,
+                &std::path::absolute(data_dir)?,
+                cluster,
+            )?),
             password: policy.password()?,
         })
     }
@@ -98,6 +107,24 @@ impl Catalog {
     /// The path or URL of a repository.
     pub(crate) fn location(&self, repository: &str) -> String {
         self.storage.location(repository)
+    }
+
+    /// As [`Catalog::location`], for any machine: a path begins with the server's name and a colon.
+    pub(super) fn place(&self, repository: &str) -> String {
+        let server = self.server.as_ref().map(|it| format!("{it}:"));
+        server.unwrap_or_default() + &self.location(repository)
+    }
+
+    /// The IDs of the clusters that have repositories in a target.
+    pub(crate) async fn clusters(
+        target: &Target,
+        data_dir: &Path,
+    ) -> anyhow::Result<BTreeSet<String>> {
+        let files = Storage::new(target, data_dir, "")?.list("").await?;
+        Ok(files
+            .iter()
+            .filter_map(|it| Some(it.0.split_once('/')?.0.to_owned()))
+            .collect())
     }
 
     /// The names of the repositories, with those that have lost their config file.
@@ -133,17 +160,6 @@ impl Catalog {
         Ok(backups)
     }
 
-    /// Reads all data of a repository back, and checks it.
-    pub(crate) async fn verify(&self, repository: &str) -> anyhow::Result<()> {
-        self.run(
-            repository,
-            Access::Read,
-            &["check", "--read-data", "--no-lock"],
-        )
-        .await
-        .map(drop)
-    }
-
     /// Makes a repository ready for a backup, and returns those that it has. `known` are the repositories that exist.
     pub(super) async fn prepare(
         &self,
@@ -165,7 +181,12 @@ impl Catalog {
         self.check_password(known).await?;
         // An interrupted creation leaves a key, which restic refuses to replace.
         let left = self.storage.list(&format!("{repository}/")).await?;
-        if left.iter().any(|it| !it.0.starts_with("keys/")) {
+        let is_harmless = |name: &str| {
+            ["keys/", "locks/", UNUSED, inventory::NAME]
+                .iter()
+                .any(|it| name.starts_with(it))
+        };
+        if !left.iter().all(|it| is_harmless(&it.0)) {
             bail!(
                 "{} holds files that are no repository: move them away",
                 self.location(repository)
@@ -195,21 +216,16 @@ impl Catalog {
         let arguments = ["forget", "--prune"]
             .into_iter()
             .chain(expired.iter().map(|it| it.id.as_str()));
-        match self
-            .run(repository, Access::All, &Vec::from_iter(arguments))
-            .await
-        {
+        match self.prune(repository, &Vec::from_iter(arguments)).await {
             // Someone reads it. The next backup tries again.
             Err(error) if matches!(error.downcast_ref(), Some(restic::Error::Locked)) => Ok(()),
-            forgotten => forgotten.map(drop),
+            forgotten => forgotten,
         }
     }
 
     /// Deletes the data of backups that were not completed.
     pub(super) async fn discard_unfinished(&self, repository: &str) -> anyhow::Result<()> {
-        self.run(repository, Access::All, &["prune"])
-            .await
-            .map(drop)
+        self.prune(repository, &["prune"]).await
     }
 
     /// Notes whether a repository is in use as of a server's `current` snapshot. Returns since when it has not been.
@@ -340,11 +356,10 @@ pub(super) fn tags(
         format!("{EPOCH}{epoch}"),
         format!("{NUMBER}{number}"),
     ];
-    if let Content::Volume {
-        record, generation, ..
-    } = content
-    {
+    if let Content::Volume { generation, .. } = content {
         tags.push(format!("{GENERATION}{generation}"));
+    }
+    if let Some(record) = content.record() {
         // restic splits a tag at its commas.
         tags.push(format!(
             "{RECORD}{}",

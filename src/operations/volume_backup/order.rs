@@ -45,13 +45,31 @@ pub(crate) enum Content {
         /// That of its PV.
         generation: u64,
     },
+    /// A [directory](crate::operations::backup::local_directory) of the user's. Only a node that [says so](Inspection) knows this.
+    Directory {
+        path: PathBuf,
+        record: Record,
+    },
     Images,
+}
+
+impl Content {
+    /// `None` for images.
+    pub(crate) fn record(&self) -> Option<&Record> {
+        match self {
+            Self::Volume { record, .. } | Self::Directory { record, .. } => Some(record),
+            Self::Images => None,
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Inspection {
     pub(crate) has_images: bool,
+    /// Whether it takes orders for a [`Content::Directory`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) knows_directories: bool,
     /// Why restic cannot be used.
     pub(crate) obstacle: Option<String>,
 }

@@ -17,9 +17,10 @@ pub(crate) struct PolicyFlags {
     /// password in this file; needs restic, and later starts remember it
     #[arg(long, value_name = "FILE")]
     volume_backup_password_file: Option<PathBuf>,
-    /// Forget the --volume-backup-password-file of earlier starts
+    /// Forget the --volume-backup-password-file of earlier starts, and do not take the backups over from a lost server;
+    /// on the last server that makes them, this turns them off for the cluster
     #[arg(long, conflicts_with = "volume_backup_password_file")]
-    no_volume_backup: bool,
+    pub(crate) no_volume_backup: bool,
 }
 
 /// The flag of a command that reads or writes backups of volumes.
@@ -28,13 +29,15 @@ pub(crate) struct PasswordFlag {
     /// File with the password of the volumes' backups [default: the server's]
     #[arg(long, value_name = "FILE")]
     volume_backup_password_file: Option<PathBuf>,
+    #[arg(long = crate::state::config::CONFIGURED_PASSWORD, hide = true)]
+    configured: Option<PathBuf>,
 }
 
 /// The content of the record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Policy {
-    password_file: PathBuf,
+    pub(super) password_file: PathBuf,
 }
 
 impl PolicyFlags {
@@ -63,14 +66,16 @@ impl PolicyFlags {
 }
 
 impl PasswordFlag {
-    pub(crate) fn is_given(&self) -> bool {
+    /// Whether the command line names the password, or a config file on a machine that remembers none.
+    pub(crate) fn is_given(&self, data_dir: &Path) -> bool {
         self.volume_backup_password_file.is_some()
+            || (self.configured.is_some() && !data_dir.join(VOLUME_BACKUPS).exists())
     }
 
-    /// The given setting, or else the server's.
+    /// The given setting, or else the server's, or else a config file's.
     pub(crate) fn or_recorded(&self, data_dir: &Path) -> anyhow::Result<Option<Policy>> {
         match Policy::of(self.volume_backup_password_file.as_deref())? {
-            None => Policy::recorded(data_dir),
+            None => Ok(Policy::recorded(data_dir)?.or(Policy::of(self.configured.as_deref())?)),
             given => Ok(given),
         }
     }

@@ -7,12 +7,13 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use addons::local_volume::{Record, Volumes};
+use addons::local_volume::{Record, Volume, Volumes};
 use anyhow::Context as _;
 use jiff::Timestamp;
+use kubelet::volume::AWAITS_RESTORE;
 use reconcile::{Backoff, call};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
@@ -22,10 +23,11 @@ use super::order::{Content, Existing, Order, RestoreTask, Restored};
 use super::policy::Policy;
 use super::rest::Access;
 use super::save::counting;
-use super::session::Nodes;
-use super::{API_TIMEOUT, NODES, exclusively, is_ready};
+use super::session::{Failed, Interrupted, Nodes};
+use super::{API_TIMEOUT, NODES, VOLUMES, coverage, in_turn, is_ready};
 use crate::host::progress::Progress;
 use crate::operations::admin::Admin;
+use crate::operations::backup::local_directory::Directory;
 use crate::operations::backup::name::cluster_of;
 use crate::operations::backup::succession::Contents;
 use crate::operations::backup::target::Target;
@@ -35,6 +37,9 @@ use crate::state::data_dir::MEMBER;
 /// The list's name in the member's directory.
 const JOBS: &str = "pintle.restores";
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// For how long a node is sought after its connection has broken.
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_BACKOFF: Duration = Duration::from_secs(5 * 60);
 
 /// One backup that has yet to be restored.
@@ -43,6 +48,9 @@ pub(crate) struct Job {
     pub(crate) repository: String,
     id: String,
     generation: u64,
+    /// That of the backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    time: Option<Timestamp>,
     /// Its claim, or the name of its repository.
     pub(crate) label: String,
     pub(crate) node: String,
@@ -96,18 +104,20 @@ pub(crate) async fn select(
         .filter(|it| !it.1.is_pending && !it.1.is_deletable)
         // The retained data of a deleted node is not backed up.
         .filter(|it| !it.1.is_released || contents.nodes.contains(&it.1.node));
-    let volumes = volumes.map(|(name, it)| {
-        (
-            format!("{}{name}", catalog::VOLUMES),
-            &it.node,
-            Some(&it.record.claim),
-        )
-    });
+    let volumes = volumes.map(|(name, it)| (name, Some(&it.node), &it.record.claim));
+    // The node of a directory is that of its backup.
+    let directories = contents
+        .directories
+        .iter()
+        .map(|(name, claim)| (name, None, claim));
+    let volumes = volumes
+        .chain(directories)
+        .map(|(name, node, claim)| (format!("{}{name}", catalog::VOLUMES), node, Some(claim)));
     // Images come first: a pod that waits for its volume needs them too.
     let images = contents
         .nodes
         .iter()
-        .map(|node| (format!("{IMAGES}{node}"), node, None));
+        .map(|node| (format!("{IMAGES}{node}"), Some(node), None));
     let mut selection = Selection {
         jobs: Vec::new(),
         backups: Vec::new(),
@@ -133,7 +143,9 @@ pub(crate) async fn select(
                 .extend(claim.filter(|it| !contents.excluded.contains(it)).cloned());
             continue;
         };
+        let node = node.unwrap_or(&backup.node);
         selection.jobs.push(Job {
+            time: Some(backup.time),
             repository,
             id: backup.id.clone(),
             generation: backup.generation,
@@ -256,6 +268,51 @@ pub(crate) async fn volume(
     Ok(notes)
 }
 
+/// Restores a directory of the user's on its node, and lets its pods start. Returns what the user has to know.
+pub(crate) async fn directory(
+    admin: &Admin,
+    catalog: &Catalog,
+    directory: Directory,
+    backup: (&str, &str),
+    existing: Existing,
+    progress: &Progress,
+) -> anyhow::Result<Option<String>> {
+    let (api, (repository, id)) = (admin.api().await?, backup);
+    let node = directory.node(&coverage::nodes(&api).await?)?;
+    let name = directory.record.persistent_volume.clone();
+    let task = RestoreTask {
+        content: Content::Directory {
+            path: directory.path,
+            record: directory.record,
+        },
+        id: id.to_owned(),
+        existing,
+        backup_generation: 0,
+        is_move: false,
+    };
+    let restored = order(admin, catalog, &node, repository, task, progress).await?;
+    coverage::annotate(&api, &name, &[(AWAITS_RESTORE, None)]).await?;
+    Ok(restored.trashed.map(|path| {
+        format!("The previous files are in {path} on node {node}, until you delete them.")
+    }))
+}
+
+/// The PV of this name, if it is a directory of the user's, and whether its pods wait for a restore.
+pub(crate) async fn find_directory(
+    api: &kube::Client,
+    name: &str,
+) -> anyhow::Result<Option<(Directory, bool)>> {
+    let Some(object) = call::find(api, VOLUMES, name).await? else {
+        return Ok(None);
+    };
+    let is_awaited = !object["metadata"]["annotations"][AWAITS_RESTORE].is_null();
+    let object = serde_json::from_value(object)?;
+    let directory = Directory::of(&object).ok();
+    Ok(directory
+        .filter(|_| Volume::of(object).is_none())
+        .map(|it| (it, is_awaited)))
+}
+
 /// Does the jobs of a server, for as long as it is polled. It holds `turn` except while it waits.
 pub(super) async fn finish_pending(admin: &Admin, turn: &Mutex<()>) -> Infallible {
     let mut backoff = Backoff::new(POLL_INTERVAL, MAX_BACKOFF);
@@ -352,7 +409,9 @@ async fn is_obsolete(api: &kube::Client, job: &Job) -> anyhow::Result<bool> {
     match Cluster::of(api.clone(), &job.node).await?.find(name) {
         Some(volume) if volume.node == job.node => Ok(false),
         Some(volume) => Ok(call::find(api, NODES, &volume.node).await?.is_some()),
-        None => Ok(job.placing.is_none()),
+        None => {
+            Ok(job.placing.is_none() && !find_directory(api, name).await?.is_some_and(|it| it.1))
+        }
     }
 }
 
@@ -380,6 +439,27 @@ async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result
             .await
             .map(drop);
     };
+    if let Some((found, _)) = find_directory(api, name).await? {
+        let backup = (&*job.repository, &*job.id);
+        directory(admin, &catalog, found, backup, Existing::Keep, &hidden).await?;
+    } else {
+        restore_own(admin, api, &catalog, job, name).await?;
+    }
+    // The snapshot knows only the backups from before it.
+    if let Some(time) = job.time {
+        coverage::note_backup(api, name, time, &catalog.place(&job.repository)).await?;
+    }
+    Ok(())
+}
+
+/// Does the job for the local volume whose PV has this `name`.
+async fn restore_own(
+    admin: &Admin,
+    api: &kube::Client,
+    catalog: &Catalog,
+    job: &Job,
+    name: &str,
+) -> anyhow::Result<()> {
     let cluster = Cluster::of(api.clone(), &job.node).await?;
     let present = cluster.find(name);
     let found = present.map(|it| (it.directory.clone(), it.record.clone()));
@@ -401,7 +481,7 @@ async fn attempt(admin: &Admin, api: &kube::Client, job: &Job) -> anyhow::Result
         existing: Existing::Keep,
         job: Some(job),
     };
-    for note in volume(admin, &catalog, &cluster, &request, &hidden).await? {
+    for note in volume(admin, catalog, &cluster, &request, &Progress::hidden()).await? {
         tracing::warn!(of = job.label, "{note}");
     }
     Ok(())
@@ -422,9 +502,23 @@ async fn order(
         task: Box::new(task),
     };
     progress.step("waiting for a backup of the volumes");
-    exclusively(&admin.api().await?, async {
+    let ordering = async {
+        // The node keeps what it has downloaded, so another order goes on from there.
+        let mut deadline = None;
+        loop {
+            match nodes.order(node, &order, served.clone()).await {
+                Err(error) if error.is::<Interrupted>() => {
+                    deadline = Some(Instant::now() + RECONNECT_TIMEOUT)
+                }
+                Err(error) if !error.is::<Failed>() && deadline > Some(Instant::now()) => {}
+                outcome => return outcome,
+            }
+            tokio::time::sleep(RECONNECT_INTERVAL).await;
+        }
+    };
+    in_turn(&admin.api().await?, async {
         progress.counter("restoring");
-        counting(progress, &served, nodes.order(node, &order, served.clone())).await
+        counting(progress, &served, ordering).await
     })
     .await
 }

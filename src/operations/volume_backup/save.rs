@@ -5,26 +5,24 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use addons::local_volume::Volume;
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use kube::Client;
 use reconcile::call::{self, text};
-use serde_json::Value;
 
+use super::audit::{self, Damage};
 use super::catalog::{self, Backup, Catalog, IMAGES};
+use super::coverage::{self, Covered};
 use super::order::{Content, Inspection, Need, Order, SaveTask, Saved};
 use super::rest::{Access, Served};
 use super::session::{Nodes, Unsupported};
-use super::{API_TIMEOUT, LAST_BACKUP, NODES, VOLUMES, exclusively, is_ready};
+use super::{API_TIMEOUT, NODES, exclusively, is_ready};
 use crate::host::progress::Progress;
 use crate::operations::admin::Admin;
 use crate::operations::backup::Taken;
 use crate::operations::backup::name::Name;
-use crate::operations::backup::succession::WANTS_BACKUP;
 use crate::operations::cluster_record;
-use crate::operations::join_token::objects::annotation;
 use crate::state::cluster_record::ClusterRecord;
 
 const CONCURRENT_NODES: usize = 4;
@@ -38,18 +36,14 @@ pub(crate) struct Report {
     pub(crate) label: String,
     /// `None` if it had a backup for this snapshot already.
     pub(crate) outcome: anyhow::Result<Option<Stored>>,
+    /// What was wrong with the earlier backups.
+    pub(crate) damage: Option<Damage>,
 }
 
 /// A new backup.
 pub(crate) struct Stored {
     pub(crate) saved: Saved,
     pub(crate) uploaded_bytes: u64,
-}
-
-/// A local volume whose backup is wanted.
-pub(crate) struct Wanted {
-    pub(crate) volume: Volume,
-    pub(crate) last_backup: Option<Timestamp>,
 }
 
 struct Round<'a> {
@@ -70,6 +64,9 @@ struct Item {
     repository: String,
     label: String,
     content: Content,
+    /// `None` for images.
+    volume: Option<Covered>,
+    damage: Option<Damage>,
 }
 
 /// Backs up what has no backup for `snapshot` yet. A volume that fails does not keep the others from theirs.
@@ -103,30 +100,6 @@ pub(crate) async fn run(
     .await
 }
 
-/// The local volumes whose backups are wanted.
-pub(crate) async fn wanted(api: &Client) -> Result<Vec<Wanted>, reconcile::Error> {
-    let claims = call::list_metadata(api, "/api/v1/persistentvolumeclaims").await?;
-    let excluded = claims
-        .iter()
-        .filter(|it| annotation(it, WANTS_BACKUP) == Some("false"));
-    let excluded = BTreeSet::from_iter(excluded.map(|it| text(it, "/metadata/uid")));
-    let decode = |object: &Value| {
-        let volume = Volume::of(serde_json::from_value(object.clone()).ok()?)?;
-        let is_wanted = !volume.is_pending
-            && !volume.is_deletable
-            && !excluded.contains(text(object, "/spec/claimRef/uid"));
-        is_wanted.then(|| Wanted {
-            volume,
-            last_backup: annotation(object, LAST_BACKUP).and_then(|it| it.parse().ok()),
-        })
-    };
-    Ok(call::list(api, VOLUMES)
-        .await?
-        .iter()
-        .filter_map(decode)
-        .collect())
-}
-
 impl Round<'_> {
     async fn run(&self) -> anyhow::Result<Vec<Report>> {
         let nodes = call::within(API_TIMEOUT, call::list(self.api, NODES)).await?;
@@ -137,14 +110,20 @@ impl Round<'_> {
             in_use.insert(format!("{IMAGES}{name}"));
             items.entry(name.to_owned()).or_default();
         }
-        for wanted in call::within(API_TIMEOUT, wanted(self.api)).await? {
+        for mut volume in coverage::read(self.api, &self.record).await? {
+            let repository = format!("{}{}", catalog::VOLUMES, volume.record.persistent_volume);
+            // While its node is lost or its restore is pending, a volume needs its backups most.
+            if volume.verdict != coverage::Verdict::LeftOut {
+                in_use.insert(repository.clone());
+            }
             // The retained data of a lost node is gone, and nothing waits for it.
-            let is_lost = wanted.volume.is_released && !items.contains_key(&wanted.volume.node);
-            let node = wanted.volume.node.clone();
-            let item = Item::of(wanted);
-            in_use.insert(item.repository.clone());
-            if !is_lost {
-                items.entry(node).or_default().push(item);
+            if let Some((node, content)) = volume.source.take()
+                && (!volume.is_released || items.contains_key(&node))
+            {
+                items
+                    .entry(node)
+                    .or_default()
+                    .push(Item::new(repository, content, Some(volume)));
             }
         }
         let mut work = Vec::new();
@@ -160,10 +139,7 @@ impl Round<'_> {
             .await;
         for repository in self.known.difference(&in_use) {
             if let Err(error) = self.prune(repository, false).await {
-                reports.push(Report {
-                    label: repository.clone(),
-                    outcome: Err(error),
-                });
+                reports.push(Report::failed(repository.clone(), error));
             }
         }
         Ok(reports)
@@ -182,6 +158,14 @@ impl Round<'_> {
         } else {
             Err(anyhow!("node {node} is not ready"))
         };
+        let mut reports = Vec::new();
+        if inspected.as_ref().is_ok_and(|it| !it.knows_directories) {
+            let unknown =
+                items.extract_if(.., |it| matches!(it.content, Content::Directory { .. }));
+            reports.extend(
+                unknown.map(|it| Report::failed(it.label, Unsupported(node.clone()).into())),
+            );
+        }
         let repository = format!("{IMAGES}{node}");
         let (has_images, obstacle) = match inspected {
             Ok(it) => (
@@ -194,15 +178,11 @@ impl Round<'_> {
             ),
         };
         if has_images {
-            items.push(Item {
-                label: repository.clone(),
-                repository,
-                content: Content::Images,
-            });
+            items.push(Item::new(repository, Content::Images, None));
         }
         let mut tasks = Vec::new();
         let mut outcomes = Vec::new();
-        for item in &items {
+        for item in &mut items {
             let (task, outcome) = match self.task(item, obstacle.as_deref()).await {
                 Ok(task) => (task, Ok(None)),
                 Err(error) => (
@@ -221,7 +201,6 @@ impl Round<'_> {
         if tasks.iter().any(|it| it.need == Need::Due) {
             self.save(&node, &items, tasks, &mut outcomes).await;
         }
-        let mut reports = Vec::new();
         for (item, outcome) in items.into_iter().zip(outcomes) {
             // Also after a failure, since that may be a full storage.
             let pruned = if self.known.contains(&item.repository) {
@@ -232,17 +211,30 @@ impl Round<'_> {
             reports.push(Report {
                 label: item.label,
                 outcome: outcome.and_then(|stored| pruned.map(|()| stored)),
+                damage: item.damage,
             });
         }
         reports
     }
 
-    async fn task(&self, item: &Item, obstacle: Option<&str>) -> anyhow::Result<SaveTask> {
+    async fn task(&self, item: &mut Item, obstacle: Option<&str>) -> anyhow::Result<SaveTask> {
+        let (repository, volume) = (&item.repository, item.volume.as_ref());
+        let exists = self.known.contains(repository);
+        item.damage =
+            audit::examine(self.api, self.catalog, &self.known, repository, volume).await?;
         let mut backups = Vec::new();
-        if obstacle.is_none() || self.known.contains(&item.repository) {
-            backups = self.catalog.prepare(&item.repository, &self.known).await?;
+        if exists && item.damage.is_some() {
+            let repaired = async {
+                let backups = self.catalog.prepare(repository, &self.known).await?;
+                self.catalog.repair(repository).await.map(|()| backups)
+            };
+            let location = self.catalog.location(repository);
+            backups = repaired.await.with_context(|| format!("failed to repair {location}; if that lasts, move it away, and the next backup starts anew"))?;
+        } else if exists || obstacle.is_none() {
+            backups = self.catalog.prepare(repository, &self.known).await?;
         }
-        let is_done = backups.iter().any(|it| it.snapshot == *self.snapshot);
+        let is_sound = item.damage.is_none() && !volume.is_some_and(|it| it.verdict.needs_backup());
+        let is_done = is_sound && backups.iter().any(|it| it.snapshot == *self.snapshot);
         if let Some(obstacle) = obstacle.filter(|_| !is_done) {
             anyhow::bail!("{obstacle}");
         }
@@ -255,8 +247,10 @@ impl Round<'_> {
                 self.record.epoch,
                 &item.content,
             ),
+            // With a parent, restic would not read the unchanged files whose data is lost.
             parent: catalog::of_history(backups, &self.record)
                 .last()
+                .filter(|_| item.damage.is_none())
                 .map(Backup::as_parent),
             need: if is_done { Need::Done } else { Need::Due },
         })
@@ -292,15 +286,13 @@ impl Round<'_> {
                 responses.as_ref().map(|all| all.get(position)),
             ) {
                 (_, Ok(Some(Ok(Some(saved))))) => {
-                    let noted = self.note(item, began).await;
-                    noted
-                        .map(|()| {
-                            Some(Stored {
-                                saved: saved.clone(),
-                                uploaded_bytes,
-                            })
+                    let noted = self.note(item, saved, began).await;
+                    noted.map(|()| {
+                        Some(Stored {
+                            saved: saved.clone(),
+                            uploaded_bytes,
                         })
-                        .map_err(Into::into)
+                    })
                 }
                 (Need::Blocked | Need::Done, _) => continue,
                 // What was stored before a connection broke stays, so that a long first backup can go on.
@@ -317,18 +309,15 @@ impl Round<'_> {
         }
     }
 
-    async fn note(&self, item: &Item, time: Timestamp) -> Result<(), reconcile::Error> {
-        let Content::Volume { record, .. } = &item.content else {
-            return Ok(());
-        };
-        let annotate = |object: &mut Value| {
-            object["metadata"]["annotations"][LAST_BACKUP] = format!("{time:.0}").into();
-            Ok(true)
-        };
-        let path = format!("{VOLUMES}/{}", record.persistent_volume);
-        call::within(API_TIMEOUT, call::edit(self.api, &path, annotate))
-            .await
-            .map(drop)
+    async fn note(&self, item: &Item, saved: &Saved, time: Timestamp) -> anyhow::Result<()> {
+        self.catalog
+            .accept(&item.repository, &saved.id, item.damage.is_some())
+            .await?;
+        if let Some(record) = item.content.record() {
+            let place = self.catalog.place(&item.repository);
+            coverage::note_backup(self.api, &record.persistent_volume, time, &place).await?;
+        }
+        Ok(())
     }
 
     async fn prune(&self, repository: &str, is_in_use: bool) -> anyhow::Result<()> {
@@ -353,26 +342,27 @@ impl Round<'_> {
 }
 
 impl Item {
-    fn of(wanted: Wanted) -> Self {
-        let Volume {
-            directory,
-            record,
-            generation,
-            ..
-        } = wanted.volume;
-        let repository = format!("{}{}", catalog::VOLUMES, record.persistent_volume);
+    fn new(repository: String, content: Content, volume: Option<Covered>) -> Self {
+        let claim = content
+            .record()
+            .map(|it| &it.claim)
+            .filter(|it| !it.is_empty());
         Self {
-            label: if record.claim.is_empty() {
-                repository.clone()
-            } else {
-                record.claim.clone()
-            },
+            label: claim.unwrap_or(&repository).clone(),
             repository,
-            content: Content::Volume {
-                directory,
-                record,
-                generation,
-            },
+            content,
+            volume,
+            damage: None,
+        }
+    }
+}
+
+impl Report {
+    fn failed(label: String, error: anyhow::Error) -> Self {
+        Self {
+            label,
+            outcome: Err(error),
+            damage: None,
         }
     }
 }

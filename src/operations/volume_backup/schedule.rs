@@ -1,28 +1,31 @@
-//! A server's own work on volumes: it finishes a restore of the cluster, and backs them up after each scheduled
-//! snapshot. It runs beside the snapshots, which a long backup must not delay.
+//! A server's own work on volumes: it finishes a restore of the cluster, backs them up after each scheduled snapshot and
+//! whenever one lacks a sound backup, and reads the repositories back. It runs beside the snapshots, which a long backup must not delay.
 
 #[cfg(test)]
 mod tests;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
 use anyhow::ensure;
-use prometheus::{GaugeVec, IntCounterVec};
+use prometheus::IntCounterVec;
 use reconcile::metrics::{self, NO_LABELS};
 use tokio::sync::{Mutex, watch};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
+use super::audit::{self, Extent};
 use super::catalog::Catalog;
 use super::policy::Policy;
-use super::{API_TIMEOUT, restore, save};
+use super::{exclusively, restore, save};
 use crate::host::progress::Progress;
 use crate::operations::admin::Admin;
 use crate::operations::backup::Taken;
 use crate::operations::backup::name::cluster_of;
-use crate::operations::backup::target::Target;
+use crate::operations::backup::target::{Refusal, Target};
+use crate::operations::cluster_record;
 use crate::operations::health::Condition;
 
 /// It grows fast, since an attempt may pause pods.
@@ -31,20 +34,29 @@ const MAX_BACKOFF: Duration = Duration::from_secs(60 * 60);
 /// The least time between two rounds, in which a waiting command or server can take the backups' Lease. Without it,
 /// rounds that last longer than the snapshot interval would keep even a restore out for good.
 const HANDOVER_TIME: Duration = Duration::from_secs(10);
+/// How often a server looks for a volume that needs a backup.
+const POLL_INTERVAL: Duration = Duration::from_secs(15);
+/// The time between two listings of the repositories, for each request that one takes.
+const LISTING_INTERVAL: Duration = Duration::from_secs(60);
+const FILES_PER_REQUEST: usize = 1000;
+/// The longest time between two parts that are read back.
+const READ_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 
 static FAILURES: LazyLock<IntCounterVec> = LazyLock::new(|| {
     let help = "Scheduled backups of the volumes in which at least one failed.";
     metrics::counter("pintle_volume_backup_failures_total", help, NO_LABELS)
 });
-static LAST_SUCCESS: LazyLock<GaugeVec> = LazyLock::new(|| {
-    let help = "Time at which the last backup of a local volume began; 0 if it has none.";
-    let labels = ["namespace", "persistentvolumeclaim", "persistentvolume"];
-    metrics::gauge(
-        "pintle_volume_backup_last_success_timestamp_seconds",
-        help,
-        &labels,
-    )
-});
+
+/// What a server remembers between rounds, to know when the next one is needed.
+#[derive(Default)]
+struct Upkeep {
+    /// When the next part is to be read back; `None` before the first round.
+    next_read: Option<Instant>,
+    /// The PVs that lacked a backup before the last round, and still do. Only its backoff tries them again.
+    tried: BTreeSet<String>,
+    /// The files of the repositories after the last round.
+    files: BTreeMap<String, u64>,
+}
 
 /// Runs for as long as it is polled, and publishes the result of the backups.
 pub(crate) async fn run(
@@ -57,12 +69,10 @@ pub(crate) async fn run(
     };
     // A backup between two jobs of a restore would keep the pods of the remaining ones waiting.
     let turn = Mutex::new(());
-    if matches!(Policy::recorded(data_dir), Ok(None)) {
-        return restore::finish_pending(&admin, &turn).await;
-    }
     tokio::join!(
         restore::finish_pending(&admin, &turn),
-        back_up(&admin, &turn, taken, condition)
+        back_up(&admin, &turn, taken, condition),
+        super::metrics::export(&admin)
     )
     .0
 }
@@ -86,12 +96,14 @@ async fn back_up(
     condition: watch::Sender<Condition>,
 ) -> Infallible {
     let failures = FAILURES.with_label_values(NO_LABELS);
-    let mut backoff = FIRST_BACKOFF;
+    // An alert sees no increase in the first sample of a series.
+    audit::DAMAGES.with_label_values(NO_LABELS);
+    let (mut backoff, mut upkeep) = (FIRST_BACKOFF, Upkeep::default());
     loop {
         let held = turn.lock().await;
         let current = taken.borrow_and_update().clone();
         let mut wait = Duration::MAX;
-        match round(admin, &current).await {
+        match upkeep.round(admin, &current).await {
             Ok(()) => {
                 condition.send_replace(Condition::Healthy);
                 backoff = FIRST_BACKOFF;
@@ -111,29 +123,115 @@ async fn back_up(
             }
         }
         drop(held);
-        tokio::time::sleep(HANDOVER_TIME).await;
+        sleep(HANDOVER_TIME).await;
         let wait = wait.saturating_sub(HANDOVER_TIME);
-        if let Ok(Err(_)) = timeout(wait, taken.changed()).await {
-            return std::future::pending().await;
+        tokio::select! {
+            Ok(()) = taken.changed() => {}
+            _ = timeout(wait, upkeep.need(admin)) => {}
         }
     }
 }
 
-async fn round(admin: &Admin, taken: &Taken) -> anyhow::Result<()> {
-    let Some(snapshot) = taken.names.last() else {
-        return Ok(());
-    };
-    let work = async {
-        let catalog = catalog(&admin.data_dir)?;
-        save::run(admin, &catalog, snapshot, Some(taken), &Progress::hidden()).await
-    };
-    let reports = work.await;
-    let exported = export(admin).await;
+impl Upkeep {
+    async fn round(&mut self, admin: &Admin, taken: &Taken) -> anyhow::Result<()> {
+        let data_dir = &admin.data_dir;
+        if Policy::recorded(data_dir)?.is_none() {
+            return Ok(());
+        }
+        let mut target = Target::recorded(data_dir)?;
+        let interval = Some(target.interval()).filter(|it| !it.is_zero());
+        let next_read = Instant::now() + interval.unwrap_or(READ_INTERVAL).min(READ_INTERVAL);
+        let is_due = self.next_read.is_none_or(|it| it <= Instant::now());
+        if is_due {
+            self.next_read = Some(next_read);
+        }
+        self.files.clear();
+        let record = cluster_record::read(admin.store()?).await?.record;
+        // The repositories are the original's.
+        if target.restrict(&record, data_dir) == Some(Refusal::Copy) {
+            return Ok(());
+        }
+        let (api, catalog) = (admin.api().await?, catalog(data_dir)?);
+        let mut audited = Ok(());
+        // A backup examines each repository too, but reads none back.
+        if is_due || taken.names.is_empty() {
+            let extent = if is_due {
+                Extent::NextPart
+            } else {
+                Extent::Nothing
+            };
+            audited = exclusively(&api, audit::run(&api, &catalog, &record, extent)).await;
+        }
+        let saved = match taken.names.last() {
+            Some(snapshot) => {
+                save::run(admin, &catalog, snapshot, Some(taken), &Progress::hidden()).await
+            }
+            None => Ok(Vec::new()),
+        };
+        let listed = catalog.all_files().await.map(|files| self.files = files);
+        log(saved?, &catalog).and(audited).and(listed)
+    }
+
+    /// Completes when a round is needed before the next snapshot.
+    async fn need(&mut self, admin: &Admin) {
+        let requests = self.files.len().div_ceil(FILES_PER_REQUEST);
+        let listing_interval =
+            LISTING_INTERVAL * u32::try_from(requests.max(1)).unwrap_or(u32::MAX);
+        let mut listed = Instant::now();
+        loop {
+            sleep(POLL_INTERVAL).await;
+            if matches!(Policy::recorded(&admin.data_dir), Ok(None)) {
+                continue;
+            }
+            if self.next_read.is_none_or(|it| it <= Instant::now()) || self.has_new_gap(admin).await
+            {
+                return;
+            }
+            if listed.elapsed() >= listing_interval {
+                listed = Instant::now();
+                if self.has_lost_files(admin).await {
+                    return;
+                }
+            }
+        }
+    }
+
+    async fn has_new_gap(&mut self, admin: &Admin) -> bool {
+        // The export of the metrics reports a failure.
+        let Ok(volumes) = super::metrics::read(admin).await else {
+            return false;
+        };
+        let lacking = volumes.into_iter().filter(|it| it.verdict.needs_backup());
+        let before = std::mem::replace(
+            &mut self.tried,
+            lacking.map(|it| it.record.persistent_volume).collect(),
+        );
+        !self.tried.is_subset(&before)
+    }
+
+    /// Also true if the storage fails, so that a round reports that.
+    async fn has_lost_files(&mut self, admin: &Admin) -> bool {
+        let Ok(catalog) = catalog(&admin.data_dir) else {
+            return !self.files.is_empty();
+        };
+        let Ok(files) = catalog.all_files().await else {
+            return !self.files.is_empty();
+        };
+        let before = std::mem::replace(&mut self.files, files);
+        before
+            .iter()
+            .any(|(name, size)| self.files.get(name) != Some(size))
+    }
+}
+
+/// Logs the new backups, and fails if any is missing.
+fn log(reports: Vec<save::Report>, catalog: &Catalog) -> anyhow::Result<()> {
     let mut failures = Vec::new();
-    for report in reports? {
+    for report in reports {
         match report.outcome {
             Ok(Some(stored)) => tracing::info!(
                 of = report.label,
+                to = catalog.location(""),
                 uploaded_bytes = stored.uploaded_bytes,
                 paused_ms = stored.saved.paused_millis,
                 "saved a backup"
@@ -143,22 +241,5 @@ async fn round(admin: &Admin, taken: &Taken) -> anyhow::Result<()> {
         }
     }
     ensure!(failures.is_empty(), "{}", failures.join("; "));
-    exported
-}
-
-async fn export(admin: &Admin) -> anyhow::Result<()> {
-    let wanted = reconcile::call::within(API_TIMEOUT, save::wanted(&admin.api().await?)).await?;
-    LAST_SUCCESS.reset();
-    for save::Wanted {
-        volume,
-        last_backup,
-        ..
-    } in wanted.iter().filter(|it| !it.volume.is_released)
-    {
-        let (namespace, claim) = volume.record.claim.split_once('/').unwrap_or_default();
-        let gauge =
-            LAST_SUCCESS.with_label_values(&[namespace, claim, &volume.record.persistent_volume]);
-        gauge.set(last_backup.map_or(0.0, |it| it.as_duration().as_secs_f64()));
-    }
     Ok(())
 }

@@ -23,7 +23,20 @@ const LINGER: Duration = Duration::from_secs(2);
 /// Its kubelet is of an earlier release, or not Pintle's.
 #[derive(Debug, thiserror::Error)]
 #[error("node {0} does not take part in backups: upgrade Pintle on it")]
-pub(super) struct Unsupported(String);
+pub(super) struct Unsupported(pub(super) String);
+
+/// An order has ended without an outcome.
+#[derive(Debug, thiserror::Error)]
+#[error("the connection to node {0} was lost")]
+pub(super) struct Interrupted(String);
+
+/// A node has carried an order out, and failed.
+#[derive(Debug, thiserror::Error)]
+#[error("node {node}: {cause}")]
+pub(super) struct Failed {
+    node: String,
+    cause: String,
+}
 
 /// Reaches the nodes through an API server.
 #[derive(Clone)]
@@ -73,10 +86,16 @@ impl Nodes {
             repository.release_locks().await;
         }
         let outcome = session.outcome.borrow().clone();
-        let outcome = outcome.with_context(|| format!("the connection to node {node} was lost"))?;
+        let outcome = outcome.ok_or_else(|| Interrupted(node.to_owned()))?;
         let outcome: Result<T, String> = serde_json::from_slice(&outcome)
             .with_context(|| format!("node {node} sent an invalid outcome"))?;
-        outcome.map_err(|cause| anyhow!("node {node}: {cause}"))
+        outcome.map_err(|cause| {
+            Failed {
+                node: node.to_owned(),
+                cause,
+            }
+            .into()
+        })
     }
 
     async fn connect(&self, node: &str) -> anyhow::Result<hyper::upgrade::Upgraded> {

@@ -24,6 +24,7 @@ enum Place {
 }
 
 impl Storage {
+    /// Without a `cluster`, names begin with that of a cluster.
     pub(super) fn new(target: &Target, data_dir: &Path, cluster: &str) -> anyhow::Result<Self> {
         let place = match target.s3()? {
             Some(s3) => Place::Bucket(Box::new(s3)),
@@ -31,7 +32,7 @@ impl Storage {
         };
         Ok(Self {
             place,
-            folder: format!("restic/{cluster}/"),
+            folder: format!("restic/{cluster}/").replace("//", "/"),
         })
     }
 

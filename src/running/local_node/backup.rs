@@ -1,6 +1,8 @@
 //! A node's part in [the backups of volumes and images](crate::operations::volume_backup): it carries out a server's
 //! orders, one at a time. Until it gets one, it costs nothing.
 
+mod directory;
+mod downloads;
 mod group;
 mod hooks;
 mod images;
@@ -8,7 +10,9 @@ mod pause;
 mod repository;
 mod restore;
 mod source;
+mod spool;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
@@ -25,10 +29,13 @@ use super::node_config::NodeConfig;
 use crate::clients::exchange::{self, Sender};
 use crate::clients::restic;
 use crate::operations::volume_backup::order::{
-    Content, Inspection, Need, ORDER, OUTCOME, Order, SaveTask, Saved,
+    Content, Inspection, Need, ORDER, OUTCOME, Order, RestoreTask, Restored, SaveTask, Saved,
 };
 use crate::state::data_dir::VOLUMES;
 use pause::Pauses;
+
+/// Files that only save time are kept on a disk while it has this much room besides.
+const SPARE_BYTES: u64 = 1 << 30;
 
 /// The agent of one node.
 pub(crate) struct Agent {
@@ -146,6 +153,7 @@ impl Session<'_> {
             .context("the order is of a later release")?;
         let agent = self.agent;
         if matches!(order, Order::Inspect) {
+            downloads::remove_abandoned(&agent.kubelet_root).await;
             let has_images = images::exist(agent).await?;
             let obstacle = blocking(|| Ok(restic::version()?))
                 .await
@@ -153,6 +161,7 @@ impl Session<'_> {
                 .map(|it| it.to_string());
             return Ok(json!(Inspection {
                 has_images,
+                knows_directories: true,
                 obstacle
             }));
         }
@@ -166,7 +175,7 @@ impl Session<'_> {
             }
             Order::Restore { password, task } => {
                 self.password = password;
-                restore::run(&self, *task).await.map(|it| json!(it))
+                self.restore(&task).await.map(|it| json!(it))
             }
         };
         agent.clean_up().await;
@@ -199,6 +208,46 @@ impl Session<'_> {
             }
         }
         outcomes
+    }
+
+    async fn restore(&self, task: &RestoreTask) -> anyhow::Result<Restored> {
+        match task.content.clone() {
+            Content::Volume {
+                directory,
+                record,
+                generation,
+            } => restore::run(self, task, directory, record, generation).await,
+            Content::Directory { path, .. } => directory::restore(self, task, path).await,
+            Content::Images => images::restore(self, &task.id)
+                .await
+                .map(|()| Restored::default()),
+        }
+    }
+
+    /// The UIDs of the pods that use a volume.
+    fn users_of(&self, content: &Content) -> BTreeSet<String> {
+        match content {
+            Content::Volume {
+                directory, record, ..
+            } => {
+                let names = [directory, &record.persistent_volume].into_iter();
+                names
+                    .flat_map(|name| {
+                        kubelet::volume::pods_with_mount(&self.agent.kubelet_root, name)
+                    })
+                    .collect()
+            }
+            // A `hostPath` volume has no mount of the kubelet's.
+            Content::Directory { record, .. } => {
+                let pods = self
+                    .pods
+                    .all()
+                    .into_iter()
+                    .filter(|it| directory::has_claim(it, &record.claim));
+                pods.filter_map(|it| it.metadata.uid.clone()).collect()
+            }
+            Content::Images => BTreeSet::new(),
+        }
     }
 
     /// Awaits `work`, unless the server goes away first.

@@ -72,7 +72,7 @@ pub(crate) struct NodeConfig {
     /// How long pods may take to stop when the machine shuts down.
     pub(crate) shutdown_grace_period: Duration,
     /// Has the kubelet stop all pods within a time; it drops its receiver when it has.
-    pub(crate) shutdown: watch::Sender<Option<Duration>>,
+    pub(crate) shutdown: watch::Sender<Option<kubelet::Shutdown>>,
 }
 
 impl NodeConfig {

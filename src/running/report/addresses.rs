@@ -22,7 +22,7 @@ const LOAD_BALANCERS: &str = "/api/v1/services?fieldSelector=spec.type%3DLoadBal
 #[serde(rename_all = "camelCase")]
 pub(crate) struct AddressState {
     pub(crate) address: IpAddr,
-    /// `API`, or the namespace and name of a Service.
+    /// `API`, or the namespaces and names of its Services.
     pub(crate) used_by: String,
     pub(crate) holders: Vec<String>,
     #[serde(skip)]
@@ -32,7 +32,7 @@ pub(crate) struct AddressState {
 /// What the API says about floating addresses.
 #[derive(Default)]
 pub(super) struct Addresses {
-    users: BTreeMap<IpAddr, String>,
+    users: BTreeMap<IpAddr, Vec<String>>,
     of_ready_nodes: BTreeMap<String, Report>,
     /// The reports of servers without a node, former ones among them.
     of_servers: BTreeMap<String, Report>,
@@ -45,7 +45,7 @@ impl Addresses {
         };
         let data = serde_json::from_value(config_map["data"].clone()).unwrap_or_default();
         let settings = Settings::decode(&data).unwrap_or_default();
-        let mut users = BTreeMap::new();
+        let mut users = BTreeMap::<_, Vec<String>>::new();
         let services = call::get(client, LOAD_BALANCERS).await?;
         for service in array(&services, "/items") {
             let name = format!(
@@ -55,13 +55,11 @@ impl Addresses {
             );
             let ingress = array(service, "/status/loadBalancer/ingress").iter();
             let addresses = ingress.filter_map(|it| text(it, "/ip").parse().ok());
-            users.extend(
-                addresses
-                    .filter(|it| settings.pool.contains(*it))
-                    .map(|it| (it, name.clone())),
-            );
+            for address in addresses.filter(|it| settings.pool.contains(*it)) {
+                users.entry(address).or_default().push(name.clone());
+            }
         }
-        users.extend(settings.api.iter().map(|it| (*it, "API".to_owned())));
+        users.extend(settings.api.iter().map(|it| (*it, vec!["API".to_owned()])));
         let of_ready_nodes = nodes.iter().filter_map(|node| {
             let state = NodeState::of(node);
             state.is_ready.then_some((state.name, report_in(node)?))
@@ -83,7 +81,8 @@ impl Addresses {
             !find(name).is_some_and(|it| matches!(it.role, Role::Unreachable | Role::Candidate))
         });
         let mut states = Vec::new();
-        for (address, used_by) in self.users {
+        for (address, users) in self.users {
+            let used_by = users.join(", ");
             let holding = reports.iter().filter(|(_, it)| it.held.contains(&address));
             let holders: Vec<String> = holding.map(|(name, _)| name.clone()).collect();
             let problem = problem(address, &holders, &reports)

@@ -95,19 +95,23 @@ pub(super) fn rejected(name: &str) -> String {
     )
 }
 
-/// One problem for each missing Node that claims are bound to. Their pods can run nowhere.
-pub(super) fn missing(nodes: &[NodeState], volumes: Vec<Value>) -> Vec<String> {
+/// One problem for each missing Node that claims are bound to. Their pods can run nowhere. The claims that are `restoring`
+/// have a problem of their own.
+pub(super) fn missing(nodes: &[NodeState], volumes: Vec<Value>, restoring: &[&str]) -> Vec<String> {
     let volumes = volumes.into_iter().map(serde_json::from_value);
     let stranded = volumes.flatten().filter_map(Volume::of).filter(|volume| {
         let is_claimed = !volume.is_released && !volume.record.claim.is_empty();
-        is_claimed && nodes.iter().all(|node| node.name != volume.node)
+        is_claimed
+            && !restoring.contains(&&*volume.record.claim)
+            && nodes.iter().all(|node| node.name != volume.node)
     });
     let stranded = Vec::from_iter(stranded);
     let problem = |name: &String| {
         let own = stranded.iter().filter(|volume| volume.node == *name);
         let claims = Vec::from_iter(own.map(|volume| &*volume.record.claim));
         format!(
-            "{}; if it is gone for good, move or delete the claims that have their volumes there: {}",
+            "{}; if it is gone for good, run `pintle snapshot restore-volume CLAIM --node OTHER` on each claim that has \
+             its volume there, or delete those without a backup: {}",
             unregistered(name),
             claims.join(", ")
         )

@@ -14,11 +14,13 @@ use kube::{Api, Client, ResourceExt as _};
 use reconcile::FailureLog;
 
 use super::access_watch::AccessWatch;
+use crate::operations::admin::Admin;
 use crate::operations::backup::name::cluster_of;
 use crate::operations::backup::target::Target;
 use crate::operations::cluster_record::{self, member_key};
 use crate::operations::key_rotation::objects;
 use crate::operations::members;
+use crate::operations::volume_backup::bequest::{self, Heir};
 use crate::operations::volume_backup::policy::Policy;
 use crate::running::node_bootstrap::epoch::{self, Epoch};
 use crate::running::up_flags::UpFlags;
@@ -42,6 +44,10 @@ struct Keeper<'a> {
     own: Option<ServerRecord>,
     /// The epoch that the nodes have been told.
     published: Option<Epoch>,
+    heir: Heir,
+    failures: FailureLog,
+    /// Whether `--no-volume-backup` has yet to reach the record. It acts once, so a later loss of a server is reported.
+    ends_volume_backups: bool,
 }
 
 impl UpFlags {
@@ -59,6 +65,9 @@ impl UpFlags {
             access,
             own: None,
             published: None,
+            heir: Heir::default(),
+            failures: FailureLog::default(),
+            ends_volume_backups: self.server.volume_backups.no_volume_backup,
         };
         let failures = FailureLog::default();
         loop {
@@ -104,7 +113,8 @@ impl UpFlags {
             .concat(),
             shared_flags: shared.into_values(),
             snapshots: serde_json::to_value(Target::recorded(data_dir)?)?,
-            backs_up_volumes: Policy::recorded(data_dir)?.is_some(),
+            backs_up_volumes: false,
+            backup_key: None,
             protections: self.protections.get().cloned(),
             later: Default::default(),
         })
@@ -115,7 +125,7 @@ impl Keeper<'_> {
     async fn sync(&mut self) -> anyhow::Result<()> {
         let up = self.up;
         let data_dir = &up.data_dir;
-        let own = match &self.own {
+        let mut own = match &self.own {
             Some(own) => own.clone(),
             None => self.own.insert(self.up.own_record()?).clone(),
         };
@@ -123,6 +133,14 @@ impl Keeper<'_> {
         let member = member_key(members::register::responder(&list)?);
         let volumes = self.volumes.all();
         let previous = LocalCopy::of_present_cluster(data_dir);
+        own.backs_up_volumes = Policy::recorded(data_dir)?.is_some();
+        let is_wanted = previous
+            .as_ref()
+            .is_some_and(|it| it.record.wants_volume_backups());
+        if (is_wanted || own.backs_up_volumes) && !up.server.volume_backups.no_volume_backup {
+            // On a full disk the server is no heir, which must not keep it out of the record.
+            own.backup_key = bequest::key(data_dir).ok();
+        }
         let access = self
             .access
             .current()
@@ -130,11 +148,15 @@ impl Keeper<'_> {
         // The store may have come back from before a move, with `snapshot restore --undo`.
         let remembered = previous.map(|it| it.record.volumes).unwrap_or_default();
         let edit = |record: &mut ClusterRecord| {
+            let was_wanted = record.wants_volume_backups() && !self.ends_volume_backups;
             // A server that this list lacks by mistake enters itself again.
             record
                 .servers
                 .retain(|id, _| list.members.iter().any(|it| member_key(it.id) == *id));
             record.servers.insert(member.clone(), own.clone());
+            let bequest = record.volume_backups.take().unwrap_or_default();
+            record.volume_backups =
+                (was_wanted || record.wants_volume_backups()).then_some(bequest);
             record.inherited_protections = None;
             for (name, volume) in &remembered {
                 record.note_volume(name, volume);
@@ -146,6 +168,7 @@ impl Keeper<'_> {
             }
         };
         let record = cluster_record::update(self.store.clone(), edit).await?;
+        self.ends_volume_backups = false;
         let cluster = cluster_of(data_dir)?.unwrap_or_default();
         let copy = LocalCopy {
             cluster,
@@ -168,6 +191,16 @@ impl Keeper<'_> {
         }
         if copy.record.has_older_objects {
             self.fit_objects(data_dir).await?;
+        }
+        let admin = Admin {
+            data_dir: data_dir.clone(),
+        };
+        if let Err(error) = self.heir.sync(&admin, &copy.record, &copy.member).await {
+            self.failures.warn(
+                "share the settings of",
+                "the volumes' backups",
+                format!("{error:#}"),
+            );
         }
         copied.and(followed)
     }

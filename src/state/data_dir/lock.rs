@@ -30,7 +30,7 @@ pub(crate) struct Lock(
 #[derive(Debug)]
 enum TakeOverError {
     UnknownHolder(PathBuf),
-    StillRunning(PathBuf, u32),
+    StillRunning(PathBuf, u32, Duration),
 }
 
 impl Lock {
@@ -53,6 +53,12 @@ impl Lock {
     /// # Errors
     /// The holder is not a Pintle that this process can see and signal, or does not exit in time.
     pub(crate) fn take_over(data_dir: &Path) -> anyhow::Result<Self> {
+        Self::take_over_after(data_dir, Duration::ZERO)
+    }
+
+    /// As [`Lock::take_over`], from a holder that has up to `delay` of work to do first.
+    pub(crate) fn take_over_after(data_dir: &Path, delay: Duration) -> anyhow::Result<Self> {
+        let timeout = EXIT_TIMEOUT + delay;
         let file = open(data_dir)?;
         let mut deadline = Instant::now() + IDENTIFY_TIMEOUT;
         let mut signalled = None;
@@ -62,11 +68,11 @@ impl Lock {
             {
                 let stopping = holder.terminate();
                 stopping.with_context(|| format!("failed to stop process {}", holder.pid))?;
-                (signalled, deadline) = (Some(holder.pid), Instant::now() + EXIT_TIMEOUT);
+                (signalled, deadline) = (Some(holder.pid), Instant::now() + timeout);
             }
             if Instant::now() >= deadline {
                 bail!(match signalled {
-                    Some(pid) => TakeOverError::StillRunning(data_dir.to_owned(), pid),
+                    Some(pid) => TakeOverError::StillRunning(data_dir.to_owned(), pid, timeout),
                     None => TakeOverError::UnknownHolder(data_dir.to_owned()),
                 });
             }
@@ -99,11 +105,11 @@ impl fmt::Display for TakeOverError {
                  on another machine or as another user; stop it there",
                 data_dir.display()
             ),
-            Self::StillRunning(data_dir, pid) => write!(
+            Self::StillRunning(data_dir, pid, timeout) => write!(
                 formatter,
                 "{} is still in use {} s after SIGTERM to process {pid}: try again, or kill that process",
                 data_dir.display(),
-                EXIT_TIMEOUT.as_secs()
+                timeout.as_secs()
             ),
         }
     }

@@ -15,7 +15,7 @@ use crate::commands::snapshot::volumes;
 use crate::operations::admin;
 use crate::operations::backup::install::Edit;
 use crate::operations::backup::revocations::{Granted, Revocations};
-use crate::operations::backup::succession::{Contents, NODES, Succession};
+use crate::operations::backup::succession::{self, Contents, NODES, Succession, VOLUMES};
 use crate::operations::backup::target::Target;
 use crate::operations::backup::{name, save};
 use crate::operations::volume_backup::catalog;
@@ -52,6 +52,8 @@ pub(super) struct Plan {
     /// Whether they have been replaced since.
     has_old_recipients: bool,
     jobs: Vec<Job>,
+    /// The PVs of the directories that get a job, each with its node if that is a new one.
+    directories: BTreeMap<String, Option<String>>,
 }
 
 impl Plan {
@@ -149,10 +151,11 @@ impl Plan {
             recipients: source.recipients.clone(),
             has_old_recipients,
             jobs: Vec::new(),
+            directories: BTreeMap::new(),
         };
-        if flags.volumes || !plan.renamed.is_empty() || flags.password.is_given() {
+        if flags.volumes || !plan.renamed.is_empty() || flags.password.is_given(data_dir) {
             plan.add_jobs(flags, source, &contents, target).await?;
-        } else if !is_same_cluster && servers.values().any(|it| it.backs_up_volumes) {
+        } else if !is_same_cluster && contents.record.wants_volume_backups() {
             plan.warnings.push("the cluster's volumes have backups, which only --volume-backup-password-file restores".to_owned());
         }
         Ok(plan)
@@ -223,7 +226,8 @@ impl Plan {
             let nodes = nodes.join(", ");
             writeln!(
                 out,
-                "It restores volumes and images as these nodes become ready: {nodes}. `pintle status` shows the progress."
+                "As these nodes become ready, they get the volumes and images that they lack, and keep those that they have: \
+                 {nodes}. `pintle status` shows the progress."
             )?;
         }
         Ok(())
@@ -268,10 +272,22 @@ impl Plan {
             .map(|claim| format!("the volume of {claim} has no backup"));
         self.warnings.extend(missing);
         for (mut job, backup) in selection.jobs.into_iter().zip(selection.backups) {
-            let volume = job
+            let name = job
                 .repository
                 .strip_prefix(catalog::VOLUMES)
-                .and_then(|it| contents.volumes.get(it));
+                .unwrap_or_default();
+            let volume = contents.volumes.get(name);
+            if contents.directories.contains_key(name) {
+                if contents.has_encrypted_volumes {
+                    self.warnings.push(format!(
+                        "the PV of {0} is encrypted, so its pods cannot be held back: stop them, and run `pintle snapshot restore-volume {0}`",
+                        job.label
+                    ));
+                    continue;
+                }
+                self.directories
+                    .insert(name.to_owned(), self.renamed.get(&backup.node).cloned());
+            }
             // Its newer copy may still exist.
             if volume.is_some_and(|it| self.succession.moved_to(it).is_some()) {
                 continue;
@@ -291,9 +307,11 @@ impl Plan {
 
 impl Edit for Plan {
     fn value(&self, key: &[u8], value: Bytes) -> Option<Bytes> {
-        let node = str::from_utf8(key)
-            .ok()
-            .and_then(|it| it.strip_prefix(NODES));
+        let below = |prefix| str::from_utf8(key).ok()?.strip_prefix(prefix);
+        if let Some(node) = below(VOLUMES).and_then(|it| self.directories.get(it)) {
+            return Some(succession::awaiting_restore(&value, node.as_deref()).unwrap_or(value));
+        }
+        let node = below(NODES);
         if node.is_some_and(|it| self.renamed.contains_key(it)) || self.revocations.omits(key) {
             return None;
         }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use addons::{local_volume, switches};
+use api::balancer::{self, SOURCE_RANGES};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kube::Client;
@@ -18,7 +19,6 @@ use super::super::settings::Settings;
 use super::Affected;
 use crate::state::settings::addons::gave_sparse_images;
 
-const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 const FORGED_SOURCES: &str = "pintle.io/allow-forged-sources";
 
 /// What the checks read.
@@ -101,6 +101,7 @@ impl Objects {
         found.extend(self.pods.iter().flat_map(|it| self.binary_variables(it)));
         found.extend(self.pods.iter().flat_map(unconfined));
         found.extend(self.services.iter().filter_map(source_ranges));
+        found.extend(self.services.iter().filter_map(cloud_annotation));
         found.extend(self.services.iter().filter_map(external_ips));
         found.extend(self.services.iter().flat_map(|it| self.shared_ports(it)));
         found
@@ -236,6 +237,31 @@ fn source_ranges(service: &Value) -> Option<Affected> {
         change,
         "List every client and proxy that uses it in its source ranges.",
     ))
+}
+
+fn cloud_annotation(service: &Value) -> Option<Affected> {
+    let spec = &service["spec"];
+    let is_own = spec["type"] == "LoadBalancer" && spec["loadBalancerClass"].is_null();
+    let mut annotations = service["metadata"]["annotations"]
+        .as_object()
+        .filter(|_| is_own)?
+        .iter();
+    annotations.find_map(|(key, value)| {
+        let change = match value.as_str()? {
+            value if balancer::closes_service(key, value) => {
+                "it gets no address, because an annotation for a cloud keeps clients out"
+            }
+            value if balancer::is_internal(key, value) => {
+                "it loses any public address, because it is annotated as internal"
+            }
+            _ => return None,
+        };
+        Some(Affected::new(
+            subject("Service", service),
+            change,
+            format!("Replace the annotation {key} with loadBalancerSourceRanges."),
+        ))
+    })
 }
 
 fn external_ips(service: &Value) -> Option<Affected> {

@@ -47,8 +47,6 @@ async fn kept_in_bucket(retention: Option<u16>) -> usize {
         data_dir,
         store: apiserver::storage::route::to_own(tonic::service::Routes::default()),
         archived: 0,
-        uploaded: None,
-        has_reached_s3: false,
         taken: watch::Sender::default(),
     };
     let mut ledger = open_ledger(data_dir, &[], 0).unwrap();

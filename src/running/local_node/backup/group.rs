@@ -1,7 +1,7 @@
 //! The backup of volumes that share pods. All are saved as of one moment, since a database may span several.
 //!
 //! ```text
-//! live passes ─▶ lock ─▶ pre hooks ─▶ restic starts ─▶ pause │ last pass │ thaw ─▶ post hooks ─▶ commit
+//! live passes ─▶ lock ─▶ pre hooks ─▶ restic starts ─▶ pause │ last pass │ thaw ─▶ post hooks ─▶ upload
 //! ```
 
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ struct Member<'a> {
 
 /// The positions of the tasks, in groups that share no pod.
 pub(super) fn partition(session: &Session<'_>, tasks: &[SaveTask]) -> Vec<Vec<usize>> {
-    connected(tasks.iter().map(|task| users_of(session, task)))
+    connected(tasks.iter().map(|task| session.users_of(&task.content)))
 }
 
 /// Backs up one group, all of it or none.
@@ -53,7 +53,13 @@ pub(super) async fn save(
         let source = member.source.clone();
         locks.push(blocking(move || source.lock()).await?);
     }
-    let uids = || BTreeSet::from_iter(members.iter().flat_map(|it| users_of(session, it.task)));
+    let uids = || {
+        BTreeSet::from_iter(
+            members
+                .iter()
+                .flat_map(|it| session.users_of(&it.task.content)),
+        )
+    };
     let before = uids();
     let cri = Cri::new(&session.agent.endpoint)?;
     let users = describe(session, &cri, &before).await?;
@@ -66,7 +72,9 @@ pub(super) async fn save(
     drop(locks);
     let mut saved = Vec::new();
     for (member, pass) in members.iter().zip(passes) {
-        member.repository.commit(&pass.id).await?;
+        session
+            .while_connected(member.repository.commit(&pass.id))
+            .await?;
         saved.push(Saved {
             id: pass.id,
             paused_millis: paused.as_millis().try_into()?,
@@ -81,24 +89,27 @@ impl<'a> Member<'a> {
         position: usize,
         task: &'a SaveTask,
     ) -> anyhow::Result<Self> {
-        let Content::Volume {
-            directory,
-            generation,
-            ..
-        } = &task.content
-        else {
-            bail!("it is no volume");
-        };
+        let view = session.agent.work_dir.join("volumes");
         let volumes = session.agent.volumes();
-        let disk = volumes.disk(super::restore::checked(directory)?);
-        let view = session.agent.work_dir.join("volumes").join(directory);
-        let generation = *generation;
-        let open = move || {
-            let newest = generation.max(volumes.highest_generation(disk.name())?);
-            Source::open(disk, newest, view)
+        let content = task.content.clone();
+        let open = move || match content {
+            Content::Volume {
+                directory,
+                generation,
+                ..
+            } => {
+                let disk = volumes.disk(super::restore::checked(&directory)?);
+                let newest = generation.max(volumes.highest_generation(disk.name())?);
+                Source::of_volume(disk, newest, view.join(directory))
+            }
+            Content::Directory { path, record } => Source::of_directory(
+                &path,
+                view.join(super::restore::checked(&record.persistent_volume)?),
+            ),
+            Content::Images => bail!("it is no volume"),
         };
         let source = Arc::new(blocking(open).await?);
-        let repository = Repository::open(session, position, source.view()).await?;
+        let repository = Repository::open(session, position, source.view(), None).await?;
         Ok(Self {
             task,
             repository,
@@ -122,8 +133,12 @@ impl<'a> Member<'a> {
         let source = self.source.clone();
         let last = self.parent.as_ref().map(|it| it.synced);
         let synced = blocking(move || source.prepare(last)).await?;
+        let targets: &[&str] = match self.task.content {
+            Content::Directory { .. } => &["--exclude", super::directory::LEFTOVERS, DATA],
+            _ => &[DATA],
+        };
         let pass = Pass {
-            targets: &[DATA],
+            targets,
             tags: &self.task.tags,
             parent: self.parent.as_ref(),
             synced,
@@ -221,20 +236,6 @@ async fn last_pass(
         Ok(began.elapsed())
     };
     tokio::try_join!(passes, pausing)
-}
-
-/// The UIDs of the pods that have mounted a task's volume.
-fn users_of(session: &Session<'_>, task: &SaveTask) -> BTreeSet<String> {
-    let Content::Volume {
-        directory, record, ..
-    } = &task.content
-    else {
-        return BTreeSet::new();
-    };
-    let names = [directory, &record.persistent_volume].into_iter();
-    names
-        .flat_map(|name| kubelet::volume::pods_with_mount(&session.agent.kubelet_root, name))
-        .collect()
 }
 
 /// Groups the positions of sets that overlap, directly or through others.

@@ -39,7 +39,7 @@ pub(super) async fn save(
         Ok(imported)
     })
     .await?;
-    let repository = Repository::open(session, position, &root).await?;
+    let repository = Repository::open(session, position, &root, None).await?;
     let targets = ["--files-from-raw", &list.to_string_lossy()];
     let pass = Pass {
         targets: &targets,

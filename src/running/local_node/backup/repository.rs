@@ -1,12 +1,13 @@
-//! A repository as a node's restic sees it. Requests go to the server, with three exceptions.
+//! A repository as a node's restic sees it. Requests go to the server, with these exceptions.
 //!
 //! - The file that completes a backup stays here until [`Repository::commit`]. So a pass over changing files can be
 //!   the parent of the next one, and can never be mistaken for a backup.
 //! - restic's locks stay until the server ends the session, so nothing prunes the data of such a pass.
 //! - restic lists the index after it has derived its key, and before it looks at any file. That request waits at a
-//!   [`Gate`], so that pods are paused only for the reading.
+//!   [`Gate`], so that pods are paused only for the reading. What it uploads from then on goes to a [`Spool`].
+//! - A restore reads what it has [downloaded](Downloads) before from the disk.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
@@ -17,6 +18,8 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::Session;
+use super::downloads::Downloads;
+use super::spool::Spool;
 use crate::clients::exchange::{Handler, Sender, reply};
 use crate::clients::restic::{self, Restic};
 use crate::operations::volume_backup::order::{Parent, REPOSITORIES, SYNCED};
@@ -60,6 +63,9 @@ struct Link {
     /// The IDs and contents of the files that are held back.
     held: Mutex<Vec<(String, Bytes)>>,
     gate: Mutex<Option<Gate>>,
+    work_dir: PathBuf,
+    spool: Spool,
+    downloads: Option<Arc<Downloads>>,
 }
 
 impl Repository {
@@ -68,12 +74,16 @@ impl Repository {
         session: &Session<'_>,
         position: usize,
         directory: &Path,
+        downloads: Option<Arc<Downloads>>,
     ) -> anyhow::Result<Self> {
         let link = Arc::new(Link {
             server: session.server.clone(),
             prefix: format!("{REPOSITORIES}{position}"),
             held: Mutex::default(),
             gate: Mutex::default(),
+            work_dir: session.agent.work_dir.clone(),
+            spool: Spool::default(),
+            downloads,
         });
         let shared = link.clone();
         let handler: Handler = Arc::new(move |request| Box::pin(shared.clone().respond(request)));
@@ -120,10 +130,15 @@ impl Repository {
     /// Makes a pass a backup.
     pub(super) async fn commit(&self, id: &str) -> anyhow::Result<()> {
         let content = self.link.find(id).context("restic has saved nothing")?;
-        let response = self
-            .link
-            .forward(Request::post(format!("{SNAPSHOTS}{id}")).body(content)?)
-            .await;
+        for (path, file) in self.link.spool.take() {
+            self.upload(&path, tokio::fs::read(&file).await?.into())
+                .await?;
+        }
+        self.upload(&format!("{SNAPSHOTS}{id}"), content).await
+    }
+
+    async fn upload(&self, path: &str, content: Bytes) -> anyhow::Result<()> {
+        let response = self.link.forward(Request::post(path).body(content)?).await;
         let cause = String::from_utf8_lossy(response.body());
         ensure!(
             response.status().is_success(),
@@ -146,6 +161,28 @@ impl Link {
         }
         if request.method() == Method::DELETE && path.starts_with("/locks/") {
             return reply(StatusCode::OK, "");
+        }
+        let is_pack = path.strip_prefix("/data/").is_some_and(|it| !it.is_empty());
+        if gate.is_some()
+            && request.method() == Method::POST
+            && (is_pack || path.starts_with("/index/"))
+        {
+            return match self.spool.add(&self.work_dir, &path, request.body()).await {
+                Ok(()) => reply(StatusCode::OK, ""),
+                Err(_) if is_pack => self.forward(request).await,
+                // It must not reach the repository before its packs.
+                Err(error) => reply(
+                    StatusCode::INTERNAL_SERVER_ERROR,
+                    format!("failed to keep restic's index: {error}"),
+                ),
+            };
+        }
+        if let Some(downloads) = self
+            .downloads
+            .as_ref()
+            .filter(|_| is_pack && request.method() == Method::GET)
+        {
+            return self.download(downloads, request).await;
         }
         let Some(id) = path.strip_prefix(SNAPSHOTS) else {
             return self.forward(request).await;
@@ -171,6 +208,29 @@ impl Link {
             );
             response.headers_mut().remove(http::header::CONTENT_LENGTH);
             *response.body_mut() = json!(files).to_string().into();
+        }
+        response
+    }
+
+    async fn download(&self, downloads: &Downloads, request: Request<Bytes>) -> Response<Bytes> {
+        let file = downloads.file(&request);
+        if let Ok(kept) = tokio::fs::read(&file).await {
+            let is_whole = request
+                .headers()
+                .get(http::header::RANGE)
+                .is_none_or(|it| it == "bytes=0-");
+            return reply(
+                if is_whole {
+                    StatusCode::OK
+                } else {
+                    StatusCode::PARTIAL_CONTENT
+                },
+                kept,
+            );
+        }
+        let response = self.forward(request).await;
+        if response.status().is_success() {
+            downloads.keep(file, response.body().clone()).await;
         }
         response
     }

@@ -3,33 +3,33 @@
 
 use std::fs::File;
 use std::path::Path;
+use std::sync::Arc;
 
 use addons::local_volume::{Locked, Record, VolumeError, Volumes};
 use anyhow::{Context as _, ensure};
 
+use super::downloads::Downloads;
 use super::repository::Repository;
 use super::source::DATA;
-use super::{Session, blocking, images};
+use super::{Session, blocking};
 use crate::clients::restic::{self, Version};
-use crate::operations::volume_backup::order::{Content, Existing, RestoreTask, Restored};
+use crate::operations::volume_backup::order::{Existing, RestoreTask, Restored};
 
 /// The first restic that restores holes as holes.
 const RESTORES_SPARSE: Version = Version(0, 15);
 
-pub(super) async fn run(session: &Session<'_>, task: RestoreTask) -> anyhow::Result<Restored> {
+/// Restores the local volume that has this `directory`, and gives it at least this `generation`.
+pub(super) async fn run(
+    session: &Session<'_>,
+    task: &RestoreTask,
+    directory: String,
+    record: Record,
+    generation: u64,
+) -> anyhow::Result<Restored> {
     let agent = session.agent;
     let mut restored = Restored {
         volumes: std::path::absolute(&agent.volumes_dir)?,
         ..Restored::default()
-    };
-    let Content::Volume {
-        directory,
-        record,
-        generation,
-    } = task.content
-    else {
-        images::restore(session, &task.id).await?;
-        return Ok(restored);
     };
     let disk = agent.volumes().disk(checked(&directory)?);
     if task.existing == Existing::Keep {
@@ -85,17 +85,22 @@ pub(super) async fn unpack(
     target: &Path,
     options: &[&str],
 ) -> anyhow::Result<()> {
-    let repository = Repository::open(session, 0, target).await?;
+    let downloads = Arc::new(Downloads::of(&session.agent.kubelet_root, id));
+    let repository = Repository::open(session, 0, target, Some(downloads.clone())).await?;
     let mut arguments = vec!["restore", "--verify", "--no-lock", "--target", "."];
     if blocking(|| Ok(restic::version()?)).await? >= RESTORES_SPARSE {
         arguments.push("--sparse");
     }
     arguments.extend(options);
     arguments.extend(["--", id]);
-    session
-        .while_connected(async { Ok(repository.restic.run(&arguments).await?) })
-        .await
-        .map(drop)
+    let outcome = session
+        .while_connected(async { Ok(repository.restic.run(&arguments).await) })
+        .await?;
+    // After any other failure they may be the cause.
+    if !matches!(outcome, Err(restic::Error::Storage(_))) {
+        downloads.remove().await;
+    }
+    Ok(outcome.map(drop)?)
 }
 
 /// The name of a volume's directory, if it is one.

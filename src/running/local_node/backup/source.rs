@@ -24,7 +24,8 @@ const SLACK_SECONDS: i64 = 1;
 const ST_NOSYMFOLLOW: u64 = 0x2000;
 
 pub(super) struct Source {
-    disk: Disk,
+    /// `None` for a directory of the user's.
+    disk: Option<Disk>,
     /// The directory that pods write to.
     files: File,
     /// Holds the mount point.
@@ -33,21 +34,32 @@ pub(super) struct Source {
 
 impl Source {
     /// Mounts a volume below `view`.
-    pub(super) fn open(disk: Disk, generation: u64, view: PathBuf) -> anyhow::Result<Self> {
+    pub(super) fn of_volume(disk: Disk, generation: u64, view: PathBuf) -> anyhow::Result<Self> {
         let locked = disk.lock()?;
         locked.existing()?;
         anyhow::ensure!(
             locked.generation()? >= generation,
             "this copy of it is outdated"
         );
-        let data = locked.mount()?;
+        let mut source = Self::of_directory(&locked.mount()?, view)?;
+        source.disk = Some(disk);
+        Ok(source)
+    }
+
+    /// Mounts a directory below `view`, without the file systems that are mounted inside it.
+    pub(super) fn of_directory(data: &Path, view: PathBuf) -> anyhow::Result<Self> {
+        anyhow::ensure!(data.is_dir(), "{} is no directory", data.display());
         let files =
-            File::open(&data).with_context(|| format!("failed to open {}", data.display()))?;
+            File::open(data).with_context(|| format!("failed to open {}", data.display()))?;
         let target = view.join(DATA);
         super::create_dir(&target)?;
         let failed = || format!("failed to mount {}", target.display());
-        rustix::mount::mount_bind(&data, &target).with_context(failed)?;
-        let source = Self { disk, files, view };
+        rustix::mount::mount_bind(data, &target).with_context(failed)?;
+        let source = Self {
+            disk: None,
+            files,
+            view,
+        };
         let flags = MountFlags::BIND | MountFlags::RDONLY | MountFlags::NOSYMFOLLOW;
         let harmless = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
         rustix::mount::mount_remount(&target, flags | harmless, "").with_context(failed)?;
@@ -66,15 +78,17 @@ impl Source {
     }
 
     /// Keeps pods from starting on the volume, and commands from replacing it. Fails if it has been replaced already.
-    pub(super) fn lock(&self) -> anyhow::Result<Locked> {
-        let locked = self.disk.lock()?;
+    pub(super) fn lock(&self) -> anyhow::Result<Option<Locked>> {
+        let Some(locked) = self.disk.as_ref().map(Disk::lock).transpose()? else {
+            return Ok(None);
+        };
         let present = rustix::fs::stat(locked.data(locked.existing()?.volume_type))?;
         let own = rustix::fs::fstat(&self.files)?;
         anyhow::ensure!(
             (present.st_dev, present.st_ino) == (own.st_dev, own.st_ino),
             "it was replaced meanwhile"
         );
-        Ok(locked)
+        Ok(Some(locked))
     }
 
     /// Prepares a pass whose parent was prepared at the Unix time `last`. Returns that time for this one.

@@ -36,9 +36,10 @@ fn a_missing_node_is_a_problem_while_claims_are_bound_to_it() {
         volume("a", "cache", "Bound"),
         volume("b", "db", "Bound"),
         volume("b", "files", "Bound"),
+        volume("b", "photos", "Bound"),
         volume("c", "old", "Released"),
     ];
-    let problems = missing(&[node("a", &Value::Null)], volumes);
+    let problems = missing(&[node("a", &Value::Null)], volumes, &["shop/photos"]);
     assert_eq!(problems.len(), 1, "{problems:?}");
     assert!(problems[0].starts_with("node b is not registered"));
     assert!(problems[0].ends_with("shop/db, shop/files"));
