@@ -9,6 +9,7 @@
 )]
 
 mod containers;
+mod guide;
 mod site;
 
 /// A test for each name. `a_b` runs `programs/a-b/task.txt`, and `name: "a/b"` runs `programs/a/b.txt`.

@@ -14,8 +14,8 @@ use crate::containers::Containers;
 
 pub(crate) const SUITE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/apps");
 /// The test's own address on the machines' subnet.
-const ROUTER: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 254);
-const MACHINES: [&str; 3] = ["one", "two", "three"];
+pub(crate) const ROUTER: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 254);
+pub(crate) const MACHINES: [&str; 3] = ["one", "two", "three"];
 /// A build may wait for others, which share the compiler's cache with it.
 const BUILD_TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 /// Most attempts start kubectl, which would otherwise take the CPU from the pods.
@@ -24,31 +24,36 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs `programs/<transcript>.txt`.
 pub(crate) fn run(transcript: &str) {
     let (program, _) = transcript.split_once('/').unwrap();
-    let built = harness::target_dir().unwrap().join("peers/apps");
-    // The test's own network leads nowhere, so the build comes first.
-    if !netns::is_isolated() {
-        let mut build = Command::new(format!("{SUITE}/build.sh"));
-        succeed(build.arg(program).arg(&built), BUILD_TIMEOUT);
-    }
-    let Some(network) = Network::isolated() else {
+    let Some(network) = build(&[program]) else {
         return;
     };
-    let mut site = Site::new(&network, program, built.join(program));
+    let mut site = Site::new(&network, &[program]);
     let text = fs::read_to_string(format!("{SUITE}/programs/{transcript}.txt")).unwrap();
     if let Err(mismatch) = site.follow(&text) {
-        let logs = harness::target_dir().unwrap().join("apps").join(transcript);
-        site.save_logs(&logs);
-        panic!("{transcript}.txt, {mismatch}logs: {}", logs.display());
+        site.fail(transcript, &mismatch);
     }
 }
 
-struct Site<'a> {
+/// Builds the programs, and then continues as [`Network::isolated`], whose network leads nowhere.
+pub(crate) fn build(programs: &[&str]) -> Option<Network> {
+    for program in programs.iter().filter(|_| !netns::is_isolated()) {
+        let mut build = Command::new(format!("{SUITE}/build.sh"));
+        succeed(build.arg(program).arg(builds()), BUILD_TIMEOUT);
+    }
+    Network::isolated()
+}
+
+fn builds() -> PathBuf {
+    harness::target_dir().unwrap().join("peers/apps")
+}
+
+pub(crate) struct Site<'a> {
     network: &'a Network,
     /// The working directory of the transcript.
-    directory: PathBuf,
-    /// What the program's recipe has built.
+    pub(crate) directory: PathBuf,
+    /// What the first program's recipe has built.
     built: PathBuf,
-    machines: Vec<Machine>,
+    pub(crate) machines: Vec<Machine>,
     /// A machine without Pintle.
     bare: Option<Machine>,
     /// Those that ran before the last restart of Pintle.
@@ -57,17 +62,22 @@ struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
-    fn new(network: &'a Network, program: &str, built: PathBuf) -> Self {
-        let directory = network.directory().join("work");
-        let mut copy = Command::new("cp");
-        copy.arg("--recursive").arg("--no-preserve=mode");
-        copy.args([
-            format!("{SUITE}/shared/."),
-            format!("{SUITE}/programs/{program}/."),
-        ]);
-        fs::create_dir(&directory).unwrap();
-        succeed(copy.arg(built.join("files/.")).arg(&directory), DEADLINE);
-        let registry = Registry::serve(&built.join("registry"), ROUTER).unwrap();
+    pub(crate) fn new(network: &'a Network, programs: &[&str]) -> Self {
+        let [directory, images] = ["work", "images"].map(|it| network.directory().join(it));
+        let copy = |option: &str, from: &Path, to: &Path| {
+            let mut copy = Command::new("cp");
+            copy.args(["--recursive", "--force", option]);
+            succeed(copy.arg(from.join(".")).arg(to), DEADLINE);
+        };
+        for program in programs {
+            let (suite, built) = (Path::new(SUITE), builds().join(program));
+            let own = suite.join("programs").join(program);
+            for files in [suite.join("shared"), own, built.join("files")] {
+                copy("--no-preserve=mode", &files, &directory);
+            }
+            copy("--symbolic-link", &built.join("registry"), &images);
+        }
+        let registry = Registry::serve(&images, ROUTER).unwrap();
         let hosts = directory.join("certs.d/_default");
         fs::create_dir_all(&hosts).unwrap();
         let mirror = format!("server = \"http://{}\"\n", registry.address());
@@ -75,7 +85,7 @@ impl<'a> Site<'a> {
         Self {
             network,
             directory,
-            built,
+            built: builds().join(programs[0]),
             machines: Vec::new(),
             bare: None,
             survivors: None,
@@ -98,7 +108,7 @@ impl<'a> Site<'a> {
             match order.split(' ').collect::<Vec<_>>()[..] {
                 ["up", ref flags @ ..] => self.start(&["node"], flags),
                 ["servers", ref flags @ ..] => self.start(&["server", "server"], flags),
-                ["bare"] => self.add_bare_machine(),
+                ["bare"] => self.bare = Some(self.machine(MACHINES[self.machines.len()])),
                 ["restart"] => self.restart(),
                 _ => panic!("line {}: unknown order {order:?}", number + 1),
             }
@@ -118,13 +128,11 @@ impl<'a> Site<'a> {
 
     /// Starts a server, and joins a machine for each of the roles.
     fn start(&mut self, roles: &[&str], flags: &[&str]) {
-        let mirror = self.directory.join("certs.d");
-        let mirror = ["--registry-config-dir", mirror.to_str().unwrap()];
+        let mirror = self.mirror_flag();
         let mut names = MACHINES.iter();
         let mut add = |arguments: &[&str]| {
-            let mut machine = self.network.machine(names.next().unwrap(), 0);
-            machine.separate_files();
-            machine.start(&[arguments, &mirror].concat());
+            let mut machine = self.machine(names.next().unwrap());
+            machine.start(&[arguments, &[&mirror]].concat());
             machine
         };
         let server = add(&[&["up"], flags].concat());
@@ -139,9 +147,16 @@ impl<'a> Site<'a> {
         self.machines.insert(0, server);
     }
 
-    fn add_bare_machine(&mut self) {
-        let machine = self.network.machine(MACHINES[self.machines.len()], 0);
-        self.bare.insert(machine).separate_files();
+    /// A new machine, without Pintle.
+    pub(crate) fn machine(&self, name: &str) -> Machine {
+        let mut machine = self.network.machine(name, 0);
+        machine.separate_files();
+        machine
+    }
+
+    /// The flag with which a machine pulls all images from the test's registry.
+    pub(crate) fn mirror_flag(&self) -> String {
+        format!("--registry-config-dir={}/certs.d", self.directory.display())
     }
 
     /// Stops Pintle on all machines, and starts it again.
@@ -156,7 +171,7 @@ impl<'a> Site<'a> {
         }
     }
 
-    fn run_commands(&self, commands: &str) -> Result<(), script::Mismatch> {
+    pub(crate) fn run_commands(&self, commands: &str) -> Result<(), script::Mismatch> {
         let last = RefCell::new((String::new(), Instant::now()));
         let shell = |command: &str| {
             let mut last = last.borrow_mut();
@@ -172,7 +187,7 @@ impl<'a> Site<'a> {
     }
 
     /// A shell with the functions of `steps.sh`. A command such as `two: ip link` runs on that machine.
-    fn shell(&self, command: &str) -> Command {
+    pub(crate) fn shell(&self, command: &str) -> Command {
         let on = |machine: &Machine| {
             let command = command.strip_prefix(&format!("{}: ", machine.name))?;
             Some((machine.command("bash"), command))
@@ -195,8 +210,9 @@ impl<'a> Site<'a> {
         shell
     }
 
-    /// Saves the objects, the Events, and the logs of pods and machines.
-    fn save_logs(&self, directory: &Path) {
+    /// Saves the objects, the Events, and the logs of pods and machines, and fails the test.
+    pub(crate) fn fail(&self, test: &str, why: &dyn std::fmt::Display) -> ! {
+        let directory = &harness::target_dir().unwrap().join("apps").join(test);
         let _ = fs::remove_dir_all(directory);
         fs::create_dir_all(directory).unwrap();
         for machine in &self.machines {
@@ -207,6 +223,7 @@ impl<'a> Site<'a> {
         if let Ok(summary) = output(save.env("LOGS", directory), DEADLINE) {
             eprintln!("{}", String::from_utf8_lossy(&summary.stdout));
         }
+        panic!("{test}, {why}logs: {}", directory.display());
     }
 }
 

@@ -8,6 +8,9 @@ unset BASH_ENV http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
 kubectl() { "$KUBECTL" "$@"; }
 pintle() { "$PINTLE" "$@"; }
 
+# ssh MACHINE COMMAND...: only the guide's machines have a login.
+ssh() { "$HOME/login-$1" "${@:2}"; }
+
 # quietly COMMAND...: prints the command's output only if it fails.
 quietly() {
   local printed

@@ -1,12 +1,10 @@
-//! Runs the commands of README.md and of the pages in docs/start, as an ordinary user with sudo. [`transcript`] says how a page
+//! Runs the commands of README.md and of the pages in docs/start, as an ordinary user with sudo. [`page`] says how a page
 //! is read. The exercises have a drill of their own, and tests/node/readme.rs runs README's `./try`.
-
-mod transcript;
 
 use std::fs;
 use std::path::Path;
 
-use harness::{Registry, image, netns, script};
+use harness::{Registry, image, netns, page, script};
 
 use crate::laptop::Laptop;
 
@@ -59,7 +57,7 @@ fn follow(path: &str) {
     let user = laptop.user();
     let _registry = serve_stand_ins(laptop.home());
     let read = |path| fs::read_to_string(Path::new(WORKSPACE).join(path)).unwrap();
-    let transcript = transcript::of(&read(path), &read("tests/qualify/suites.yaml"));
+    let transcript = page::transcript(&read(path), &read("tests/qualify/suites.yaml"));
     let transcript = transcript.unwrap_or_else(|error| panic!("{path}: {error}"));
     let shell = |command: &str| {
         let mut shell = user.command("bash");

@@ -17,6 +17,7 @@ mod host;
 mod invariants;
 mod plan;
 mod procedures;
+mod rehearsal;
 mod repair;
 
 use std::time::Instant;
@@ -65,6 +66,7 @@ fn run(plan: &Plan) {
         cluster.perform(*step);
         cluster.check_invariants(index);
     }
+    cluster.check_restorable();
     println!("{:>5.0?} seed {} passed", began.elapsed(), plan.seed);
 }
 

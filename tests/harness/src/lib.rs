@@ -41,6 +41,7 @@ mod kubernetes;
 mod links;
 pub mod machines;
 pub mod netns;
+pub mod page;
 pub mod peers;
 mod ports;
 mod process;

@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use harness::machines::IMAGE;
 use serde_json::{Value, json};
@@ -46,6 +46,8 @@ pub(super) struct App {
     pub(super) is_stopped: bool,
     /// The rows whose sync it has confirmed.
     pub(super) rows: Vec<String>,
+    /// When each was confirmed.
+    synced_at: Vec<SystemTime>,
     /// The rows that a restore from a backup has taken back.
     withdrawn: Vec<String>,
     port: u16,
@@ -67,6 +69,7 @@ impl App {
             volume: None,
             is_stopped: false,
             rows: Vec::new(),
+            synced_at: Vec::new(),
             withdrawn: Vec::new(),
             port: FIRST_PORT + u16::try_from(index).unwrap(),
             requests: 0,
@@ -140,12 +143,19 @@ impl App {
             return Response::ReadOnly;
         }
         self.rows.push(row);
+        self.synced_at.push(SystemTime::now());
         Response::Synced
     }
 
     /// From now on its volume has to hold the first `count` synced rows, and no later one.
     pub(super) fn go_back_to(&mut self, count: usize) {
         self.withdrawn.extend(self.rows.split_off(count));
+        self.synced_at.truncate(count);
+    }
+
+    /// The rows that a backup which began at `time` must have.
+    pub(super) fn rows_before(&self, time: SystemTime) -> &[String] {
+        &self.rows[..self.synced_at.partition_point(|it| *it < time)]
     }
 
     /// How many of its containers have started.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use age::secrecy::ExposeSecret as _;
-use harness::machines::Network;
+use harness::machines::{Machine, Network};
 use harness::{DEADLINE, eventually};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
@@ -33,6 +33,8 @@ const IMAGE_CLASS: &str = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, m
 
 pub(super) struct Cluster {
     pub(super) hosts: Vec<Host>,
+    /// For rehearsals of a restore.
+    pub(super) spare: Machine,
     /// One for each host, until they move.
     pub(super) apps: Vec<App>,
     /// For the operator's own files.
@@ -68,7 +70,7 @@ impl Cluster {
         if features.backups && hosts[0].offers("up", "--volume-backup-password-file") {
             let flag = format!("--volume-backup-password-file={}", password.display());
             hosts[0].schedule.flags.push(flag);
-            hosts[0].schedule.interval = "2m";
+            hosts.iter_mut().for_each(|it| it.schedule.interval = "2m");
         }
         for index in 0..hosts.len() {
             let service = match index {
@@ -84,6 +86,7 @@ impl Cluster {
         let apps = (0..hosts.len()).map(|index| App::new(index, network.directory()));
         let mut cluster = Self {
             apps: apps.collect(),
+            spare: features.spare(network),
             backup: network.directory().join("backup.snapshot"),
             has_volume_command: first.machine.try_pintle(&["volume", "--help"]).is_ok(),
             directory: directory.to_owned(),

@@ -53,7 +53,7 @@ pub(super) struct Features {
 
 impl Features {
     /// Those that the variable lists, or else the seed's. Seed 1, the default, has none, and 16 seeds in a row have every
-    /// combination of the first four. Only every fifth has the backups, which keep a core busy.
+    /// combination of the first four. Only every third has the backups, which keep a core busy.
     pub(super) fn of(seed: u64) -> Self {
         let bit = |name: &str| {
             let position = FEATURES.iter().position(|it| *it == name);
@@ -64,7 +64,7 @@ impl Features {
             Ok(list) => list
                 .split_terminator(',')
                 .fold(0, |bits, name| bits | bit(name)),
-            Err(_) if seed.is_multiple_of(5) => 1_u64.wrapping_sub(seed) | bit("backups"),
+            Err(_) if seed.is_multiple_of(3) => 1_u64.wrapping_sub(seed) | bit("backups"),
             Err(_) => 1_u64.wrapping_sub(seed) & !bit("backups"),
         };
         let [dual, wireguard, tunnel, claims, encrypted, backups] =
@@ -95,6 +95,16 @@ impl Features {
                 .for_each(|it| it.configure(BLOCK_KUBELET));
         }
         machines
+    }
+
+    /// A further machine on the same link, at an address that no other ever gets.
+    pub(super) fn spare(self, network: &Network) -> Machine {
+        let mut machine = network.machine("spare", 0);
+        machine.set_address([10, 99, 0, 20].into());
+        if self.dual {
+            machine.add_ipv6();
+        }
+        machine
     }
 
     /// The arguments that create the cluster. All other starts have to remember or learn these settings.

@@ -1,5 +1,6 @@
 //! What must hold after every step. That printed advice leads back to health is checked by [the repair](super::repair).
 
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
@@ -37,14 +38,10 @@ impl Cluster {
         self.hosts.iter_mut().for_each(check_snapshots);
     }
 
-    /// Searches the bytes of the volumes on an application's machine, since an image may not be mounted. The trash does not count.
+    /// The synced rows that no volume on the application's machine has.
     pub(super) fn rows_missing_on_disk(&self, index: usize) -> Vec<&String> {
-        let mut grep = Command::new("grep");
-        grep.args(["-rhoazE", "--exclude-dir=.trash", r"row-[a-z0-9]+-[0-9]+\."]);
-        grep.env("LC_ALL", "C");
         let volumes = self.hosts[self.apps[index].home].disks.files(Disk::Volumes);
-        let found = harness::output(grep.arg(volumes), DEADLINE).unwrap().stdout;
-        self.apps[index].missing_from(&String::from_utf8_lossy(&found))
+        self.apps[index].missing_from(&rows_below(&volumes))
     }
 
     /// Every server of a healthy cluster decrypts the Secrets.
@@ -126,6 +123,15 @@ impl Cluster {
             .map(get)
             .concat()
     }
+}
+
+/// Searches the bytes of a machine's volumes, since an image may not be mounted. The trash does not count.
+pub(super) fn rows_below(volumes: &Path) -> String {
+    let mut grep = Command::new("grep");
+    grep.args(["-rhoazE", "--exclude-dir=.trash", r"row-[a-z0-9]+-[0-9]+\."]);
+    grep.env("LC_ALL", "C");
+    let found = harness::output(grep.arg(volumes), DEADLINE).unwrap().stdout;
+    String::from_utf8_lossy(&found).into_owned()
 }
 
 /// A snapshot may go only once the store that took it has taken as many later ones as it retains, whatever its

@@ -108,10 +108,11 @@ impl Plan {
         let random = &mut StdRng::seed_from_u64(seed);
         let layouts = Vec::from_iter((0..NAMES.len()).map(|index| layout(random, index)));
         let slow = &mut StdRng::seed_from_u64(!seed);
+        let features = Features::of(seed);
         let mut steps = Procedure::requested(slow);
         while (steps.len() as u64) < count {
             while steps.len() >= QUICK_STEPS && slow.random_bool(0.5) {
-                steps.push(Step::Procedure(Procedure::any(slow)));
+                steps.push(Step::Procedure(Procedure::any(slow, features)));
             }
             if random.random_bool(0.2) {
                 let undo = pick(random, &[Undo::VolumeRestore, Undo::SnapshotRestore]);
@@ -140,7 +141,7 @@ impl Plan {
         }
         Self {
             seed,
-            features: Features::of(seed),
+            features,
             layouts,
             steps,
         }

@@ -3,6 +3,7 @@
 //!
 //! A release that lacks a command skips the part that needs it.
 
+mod backups;
 mod keys;
 mod servers;
 mod upgrades;
@@ -12,7 +13,10 @@ use rand::Rng as _;
 use rand::rngs::StdRng;
 
 use super::cluster::Cluster;
+use super::disks::Disk;
+use super::features::Features;
 use super::plan::{NAMES, SERVERS, Step, pick};
+use backups::Damage;
 use keys::AfterRotation;
 use upgrades::Upgrade;
 use volumes::{Loss, OldCopy};
@@ -22,6 +26,8 @@ const VARIABLE: &str = "PINTLE_OPERATOR_PROCEDURES";
 const KINDS: [&str; 8] = [
     "move", "backup", "rotate", "token", "undo", "minority", "flags", "upgrade",
 ];
+/// Those for a cluster with scheduled backups of volumes.
+const BACKUP_KINDS: [&str; 4] = ["heir", "damage", "rehearse", "full"];
 
 /// `app`, `server` and `machine` are indexes. `hops` counts from an application's machine to another.
 #[derive(Clone, Copy, Debug)]
@@ -64,11 +70,25 @@ pub(super) enum Procedure {
         machine: usize,
         upgrade: Upgrade,
     },
+    /// Loses the server that makes the backups, with all of them.
+    Heir,
+    Damage {
+        app: usize,
+        damage: Damage,
+    },
+    Rehearse,
+    /// Tries a backup while a disk of a machine is full.
+    Full {
+        machine: usize,
+        disk: Disk,
+    },
 }
 
 impl Procedure {
-    pub(super) fn any(random: &mut StdRng) -> Self {
-        Self::of_kind(pick(random, &KINDS), random)
+    pub(super) fn any(random: &mut StdRng, features: Features) -> Self {
+        let is_of_backups = features.backups && random.random_bool(0.6);
+        let kinds: &[&str] = if is_of_backups { &BACKUP_KINDS } else { &KINDS };
+        Self::of_kind(pick(random, kinds), random)
     }
 
     /// Those that the variable lists.
@@ -117,7 +137,17 @@ impl Procedure {
                 machine: app,
                 upgrade: pick(random, &Upgrade::ALL),
             },
-            _ => panic!("{VARIABLE}: {kind} is none of {KINDS:?}"),
+            "heir" => Self::Heir,
+            "damage" => Self::Damage {
+                app,
+                damage: pick(random, &Damage::ALL),
+            },
+            "rehearse" => Self::Rehearse,
+            "full" => Self::Full {
+                machine: app,
+                disk: pick(random, &[Disk::Root, Disk::Volumes]),
+            },
+            _ => panic!("{VARIABLE}: {kind} is none of {KINDS:?} and {BACKUP_KINDS:?}"),
         }
     }
 }
@@ -138,8 +168,18 @@ impl Cluster {
             Procedure::Minority { server } => self.recover_minority(server),
             Procedure::OmitFlags { server } => self.omit_flags(server),
             Procedure::Upgrade { machine, upgrade } => self.upgrade(machine, upgrade),
+            Procedure::Heir => self.lose_backup_server(),
+            Procedure::Damage { app, damage } => self.damage_repository(app, damage),
+            Procedure::Rehearse => self.check_restorable(),
+            Procedure::Full { machine, disk } => self.back_up_without_room(machine, disk),
         }
         self.repair();
+        if matches!(
+            procedure,
+            Procedure::Heir | Procedure::Damage { .. } | Procedure::Full { .. }
+        ) {
+            self.check_restorable();
+        }
     }
 
     /// Stops all servers, restores the backup on one, and goes on as the output says.

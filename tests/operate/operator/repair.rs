@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use harness::eventually;
 
 use super::app::{App, Response};
-use super::cluster::{Cluster, joining, role};
+use super::cluster::{Cluster, PASSWORD, joining, role};
 use super::host::{History, Host, reports_full_disk};
 use super::plan::{NAMES, SERVERS};
 
@@ -175,6 +175,9 @@ impl Repair<'_> {
         if problem.contains("--move") && Some(reporter) == self.writer {
             return self.move_back(problem, index);
         }
+        if problem.starts_with("the backup of ") {
+            return self.back_up(reporter, problem);
+        }
         let host = &mut self.cluster.hosts[index];
         let is_settled = host.is_ready() && host.started.elapsed() > GRACE_PERIOD;
         if reports_full_disk(problem) {
@@ -190,6 +193,22 @@ impl Repair<'_> {
             let mut commands = quoted_commands(problem).filter_map(|it| it.strip_prefix("pintle "));
             let remove = commands.find(|it| it.starts_with("server remove "));
             remove.and_then(|arguments| host.run(arguments));
+        }
+    }
+
+    /// Follows the advice for claims that lack a backup.
+    fn back_up(&mut self, reporter: usize, problem: &str) {
+        let password = self.cluster.directory.join(PASSWORD);
+        let password = format!("--volume-backup-password-file={}", password.display());
+        let host = &mut self.cluster.hosts[reporter];
+        // Until then the servers may see to it themselves.
+        if Some(reporter) != self.writer || host.started.elapsed() < GRACE_PERIOD {
+            return;
+        }
+        if problem.contains("with --volume-backup-password-file") {
+            host.spawn(&["up".to_owned(), password]);
+        } else if problem.ends_with("run `pintle snapshot save`") {
+            host.run(&format!("snapshot save {password}"));
         }
     }
 

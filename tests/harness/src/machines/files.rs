@@ -19,7 +19,9 @@ exec sleep infinity
 
 impl Machine {
     /// Gives the machine its own `/etc`, `/opt`, `/run`, `/var/lib` and `/var/log`, for pods that use them.
+    /// Doing so again empties `/run` and drops all mounts, as a boot does.
     pub fn separate_files(&mut self) {
+        self.mounts = None;
         let mut holder = Command::new("unshare");
         holder.args(["--mount", "sh", "-ec", SEPARATE]);
         let log = self.directory.join("mounts.log");

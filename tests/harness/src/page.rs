@@ -1,4 +1,4 @@
-//! Turns the code blocks of a page into a [`harness::script`].
+//! Turns the code blocks of a page into a [script](crate::script).
 //!
 //! | block | meaning |
 //! |---|---|
@@ -25,7 +25,8 @@ const RETRIED: [&str; 5] = [
 
 /// Why a page has commands that nothing would run.
 #[derive(Debug, PartialEq, thiserror::Error)]
-pub(super) enum Error {
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum Error {
     #[error("{0:?} is indented: use a fenced block at the margin")]
     Indented(String),
     #[error("a block has the unknown language {0:?}")]
@@ -36,8 +37,11 @@ pub(super) enum Error {
     NoCommand(String),
 }
 
-/// `suites` is the text of the table of suites.
-pub(super) fn of(page: &str, suites: &str) -> Result<String, Error> {
+/// The script of a page. `suites` is the text of the table of suites.
+///
+/// # Errors
+/// If the page has commands that nothing would run.
+pub fn transcript(page: &str, suites: &str) -> Result<String, Error> {
     let mut script = Vec::new();
     let mut suite = None;
     let mut lines = page.lines();
@@ -141,7 +145,7 @@ fn commands_that_nothing_would_run_are_refused() {
             Error::Suite("x".into()),
         ),
     ] {
-        assert_eq!(of(page, "- name: gate\n"), Err(error));
+        assert_eq!(transcript(page, "- name: gate\n"), Err(error));
     }
 }
 
@@ -150,7 +154,7 @@ fn a_suite_stands_for_one_block() {
     let page =
         "<!-- suite: gate -->\n```sh\nmake\n```\n```console\n$ kubectl get pod\nweb 1/1 5s\n```";
     assert_eq!(
-        of(page, "- name: gate\n").unwrap(),
+        transcript(page, "- name: gate\n").unwrap(),
         "$~ kubectl get pod\n web 1/1 *"
     );
 }
