@@ -180,8 +180,7 @@ impl LocalKv {
         network
             .grpc_received_bytes
             .inc_by(request.encoded_len() as u64);
-        let encoding = kv::Encoding::Protobuf;
-        let response = self.0.txn(Credentials::default(), request, encoding).await;
+        let response = self.0.txn(Credentials::default(), request).await;
         call.handled(Code::of(&response));
         let (response, _) = response?;
         call.sent();

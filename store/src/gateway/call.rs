@@ -22,6 +22,8 @@ use crate::slow::{Origin, Slow};
 
 /// The size of a gRPC message prefix: compression flag and length.
 const HEAD_BYTES: usize = 5;
+/// The size of the pieces in which a large response is sent.
+const CHUNK_BYTES: usize = 64 << 10;
 /// Headers that are metadata of the call.
 const METADATA: &str = "grpc-metadata-";
 
@@ -181,15 +183,25 @@ async fn single(
     let Some(held) = held else {
         return Ok(ok(json::encode(call.output(), message)?.into()));
     };
-    // A large response would hold up the other requests of this thread.
-    let kind = call.output();
-    let encoding = tokio::task::spawn_blocking(move || {
-        let mut response = ok(json::encode(kind, message)?.into());
-        response.extensions_mut().insert(held);
-        Ok(response)
+    // The text is several times as large, so it is made as the client reads it.
+    let chunks = stream::unfold(json::pieces(call.output(), message), async |mut pieces| {
+        // A fast client would hold up the other requests of this thread.
+        tokio::task::yield_now().await;
+        let mut chunk = String::new();
+        for piece in pieces.by_ref() {
+            match piece {
+                Ok(piece) => chunk.push_str(&piece),
+                Err(status) => return Some((Err(status), pieces)),
+            }
+            if chunk.len() >= CHUNK_BYTES {
+                break;
+            }
+        }
+        (!chunk.is_empty()).then_some((Ok(chunk), pieces))
     });
-    let encoded = encoding.await;
-    encoded.map_err(|why| Status::internal(why.to_string()))?
+    let mut response = ok(Body::from_stream(chunks));
+    response.extensions_mut().insert(held);
+    Ok(response)
 }
 
 fn ok(body: Body) -> Response<Body> {

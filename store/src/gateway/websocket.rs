@@ -25,9 +25,12 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocketConfig};
 
 use super::Gateway;
+use crate::rpc::MemoryPermit;
 
 const BEARER: &str = "Bearer";
 /// Bytes that a socket reads at once; most only ever carry one short request.
@@ -141,12 +144,22 @@ async fn session(gateway: &Gateway, call: Request<()>, connection: Upgraded) {
         }
     };
     let send = async {
-        let response = gateway.respond(call.map(|()| body)).await;
-        // Every frame of the gateway's responses is one JSON object.
-        let mut lines = response.into_body().into_data_stream();
-        while let Some(Ok(line)) = lines.next().await {
-            let text = String::from_utf8_lossy(line.trim_ascii_end()).into_owned();
-            outgoing.send(Message::text(text)).await?;
+        let mut response = gateway.respond(call.map(|()| body)).await;
+        let held = response.extensions_mut().remove::<MemoryPermit>();
+        let mut frames = response.into_body().into_data_stream();
+        // A large response is one JSON object in many frames. Otherwise each frame is one.
+        let mut kind = Data::Text;
+        while let Some(Ok(frame)) = frames.next().await {
+            let text = frame.slice_ref(frame.strip_suffix(b"\n").unwrap_or(&frame));
+            let frame = Frame::message(text, OpCode::Data(kind), held.is_none());
+            outgoing.send(Message::Frame(frame)).await?;
+            if held.is_some() {
+                kind = Data::Continue;
+            }
+        }
+        if kind == Data::Continue {
+            let last = Frame::message(Bytes::new(), OpCode::Data(kind), true);
+            outgoing.send(Message::Frame(last)).await?;
         }
         outgoing.close().await
     };

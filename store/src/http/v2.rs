@@ -37,7 +37,8 @@ use crate::apply::{self, Reply};
 use crate::audit::Line;
 use crate::clock;
 use crate::command::Command;
-use crate::rpc::{CommonName, Member};
+use crate::raft::ProposeError;
+use crate::rpc::{CommonName, Member, MemoryPermit};
 use crate::slow::Origin;
 use crate::v2::{self, Event, path};
 
@@ -231,18 +232,29 @@ impl From<Status> for Failure {
 }
 
 impl V2Api {
-    /// Reads a key, linearizably if `quorum`.
-    async fn get(&self, path: &str, recursive: bool, quorum: bool) -> Result<Event, Failure> {
+    /// Reads a key, linearizably if `quorum`. The permit is for a large listing, until it is sent.
+    async fn get(
+        &self,
+        path: &str,
+        recursive: bool,
+        quorum: bool,
+    ) -> Result<(Event, Option<MemoryPermit>), Failure> {
         if quorum {
             self.member.linearizable().await?;
         }
+        let bytes = self.member.state.read().v2.listed_bytes(path, recursive);
+        let held = self.member.room.take(bytes).await?;
         let now = clock::unix_nanos();
-        Ok(self.member.state.read().v2.get(path, recursive, now)?)
+        Ok((self.member.state.read().v2.get(path, recursive, now)?, held))
     }
 
     /// Proposes a write and waits for its event.
     async fn write(&self, request: v2::Request) -> Result<Event, Failure> {
         let outcome = self.member.proposer.propose(&Command::V2(request)).await;
+        if let Err(ProposeError::TooLarge) = outcome {
+            let why = "the request is larger than --max-request-bytes";
+            return Err(v2::Error::of_request(v2::Code::InvalidForm, why).into());
+        }
         match outcome.map_err(Status::from)? {
             Ok(Reply::V2(event)) => Ok(*event),
             Ok(other) => panic!("apply returned {other:?} for a v2 API write"),

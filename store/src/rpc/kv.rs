@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::credentials::{Credentials, GATEWAY};
+use super::credentials::Credentials;
 use super::memory_budget::MemoryPermit;
 use super::range::{self, RangeRead};
 use super::{Member, audited, check, long, mismatched, read_txn};
@@ -28,31 +28,6 @@ const STREAM_MESSAGES_MAX: usize = 1;
 /// Bytes in a message of a range stream, when large values follow small ones.
 const STREAM_BYTES_MAX: usize = 16 << 20;
 
-/// How a response reaches its client.
-#[derive(Clone, Copy)]
-pub(super) enum Encoding {
-    Protobuf,
-    Json,
-}
-
-impl Encoding {
-    fn of<T>(request: &Request<T>) -> Self {
-        if request.metadata().contains_key(GATEWAY) {
-            Self::Json
-        } else {
-            Self::Protobuf
-        }
-    }
-
-    /// Rejects a large response that the member lacks the memory to encode.
-    fn check(self, held: Option<&MemoryPermit>) -> Result<(), Status> {
-        match (self, held) {
-            (Self::Json, Some(held)) => held.check_json(),
-            _ => Ok(()),
-        }
-    }
-}
-
 pub(super) struct Service(pub(super) Arc<Member>);
 
 #[tonic::async_trait]
@@ -62,7 +37,6 @@ impl pb::kv_server::Kv for Service {
         request: Request<pb::RangeRequest>,
     ) -> Result<Response<pb::RangeResponse>, Status> {
         let by = self.0.credentials(&request);
-        let encoding = Encoding::of(&request);
         let request = request.into_inner();
         if !request.serializable {
             self.0.reject_on_learner()?;
@@ -83,7 +57,6 @@ impl pb::kv_server::Kv for Service {
         let requests = &self.0.metrics.requests;
         requests.observe("Range", outcome.is_ok(), began);
         let (response, held) = outcome?;
-        encoding.check(held.as_ref())?;
         Ok(long::respond(response, held))
     }
 
@@ -152,13 +125,11 @@ impl pb::kv_server::Kv for Service {
         request: Request<pb::DeleteRangeRequest>,
     ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
         let by = self.0.credentials(&request);
-        let encoding = Encoding::of(&request);
         let request = request.into_inner();
         self.0.reject_on_learner()?;
         check::delete_range(&request)?;
         let command = Command::DeleteRange(request);
         let held = self.0.reserve_reply(&by, &command).await?;
-        encoding.check(held.as_ref())?;
         match self.0.propose(&by, command).await? {
             Reply::DeleteRange(mut response) => {
                 response.header = self.0.complete(response.header);
@@ -173,8 +144,7 @@ impl pb::kv_server::Kv for Service {
         request: Request<pb::TxnRequest>,
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let by = self.0.credentials(&request);
-        let encoding = Encoding::of(&request);
-        let (response, held) = self.0.txn(by, request.into_inner(), encoding).await?;
+        let (response, held) = self.0.txn(by, request.into_inner()).await?;
         Ok(long::respond(response, held))
     }
 
@@ -234,7 +204,6 @@ impl Member {
         self: &Arc<Self>,
         by: Credentials,
         request: pb::TxnRequest,
-        encoding: Encoding,
     ) -> Result<(pb::TxnResponse, Option<MemoryPermit>), Status> {
         self.reject_on_learner()?;
         check::txn(&request, self.limits.txn_ops_max)?;
@@ -245,7 +214,6 @@ impl Member {
                 .requests
                 .observe("ReadonlyTxn", outcome.is_ok(), began);
             let (mut response, held) = outcome?;
-            encoding.check(held.as_ref())?;
             let ranges = read_txn::ranges(&mut response).len();
             self.metrics.mvcc.range.inc_by(ranges as u64);
             response.header = self.complete(response.header);
@@ -253,7 +221,6 @@ impl Member {
         }
         let command = Command::Txn(request);
         let held = self.reserve_reply(&by, &command).await?;
-        encoding.check(held.as_ref())?;
         match self.propose(&by, command).await? {
             Reply::Txn(mut response) => {
                 response.header = self.complete(response.header);

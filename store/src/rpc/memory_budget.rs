@@ -13,8 +13,6 @@ use super::{memory_limit, status};
 
 /// Responses up to this size are not counted, so small requests never wait.
 const FREE: usize = 1 << 20;
-/// The memory of a response in JSON, as a multiple of its size: encoded, decoded again, and as text.
-const JSON_COPIES: u64 = 3;
 /// Bytes per semaphore permit, since the number of permits is limited.
 const UNIT: u64 = 1 << 10;
 
@@ -33,10 +31,6 @@ pub struct MemoryBudget {
 #[derive(Clone, Debug)]
 pub struct MemoryPermit {
     _permit: Arc<OwnedSemaphorePermit>,
-    /// The size of its response.
-    bytes: u64,
-    /// The bytes that the whole process may use.
-    limit: u64,
 }
 
 impl MemoryBudget {
@@ -67,7 +61,7 @@ impl MemoryBudget {
     /// # Errors
     /// `etcdserver: too many requests` if the budget is not available in time; another error if the response would take
     /// the process beyond its memory limit.
-    pub(super) async fn take(&self, bytes: usize) -> Result<Option<MemoryPermit>, Status> {
+    pub(crate) async fn take(&self, bytes: usize) -> Result<Option<MemoryPermit>, Status> {
         if bytes <= FREE {
             return Ok(None);
         }
@@ -77,28 +71,11 @@ impl MemoryBudget {
         let Ok(Ok(permit)) = tokio::time::timeout(self.timeout, taking).await else {
             return Err(status::too_many_requests());
         };
-        let permit = MemoryPermit {
-            _permit: Arc::new(permit),
-            bytes: bytes as u64,
-            limit: self.limit,
-        };
         if units > self.all {
-            permit.check_fits(bytes as u64)?;
+            self.check_fits(bytes as u64)?;
         }
-        Ok(Some(permit))
-    }
-}
-
-impl MemoryPermit {
-    /// Notes that the response has only this many of the bytes; the others are freed before it is sent.
-    pub(super) fn for_response(self, bytes: usize) -> Self {
-        let bytes = bytes as u64;
-        Self { bytes, ..self }
-    }
-
-    /// Rejects a response that is too large to be converted to JSON.
-    pub(super) fn check_json(&self) -> Result<(), Status> {
-        self.check_fits(self.bytes * JSON_COPIES)
+        let _permit = Arc::new(permit);
+        Ok(Some(MemoryPermit { _permit }))
     }
 
     /// Rejects a response if the kernel would kill the member for this many more bytes.

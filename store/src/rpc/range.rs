@@ -130,8 +130,7 @@ pub(super) async fn reserve(
         results += footprint.result();
         scratch = footprint.scratch().max(scratch);
     }
-    let held = budget.take(results + scratch).await?;
-    Ok(held.map(|held| held.for_response(results)))
+    budget.take(results + scratch).await
 }
 
 /// Reads a [`pinned`] query, whose memory is [reserved](reserve).

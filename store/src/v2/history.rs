@@ -3,27 +3,36 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use prost::Message as _;
+
 use super::store::FIRST_INDEX;
 use super::{Code, Error, Event, path};
 
 /// Events that are kept, as many as etcd keeps.
 const EVENTS_MAX: usize = 1_000;
+/// Fewer are kept if they are large.
+const BYTES_MAX: usize = 64 << 20;
 
 /// The most recent events. Each index has one event.
 #[derive(Default)]
 pub(super) struct History {
     events: VecDeque<Arc<Event>>,
+    bytes: usize,
 }
 
 impl History {
     pub(super) fn restore(events: Vec<Event>) -> Self {
-        let events = events.into_iter().map(Arc::new).collect();
-        Self { events }
+        let mut history = Self::default();
+        events.into_iter().for_each(|it| history.add(Arc::new(it)));
+        history
     }
 
     pub(super) fn add(&mut self, event: Arc<Event>) {
-        if self.events.len() == EVENTS_MAX {
-            self.events.pop_front();
+        self.bytes += event.encoded_len();
+        while (self.events.len() == EVENTS_MAX || self.bytes > BYTES_MAX)
+            && let Some(oldest) = self.events.pop_front()
+        {
+            self.bytes -= oldest.encoded_len();
         }
         self.events.push_back(event);
     }

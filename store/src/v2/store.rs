@@ -82,6 +82,12 @@ impl Store {
         Ok(event)
     }
 
+    /// An upper bound on what [`Store::get`] copies of the keys below a path.
+    #[must_use]
+    pub fn listed_bytes(&self, path: &str, recursive: bool) -> usize {
+        self.tree.listed_bytes(path, recursive)
+    }
+
     /// Begins to watch, from an index on or, if that is 0, from the next one.
     ///
     /// # Errors

@@ -205,6 +205,25 @@ impl Tree {
         external
     }
 
+    /// An upper bound on the bytes of a directory's listing.
+    pub(super) fn listed_bytes(&self, path: &str, recursive: bool) -> usize {
+        let size = |(path, node): (&str, &Node)| {
+            2 * size_of::<NodeExtern>() + path.len() + node.value.as_ref().map_or(0, String::len)
+        };
+        if !recursive {
+            return self.children(path).map(size).sum();
+        }
+        let begin = path::below(path);
+        let below = self
+            .nodes
+            .range(begin.clone()..)
+            .map(|(path, node)| (path.as_str(), node));
+        below
+            .take_while(|it| it.0.starts_with(&begin))
+            .map(size)
+            .sum()
+    }
+
     fn all_below(&self, path: &str) -> impl Iterator<Item = &str> {
         let begin = path::below(path);
         let bounds = (Bound::Excluded(begin.clone()), Bound::Unbounded);

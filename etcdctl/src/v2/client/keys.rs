@@ -2,6 +2,7 @@
 
 use http::{Method, StatusCode};
 use serde::Deserialize;
+use serde_json::value::RawValue;
 
 use super::json::or_default;
 use super::{Action, Error, HttpResponse};
@@ -122,7 +123,11 @@ pub(crate) struct Node {
     #[serde(deserialize_with = "or_default")]
     pub(crate) value: String,
     /// A directory's children, if requested.
+    #[serde(skip)]
     pub(crate) nodes: Option<Vec<Node>>,
+    /// Their text, since the parser's own limit on nesting ends at 63 directories.
+    #[serde(rename = "nodes")]
+    children: Option<Vec<Box<RawValue>>>,
     #[serde(deserialize_with = "or_default")]
     pub(crate) created_index: u64,
     #[serde(deserialize_with = "or_default")]
@@ -132,6 +137,23 @@ pub(crate) struct Node {
     /// The remaining time to live, in seconds.
     #[serde(deserialize_with = "or_default")]
     pub(crate) ttl: i64,
+}
+
+impl Node {
+    /// Decodes the descendants, of which there may be `levels`.
+    fn expand(&mut self, levels: usize) -> Result<(), Error> {
+        let Some(children) = self.children.take() else {
+            return Ok(());
+        };
+        let deep = || Error::other("the directories are nested more than 512 deep");
+        let levels = levels.checked_sub(1).ok_or_else(deep)?;
+        let nodes = children
+            .into_iter()
+            .map(|it| serde_json::from_str::<Self>(it.get()));
+        let nodes: Result<_, _> = nodes.collect();
+        let nodes: &mut Vec<Self> = self.nodes.insert(nodes.map_err(|_| Error::invalid_json())?);
+        nodes.iter_mut().try_for_each(|it| it.expand(levels))
+    }
 }
 
 /// A response of the keys API.
@@ -160,16 +182,8 @@ pub(crate) fn response(http_response: &HttpResponse) -> Result<Response, Error> 
         return Err(Error::Empty);
     }
     let response = serde_json::from_slice(&http_response.body);
-    let mut response: Response = response.map_err(|error| {
-        // serde_json has no kind for this.
-        if error.to_string().starts_with("recursion limit") {
-            Error::other(
-                "the directories are nested more than 60 deep; list or move the inner ones first",
-            )
-        } else {
-            Error::invalid_json()
-        }
-    })?;
+    let mut response: Response = response.map_err(|_| Error::invalid_json())?;
+    response.node.expand(512)?;
     let index = http_response.headers.get("x-etcd-index");
     if let Some(index) = index.filter(|index| !index.is_empty()) {
         let number = gocompat::strconv::parse_uint(index.as_bytes(), 10);

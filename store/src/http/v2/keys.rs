@@ -74,8 +74,8 @@ async fn execute(
     if !may(api, parts, wanted).await {
         return Ok(unauthorized("Insufficient credentials"));
     }
-    let event = match parsed.operation {
-        Operation::Write(request) => api.write(request).await?,
+    let (event, held) = match parsed.operation {
+        Operation::Write(request) => (api.write(request).await?, None),
         Operation::Get { quorum } => api.get(&parsed.path, parsed.recursive, quorum).await?,
         Operation::Watch { since, stream } => {
             let state = api.member.state.read();
@@ -86,7 +86,11 @@ async fn execute(
             return Ok(watch::handle(api, watching));
         }
     };
-    Ok(event_response(api, &event, parsed.no_value))
+    let mut response = event_response(api, &event, parsed.no_value);
+    if let Some(held) = held {
+        response.extensions_mut().insert(held);
+    }
+    Ok(response)
 }
 
 /// Builds the response for an event.

@@ -1,11 +1,13 @@
 //! The v2 watch (`/v2/keys/…?wait=true`): a long-polling or streaming response of events.
 
 use std::convert::Infallible;
+use std::sync::{Arc, Weak};
 
 use axum::body::{Body, Bytes};
 use axum::http::header::{CONTENT_TYPE, HeaderValue};
 use axum::response::Response;
 use futures::stream;
+use parking_lot::Mutex;
 
 use super::json::{EventText, text};
 use super::{JSON, V2Api};
@@ -29,6 +31,13 @@ pub(super) fn handle(api: &V2Api, watching: Watching) -> Response {
     response
 }
 
-fn line(event: &Event) -> Bytes {
-    (text(&EventText::of(event, false)) + "\n").into()
+/// An event wakes its watchers together, so they share the last encoding.
+fn line(event: &Arc<Event>) -> Bytes {
+    static LAST: Mutex<(Weak<Event>, Bytes)> = Mutex::new((Weak::new(), Bytes::new()));
+    let mut last = LAST.lock();
+    if last.0.as_ptr() != Arc::as_ptr(event) {
+        let line = text(&EventText::of(event, false)) + "\n";
+        *last = (Arc::downgrade(event), line.into());
+    }
+    last.1.clone()
 }

@@ -32,13 +32,3 @@ async fn a_response_beyond_the_memory_limit_is_rejected() {
     assert!(rejected.message().contains("request fewer keys"));
     assert!(budget.take(2 * MIB).await.is_ok());
 }
-
-#[tokio::test]
-async fn json_needs_more_memory_than_protobuf() {
-    let budget = MemoryBudget::of_machine(Duration::ZERO);
-    let small = budget.take(2 * MIB).await.unwrap().unwrap();
-    small.check_json().unwrap();
-    drop(small);
-    let large = budget.take(budget.limit as usize / 3).await.unwrap();
-    large.unwrap().check_json().unwrap_err();
-}

@@ -202,7 +202,7 @@ impl Store<'_> {
 
     async fn names(&self, of_what: &str) -> Result<Vec<String>, ApiError> {
         let found = match self.0.get(&key_path(of_what), false, false).await {
-            Ok(event) => event.node.nodes,
+            Ok((event, _)) => event.node.nodes,
             Err(failure) if is(&failure, Code::KeyNotFound) => Vec::new(),
             Err(failure) => return Err(of(failure)),
         };
@@ -212,7 +212,7 @@ impl Store<'_> {
 
     async fn read<T: DeserializeOwned>(&self, what: &str, quorum: bool) -> Result<T, Failure> {
         let key_path = key_path(what);
-        let event = self.0.get(&key_path, false, quorum).await?;
+        let (event, _) = self.0.get(&key_path, false, quorum).await?;
         // A name that resolves to the directory itself is not found; etcd's handler panics on it.
         let none = || Error::new(Code::KeyNotFound, key_path.as_str(), event.at);
         let text = event.node.value.ok_or_else(none)?;
