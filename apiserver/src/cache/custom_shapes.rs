@@ -73,11 +73,14 @@ impl Shapes {
             drop_malformed_metadata(schema, &Shape::Object(*id), object);
             pruned(schema, *id, object)
         });
-        // An object that still fails stays unpruned, so that its owner can read and repair it.
-        if let Ok(result) = result {
+        // An object that still fails stays unpruned, and one beyond the limit gets no defaults. Its owner can then read and
+        // repair it.
+        let mut result = result.unwrap_or_else(|_| object.clone());
+        if crd::defaults(schema, *id, &mut result).is_ok() {
+            *object = result;
+        } else if let Ok(result) = pruned(schema, *id, object) {
             *object = result;
         }
-        crd::defaults(schema, *id, object);
         // Early releases of Kubernetes stored no generation.
         if let Some(Value::Object(metadata)) = object.get_mut("metadata")
             && metadata.get("generation").is_none_or(|it| it == 0)

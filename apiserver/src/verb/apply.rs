@@ -79,7 +79,7 @@ impl Configuration {
         api::wire::normalize(schema, id, &mut new)
             .map_err(|error| self.unconvertible(expected, error.to_string()))?;
         match decode::is_custom(ctx) {
-            true => api::crd::defaults_keeping_nulls(schema, id, &mut new),
+            true => api::crd::defaults_keeping_nulls(schema, id, &mut new)?,
             false => decode::default(ctx, expected, &mut new)?,
         }
         decode::name(&mut new, &expected.kind);

@@ -151,7 +151,7 @@ pub(super) fn metadata_as_sent(ctx: &RequestContext, bytes: &[u8]) -> Value {
 /// Fills in default values.
 ///
 /// # Errors
-/// A value has the wrong type, which cannot happen for a freshly decoded object.
+/// The defaults exceed their limit, or a value has the wrong type, which cannot happen for a freshly decoded object.
 pub fn default(ctx: &RequestContext, expected: &Expected<'_>, value: &mut Value) -> Result<()> {
     default_for(&ctx.endpoint, expected, value)
 }
@@ -167,8 +167,7 @@ pub(super) fn default_for(
         && custom.id == id
         && std::ptr::eq(schema, &raw const custom.schema)
     {
-        api::crd::defaults(schema, id, value);
-        return Ok(());
+        return Ok(api::crd::defaults(schema, id, value)?);
     }
     api::defaults::apply_to_request(id, value);
     let is_main_resource = endpoint.resource.type_id == Some(id);

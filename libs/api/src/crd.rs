@@ -29,7 +29,7 @@ mod warnings;
 pub use columns::{columns, selectable};
 pub use conditions::{FINALIZER, Termination, conditions, terminating};
 pub use convert::convert;
-pub use defaults::{defaults, defaults_keeping_nulls};
+pub use defaults::{TooManyDefaults, defaults, defaults_keeping_nulls};
 pub use definition::{
     RuleChecker, show_rule, validate_definition, validate_definition_status,
     validate_definition_with,

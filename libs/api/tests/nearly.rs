@@ -293,7 +293,7 @@ fn crds_are_usable_or_rejected() {
             if faults.is_empty() {
                 let text = serde_json::to_vec(&object).unwrap();
                 if let Ok(mut read) = json::read(&schema, id, &text) {
-                    crd::defaults(&schema, id, &mut read.value);
+                    crd::defaults(&schema, id, &mut read.value).unwrap();
                     let _ = crd::duplicates(&schema, id, &read.value);
                 }
             }

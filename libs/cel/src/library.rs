@@ -19,8 +19,6 @@ mod versions;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-use api::regexp::LazyRegexp;
-
 pub(crate) use cost::{Cost, PER_BYTE, PER_PATTERN_BYTE, scaled, selector_cost};
 
 use crate::access::Authorizer;
@@ -77,7 +75,7 @@ pub(crate) enum Callee {
     /// The overload depends on the types of the operands at run time.
     Dynamic(&'static Function),
     /// A search with a constant pattern.
-    Regex(regexes::Search, LazyRegexp),
+    Regex(regexes::Search, Box<str>),
     /// Adds to the list or map that a macro builds.
     Accumulate,
 }

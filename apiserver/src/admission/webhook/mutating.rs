@@ -125,7 +125,8 @@ fn apply(
         // A custom resource is pruned after the last webhook, so that each sees what the others added.
         Some(custom) if target.kind == target.resource.gvk() && patched["metadata"].is_object() => {
             patched["apiVersion"] = object["apiVersion"].clone();
-            api::crd::defaults(&custom.schema, custom.id, &mut patched);
+            let defaulted = api::crd::defaults(&custom.schema, custom.id, &mut patched);
+            defaulted.map_err(|error| Failure::Internal(error.into()))?;
         }
         _ => {
             patched = attributes

@@ -146,7 +146,8 @@ impl<'a> Document<'a> {
                 if is_checked {
                     problems = go_errors::check_operations(patch, problems).map_err(undecodable)?;
                 }
-                patch::json::apply(&object, self.body)
+                let operations = patch.as_array().map_or(0, Vec::len);
+                crate::blocking::for_objects(operations, || patch::json::apply(&object, self.body))
             }
             (PatchType::Strategic, Value::Null) => Ok(object),
             (PatchType::Strategic, Value::Object(_)) => {

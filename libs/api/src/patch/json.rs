@@ -24,11 +24,16 @@ pub const MAX_OPERATIONS: usize = 10_000;
 /// The maximum number of bytes of JSON that the `copy` operations of one patch may add together.
 pub const MAX_COPIED: usize = 3 * 1024 * 1024;
 
+/// The most values that one patch may pass over: those of what it moves deeper, and the items that it shifts in lists.
+const MAX_WORK: usize = 10_000_000;
+/// Shifting this many items takes about as long as visiting one value.
+const ITEMS_PER_VALUE: usize = 10;
+
 /// The document after all operations of the patch.
 ///
 /// # Errors
 /// [`PatchError::Malformed`] if the patch is not a list of operations, and [`PatchError::TooLarge`] beyond
-/// [`MAX_OPERATIONS`]. [`PatchError::Unfit`] for a missing path, a failed `test`, an unknown operation, or copies
+/// [`MAX_OPERATIONS`] or the limit on moves. [`PatchError::Unfit`] for a missing path, a failed `test`, an unknown operation, or copies
 /// beyond [`MAX_COPIED`].
 pub fn apply(doc: &Value, patch: &[u8]) -> Result<Value, PatchError> {
     match apply_conditionally(doc, patch)? {
@@ -66,10 +71,15 @@ pub fn apply_conditionally(doc: &Value, patch: &[u8]) -> Result<Outcome, PatchEr
     let mut state = State {
         doc: doc.clone(),
         copied: 0,
+        work: 0,
     };
     for operation in &operations {
         if operation.kind() != "test" {
             state.run(operation).map_err(PatchError::Unfit)?;
+            if state.work > MAX_WORK {
+                let why = format!("The JSON patch moves more than {MAX_WORK} values");
+                return Err(PatchError::TooLarge(why));
+            }
         } else if !state.test(operation).map_err(PatchError::Unfit)? {
             let path = operation.path().unwrap_or_default().to_owned();
             return Ok(Outcome::TestFailed { path });
@@ -84,6 +94,8 @@ struct State {
     doc: Value,
     /// Bytes of JSON copied so far.
     copied: usize,
+    /// Values passed over so far.
+    work: usize,
 }
 
 impl State {
@@ -109,6 +121,7 @@ impl State {
                 "add operation does not apply: doc is missing path: \"{path}\": {MISSING}"
             ));
         };
+        self.work += shifted(parent, &key);
         add(parent, &key, value)
             .map_err(|error| format!("error in add for path: '{path}': {error}"))
     }
@@ -122,6 +135,7 @@ impl State {
                 "remove operation does not apply: doc is missing path: \"{path}\": {MISSING}"
             ));
         };
+        self.work += shifted(parent, &key);
         remove(parent, &key)
             .map(drop)
             .map_err(|error| format!("error in remove for path: '{path}': {error}"))
@@ -161,17 +175,25 @@ impl State {
                 "move operation does not apply: doc is missing from path: {from}: {MISSING}"
             ));
         };
+        self.work += shifted(parent, &key);
         let value = remove(parent, &key)
             .map_err(|error| format!("error in move for path: '{key}': {error}"))?;
         let path = operation
             .path()
             .map_err(|error| format!("move operation failed to decode path: {error}"))?;
-        let path = shallow(path, &value)?;
+        // A value that goes no deeper is within the limit if the document was.
+        let path = if path.matches('/').count() > from.matches('/').count() {
+            self.work += count_values(&value);
+            shallow(path, &value)?
+        } else {
+            Path(path)
+        };
         let Some((parent, key)) = path.find(&mut self.doc) else {
             return Err(format!(
                 "move operation does not apply: doc is missing destination path: {path}: {MISSING}"
             ));
         };
+        self.work += shifted(parent, &key);
         add(parent, &key, value)
             .map_err(|error| format!("error in move for path: '{path}': {error}"))
     }
@@ -228,9 +250,24 @@ impl State {
                 self.copied
             ));
         }
+        self.work += shifted(parent, &key);
         add(parent, &key, value)
             .map_err(|error| format!("error while adding value during copy: {error}"))
     }
+}
+
+fn count_values(value: &Value) -> usize {
+    1 + match value {
+        Value::Object(map) => map.values().map(count_values).sum(),
+        Value::Array(items) => items.iter().map(count_values).sum(),
+        _ => 0,
+    }
+}
+
+/// The most work of an insertion or a removal.
+fn shifted(parent: &Value, key: &str) -> usize {
+    let list = parent.as_array().filter(|_| key != "-");
+    list.map_or(0, |it| it.len() / ITEMS_PER_VALUE)
 }
 
 /// Returns the path, unless the value would exceed the depth limit there.

@@ -9,15 +9,11 @@ pub(super) const MAX_DEPTH: u32 = 100;
 /// Go's limit on a repeat count, and on the product of nested ones.
 const MAX_REPEAT: u32 = 1000;
 
-/// The characters that the text to search may contain.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Alphabet {
-    Ascii,
-    Unicode,
-}
-
-/// Translates a pattern. The error is Go's.
-pub(super) fn translate(pattern: &str, alphabet: Alphabet) -> Result<String, String> {
+/// Translates a pattern. Its Unicode classes keep only the members of `alphabet`, if that has any. The error is Go's.
+pub(super) fn translate(pattern: &str, alphabet: &str) -> Result<String, String> {
+    if pattern.len() > super::PATTERN_BYTES_MAX {
+        return Err(error("expression too large", "more than 64 KiB"));
+    }
     let mut parser = Parser {
         pattern,
         rest: pattern,
@@ -39,7 +35,7 @@ pub(super) fn translate(pattern: &str, alphabet: Alphabet) -> Result<String, Str
 struct Parser<'a> {
     pattern: &'a str,
     rest: &'a str,
-    alphabet: Alphabet,
+    alphabet: &'a str,
     out: String,
     /// The repeat product of what a repetition operator would apply to, if there is anything.
     operand: Option<u32>,
@@ -82,9 +78,9 @@ impl Parser<'_> {
         } else if let Some((_, text)) = ASSERTIONS.iter().find(|(go, _)| eat(rest, go)) {
             self.atom(text);
         } else if let Some(class) = class::read(rest)? {
-            match self.alphabet {
-                Alphabet::Ascii => self.atom(&format!("[{class}&&[:ascii:]]")),
-                Alphabet::Unicode => self.atom(&class),
+            match !self.alphabet.is_empty() && super::has_unicode_class(&class) {
+                true => self.atom(&format!("[{class}&&[{}]]", self.alphabet)),
+                false => self.atom(&class),
             }
         } else {
             let code = code_point(rest)?;

@@ -30,8 +30,7 @@ fn patterns_mean_what_they_mean_in_go() {
         (r"\x{d800}|[\x{d800}]", "a", false),
     ];
     for (pattern, text, expected) in cases {
-        let regexp = LazyRegexp::new(pattern);
-        let found = regexp.for_text(text).unwrap().is_match(text);
+        let found = for_text(pattern, text).unwrap().is_match(text);
         assert_eq!(found, expected, "{pattern} on {text}");
     }
 }
@@ -39,12 +38,28 @@ fn patterns_mean_what_they_mean_in_go() {
 #[test]
 fn deep_nesting_is_rejected() {
     let nested = |depth: usize| format!("{}a{}", "(b|c".repeat(depth), ")*".repeat(depth));
-    assert!(compile(&nested(100)).is_ok());
+    assert!(for_text(&nested(100), "").is_ok());
     assert!(
-        compile(&nested(100_000))
+        for_text(&nested(10_000), "")
             .unwrap_err()
             .contains("nests too deeply")
     );
+}
+
+#[test]
+fn compiled_patterns_share_a_limit() {
+    let chinese = String::from_iter(('一'..='龥').step_by(23));
+    for (count, text) in (990..=1000).zip(["é", "жЖ𐐀", &chinese].iter().cycle()) {
+        let regex = for_text(&format!(r"^\pL{{1,{count}}}$"), text).unwrap();
+        assert!(
+            regex.is_match(*text) && regex.memory_usage() < 2 << 20,
+            "{text}"
+        );
+    }
+    for number in 0..1000 {
+        for_text(&number.to_string(), "").unwrap();
+    }
+    assert!(CACHE.lock().unwrap().entries.len() <= CACHE_BYTES_MAX / SEARCH_BYTES);
 }
 
 proptest! {
@@ -55,13 +70,13 @@ proptest! {
     })]
 
     #[test]
-    fn whatever_parses_compiles_for_both_alphabets(
-        pattern in r"([-ab1é^$.*+?|(){},:&\[\]]|\\[dWbQEx1.]|\(\?i|\\pZ|\{2\}){0,8}",
-        text in "[-ab1 A]{0,4}",
+    fn whatever_parses_compiles_and_matches_alike_for_the_texts_alphabet(
+        pattern in r"([-ab1é^$.*+?|(){},:&\[\]]|\\[dWbQEx1.]|\(\?i|\\p[ZL]|\\P\{Lu\}|\{2\}){0,8}",
+        text in "[-ab1 AéÉſ漢\u{a0}]{0,4}",
     ) {
         if syntax_error(&pattern).is_none() {
-            let ascii = build(&pattern, Alphabet::Ascii).unwrap();
-            prop_assert_eq!(ascii.is_match(&text), compile(&pattern).unwrap().is_match(&text));
+            let found = for_text(&pattern, &text).unwrap().is_match(&text);
+            prop_assert_eq!(found, build(&pattern, "").unwrap().is_match(&text));
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Regular expressions, in the syntax of RE2.
 
-use api::regexp::{LazyRegexp, syntax_error};
-use regex::Regex;
+use api::regexp::{for_text, syntax_error};
 
 use super::strings::limit;
 use super::{Cost, Registry, unsupported};
@@ -9,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::value::{Value, reserve_elements};
 
 /// A function whose second operand is parsed already.
-pub(crate) type Search = for<'a> fn(&LazyRegexp, &[Value<'a>]) -> Result<Value<'a>>;
+pub(crate) type Search = for<'a> fn(&str, &[Value<'a>]) -> Result<Value<'a>>;
 
 pub(super) fn register(registry: &mut Registry) {
     for signature in ["(string, string) -> bool", "string.(string) -> bool"] {
@@ -32,11 +31,8 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 /// Checks the syntax. The automaton is built when it is first used.
-pub(crate) fn compile(pattern: &str) -> Result<LazyRegexp> {
-    syntax_error(pattern).map_or_else(
-        || Ok(LazyRegexp::new(pattern)),
-        |error| Err(Error::new(error)),
-    )
+pub(crate) fn compile(pattern: &str) -> Result<Box<str>> {
+    syntax_error(pattern).map_or_else(|| Ok(pattern.into()), |error| Err(Error::new(error)))
 }
 
 /// The work of building the automaton for a pattern that is not constant, which the cost ignores.
@@ -75,37 +71,38 @@ pub(crate) fn search(function: &str) -> Option<Search> {
     })
 }
 
-fn pattern(args: &[Value<'_>]) -> Result<LazyRegexp> {
+fn pattern(args: &[Value<'_>]) -> Result<Box<str>> {
     compile(args[1].expect_str()?).map_err(|error| Error::new(format!("Illegal regex: {error}")))
 }
 
-fn matches<'a>(pattern: &LazyRegexp, args: &[Value<'a>]) -> Result<Value<'a>> {
+fn matches<'a>(pattern: &str, args: &[Value<'a>]) -> Result<Value<'a>> {
     let text = args[0].expect_str()?;
-    Ok(regex(pattern, text)?.is_match(text).into())
+    Ok(for_text(pattern, text)
+        .map_err(Error::new)?
+        .is_match(text)
+        .into())
 }
 
-fn find<'a>(pattern: &LazyRegexp, args: &[Value<'a>]) -> Result<Value<'a>> {
+fn find<'a>(pattern: &str, args: &[Value<'a>]) -> Result<Value<'a>> {
     let text = args[0].expect_text()?;
     Ok(text.part(
-        regex(pattern, text)?
-            .find(text)
+        for_text(pattern, text)
+            .map_err(Error::new)?
+            .find(&**text)
             .map_or(0..0, |found| found.range()),
     ))
 }
 
-fn find_all<'a>(pattern: &LazyRegexp, args: &[Value<'a>]) -> Result<Value<'a>> {
+fn find_all<'a>(pattern: &str, args: &[Value<'a>]) -> Result<Value<'a>> {
     let text = args[0].expect_text()?;
     let mut all = Vec::new();
-    for found in regex(pattern, text)?
-        .find_iter(text)
+    for found in for_text(pattern, text)
+        .map_err(Error::new)?
+        .find_iter(&**text)
         .take(limit(args.get(2))?)
     {
         reserve_elements(all.len())?;
         all.push(text.part(found.range()));
     }
     Ok(Value::list(all))
-}
-
-fn regex<'p>(pattern: &'p LazyRegexp, text: &str) -> Result<&'p Regex> {
-    pattern.for_text(text).map_err(Error::new)
 }

@@ -82,13 +82,21 @@ fn without_a_schema_nothing_is_pruned() {
 }
 
 #[test]
+fn defaults_have_a_limit() {
+    let (schema, id) = schema(&cron_tab(), "v1").unwrap();
+    let with_ports = |count| json!({"spec": {"ports": vec![json!({}); count]}});
+    defaults(&schema, id, &mut with_ports(25_000)).unwrap();
+    defaults(&schema, id, &mut with_ports(100_001)).unwrap_err();
+}
+
+#[test]
 fn defaults_fill_what_is_missing_or_null() {
     let (schema, id) = schema(&cron_tab(), "v1").unwrap();
     let mut object = json!({"spec": {
         "image": null, "note": null, "mode": null, "labels": {"a": null, "b": "c"},
         "ports": [{"name": "a"}, {"name": "b", "protocol": "UDP"}, null]
     }});
-    defaults(&schema, id, &mut object);
+    defaults(&schema, id, &mut object).unwrap();
     assert_eq!(
         object,
         json!({"spec": {

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::format;
-use crate::regexp::LazyRegexp;
 use crate::schema::ListKind;
 use crate::wire::MAX_NESTING;
 
@@ -22,7 +21,7 @@ pub(super) struct Node {
     pub(super) not: Option<Box<Node>>,
     pub(super) min_length: Option<i64>,
     pub(super) max_length: Option<i64>,
-    pub(super) pattern: Option<Box<LazyRegexp>>,
+    pub(super) pattern: Option<Box<str>>,
     pub(super) minimum: Option<f64>,
     pub(super) maximum: Option<f64>,
     pub(super) exclusive_minimum: bool,
@@ -88,7 +87,7 @@ impl Node {
             pattern: schema["pattern"]
                 .as_str()
                 .filter(|it| !it.is_empty())
-                .map(|text| Box::new(LazyRegexp::new(text))),
+                .map(Box::from),
             minimum: schema["minimum"].as_f64(),
             maximum: schema["maximum"].as_f64(),
             exclusive_minimum: schema["exclusiveMinimum"] == true,

@@ -252,13 +252,10 @@ fn string(node: &Node, name: &str, value: &str, out: &mut Outcome) {
     let Some(pattern) = &node.pattern else {
         return;
     };
-    let rest = match pattern.for_text(value) {
+    let rest = match crate::regexp::for_text(pattern, value) {
         Ok(regex) if regex.is_match(value) => return,
-        Ok(_) => format!("should match '{}'", pattern.as_str()),
-        Err(error) => format!(
-            "should match '{}, but pattern is invalid: {error}'",
-            pattern.as_str()
-        ),
+        Ok(_) => format!("should match '{pattern}'"),
+        Err(error) => format!("should match '{pattern}, but pattern is invalid: {error}'"),
     };
     out.invalid(name, value.into(), &rest);
 }

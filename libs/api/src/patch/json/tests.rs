@@ -166,3 +166,18 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_moves_that_go_deeper_count_against_the_limit() {
+    let doc = serde_json::json!({"a": vec![0; 10_000], "b": {}});
+    let moving = |to: &str| {
+        let step = |from, path| serde_json::json!({"op": "move", "from": from, "path": path});
+        let steps = (0..2000).flat_map(|_| [step("/a", to), step(to, "/a")]);
+        super::apply(&doc, &serde_json::to_vec(&Vec::from_iter(steps)).unwrap())
+    };
+    assert_eq!(moving("/c").as_ref(), Ok(&doc));
+    assert!(matches!(
+        moving("/b/c"),
+        Err(crate::patch::PatchError::TooLarge(_))
+    ));
+}
