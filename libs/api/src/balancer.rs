@@ -9,14 +9,16 @@ pub const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source
 const PREFIXES: &str = "service.beta.kubernetes.io/ service.kubernetes.io/ibm- cloud.google.com/ networking.gke.io/
     load-balancer.hetzner.cloud/ loadbalancer.openstack.org/ oci.oraclecloud.com/ oci-network-load-balancer.oraclecloud.com/
     metallb.io/ metallb.universe.tf/ kube-vip.io/ lbipam.cilium.io/ io.cilium/lb-ipam- service.cilium.io/
-    svccontroller.k3s.cattle.io/";
+    svccontroller.k3s.cattle.io/ service.kubernetes.io/qcloud- kubernetes.io/elb. kubernetes.civo.com/ yandex.cloud/
+    purelb.io/ projectcalico.org/loadBalancer loxilb.io/";
 
 /// They request addresses, separated by commas.
-pub const ADDRESSES: [&str; 4] = [
+pub const ADDRESSES: [&str; 5] = [
     "metallb.io/loadBalancerIPs",
     "metallb.universe.tf/loadBalancerIPs",
     "kube-vip.io/loadbalancerIPs",
     "lbipam.cilium.io/ips",
+    "io.cilium/lb-ipam-ips",
 ];
 /// Services with the same value get the same address, if their ports allow it.
 pub const SHARING_KEYS: [&str; 3] = [
@@ -31,7 +33,8 @@ const RECORD: &str = "/ip-allocated-from-pool";
 type Row = (&'static str, Option<&'static str>);
 
 /// The annotations that ask for a private address.
-const INTERNAL: [Row; 10] = [
+const INTERNAL: [Row; 11] = [
+    ("loadbalancer-internal-subnetid", None),
     ("load-balancer-internal", None),
     ("internal-load-balancer", None),
     ("oraclecloud.com/internal", None),
@@ -44,8 +47,14 @@ const INTERNAL: [Row; 10] = [
     ("cloud-provider-ip-type", Some("private")),
 ];
 /// Those that keep clients out in other ways.
-const RESTRICTIONS: [Row; 8] = [
+const RESTRICTIONS: [Row; 14] = [
     ("aws-load-balancer-security-groups", None),
+    ("aws-load-balancer-security-group-prefix-lists", None),
+    ("alibaba-cloud-loadbalancer-acl-status", Some("on")),
+    ("civo.com/firewall-id", None),
+    ("elb.acl-type", None),
+    ("/oci-network-security-groups", None),
+    ("vultr-loadbalancer-firewall-rules", None),
     ("azure-allowed-ip-ranges", None),
     ("azure-allowed-service-tags", None),
     ("do-loadbalancer-allow-rules", None),

@@ -9,6 +9,8 @@ use crate::value;
 
 /// On an Ingress: the namespaces that may serve its hosts too, or `*`.
 pub const SHARE_HOSTS_WITH: &str = "pintle.io/share-hosts-with";
+/// authentik adds this path to each host that it protects, with an Ingress in its own namespace. That gives it no claim.
+pub const OUTPOST_PATH: &str = "/outpost.goauthentik.io";
 /// On the IngressClass `pintle`: the hosts that all namespaces may use, or `*`.
 pub const SHARED_HOSTS: &str = "pintle.io/shared-hosts";
 /// On the same class: `host=namespace` for each host that several namespaces claim.
@@ -175,6 +177,37 @@ pub fn service_named(host: &str, exists: impl FnOnce(&str, &str) -> bool) -> Opt
     }
 }
 
+/// The namespaces that an Ingress shares its hosts with: those that it lists, and that of authentik if it logs in there.
+pub fn guests<'a>(annotation: impl Fn(&str) -> Option<&'a str>) -> impl Iterator<Item = &'a str> {
+    let outpost = annotation("nginx.ingress.kubernetes.io/auth-url").and_then(|url| {
+        let (host, path) = url.split_once("://")?.1.split_once('/')?;
+        let labels = Vec::from_iter(host.split(['.', ':']));
+        let is_outpost = path.starts_with(&OUTPOST_PATH[1..]) && labels.get(2) == Some(&"svc");
+        is_outpost.then(|| labels[1]).filter(|it| *it != "*")
+    });
+    annotation(SHARE_HOSTS_WITH)
+        .into_iter()
+        .flat_map(value::items)
+        .chain(outpost)
+}
+
+#[test]
+fn only_an_outpost_in_the_cluster_is_a_guest_without_being_listed() {
+    for (url, expected) in [
+        (
+            "http://outpost.sso.svc.cluster.local:9000/outpost.goauthentik.io/auth/nginx",
+            &["a", "sso"][..],
+        ),
+        ("http://login.sso.svc.cluster.local/check", &["a"]),
+        (
+            "https://auth.example.com/outpost.goauthentik.io/auth/nginx",
+            &["a"],
+        ),
+    ] {
+        let annotation = |key: &str| Some(if key == SHARE_HOSTS_WITH { "a" } else { url });
+        assert_eq!(Vec::from_iter(guests(annotation)), expected);
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -34,6 +34,8 @@ const ACTIVE_INTERVAL: Duration = Duration::from_millis(200);
 const STANDBY_INTERVAL: Duration = Duration::from_secs(2);
 /// A holder or bidder that has been silent for this long counts as gone.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a machine that [seems cut off](Election::seems_cut_off) takes no address.
+const CUT_OFF_PATIENCE: Duration = Duration::from_secs(10);
 /// Tenures that differ by less count as equal. A heartbeat's delay makes each holder seem younger to the other.
 const TENURE_TOLERANCE: Duration = Duration::from_millis(500);
 /// So many probes must stay unanswered, unless the holder has said that it has released the address.
@@ -328,7 +330,10 @@ impl Election {
         } else {
             Stance::Standby
         };
-        if !is_wanted || holder.is_some() || self.best(Stance::Bidding, now) > Some(self.own_rank())
+        if !is_wanted
+            || holder.is_some()
+            || self.seems_cut_off(now)
+            || self.best(Stance::Bidding, now) > Some(self.own_rank())
         {
             self.unanswered_probes = 0;
             return false;
@@ -350,6 +355,21 @@ impl Election {
         self.unanswered_probes += 1;
         self.next_probe = now + PROBE_INTERVAL;
         true
+    }
+
+    /// Whether several peers have just fallen silent together. They would bid too if only the holder were gone, so this
+    /// machine's own link has probably failed. If it took the address, it would draw clients away when the link returns.
+    fn seems_cut_off(&self, now: Instant) -> bool {
+        let Some(last) = self.peers.values().map(|it| it.heard).max() else {
+            return false;
+        };
+        let able = self
+            .peers
+            .values()
+            .filter(|it| it.rank.fitness > Fitness::Stopping as u8);
+        let were_alive =
+            able.filter(|it| it.heard + heartbeat_interval(it.stance) + PEER_TIMEOUT > last);
+        now < last + CUT_OFF_PATIENCE && now >= last + PEER_TIMEOUT && were_alive.count() > 1
     }
 
     fn may_replace(&mut self, holder: Option<Rank>, now: Instant) -> bool {

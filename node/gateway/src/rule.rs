@@ -63,9 +63,13 @@ pub(crate) struct Rule {
 impl Rule {
     /// Whether it is only for ACME challenges.
     pub(crate) fn is_challenge(&self) -> bool {
+        self.is_below(ACME_PATH)
+    }
+
+    pub(crate) fn is_below(&self, path: &str) -> bool {
         self.matches
             .iter()
-            .all(|it| it.path.text().starts_with(ACME_PATH))
+            .all(|it| it.path.text().starts_with(path))
     }
 }
 

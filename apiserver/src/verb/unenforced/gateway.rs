@@ -224,7 +224,7 @@ impl<'a> Site<'a> {
     /// The owner is the recorded one, or else that of the oldest stored Ingress for the host.
     fn check_host(&self, host: &str) -> Option<Refusal> {
         let mut claims = (!host.is_empty()).then(|| self.ingresses_with(host))?;
-        claims.retain(|it| hosts(it).contains(&host));
+        claims.retain(|it| hosts(it).contains(&host) && !is_outpost(it));
         let recorded = self.class_annotation(HOST_OWNERS);
         let mut recorded = recorded.filter_map(|it| it.split_once('='));
         let recorded = recorded.find(|it| it.0 == host).map(|it| it.1);
@@ -282,7 +282,10 @@ impl<'a> Site<'a> {
     fn is_open(&self, ingress: &Value, host: &str) -> bool {
         let mut shared = self.class_annotation(SHARED_HOSTS);
         object::namespace(ingress) == self.namespace
-            || annotation(ingress, SHARE_HOSTS_WITH).any(|it| it == self.namespace || it == "*")
+            || nginxcompat::permissions::guests(|key| {
+                ingress["metadata"]["annotations"][key].as_str()
+            })
+            .any(|it| it == self.namespace || it == "*")
             || shared.any(|it| it == host || it == "*")
     }
 
@@ -293,6 +296,16 @@ impl<'a> Site<'a> {
             .filter(|it| object::name(it) == "pintle");
         own.flat_map(move |it| annotation(it, key))
     }
+}
+
+/// Whether an Ingress has only authentik's path.
+fn is_outpost(ingress: &Value) -> bool {
+    let paths = items(&ingress["spec"]["rules"]).flat_map(|it| items(&it["http"]["paths"]));
+    let paths = Vec::from_iter(paths.map(|it| it["path"].as_str().unwrap_or_default()));
+    !paths.is_empty()
+        && paths
+            .iter()
+            .all(|it| it.starts_with(nginxcompat::permissions::OUTPOST_PATH))
 }
 
 /// The hosts of an Ingress's rules. The empty one stands for all.

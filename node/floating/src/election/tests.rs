@@ -65,6 +65,18 @@ fn the_client_learns_the_remaining_holder_when_a_partition_heals() {
 }
 
 #[test]
+fn a_standby_that_loses_two_peers_at_once_waits() {
+    for seed in 0..SEEDS {
+        let mut link = Link::new(seed, 3);
+        link.run(5_000);
+        let standby = (link.holder() + 1) % 3;
+        link.machines[standby].partition = 1;
+        assert_eq!(link.run(9_000), 1, "seed {seed}");
+        assert_eq!(link.run(3_000), 2, "seed {seed}");
+    }
+}
+
+#[test]
 fn a_standby_that_was_deaf_gives_the_address_back() {
     for seed in 0..SEEDS {
         let mut link = Link::new(seed, 2);

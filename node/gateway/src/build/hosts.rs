@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use nginxcompat::permissions::Refusal;
+use nginxcompat::permissions::{OUTPOST_PATH, Refusal};
 use reconcile::informer::Key;
 
 use super::Builder;
@@ -36,6 +36,8 @@ pub(super) struct Claim<'a> {
     is_alias: bool,
     /// It has only the paths of ACME challenges.
     is_solver: bool,
+    /// It has only authentik's path.
+    is_outpost: bool,
     has_rules: bool,
 }
 
@@ -57,6 +59,8 @@ impl<'a> Builder<'a> {
                     guests: Some(&object.spec.guests),
                     is_alias: site.alias_of.is_some(),
                     is_solver: site.rules.iter().all(|it| it.is_challenge()),
+                    is_outpost: !site.rules.is_empty()
+                        && site.rules.iter().all(|it| it.is_below(OUTPOST_PATH)),
                     has_rules: !site.rules.is_empty(),
                 });
             }
@@ -81,6 +85,7 @@ impl<'a> Builder<'a> {
                         guests: None,
                         is_alias: false,
                         is_solver: false,
+                        is_outpost: false,
                         has_rules: true,
                     };
                     self.claims.entry(host).or_default().push(claim);
@@ -96,6 +101,7 @@ impl<'a> Builder<'a> {
             let owner = claims.iter().min_by_key(|claim| {
                 let is_other = known.map(|it| it.is_none_or(|it| it != claim.namespace));
                 (
+                    claim.is_outpost,
                     is_other,
                     claim.meta.created,
                     claim.meta.resource_version.parse::<u64>().ok(),

@@ -7,8 +7,7 @@ use http::StatusCode;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::networking::v1 as networking;
 use kube::{Resource as _, ResourceExt as _};
-use nginxcompat::permissions::SHARE_HOSTS_WITH;
-use nginxcompat::{Effect, Finding, Options, value};
+use nginxcompat::{Effect, Finding, Options};
 use reconcile::informer::Key;
 use serde_json::json;
 
@@ -94,10 +93,7 @@ pub(crate) fn parse(mut object: networking::Ingress) -> Object<Ingress> {
             tls.secret_name.filter(|it| !it.is_empty()),
         )
     });
-    let guests = annotations
-        .get(SHARE_HOSTS_WITH)
-        .into_iter()
-        .flat_map(|it| value::items(it));
+    let guests = nginxcompat::permissions::guests(|key| annotations.get(key).map(String::as_str));
     let ingress = Ingress {
         reference: object.object_ref(&()),
         class: spec
