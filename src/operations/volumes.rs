@@ -320,7 +320,10 @@ impl Cluster {
         let outcome = match bound {
             _ if is_bound => {
                 self.select_node(claim_name).await?;
-                format!("The claim {claim_name} has it on node {}.", self.node)
+                format!(
+                    "The volume of the claim {claim_name} is on node {}.",
+                    self.node
+                )
             }
             None => format!("Create the claim {claim_name} to use it."),
             Some("") => format!("It is reserved for the claim {claim_name}."),

@@ -4,7 +4,7 @@
 //! after `fsync` of the directory that holds it.
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind, Read, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
@@ -15,6 +15,22 @@ pub fn parent(path: &Path) -> &Path {
         Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
         Some(parent) => parent,
         None => path,
+    }
+}
+
+/// Reads all of a file or stream of settings, which may have up to 256 KiB.
+///
+/// # Errors
+/// [`io::ErrorKind::FileTooLarge`], or it cannot be read.
+pub fn read_settings(source: impl Read) -> io::Result<Vec<u8>> {
+    let (mut bytes, mut limited) = (Vec::new(), source.take(256 << 10));
+    limited.read_to_end(&mut bytes)?;
+    match limited.limit() {
+        0 => Err(io::Error::new(
+            ErrorKind::FileTooLarge,
+            "the file must be smaller than 256 KiB",
+        )),
+        _ => Ok(bytes),
     }
 }
 

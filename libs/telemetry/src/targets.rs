@@ -16,11 +16,12 @@ use parking_lot::Mutex;
 pub const PARAMETER: &str = "component";
 
 /// The prefixes of the metrics in the process-wide registry that only the kubelet exports.
-const OF_NODE: [&str; 7] = [
+const OF_NODE: [&str; 8] = [
     "kubelet_",
     "kubeproxy_",
     "pintle_floating_",
-    "pintle_volume",
+    "pintle_volume_problem",
+    "pintle_volumes_",
     "rest_client_",
     "storage_operation_",
     "volume_manager_",

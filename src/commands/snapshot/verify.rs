@@ -26,7 +26,7 @@ use crate::state::data_dir::lock::Lock;
 /// The flags of `pintle snapshot verify`.
 #[derive(clap::Args)]
 pub(super) struct Verify {
-    /// A snapshot file, or a name from `pintle snapshot list` [default: this server's last]
+    /// A snapshot file, or a name from `pintle snapshot list` [default: this server's last, or else the bucket's]
     snapshot: Option<PathBuf>,
     /// File with the age private key of an encrypted snapshot
     #[arg(long, value_name = "FILE")]
@@ -44,17 +44,23 @@ pub(super) struct Verify {
 #[error("{0}; on the running cluster, `pintle snapshot save` makes a complete backup again")]
 struct Damaged(String);
 
+async fn latest(data_dir: &Path, target: &Target) -> anyhow::Result<PathBuf> {
+    if let Some(own) = backup::latest(data_dir)? {
+        return Ok(own.path);
+    }
+    let s3 = target.s3()?.context("this server has no snapshot")?;
+    // A name begins with its time.
+    let names = s3.list().await?.into_iter().map(|it| it.0.to_string());
+    Ok(names.max().context("the bucket has no snapshot")?.into())
+}
+
 impl Verify {
     pub(super) async fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let target = self.target.or_recorded(data_dir)?;
         let snapshot = match &self.snapshot {
             Some(snapshot) => snapshot.clone(),
-            None => {
-                backup::latest(data_dir)?
-                    .context("this server has no snapshot")?
-                    .path
-            }
+            None => latest(data_dir, &target).await?,
         };
         let temporary = tempfile::tempdir().context("failed to create a temporary directory")?;
         let scratch = temporary.path().join("private");

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use addons::local_volume::{Record, VolumeType};
 use k8s_openapi::api::core::v1::{Node, NodeSelector, PersistentVolume};
+use reconcile::call::{self, array};
 
 /// A `local` PV, or a `hostPath` one with a node affinity.
 #[derive(Clone)]
@@ -25,6 +26,11 @@ pub(crate) enum Unsupported {
     NoDirectory,
     #[error("its nodeAffinity does not select exactly one node")]
     NoNode,
+    #[error(
+        "no node matches its PV's nodeAffinity: if that node is lost, delete the claim and the PV, and run \
+        `pintle snapshot restore-volume` with the claim and --node"
+    )]
+    NodeLost,
 }
 
 impl Directory {
@@ -58,7 +64,38 @@ impl Directory {
             .filter(|it| reconcile::node_affinity::selects(&self.affinity, it));
         match Vec::from_iter(selected)[..] {
             [node] => Ok(kube::ResourceExt::name_any(node)),
+            [] => Err(Unsupported::NodeLost),
             _ => Err(Unsupported::NoNode),
         }
+    }
+
+    /// Fails if a pod runs on another PV in, above or at the same directory, since it would keep the replaced files.
+    pub(crate) async fn check_overlaps(
+        &self,
+        api: &kube::Client,
+        nodes: &[Node],
+    ) -> anyhow::Result<()> {
+        let volumes = call::list(api, "/api/v1/persistentvolumes")
+            .await?
+            .into_iter();
+        let others = volumes.filter_map(|it| Self::of(&serde_json::from_value(it).ok()?).ok());
+        for other in others.filter(|it| it.record.claim != self.record.claim) {
+            let overlaps = other.path.starts_with(&self.path) || self.path.starts_with(&other.path);
+            let claim = other.record.claim.split_once('/');
+            let Some((namespace, claim)) =
+                claim.filter(|_| overlaps && other.node(nodes) == self.node(nodes))
+            else {
+                continue;
+            };
+            for pod in call::list(api, &format!("/api/v1/namespaces/{namespace}/pods")).await? {
+                let mut volumes = array(&pod, "/spec/volumes").iter();
+                anyhow::ensure!(
+                    pod["status"]["phase"] != "Running"
+                        || volumes.all(|it| it["persistentVolumeClaim"]["claimName"] != claim),
+                    "a pod uses these files through the claim {namespace}/{claim}: stop it first"
+                );
+            }
+        }
+        Ok(())
     }
 }

@@ -39,6 +39,8 @@ use crate::state::key_digests::KeyDigests;
 
 /// The longest time between two rounds while uploads are refused, which a command or another server may end.
 const REFUSED_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// A bucket that was emptied gets its snapshot back as soon as its volumes' backups.
+const BUCKET_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// Until a snapshot has the new keys, a restore on a new machine would bring back the withdrawn ones.
 const KEYS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// When the archive has grown by this much, a snapshot is taken early, so that retention bounds the archive's size.
@@ -197,6 +199,7 @@ impl ScheduleFlags {
                     backoff.reset();
                     match schedule.refusal {
                         Some(_) => wait.min(REFUSED_CHECK_INTERVAL),
+                        None if schedule.target.has_bucket() => wait.min(BUCKET_CHECK_INTERVAL),
                         None => wait,
                     }
                 }

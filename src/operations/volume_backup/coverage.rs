@@ -61,6 +61,8 @@ pub(crate) enum Verdict {
         "Pintle cannot back the volume up, since {0}: once something else does, annotate the claim with {WANTS_BACKUP}=false"
     )]
     Unsupported(Unsupported),
+    #[error("{}", Unsupported::NodeLost)]
+    NodeLost,
     #[error(
         "the volume waits for its restore: if none is under way, run `pintle snapshot restore-volume` on the claim"
     )]
@@ -72,7 +74,8 @@ pub(crate) enum Verdict {
     #[error("the volume has no backup: run `pintle snapshot save`")]
     Missing,
     #[error(
-        "the last backup was on server {0}, which has left the cluster: run `pintle snapshot save`"
+        "the last backup is on server {0}, which has left the cluster or makes no backups: run `pintle snapshot save` on one \
+        that has --volume-backup-password-file"
     )]
     Lost(String),
     #[error("{0}: run `pintle snapshot save`")]
@@ -91,6 +94,7 @@ impl Verdict {
         Some(match self {
             Self::Current | Self::Off | Self::LeftOut | Self::Pending => return None,
             Self::Unsupported(_) => "Unsupported",
+            Self::NodeLost => "NodeLost",
             Self::AwaitsRestore => "AwaitsRestore",
             Self::NoServer => "NoServer",
             Self::Missing | Self::Lost(_) => "Missing",
@@ -266,6 +270,7 @@ impl Judge<'_> {
         let source = match source {
             _ if claim.is_some_and(|it| self.excluded.contains(it)) => Err(Verdict::LeftOut),
             _ if annotations.contains_key(AWAITS_RESTORE) => Err(Verdict::AwaitsRestore),
+            Err(Unsupported::NodeLost) => Err(Verdict::NodeLost),
             source => source.map_err(Verdict::Unsupported),
         };
         let last_backup = annotations.get(LAST_BACKUP).and_then(|it| it.parse().ok());
@@ -311,7 +316,13 @@ impl Judge<'_> {
         };
         let place = annotations.get(PLACE).filter(|it| !it.starts_with("s3://"));
         let server = place.and_then(|it| Some(it.split_once(":/")?.0));
-        if let Some(server) = server.filter(|name| servers.values().all(|it| it.name != *name)) {
+        // No other server looks for lost files, and a replaced machine may have the old one's name.
+        let is_watched = |name: &str| {
+            servers
+                .values()
+                .any(|it| it.name == name && it.backs_up_volumes)
+        };
+        if let Some(server) = server.filter(|name| !is_watched(name)) {
             Verdict::Lost(server.to_owned())
         } else if let Some(damage) = annotations.get(DAMAGE) {
             Verdict::Damaged(damage.clone())

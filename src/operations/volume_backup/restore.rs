@@ -278,7 +278,11 @@ pub(crate) async fn directory(
     progress: &Progress,
 ) -> anyhow::Result<Option<String>> {
     let (api, (repository, id)) = (admin.api().await?, backup);
-    let node = directory.node(&coverage::nodes(&api).await?)?;
+    let nodes = coverage::nodes(&api).await?;
+    let node = directory.node(&nodes)?;
+    if existing == Existing::Replace {
+        directory.check_overlaps(&api, &nodes).await?;
+    }
     let name = directory.record.persistent_volume.clone();
     let task = RestoreTask {
         content: Content::Directory {

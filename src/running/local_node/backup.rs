@@ -6,6 +6,7 @@ mod downloads;
 mod group;
 mod hooks;
 mod images;
+mod known;
 mod pause;
 mod repository;
 mod restore;

@@ -58,7 +58,12 @@ fn damage_is_reported_and_the_next_backup_is_complete() {
     server.pintle(&["status"]);
     fs::remove_file(largest_pack()).unwrap();
     server.pintle(&["snapshot", "save"]);
-    server.pintle(&["snapshot", "verify"]);
+    let intact = fs::read(repository.join("config")).unwrap();
+    fs::write(repository.join("config"), vec![0; intact.len()]).unwrap();
+    server.stop();
+    server.respawn();
+    wait_until(|| fs::read(repository.join("config")).unwrap() == intact);
+    wait_until(|| server.try_pintle(&["snapshot", "verify"]).is_ok());
     server.kubectl("scale statefulset db --replicas=0");
     wait_until(|| !server.pintle(&["volume", "list"]).contains("InUse"));
     server.pintle(&["snapshot", "restore-volume", "default/a-db-0", "--replace"]);
@@ -81,6 +86,9 @@ fn a_local_pv_of_the_users_returns_on_a_new_machine_before_its_pod_starts() {
     };
     let path = |name: &str| network.directory().join(name).display().to_string();
     fs::write(path("password"), "right").unwrap();
+    let mount = |point: &str| {
+        harness::netns::script(&format!("mkdir -p {point}; mount -t tmpfs none {point}")).unwrap()
+    };
     fs::create_dir(path("disk")).unwrap();
     let password = format!("--volume-backup-password-file={}", path("password"));
     let directory = format!("--snapshot-dir={}", path("backups"));
@@ -107,6 +115,10 @@ fn a_local_pv_of_the_users_returns_on_a_new_machine_before_its_pod_starts() {
     let saved = old.pintle(&["snapshot", "save"]);
     assert!(saved.contains("backed up default/a-db-0"), "{saved}");
     old.pintle(&["status"]);
+    mount(&path("disk/inner"));
+    refused(&old, &["snapshot", "save"], "would lack the file system");
+    sys::mount::detach(path("disk/inner").as_ref()).unwrap();
+    fs::remove_dir(path("disk/inner")).unwrap();
 
     shell(&old, "echo later > /a/file");
     let restore = ["snapshot", "restore-volume", "default/a-db-0", "--replace"];
@@ -125,9 +137,11 @@ fn a_local_pv_of_the_users_returns_on_a_new_machine_before_its_pod_starts() {
     let name = saved.lines().next().unwrap().rsplit('/').next().unwrap();
     drop(old);
 
-    // The new disk is mounted, and empty.
+    // The new disk is mounted, and has a stray file.
     fs::remove_dir_all(path("disk")).unwrap();
-    fs::create_dir_all(path("disk/lost+found")).unwrap();
+    mount(&path("disk"));
+    fs::create_dir(path("disk/lost+found")).unwrap();
+    fs::write(path("disk/.keep"), "").unwrap();
     let mut new = network.machine("new", 1);
     new.pintle(&[
         "snapshot",
@@ -139,11 +153,15 @@ fn a_local_pv_of_the_users_returns_on_a_new_machine_before_its_pod_starts() {
     ]);
     new.start(&["up", "--snapshot-interval=0"]);
     new.kubectl("delete pod db-0 --force --ignore-not-found");
+    await_problem(&new, "has files that may not be the volume's");
+    fs::remove_file(path("disk/.keep")).unwrap();
     assert_eq!(
         shell(&new, "cat /a/file; stat -c %a:%u:%g /a; ls -A /a"),
         "kept\n750:7:8\nfile\nlost+found"
     );
     wait_until(|| new.try_pintle(&["status"]).is_ok());
+    sys::mount::detach(path("disk").as_ref()).unwrap();
+    refused(&new, &["snapshot", "save"], "no disk is mounted at");
 }
 
 #[test]

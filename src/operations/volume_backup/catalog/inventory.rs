@@ -15,7 +15,6 @@ use sha2::{Digest as _, Sha256};
 use super::{Access, Backup, Catalog};
 use crate::clients::restic::{self, Version};
 use crate::operations::backup::name::Kind;
-use crate::state::data_dir::quoted;
 
 /// The inventory's name in a repository.
 pub(super) const NAME: &str = "inventory.json";
@@ -38,6 +37,8 @@ struct Inventory {
     files: Files,
     /// The ID of the last backup.
     last: String,
+    /// The file `config`, whose name is no digest and without which nothing can be read. It is encrypted.
+    config: Vec<u8>,
     /// The last file that has been read back, and when.
     read_until: String,
     read_at: Option<Timestamp>,
@@ -104,6 +105,23 @@ impl Catalog {
             self.inventory(repository).await?,
             self.files(repository).await?,
         );
+        let config = format!("{repository}/config");
+        let present = self.storage.read(&config, None).await?;
+        // The user may have upgraded the repository's format.
+        if !inventory.config.is_empty()
+            && present.as_deref() != Some(&inventory.config)
+            && self
+                .fails(repository, &["cat", "config", "--no-lock"])
+                .await?
+        {
+            tracing::warn!(
+                file = self.location(&config),
+                "replacing a corrupt file in a backup"
+            );
+            self.storage
+                .write(&config, inventory.config.clone().into())
+                .await?;
+        }
         for name in inventory.advance(&files, extent, Timestamp::now()) {
             let path = format!("{repository}/{name}");
             // One faulty transfer must not cost a sound file.
@@ -187,6 +205,11 @@ impl Catalog {
             inventory.files.entry(name).or_insert(size);
         }
         id.clone_into(&mut inventory.last);
+        let config = self
+            .storage
+            .read(&format!("{repository}/config"), None)
+            .await?;
+        inventory.config = config.unwrap_or_default().into();
         self.write_inventory(repository, &inventory).await
     }
 
@@ -206,7 +229,7 @@ impl Catalog {
             }
             bail!(
                 "earlier backups have lost data, which keeps old files from being deleted: run `restic --repo {} forget {}`",
-                quoted(&self.location(repository)),
+                osutil::shell::word(self.location(repository)),
                 Vec::from_iter(broken.iter().map(Backup::short_id)).join(" ")
             );
         }

@@ -9,11 +9,13 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use k8s_openapi::api::core::v1::Pod;
 use kubelet::cri::Cri;
+use kubelet::volume::AWAITS_RESTORE;
 
 use super::hooks::User;
+use super::known::Known;
 use super::source::DATA;
 use super::{Session, blocking, restore};
 use crate::operations::volume_backup::order::{Existing, RestoreTask, Restored};
@@ -41,6 +43,9 @@ pub(super) async fn restore(
     task: &RestoreTask,
     path: PathBuf,
 ) -> anyhow::Result<Restored> {
+    let record = task.content.record().context("it is no volume")?;
+    let volume = restore::checked(&record.persistent_volume)?;
+    let known = Known::of(&session.agent.kubelet_root);
     let failed = || format!("failed to restore {}", path.display());
     fs::create_dir_all(&path).with_context(failed)?;
     let staging = path.join(PREFIX);
@@ -53,7 +58,18 @@ pub(super) async fn restore(
     {
         let is_empty = entries(&path).with_context(failed)?.is_empty();
         if !is_empty && task.existing == Existing::Keep {
+            ensure!(
+                known.has(volume, &path),
+                "{} has files that may not be the volume's: to set them aside, run `pintle snapshot restore-volume {} \
+                 --replace`; to use them instead of the backup, run `kubectl annotate pv {volume} {AWAITS_RESTORE}-`",
+                path.display(),
+                record.claim
+            );
             return Ok(restored);
+        }
+        let mounts = sys::mount::points_below(&fs::canonicalize(&path)?)?;
+        if let Some(point) = mounts.first() {
+            bail!("unmount {} for the time of the restore", point.display());
         }
         ensure!(
             is_empty || task.existing == Existing::Replace,
@@ -64,14 +80,17 @@ pub(super) async fn restore(
         let stale = staging.clone();
         blocking(move || Ok(sys::fs::remove_tree(&stale)?)).await?;
         super::create_dir(&staging)?;
-        restore::unpack(
-            session,
-            &task.id,
-            &staging,
-            &["--include", &format!("/{DATA}")],
-        )
-        .await?;
-        check_unused(session, task).await?;
+        let include = ["--include", &format!("/{DATA}")];
+        let unpacked = async {
+            restore::unpack(session, &task.id, &staging, &include).await?;
+            check_unused(session, task).await
+        };
+        if let Err(error) = unpacked.await {
+            // It may have filled a disk that pods use.
+            let partial = staging.clone();
+            blocking(move || Ok(sys::fs::remove_tree(&partial)?)).await?;
+            return Err(error);
+        }
         let (path, files, complete) = (path.clone(), staging.join(DATA), complete.clone());
         let aside = blocking(move || make_room(&path, &files, &complete)).await;
         restored.trashed = aside
@@ -82,6 +101,7 @@ pub(super) async fn restore(
     blocking(move || Ok(move_up(&complete, &target)?))
         .await
         .with_context(failed)?;
+    known.note(volume, &path)?;
     Ok(restored)
 }
 

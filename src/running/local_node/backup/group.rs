@@ -13,6 +13,7 @@ use futures::future::{join_all, try_join_all};
 use kubelet::cri::Cri;
 
 use super::hooks::{self, PAUSE, PRE_HOOK, User};
+use super::known::Known;
 use super::repository::{Gate, Pass, Repository};
 use super::source::{DATA, Source};
 use super::{Session, blocking};
@@ -91,7 +92,8 @@ impl<'a> Member<'a> {
     ) -> anyhow::Result<Self> {
         let view = session.agent.work_dir.join("volumes");
         let volumes = session.agent.volumes();
-        let content = task.content.clone();
+        let (content, is_new) = (task.content.clone(), task.parent.is_none());
+        let known = Known::of(&session.agent.kubelet_root);
         let open = move || match content {
             Content::Volume {
                 directory,
@@ -102,10 +104,18 @@ impl<'a> Member<'a> {
                 let newest = generation.max(volumes.highest_generation(disk.name())?);
                 Source::of_volume(disk, newest, view.join(directory))
             }
-            Content::Directory { path, record } => Source::of_directory(
-                &path,
-                view.join(super::restore::checked(&record.persistent_volume)?),
-            ),
+            Content::Directory { path, record } => {
+                let name = super::restore::checked(&record.persistent_volume)?;
+                // The first pod may be the one to create it.
+                if is_new && !path.exists() {
+                    let empty = view.with_file_name("empty");
+                    super::create_dir(&empty)?;
+                    return Source::of_directory(&empty, view.join(name));
+                }
+                known.note(name, &path)?;
+                known.check_mounts(&path)?;
+                Source::of_directory(&path, view.join(name))
+            }
             Content::Images => bail!("it is no volume"),
         };
         let source = Arc::new(blocking(open).await?);
