@@ -165,7 +165,7 @@ fn stable_path(argument: &Path, found: &fs::Metadata) -> Option<PathBuf> {
 fn copy(what: &str, stream: io::Result<impl Read>, dir: &Path) -> Result<Archive, Error> {
     let copied = stream.and_then(|mut stream| {
         let mut file = temp_file(dir)?;
-        Ok((io::copy(&mut stream, file.as_file_mut())?, file))
+        Ok((osutil::disk::copy(&mut stream, file.as_file_mut())?, file))
     });
     match copied.map_err(copy_error(what, dir))? {
         (0, _) => Err(Error::Empty(what.to_owned())),

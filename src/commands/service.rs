@@ -255,7 +255,8 @@ fn uninstall(flags: &GraceFlags, out: &mut dyn Write) -> anyhow::Result<()> {
     if let Some(data_dir) = data_dir {
         writeln!(
             out,
-            "The cluster's data is kept; `pintle down --purge --data-dir {data_dir:?}` deletes it."
+            "The cluster's data is kept; {} deletes it.",
+            crate::state::data_dir::command("down --purge", &data_dir)
         )?;
     }
     Ok(())

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 
 use anyhow::{bail, ensure};
 use jiff::Timestamp;
+use telemetry::text::escaped;
 
 use crate::host::table::{self, Format};
 use crate::operations::admin::{self, Admin};
@@ -86,7 +87,7 @@ fn write(report: &Report, out: &mut dyn Write) -> io::Result<()> {
         lines.push(("Pintle", releases(report)));
     }
     for (label, value) in lines {
-        writeln!(out, "{:16}{value}", format!("{label}:"))?;
+        writeln!(out, "{:16}{}", format!("{label}:"), escaped(&value))?;
     }
     if !report.servers.is_empty() {
         writeln!(out)?;
@@ -116,7 +117,10 @@ fn write(report: &Report, out: &mut dyn Write) -> io::Result<()> {
         table::write(out, ["VOLUME OF", "ON", "LAST BACKUP"], rows)?;
     }
     if !report.problems.is_empty() {
-        writeln!(out, "\nProblems:\n- {}", report.problems.join("\n- "))?;
+        writeln!(out, "\nProblems:")?;
+    }
+    for problem in &report.problems {
+        writeln!(out, "- {}", escaped(problem))?;
     }
     Ok(())
 }

@@ -2,19 +2,10 @@
 
 use std::path::Path;
 
+pub(crate) use osutil::shell::path;
+
 /// The directories in sudo's `secure_path` on every distribution; RHEL's lacks `/usr/local/bin`.
 const SUDO_PATH: [&str; 4] = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"];
-
-/// A path as one word of a shell, which works in any directory.
-pub(crate) fn path(path: &Path) -> String {
-    let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let text = absolute.display().to_string();
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
-    match text.chars().all(is_plain) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")),
-    }
-}
 
 /// How to run this program with sudo, which does not search the user's `PATH`.
 pub(crate) fn sudo_pintle() -> String {

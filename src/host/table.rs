@@ -4,6 +4,9 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
+/// The characters of a cell. All other rows are padded to the longest.
+const CELL_MAX: usize = 512;
+
 /// The values of `--output`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Format {
@@ -19,7 +22,7 @@ pub(crate) fn write<const N: usize>(
     rows: impl IntoIterator<Item = [String; N]>,
 ) -> io::Result<()> {
     let rows: Vec<[String; N]> = std::iter::once(header.map(str::to_owned))
-        .chain(rows)
+        .chain(rows.into_iter().map(|row| row.map(|it| cell(&it))))
         .collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
     let widths: [usize; N] = std::array::from_fn(|column| width(column).unwrap_or_default());
@@ -33,8 +36,27 @@ pub(crate) fn write<const N: usize>(
     Ok(())
 }
 
+fn cell(text: &str) -> String {
+    let text = telemetry::text::escaped(text);
+    match text.char_indices().nth(CELL_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.into_owned(),
+    }
+}
+
 /// Writes a value as indented JSON.
 pub(crate) fn write_json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
     serde_json::to_writer_pretty(&mut *out, value)?;
     writeln!(out)
+}
+
+#[test]
+fn a_cell_adds_no_row_and_has_a_limit() {
+    let (mut out, long) = (Vec::new(), "é".repeat(70_000));
+    write(&mut out, ["A", "B"], [["1\n2\u{1b}".to_owned(), long]]).unwrap();
+    let expected = format!(
+        "A            B\n1\\n2\\u{{1b}}   {}…\n",
+        "é".repeat(CELL_MAX)
+    );
+    assert_eq!(String::from_utf8(out).unwrap(), expected);
 }

@@ -24,7 +24,7 @@ mod warnings;
 mod yaml;
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
@@ -40,16 +40,15 @@ use super::registry::RegistryFlags;
 const FIELDS: &str = "kind apiVersion name nodes networking featureGates runtimeConfig kubeadmConfigPatches \
      kubeadmConfigPatchesJSON6902 containerdConfigPatches containerdConfigPatchesJSON6902 cpus memory extraMounts \
      extraPortMappings images registry flags";
-const BYTES_MAX: u64 = 256 << 10;
 
 /// Reads a cluster file, or standard input for `-`, and prints its warnings.
 pub(crate) fn read(path: &Path) -> anyhow::Result<Plan> {
     let is_stdin = path == Path::new("-");
     let name = if is_stdin { Path::new("stdin") } else { path }.display();
     let bytes = if is_stdin {
-        read_all(io::stdin())
+        osutil::fs::read_settings(io::stdin())
     } else {
-        File::open(path).and_then(read_all)
+        File::open(path).and_then(osutil::fs::read_settings)
     };
     let bytes = bytes.with_context(|| format!("failed to read {name}"))?;
     let mut warnings = Warnings::default();
@@ -58,18 +57,6 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Plan> {
         note(&format!("Warning: {name}:{warning}"));
     }
     Ok(plan)
-}
-
-fn read_all(source: impl Read) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let mut limited = source.take(BYTES_MAX);
-    limited.read_to_end(&mut bytes)?;
-    if limited.limit() == 0 {
-        return Err(io::Error::other(
-            "a cluster file must be smaller than 256 KiB",
-        ));
-    }
-    Ok(bytes)
 }
 
 fn parse(bytes: &[u8], warnings: &mut Warnings) -> Result<Plan> {

@@ -3,7 +3,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::state::{Cluster, Node, Spec};
@@ -65,7 +64,7 @@ pub(crate) fn paths_in(arguments: &[String], working_dir: &Path) -> Vec<PathBuf>
     let mut files = files_of(arguments, working_dir);
     files.extend(kubelet_file(arguments, working_dir));
     for file in files {
-        let text = config::decode(&fs::read(&file).unwrap_or_default());
+        let text = config::read_text(&file).unwrap_or_default();
         let uncommented = text.lines().filter_map(|line| line.split('#').next());
         let words = uncommented.flat_map(|it| it.split(|letter: char| SEPARATORS.contains(letter)));
         let words = words.filter(|it| !it.is_empty());

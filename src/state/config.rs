@@ -10,7 +10,7 @@ mod tests;
 pub(crate) mod unparsed;
 mod yaml;
 
-pub(crate) use yaml::decode;
+pub(crate) use yaml::{decode, read as read_text};
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -111,7 +111,7 @@ pub(crate) fn files(matches: &ArgMatches) -> Vec<PathBuf> {
 
 /// The values of one key in a file, unchecked. A file that cannot be read has none: [`apply`] reports that.
 pub(crate) fn peek(path: &Path, key: &str) -> Vec<String> {
-    let text = yaml::decode(&std::fs::read(path).unwrap_or_default());
+    let text = yaml::read(path).unwrap_or_default();
     let entries = yaml::parse(&text).unwrap_or_default();
     match entries.into_iter().find(|(name, _)| name == key) {
         Some((_, yaml::Entry::Scalar(value))) => vec![value],
@@ -122,7 +122,7 @@ pub(crate) fn peek(path: &Path, key: &str) -> Vec<String> {
 
 /// The keys of a file, unchecked as in [`peek`].
 pub(crate) fn peek_keys(path: &Path) -> Vec<String> {
-    let text = yaml::decode(&std::fs::read(path).unwrap_or_default());
+    let text = yaml::read(path).unwrap_or_default();
     let entries = yaml::parse(&text).unwrap_or_default();
     entries.into_iter().map(|(key, _)| key).collect()
 }

@@ -155,20 +155,10 @@ pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
 
 /// A `pintle` command for this directory, in backticks, as messages quote it.
 pub(crate) fn command(words: &str, path: &Path) -> String {
-    let shown = path.display().to_string();
-    if shown == "pintle-data" {
+    if path == Path::new("pintle-data") {
         return format!("`pintle {words}`");
     }
-    format!("`pintle {words} --data-dir {}`", quoted(&shown))
-}
-
-/// A word as a shell needs it.
-pub(crate) fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-=:,".contains(letter);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
+    format!("`pintle {words} --data-dir {}`", osutil::shell::path(path))
 }
 
 /// The entries that are not the present cluster's.

@@ -193,8 +193,8 @@ fn from_directory(source: &Path, restore: &Restore<'_>) -> Result<Restored, Fail
     };
     let text = format!(
         "{cause}\nTo save what is intact in a damaged directory, run: etcdutl snapshot salvage {} --data-dir {}",
-        source.display(),
-        restore.data_dir.display()
+        osutil::shell::path(source),
+        osutil::shell::path(restore.data_dir)
     );
     Err(Failure::new(exit::ERROR, text))
 }

@@ -14,6 +14,7 @@ use crate::{Document, Error};
 
 /// The bytes that aliases may expand to: several times the largest object. go-yaml's rule counts only nodes.
 const ALIASED_BYTES_MAX: usize = 16 << 20;
+pub(super) const EXCESSIVE_ALIASING: &str = "document contains excessive aliasing";
 
 /// Converts the nodes of a document.
 pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Document, Error> {
@@ -123,7 +124,7 @@ impl<'d> Converter<'d> {
             }
         }
         if self.aliased_bytes > ALIASED_BYTES_MAX {
-            return Err(yaml_error("document contains excessive aliasing"));
+            return Err(yaml_error(EXCESSIVE_ALIASING));
         }
         if self.aliased_nodes <= 100 || self.decoded_nodes <= 1000 {
             return Ok(());
@@ -136,7 +137,7 @@ impl<'d> Converter<'d> {
                     / (ALIAS_RATIO_RANGE_HIGH - ALIAS_RATIO_RANGE_LOW))
                     .clamp(0.0, 1.0);
         if by_alias / total > allowed {
-            return Err(yaml_error("document contains excessive aliasing"));
+            return Err(yaml_error(EXCESSIVE_ALIASING));
         }
         Ok(())
     }

@@ -51,6 +51,17 @@ pub fn read_keeping_text(bytes: &[u8], is_text: fn(&str) -> bool) -> Result<Docu
     convert::convert(&compose::compose(bytes)?, is_text)
 }
 
+/// Lets a file pass on to another parser, unless its aliases expand beyond the limit. Other faults are that parser's.
+///
+/// # Errors
+/// There are too many aliases.
+pub fn check_aliases(bytes: &[u8]) -> Result<(), Error> {
+    match bytes.contains(&b'*').then(|| read(bytes)) {
+        Some(Err(error)) if error.0.ends_with(convert::EXCESSIVE_ALIASING) => Err(error),
+        _ => Ok(()),
+    }
+}
+
 /// Prints a value with sorted keys, an indentation of two spaces, and unindented list items.
 #[must_use]
 pub fn write(value: &Value) -> String {

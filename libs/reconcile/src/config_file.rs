@@ -20,6 +20,7 @@ pub struct Parsed<T> {
 ///
 /// If it is valid in neither dialect. Duplicate keys are invalid.
 pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<Parsed<T>, serde_norway::Error> {
+    goyaml::check_aliases(bytes).map_err(<serde_norway::Error as serde::de::Error>::custom)?;
     let tree: Value = serde_norway::from_slice(bytes).unwrap_or_default();
     let error = match serde_norway::from_slice(bytes) {
         Ok(file) => return Ok(Parsed { file, tree }),

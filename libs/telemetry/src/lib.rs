@@ -7,3 +7,4 @@ pub mod registry;
 pub mod rest_client;
 pub mod scrape;
 pub mod targets;
+pub mod text;

@@ -96,7 +96,7 @@ pub(crate) fn check(image: &Path, options: &[&str]) -> anyhow::Result<()> {
             "e2fsck failed with {}: if its disk is full, free some space; otherwise copy the image and run \
              `e2fsck -f {}`",
             checked.status,
-            image.display()
+            osutil::shell::path(image)
         ),
     }
     Ok(())

@@ -54,11 +54,12 @@ pub(super) fn create(directory: &Path, out: &mut dyn Write, is_live: bool) -> an
         .context("failed to write the archive")
 }
 
-/// Unpacks an archive of `length` bytes into an empty directory, durably.
+/// Unpacks an archive of `length` bytes into an empty directory, durably. It stops at the reserve of `disk`.
 pub(super) fn extract(
     input: impl Read,
     length: Option<u64>,
     directory: &Path,
+    disk: &File,
 ) -> anyhow::Result<()> {
     let progress = progress("Importing", length);
     let (mut input, mut magic) = (progress.wrap_read(input), [0; 2]);
@@ -82,10 +83,10 @@ pub(super) fn extract(
     // Unlike LC_ALL, this changes the messages but not the encoding of names.
     command.arg("--block-number").env("LANGUAGE", "C");
     let mut child = spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
-    let fed = feed(&mut head.as_slice().chain(input), &mut child);
+    let fed = feed(&mut head.as_slice().chain(input), &mut child, disk);
     let output = child.wait_with_output();
     let output = output.context("failed to wait for tar")?;
-    let ends_with_zeros = fed.context("failed to read the archive")?;
+    let ends_with_zeros = fed.context("failed to unpack the archive")?;
     ensure!(output.status.success(), "tar failed with {}", output.status);
     let has_end_marker = String::from_utf8_lossy(&output.stdout).contains(END_REPORT);
     ensure!(
@@ -97,7 +98,7 @@ pub(super) fn extract(
 }
 
 /// Copies all of `input` to tar, unless that fails. Returns whether it ended as an archive does.
-fn feed(input: &mut dyn Read, tar: &mut Child) -> io::Result<bool> {
+fn feed(input: &mut dyn Read, tar: &mut Child, disk: &File) -> io::Result<bool> {
     let (mut buffer, mut zeros) = (vec![0; BUFFER_SIZE], 0);
     loop {
         let length = match input.read(&mut buffer) {
@@ -105,6 +106,7 @@ fn feed(input: &mut dyn Read, tar: &mut Child) -> io::Result<bool> {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             read => read?,
         };
+        osutil::disk::check_reserve(disk)?;
         let piece = &buffer[..length];
         zeros = match piece.iter().rev().position(|byte| *byte != 0) {
             Some(trailing) => trailing,

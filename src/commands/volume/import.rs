@@ -42,7 +42,9 @@ impl Import {
         let generation = Generations::read(node, &name).await?.next(moved.is_some());
         let old = node.lock_for_replacement(&name, self.replace)?;
         let new = node.volumes.stage(&record)?;
-        if let Err(error) = with_files(&new, |files| archive::extract(input, length, files)) {
+        let disk = std::fs::File::open(new.path())?;
+        if let Err(error) = with_files(&new, |files| archive::extract(input, length, files, &disk))
+        {
             // Otherwise the node's agent removes it.
             _ = new.remove();
             return Err(error.context("nothing was imported"));

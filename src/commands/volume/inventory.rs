@@ -1,5 +1,6 @@
 //! The volumes of a node: what is on its disk, compared with the cluster's PVs.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -88,12 +89,25 @@ impl Inventory {
             cluster: Cluster::connect(&data_dir, node_name::recorded(&data_dir), kubeconfig).await,
             kubelet_root: data_dir.join("kubelet"),
         };
+        let trash = this.volumes.trash().list()?;
+        let mut copies = BTreeMap::<&str, Vec<Trashed>>::new();
+        for trashed in &trash {
+            copies
+                .entry(&trashed.name)
+                .or_default()
+                .push(trashed.clone());
+        }
         for disk in disks {
-            this.add(disk, None);
+            let copies = copies.get(disk.name()).map_or(&[][..], Vec::as_slice);
+            this.add(disk, None, copies);
         }
         this.add_missing();
-        for trashed in this.volumes.trash().list()? {
-            this.add(trashed.disk.clone(), Some(trashed));
+        for trashed in &trash {
+            this.add(
+                trashed.disk.clone(),
+                Some(trashed.clone()),
+                &copies[&*trashed.name],
+            );
         }
         Ok(this)
     }
@@ -182,7 +196,8 @@ impl Inventory {
         Ok(())
     }
 
-    fn add(&mut self, disk: Disk, trashed: Option<Trashed>) {
+    /// `copies` are those of the same volume in the trash.
+    fn add(&mut self, disk: Disk, trashed: Option<Trashed>, copies: &[Trashed]) {
         let mut record = match disk.record() {
             Ok(Some(record)) => record,
             Ok(None) => return,
@@ -196,7 +211,7 @@ impl Inventory {
             };
         }
         let directory = trashed.as_ref().map_or(disk.name(), |it| &it.name);
-        let is_outdated = match self.is_outdated(&disk, directory) {
+        let is_outdated = match self.is_outdated(&disk, directory, copies) {
             Ok(is_outdated) => is_outdated,
             Err(error) => return self.unreadable.push(error),
         };
@@ -218,8 +233,13 @@ impl Inventory {
         });
     }
 
-    fn is_outdated(&self, copy: &Disk, directory: &str) -> Result<bool, VolumeError> {
-        let on_disk = self.volumes.highest_generation(directory)?;
+    fn is_outdated(
+        &self,
+        copy: &Disk,
+        directory: &str,
+        copies: &[Trashed],
+    ) -> Result<bool, VolumeError> {
+        let on_disk = self.volumes.highest_among(directory, copies)?;
         let in_cluster = self.cluster().map_or(0, |it| it.generation(directory));
         Ok(copy.generation()? < on_disk.max(in_cluster))
     }

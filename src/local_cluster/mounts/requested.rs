@@ -66,7 +66,7 @@ impl Requested {
                 "{} does not exist: restore it, or run `pintle cluster edit {} --unmount {}`",
                 mount.host_path.display(),
                 cluster.home.name,
-                mount.node_path.display()
+                osutil::shell::word(&mount.node_path)
             );
             let mut tree = Tree::of(&mount.host_path, &mount.node_path)?;
             if mount.propagation == Propagation::None {

@@ -109,7 +109,7 @@ fn clash(cluster: &Cluster, range: Prefix, routes: &[Route]) -> Option<String> {
         if ranges.networks().into_iter().any(|it| overlap(it, range)) {
             return Some(format!(
                 "this machine's own node uses: end that with `pintle down --data-dir {}`",
-                node.data_dir.display()
+                osutil::shell::path(&node.data_dir)
             ));
         }
     }

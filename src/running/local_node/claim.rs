@@ -61,7 +61,7 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
             "the data directory was moved from {} while its pods were running: move it back, \
              or end them with `pintle down --data-dir {}`",
             old.data_dir.display(),
-            data_dir.display()
+            osutil::shell::path(data_dir)
         );
     }
     for orphan in former_nodes(data_dir, Some(id)) {
@@ -184,7 +184,7 @@ fn neighbours(id: Option<NodeId>) -> Vec<(NodeId, Record)> {
 /// How to end the cluster that is in the way.
 fn advice(id: Option<NodeId>) -> String {
     let directory = match neighbours(id).first() {
-        Some((_, record)) => record.data_dir.display().to_string(),
+        Some((_, record)) => osutil::shell::path(&record.data_dir),
         None => "<its data directory>".to_owned(),
     };
     format!(": end it with `pintle down --data-dir {directory}`, or use --no-node")

@@ -87,7 +87,7 @@ fn advice(arguments: impl Iterator<Item = OsString>, data_dir: &Path) -> String 
     while let Some(argument) = arguments.next() {
         let name = argument.split('=').next().unwrap_or_default();
         if !["--token", "--data-dir"].contains(&name) {
-            words.push(data_dir::quoted(&argument));
+            words.push(osutil::shell::word(&*argument));
         } else if name == argument {
             arguments.next();
         }
@@ -108,7 +108,7 @@ fn the_advice_has_the_flags_in_use_but_no_token() {
             "join --safe-mode --no-node",
         ),
     ] {
-        let advice = advice(given.iter().map(OsString::from), Path::new("d"));
-        assert_eq!(advice, format!("`pintle {flags} --data-dir d`"));
+        let advice = advice(given.iter().map(OsString::from), Path::new("/d"));
+        assert_eq!(advice, format!("`pintle {flags} --data-dir /d`"));
     }
 }

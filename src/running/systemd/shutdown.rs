@@ -86,13 +86,23 @@ pub(crate) fn stop_pods(out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Whether the machine shuts down, or the pods' unit is to stop too. That unit stops second, when no kubelet could take the
+/// pods out of their Services any more.
 async fn is_shutting_down() -> bool {
-    let mut command = tokio::process::Command::new("systemctl");
-    command.arg("is-system-running").kill_on_drop(true);
-    match tokio::time::timeout(SLACK, command.output()).await {
-        Ok(Ok(output)) => output.stdout.trim_ascii() == b"stopping",
-        _ => false,
-    }
+    let ask = async |arguments: &[&str]| {
+        let mut command = tokio::process::Command::new("systemctl");
+        command.args(arguments).kill_on_drop(true);
+        let output = tokio::time::timeout(SLACK, command.output()).await;
+        output.ok()?.ok().map(|it| it.stdout)
+    };
+    let has_word = |output: Option<Vec<u8>>, word: &[u8]| {
+        output.is_some_and(|it| it.split(u8::is_ascii_whitespace).any(|it| it == word))
+    };
+    has_word(ask(&["is-system-running"]).await, b"stopping")
+        || has_word(
+            ask(&["list-jobs", "--no-legend", "pintle-pods.service"]).await,
+            b"stop",
+        )
 }
 
 async fn stop_node(data_dir: &Path, id: NodeId) -> anyhow::Result<usize> {

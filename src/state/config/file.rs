@@ -22,7 +22,7 @@ pub(super) struct Setting {
 pub(super) fn read(path: &Path, root: &Command, name: &str) -> anyhow::Result<Vec<Setting>> {
     let shown = path.display();
     let failed = || format!("failed to read the config file {shown}");
-    let text = yaml::decode(&std::fs::read(path).with_context(failed)?);
+    let text = yaml::read(path).with_context(failed)?;
     let entries =
         yaml::parse(&text).with_context(|| format!("{shown} is not a valid config file"))?;
     let absolute = std::path::absolute(path).with_context(failed)?;

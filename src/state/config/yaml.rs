@@ -3,6 +3,8 @@
 //! Scalars keep their text, as on a command line: `1.10` and `0123` do not turn into numbers.
 
 use std::fmt;
+use std::fs::File;
+use std::path::Path;
 
 use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
 use serde_norway::{Deserializer, Value};
@@ -15,6 +17,13 @@ pub(super) enum Entry {
     List(Vec<String>),
     /// A mapping, or a list of anything but scalars.
     Nested,
+}
+
+/// The text of a YAML file of settings, within the limits on its size and its aliases.
+pub(crate) fn read(path: &Path) -> anyhow::Result<String> {
+    let text = decode(&osutil::fs::read_settings(File::open(path)?)?);
+    goyaml::check_aliases(text.as_bytes())?;
+    Ok(text)
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte-order mark. Invalid bytes, which are harmless in comments, become U+FFFD.

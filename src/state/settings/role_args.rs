@@ -262,8 +262,8 @@ impl NodeArgs {
             return Ok(serde_norway::Value::Null);
         };
         let failed = || format!("--kubelet-arg: failed to read {path}");
-        let text = std::fs::read_to_string(path).with_context(failed)?;
-        serde_norway::from_str(text.trim_start_matches('\u{feff}')).with_context(failed)
+        let text = crate::state::config::read_text(path.as_ref()).with_context(failed)?;
+        serde_norway::from_str(&text).with_context(failed)
     }
 }
 

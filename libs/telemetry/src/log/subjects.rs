@@ -7,7 +7,7 @@ use std::fmt;
 use tracing::{Event, Subscriber};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
-use tracing_subscriber::fmt::{FmtContext, FormatEvent as _, FormatFields, FormattedFields};
+use tracing_subscriber::fmt::{FmtContext, FormatFields, FormattedFields};
 use tracing_subscriber::registry::LookupSpan;
 
 const TARGET: &str = "subject";
@@ -49,14 +49,16 @@ where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
 {
-    let mut spans = context.event_scope().into_iter().flatten();
-    if spans.all(|span| span.metadata().target() != TARGET) {
-        return tracing_subscriber::fmt::format().format_event(context, writer, event);
-    }
-    let metadata = event.metadata();
+    let (metadata, mut line) = (event.metadata(), String::new());
+    context.format_fields(Writer::new(&mut line), event)?;
     SystemTime.format_time(&mut writer)?;
-    write!(writer, " {:>5} {}: ", metadata.level(), metadata.target())?;
-    context.format_fields(writer.by_ref(), event)?;
+    write!(
+        writer,
+        " {:>5} {}: {}",
+        metadata.level(),
+        metadata.target(),
+        crate::text::escaped(&line)
+    )?;
     for (name, value) in of(context, event) {
         write!(writer, " {name}={value:?}")?;
     }

@@ -62,11 +62,21 @@ impl Volumes {
     /// # Errors
     /// If one cannot be read.
     pub fn highest_generation(&self, directory: &str) -> Result<u64, VolumeError> {
+        self.highest_among(directory, &self.trash().list()?)
+    }
+
+    /// As [`highest_generation`](Self::highest_generation), for a caller that has listed the trash.
+    ///
+    /// # Errors
+    /// If a copy cannot be read.
+    pub fn highest_among(
+        &self,
+        directory: &str,
+        trash: &[super::Trashed],
+    ) -> Result<u64, VolumeError> {
         let mut highest = self.disk(directory).lineage()?.highest();
-        for trashed in self.trash().list()? {
-            if trashed.name == directory {
-                highest = highest.max(trashed.disk.lineage()?.highest());
-            }
+        for trashed in trash.iter().filter(|it| it.name == directory) {
+            highest = highest.max(trashed.disk.lineage()?.highest());
         }
         Ok(highest)
     }

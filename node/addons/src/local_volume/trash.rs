@@ -127,11 +127,11 @@ impl Trash {
     /// Its volumes, oldest first, without those that would return under one of the `awaited` names.
     pub(super) fn purgeable(&self, awaited: &[String]) -> Result<Vec<Trashed>, VolumeError> {
         let mut entries = self.list()?;
-        for name in awaited {
-            if let Some(needed) = self.find(name)? {
-                entries.retain(|it| it.disk.name() != needed.disk.name());
-            }
-        }
+        let mut awaited = std::collections::BTreeSet::from_iter(awaited);
+        // As in `find`, only the newest copy of each would return.
+        entries.reverse();
+        entries.retain(|it| !awaited.remove(&it.name) || it.is_replaced);
+        entries.reverse();
         Ok(entries)
     }
 

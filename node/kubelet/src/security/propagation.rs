@@ -43,7 +43,7 @@ pub(crate) fn prepare(
             } else if mode == Some("HostToContainer") && !source.is_slave {
                 warnings.push(format!(
                     "mountPropagation of volume {name:?} has no effect: run `mount --make-rshared {}` on the node",
-                    source.point.display()
+                    osutil::shell::path(&source.point)
                 ));
             }
         }

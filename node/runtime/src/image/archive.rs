@@ -105,7 +105,7 @@ impl Archive {
         if !decompressed {
             let mut copy = tempfile::tempfile_in(spool).map_err(failed)?;
             let mut source = Plain::of(file).map_err(failed)?;
-            io::copy(&mut source, &mut copy).map_err(failed)?;
+            osutil::disk::copy(&mut source, &mut copy).map_err(failed)?;
             copy.seek(SeekFrom::Start(0)).map_err(failed)?;
             file = copy;
         }

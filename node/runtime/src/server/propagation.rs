@@ -17,9 +17,9 @@ pub(super) fn check(container: &str, spec: &Spec) -> Result<(), String> {
             && let Ok(source) = sys::mount::containing(path)
             && !source.is_shared
         {
-            let point = source.point.display();
+            let (point, word) = (source.point.display(), osutil::shell::path(&source.point));
             let problem = format!(
-                "path {path:?} is mounted on \"{point}\" but it is not a shared mount: run `mount --make-rshared {point}` on the node"
+                "path {path:?} is mounted on \"{point}\" but it is not a shared mount: run `mount --make-rshared {word}` on the node"
             );
             if *propagation == Propagation::Bidirectional {
                 return Err(problem);

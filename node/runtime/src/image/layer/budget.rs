@@ -8,11 +8,9 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use rustix::fs::{StatVfs, fstatvfs};
+use osutil::disk::{CHECK_INTERVAL, check_reserve};
+use rustix::fs::fstatvfs;
 
-/// Free space is checked after this many bytes, or inodes.
-const BYTES: u64 = 64 << 20;
-const INODES: u64 = 4096;
 const BLOCK: u64 = 4096;
 
 /// Tracks a layer's disk usage.
@@ -20,8 +18,8 @@ pub(super) struct DiskBudget {
     disk: File,
     bytes: u64,
     inodes: u64,
-    /// The usage at the last free space check.
-    last_checked: (u64, u64),
+    /// The bytes at the last free space check.
+    last_checked: u64,
 }
 
 impl DiskBudget {
@@ -30,9 +28,9 @@ impl DiskBudget {
             disk: File::open(root)?,
             bytes: BLOCK,
             inodes: 1,
-            last_checked: (0, 0),
+            last_checked: 0,
         };
-        check_free_space(&fstatvfs(&budget.disk)?)?;
+        check_reserve(&budget.disk)?;
         Ok(budget)
     }
 
@@ -50,10 +48,9 @@ impl DiskBudget {
     /// Accounts for file data.
     pub(super) fn bytes(&mut self, bytes: u64) -> io::Result<()> {
         self.bytes += bytes;
-        if self.bytes - self.last_checked.0 >= BYTES || self.inodes - self.last_checked.1 >= INODES
-        {
-            self.last_checked = (self.bytes, self.inodes);
-            check_free_space(&fstatvfs(&self.disk)?)?;
+        if self.bytes - self.last_checked >= CHECK_INTERVAL {
+            self.last_checked = self.bytes;
+            check_reserve(&self.disk)?;
         }
         Ok(())
     }
@@ -87,17 +84,4 @@ impl<R: Read> Read for Capped<R> {
         })?;
         Ok(n)
     }
-}
-
-/// Fails unless 5% of the disk, or at least 1 GiB, is free.
-fn check_free_space(disk: &StatVfs) -> io::Result<()> {
-    let reserve = (disk.f_blocks / 20).min((1 << 30) / disk.f_frsize.max(1));
-    // File systems without a fixed inode count report 0.
-    if disk.f_bavail <= reserve || disk.f_files > 0 && disk.f_favail <= disk.f_files / 100 {
-        return Err(io::Error::new(
-            io::ErrorKind::StorageFull,
-            "no space left on device outside the reserved space",
-        ));
-    }
-    Ok(())
 }
