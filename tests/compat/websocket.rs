@@ -100,3 +100,24 @@ fn a_unary_call_ends_its_websocket_and_a_stop_ends_the_others() {
     server.stop().unwrap();
     assert!(!watch.read().is_ok_and(|message| message.is_text()));
 }
+
+#[test]
+fn a_large_range_is_one_object_over_http_and_a_websocket() {
+    let servers = Servers::find().unwrap();
+    let range = r#"{"key":"YQ==","range_end":"Yg=="}"#;
+    let [ours, theirs] = [servers.a, servers.b].map(|binary| {
+        let server = Server::start(binary, &[]).unwrap();
+        let post = |line: String| round_trip(&server.endpoint(), &format!("POST /v3/kv/{line}"));
+        for key in ["YTE=", "YTI=", "YTM="] {
+            post(format!(
+                r#"put {{"key":"{key}","value":"{}"}}"#,
+                "QUFB".repeat(200_000)
+            ));
+        }
+        let whole = exchange(&mut open(&server, "/v3/kv/range", None), range);
+        assert_eq!(whole["count"], "3");
+        assert!(post(format!("range {range}")).2[0]["kvs"] == whole["kvs"]);
+        whole
+    });
+    assert!(ours == theirs);
+}

@@ -245,3 +245,27 @@ fn enable_v3_authentication(flags: &str) {
         assert!(success, "{command}: {printed}");
     }
 }
+
+#[test]
+fn a_key_as_deep_as_allowed_is_listed_and_a_value_beyond_the_limit_is_refused() {
+    let flags = ["--enable-v2", "--max-request-bytes=10000"];
+    let server = harness::Server::start(harness::binary("etcd").unwrap(), &flags).unwrap();
+    let run = |arguments: &[&str]| {
+        let mut command = Command::new(harness::binary("etcdctl").unwrap());
+        command
+            .env("ETCDCTL_API", "2")
+            .env("ETCDCTL_ENDPOINTS", format!("http://{}", server.endpoint()));
+        command
+            .args(["--timeout=30s", "--total-timeout=30s"])
+            .args(arguments);
+        harness::machines::result(harness::output(&mut command, DEADLINE).unwrap())
+    };
+    let key = "/a".repeat(511);
+    run(&["set", &key, "1"]).unwrap();
+    assert_eq!(
+        run(&["ls", "--recursive", "/"]).unwrap().lines().last(),
+        Some(&*key)
+    );
+    let error = run(&["set", "/b", &"x".repeat(20_000)]).unwrap_err();
+    assert!(error.contains("larger than --max-request-bytes"), "{error}");
+}

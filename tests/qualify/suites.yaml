@@ -7,7 +7,7 @@ product: [., ':!*.md', ':!docs', ':!exercises', ':!tests', ':!*/tests/*', ':!*/t
 
 groups:
   code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
-  pages: [README.md, docs/start, docs/applications/programs.md, docs/store/programs.md, docs/store/clients.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/reference/unenforced.md, docs/reference/site-fields.md, docs/containerd/*.conflist, docs/examples]
+  pages: [README.md, docs/start, docs/applications/programs.md, docs/store/programs.md, docs/store/clients.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/operate/site.md, docs/reference/unenforced.md, docs/reference/site-fields.md, docs/containerd/*.conflist, docs/examples]
   tasks: [xtask/src/command.rs, xtask/src/conda.rs, xtask/src/partition.rs, xtask/src/peers*, xtask/src/process.rs, xtask/src/suite.rs, xtask/src/test_target.rs]
   harness: [tests/harness, tests/fixtures, tests/peers/go.*, tests/peers/kube, docs/containerd/*.conflist, ':!*.md']
   cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/peers/kube]
@@ -248,7 +248,7 @@ suites:
     shards:
       - {name: 1, minutes: 5, run: "PINTLE_OPERATOR_SEED=1 PINTLE_OPERATOR_STEPS=8 PINTLE_OPERATOR_PROCEDURES=move,backup,upgrade,undo,minority,token,flags,rotate cargo xtask test operator"}
       - {name: 2, minutes: 5, run: PINTLE_OPERATOR_SEED=2 PINTLE_OPERATOR_STEPS=18 cargo xtask test operator}
-      - {name: 3, minutes: 5, run: PINTLE_OPERATOR_SEED=3 PINTLE_OPERATOR_STEPS=18 cargo xtask test operator}
+      - {name: 3, minutes: 7, run: "PINTLE_OPERATOR_SEED=3 PINTLE_OPERATOR_STEPS=8 PINTLE_OPERATOR_PROCEDURES=heir,full,damage cargo xtask test operator"}
 
   - name: inflate
     needs: [root, go, python3]
@@ -260,13 +260,14 @@ suites:
   - name: apps
     needs: [root, go, micromamba, mvn]
     setup: package
-    sources: [tasks, harness, tests/apps, docs/applications/programs.md, docs/store/programs.md]
+    sources: [tasks, harness, tests/apps, docs/operate/site.md, docs/applications/programs.md, docs/store/programs.md]
     shards:
       - {name: programs, minutes: 8, run: "cargo xtask test apps quick:: programs::"}
       - {name: operators, minutes: 6, run: "cargo xtask test apps operators::"}
       - {name: replacements, minutes: 6, run: "cargo xtask test apps replacements::"}
       - {name: clients, minutes: 5, run: "cargo xtask test apps clients:: oracles::"}
       - {name: store, minutes: 4, run: "cargo xtask test apps store::"}
+      - {name: guide, minutes: 9, run: "cargo xtask test apps guide::"}
 
   - name: clusterdiff
     needs: [root, go, python3]
@@ -441,14 +442,14 @@ suites:
     setup: package
     sources: [tasks, harness, node, node/runtime/tests, xtask/src/guest*]
     shards:
-      - {name: 1, minutes: 11, run: cargo xtask guest --partition 1/8}
-      - {name: 2, minutes: 11, run: cargo xtask guest --partition 2/8}
-      - {name: 3, minutes: 11, run: cargo xtask guest --partition 3/8}
-      - {name: 4, minutes: 11, run: cargo xtask guest --partition 4/8}
-      - {name: 5, minutes: 11, run: cargo xtask guest --partition 5/8}
-      - {name: 6, minutes: 11, run: cargo xtask guest --partition 6/8}
-      - {name: 7, minutes: 11, run: cargo xtask guest --partition 7/8}
-      - {name: 8, minutes: 11, run: cargo xtask guest --partition 8/8}
+      - {name: 1, minutes: 10, run: cargo xtask guest --partition 1/8}
+      - {name: 2, minutes: 10, run: cargo xtask guest --partition 2/8}
+      - {name: 3, minutes: 10, run: cargo xtask guest --partition 3/8}
+      - {name: 4, minutes: 10, run: cargo xtask guest --partition 4/8}
+      - {name: 5, minutes: 10, run: cargo xtask guest --partition 5/8}
+      - {name: 6, minutes: 10, run: cargo xtask guest --partition 6/8}
+      - {name: 7, minutes: 10, run: cargo xtask guest --partition 7/8}
+      - {name: 8, minutes: 10, run: cargo xtask guest --partition 8/8}
 
   - name: guest-sizes
     needs: [root, x86-64, apt-get, go]

@@ -161,3 +161,19 @@ fn rendered_flags_read_back() {
     );
     assert_eq!(found, "true no a b /a:#b");
 }
+
+#[test]
+fn a_file_beyond_the_limits_is_refused() {
+    let aliases = format!(
+        "node-name: &a {}\ntls-san: [{}]",
+        "x".repeat(200_000),
+        "*a,".repeat(10_000)
+    );
+    for (content, expected) in [
+        ("#".repeat(256 << 10), "smaller than 256 KiB"),
+        (aliases, "excessive aliasing"),
+    ] {
+        let error = read("up --config FILE", content.as_bytes(), "");
+        assert!(error.contains(expected), "{error}");
+    }
+}

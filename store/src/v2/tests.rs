@@ -25,6 +25,20 @@ fn names(store: &Store, path: &str) -> Vec<String> {
 }
 
 #[test]
+fn the_history_keeps_fewer_large_events() {
+    let (mut store, value) = (Store::default(), "x".repeat(1 << 20));
+    let indexes = [(); 40].map(|()| set(&mut store, "/a", &value).index());
+    let since = |index| {
+        store
+            .watch(KEYS, true, false, index)
+            .map(drop)
+            .map_err(|it| it.code)
+    };
+    assert_eq!(since(indexes[1]), Err(Code::EventIndexCleared));
+    assert_eq!(since(indexes[20]), Ok(()));
+}
+
+#[test]
 fn paths_are_normalized() {
     for (given, clean) in [
         ("", "/"),

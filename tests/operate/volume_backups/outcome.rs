@@ -160,6 +160,7 @@ fn a_local_pv_of_the_users_returns_on_a_new_machine_before_its_pod_starts() {
         "kept\n750:7:8\nfile\nlost+found"
     );
     wait_until(|| new.try_pintle(&["status"]).is_ok());
+    new.pintle(&["snapshot", "take-over"]);
     sys::mount::detach(path("disk").as_ref()).unwrap();
     refused(&new, &["snapshot", "save"], "no disk is mounted at");
 }
