@@ -40,6 +40,7 @@ const GATEWAY_API: &str = "gateway.networking.k8s.io";
 const NETWORKING: &str = "networking.k8s.io";
 const STORAGE: &str = "storage.k8s.io";
 
+const NOT_SERVED: &str = "one of them keeps clients out, so the built-in gateway does not serve this Gateway; remove it, and choose a private address with spec.addresses";
 const NO_SELINUX: &str = "the built-in container runtime applies no SELinux label";
 
 #[rustfmt::skip]
@@ -47,8 +48,12 @@ const TABLE: &[Row] = &[
     (Kind(NETWORKING, "NetworkPolicy"), "", any, "the built-in pod network allows all traffic without the network-policy add-on"),
     (Kind(NETWORKING, "IngressClass"), "spec.parameters", any,
         "the built-in gateway takes its settings from the ConfigMap kube-system/pintle-gateway"),
-    (Kind(GATEWAY_API, "Gateway"), "spec.infrastructure.annotations", keeps_clients_out,
-        "one of them keeps clients out, so the built-in gateway does not serve this Gateway; remove it, and choose a private address with spec.addresses"),
+    (Kind(NETWORKING, "IngressClass"), "metadata.annotations", |it| strings(it).any(|it| balancer::is_for_balancer(it.0)),
+        "the built-in gateway reads no annotation of another load balancer here; to choose an address, use pintle.io/load-balancer-ips"),
+    (Kind(GATEWAY_API, "Gateway"), "metadata.annotations", keeps_clients_out, NOT_SERVED),
+    (Kind(GATEWAY_API, "Gateway"), "metadata.annotations", |it| strings(it).any(|it| balancer::is_for_balancer(it.0) || it.0.starts_with("pintle.io/")),
+        "the built-in gateway reads no annotation of a load balancer here; to choose an address, use spec.addresses"),
+    (Kind(GATEWAY_API, "Gateway"), "spec.infrastructure.annotations", keeps_clients_out, NOT_SERVED),
     (Kind(GATEWAY_API, "Gateway"), "spec.infrastructure.annotations", has_fields,
         "the built-in gateway does not copy them to its Service; to choose an address, use spec.addresses"),
     (Kind(GATEWAY_API, "Gateway"), "spec.infrastructure.labels", has_fields, "the built-in gateway does not copy them to its Service"),

@@ -92,7 +92,9 @@ pub fn closes_gateway(key: &str, value: &str) -> bool {
         || (key == SOURCE_RANGES && !value.trim().is_empty())
 }
 
-fn is_for_balancer(key: &str) -> bool {
+/// Whether an annotation is addressed to another load balancer.
+#[must_use]
+pub fn is_for_balancer(key: &str) -> bool {
     PREFIXES.split_whitespace().any(|it| key.starts_with(it))
 }
 

@@ -22,6 +22,12 @@ const DOMAINS: &str =
     "ingress nginx traefik haproxy konghq.com projectcontour.io contour.heptio.com apisix f5.com
     higress.io zalando.org getambassador.io bunkerweb.io k8s.ngrok.com";
 
+/// Beginnings of the keys that their controllers never read on a Service. Kustomize's `commonAnnotations` put them there.
+const ONLY_ON_INGRESSES: [&str; 2] = [
+    "nginx.ingress.kubernetes.io/",
+    "traefik.ingress.kubernetes.io/router.",
+];
+
 /// Parts of names that restrict nothing, although they may contain a word of [`WORDS`].
 const HARMLESS: &str =
     "cors- limit- no-auth unauthenticated redirect-code redirect-port status-code";
@@ -118,8 +124,10 @@ pub fn service_protection<'a>(
 ) -> Option<&'a str> {
     use Protection::{AccessList, Authentication, Firewall, Middleware};
     // On a Service, the words of the other kinds describe the connection to the backend.
-    let mut all = protections(annotations).into_iter();
-    all.find(|it| matches!(it.1, AccessList | Authentication | Firewall | Middleware))
+    let mut all = protections(annotations);
+    all.retain(|it| !ONLY_ON_INGRESSES.iter().any(|prefix| it.0.starts_with(prefix)));
+    all.into_iter()
+        .find(|it| matches!(it.1, AccessList | Authentication | Firewall | Middleware))
         .map(|it| it.0)
 }
 

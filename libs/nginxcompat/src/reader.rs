@@ -180,8 +180,9 @@ impl<'a> Reader<'a> {
             let name = key.strip_prefix(PREFIX).unwrap_or_default();
             let is_in = |names: [&str; 2]| names.iter().any(|it| name.starts_with(it));
             let protection = requested.get(key).copied().filter(|_| !is_in(TUNING));
-            let is_for_controller =
-                is_controller_annotation(key) || GOOGLE.iter().any(|it| key.starts_with(*it));
+            let is_for_controller = is_controller_annotation(key)
+                || GOOGLE.iter().any(|it| key.starts_with(*it))
+                || (key.starts_with("pintle.io/") && *key != crate::permissions::SHARE_HOSTS_WITH);
             let expected = match self.taken.get(key) {
                 Some(expected) => Some((*expected)?),
                 None if self.repeats_current_key(key, text) => return None,

@@ -21,12 +21,25 @@ use serde_json::Value;
 pub(crate) struct Problem {
     pub(crate) reason: &'static str,
     pub(crate) message: String,
+    /// Release 0.1.3 served the object in spite of it.
+    pub(crate) is_new: bool,
 }
 
 impl Problem {
     pub(crate) fn new(reason: &'static str, message: impl Into<String>) -> Self {
-        let message = message.into();
-        Self { reason, message }
+        Self {
+            reason,
+            message: message.into(),
+            is_new: false,
+        }
+    }
+
+    /// For a protection that cannot be enforced, and that release 0.1.3 ignored.
+    pub(crate) fn closing(reason: &'static str, message: impl Into<String>) -> Self {
+        Self {
+            is_new: true,
+            ..Self::new(reason, message)
+        }
     }
 }
 

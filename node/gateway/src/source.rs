@@ -149,7 +149,7 @@ impl Source {
                 self.classes
                     .ensure_custom(with, ("v1", "gatewayclasses"), objects::parse),
                 self.gateways
-                    .ensure_custom(with, ("v1", "gateways"), objects::parse),
+                    .ensure_custom(with, ("v1", "gateways"), objects::gateway::parse),
             );
         }
         let is_dirty = [

@@ -21,6 +21,7 @@ use crate::Apis;
 use crate::backend::Backends;
 use crate::build::{Outcome, build};
 use crate::install::CLASS;
+use crate::objects::Problem;
 use crate::source::{Snapshot, Source, custom};
 
 /// Informers retry for ever.
@@ -115,7 +116,34 @@ fn describe(snapshot: &Snapshot, outcome: &Outcome) -> Vec<Affected> {
         change: "requests over HTTP will be redirected to HTTPS, for ever behind a proxy that ends TLS and is not in trustedProxies".to_owned(),
         remedy: annotate(&it.key, &format!("{PREFIX}ssl-redirect"), "false"),
     });
-    refused.chain(redirected).collect()
+    refused.chain(redirected).chain(closed(outcome)).collect()
+}
+
+/// The objects with a protection that cannot be enforced.
+fn closed(outcome: &Outcome) -> Vec<Affected> {
+    let mut problems: Vec<(&str, &Key, &Problem)> = Vec::new();
+    for (key, gateway) in &outcome.gateways {
+        problems.extend(gateway.rejected.iter().map(|it| ("Gateway", key, it)));
+    }
+    for route in &outcome.routes {
+        let kind = route.object.spec.kind.name();
+        problems.extend(route.unresolved.iter().map(|it| (kind, &route.key, it)));
+    }
+    for ingress in &outcome.ingresses {
+        let own = ingress.problems.iter();
+        problems.extend(own.map(|it| ("Ingress", &ingress.key, it)));
+    }
+    for policy in &outcome.tls_policies {
+        let own = policy.rejected.iter();
+        problems.extend(own.map(|it| ("BackendTLSPolicy", &policy.key, it)));
+    }
+    problems.retain(|it| it.2.is_new);
+    let affected = |(kind, key, problem): (&str, &Key, &Problem)| Affected {
+        object: format!("{kind} {key}"),
+        change: format!("requests will be refused. {}", problem.message),
+        remedy: "Correct the object first: until then, its protection has no effect.".to_owned(),
+    };
+    problems.into_iter().map(affected).collect()
 }
 
 impl<'a> Lists<'a> {
@@ -211,6 +239,5 @@ fn annotate(ingress: &Key, key: &str, value: &str) -> String {
 /// A list as one word of a shell. Tenants have written some of the items.
 fn joined(items: &BTreeSet<impl AsRef<str>>) -> String {
     let items: Vec<&str> = items.iter().map(AsRef::as_ref).collect();
-    let text = items.join(",").replace(char::is_control, "");
-    format!("'{}'", text.replace('\'', r"'\''"))
+    osutil::shell::word(items.join(","))
 }

@@ -24,7 +24,7 @@ const WARNINGS_MAX: usize = 20;
 const NETWORKING: &str = "networking.k8s.io";
 const GATEWAY_API: &str = "gateway.networking.k8s.io";
 /// The name of the gateway's ConfigMap, and of its Service for the servers' addresses.
-const NAME: &str = "pintle-gateway";
+pub(super) const NAME: &str = "pintle-gateway";
 
 /// The cluster, for the objects of one namespace.
 struct Site<'a> {

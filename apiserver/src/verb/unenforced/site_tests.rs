@@ -197,7 +197,15 @@ fn an_annotation_has_the_verdict_of_the_page() {
                 Some(finding) if finding.effect == Effect::Ignored => Verdict::Warned,
                 Some(_) => Verdict::Refused,
             },
-            other => panic!("no check for the annotations of {other}"),
+            kind => {
+                let spec = json!({"controller": CONTROLLER, "gatewayClassName": "own"});
+                let object = json!({"metadata": {"annotations": {key.as_str(): value}}, "spec": spec});
+                match own_warnings((group(kind), kind), &object, &Classes(CONTROLLER)).first() {
+                    None => Verdict::Honoured,
+                    Some(it) if it.contains("does not serve") => Verdict::Refused,
+                    Some(_) => Verdict::Warned,
+                }
+            }
         };
         assert_eq!(verdict, entry.verdict, "{entry:?}");
     }
@@ -245,4 +253,14 @@ fn a_value_that_keeps_nobody_out_closes_no_service() {
     })));
     assert_eq!(found.len(), 4);
     assert!(!found.concat().contains("no address"), "{found:?}");
+}
+
+#[test]
+fn source_ranges_on_the_gateways_service_are_told_what_stays_open() {
+    let mut service = balanced(&json!({}));
+    service["spec"]["loadBalancerSourceRanges"] = json!(["192.0.2.0/24"]);
+    service["metadata"]["namespace"] = "kube-system".into();
+    assert_eq!(of_service(&service), [""; 0]);
+    service["metadata"]["name"] = "pintle-gateway".into();
+    assert!(of_service(&service)[0].contains("the servers' own"));
 }

@@ -54,11 +54,11 @@ impl Builder<'_> {
         if is_class_rejected || gateway.infrastructure.get("parametersRef").is_some() {
             return Err(no_parameters());
         }
-        if let Some(key) = gateway.restriction() {
+        if let Some(key) = &gateway.restriction {
             let message = format!(
-                "The annotation {key} in spec.infrastructure keeps clients out, and is not supported: remove it, and choose a private address with spec.addresses"
+                "The annotation {key} keeps clients out, and is not supported: remove it, and choose a private address with spec.addresses"
             );
-            return Err(Problem::new("Invalid", message));
+            return Err(Problem::closing("Invalid", message));
         }
         if gateway.addresses.iter().any(|it| it["type"] != "IPAddress")
             || gateway

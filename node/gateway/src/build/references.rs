@@ -105,7 +105,7 @@ impl Builder<'_> {
             let message = format!(
                 "Service {service} gets no requests, since its annotation {key} restricts access and is not supported: protect the Ingress instead, and remove it"
             );
-            return Err(Problem::new("RefNotPermitted", message));
+            return Err(Problem::closing("RefNotPermitted", message));
         }
         let port = info
             .port(wanted)

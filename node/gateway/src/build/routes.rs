@@ -23,7 +23,7 @@ impl Builder<'_> {
             route
                 .closure
                 .iter()
-                .map(|it| Problem::new("InvalidKind", it)),
+                .map(|it| Problem::closing("InvalidKind", it)),
         );
         let mut attached: Vec<(&'a Key, usize)> = Vec::new();
         for (index, parent) in route.parents.iter().enumerate() {

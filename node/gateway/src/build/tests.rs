@@ -126,7 +126,7 @@ fn a_gateway_whose_load_balancer_must_keep_clients_out_is_not_served() {
         let annotation = format!("service.beta.kubernetes.io/{annotation}");
         let infrastructure = json!({"annotations": {annotation.as_str(): value}});
         let spec = json!({"listeners": [listener(80, "")], "infrastructure": infrastructure});
-        let gateway = crate::objects::parse(crate::fixtures::object(spec));
+        let gateway = crate::objects::gateway::parse(crate::fixtures::object(spec));
         let mut objects = Objects::default();
         let gateways = &mut objects.snapshot.gateways;
         gateways.insert(key("ns", "gateway"), Arc::new(gateway));

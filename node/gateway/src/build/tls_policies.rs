@@ -116,7 +116,7 @@ impl<'a> Builder<'a> {
             let message = format!(
                 "Service {service} has no TCP port named {name:?}: correct or remove sectionName"
             );
-            Problem::new("TargetNotFound", message)
+            Problem::closing("TargetNotFound", message)
         })
     }
 

@@ -1,11 +1,12 @@
 //! The specs of GatewayClasses, Gateways, ReferenceGrants and BackendTLSPolicies.
 
 use api::balancer::closes_gateway;
+use kube::api::DynamicObject;
 use reconcile::informer::Key;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::Reference;
+use super::{Object, Reference};
 use crate::GROUP;
 
 #[derive(Debug, Default, Deserialize)]
@@ -22,6 +23,9 @@ pub(crate) struct Gateway {
     pub(crate) listeners: Vec<Listener>,
     pub(crate) addresses: Vec<Value>,
     pub(crate) infrastructure: Value,
+    /// The key of an annotation by which a load balancer would keep clients out.
+    #[serde(skip)]
+    pub(crate) restriction: Option<String>,
     /// Client certificate validation, in later versions of the CRD.
     pub(crate) tls: Option<Value>,
 }
@@ -74,13 +78,21 @@ impl Gateway {
         let values = self.addresses.iter().filter_map(|it| it["value"].as_str());
         values.filter(|it| !it.is_empty())
     }
+}
 
-    /// The key of an annotation in `spec.infrastructure` by which a load balancer would keep clients out.
-    pub(crate) fn restriction(&self) -> Option<&str> {
-        let mut annotations = self.infrastructure["annotations"].as_object()?.iter();
-        let found = annotations.find(|it| closes_gateway(it.0, it.1.as_str().unwrap_or_default()));
-        found.map(|it| it.0.as_str())
-    }
+pub(crate) fn parse(object: DynamicObject) -> Object<Gateway> {
+    let of_infrastructure = object.data["spec"]["infrastructure"]["annotations"].as_object();
+    let of_infrastructure = of_infrastructure.into_iter().flatten();
+    let own = object.metadata.annotations.iter().flatten();
+    // Istio copies a Gateway's own annotations to its Service too.
+    let restriction = of_infrastructure
+        .filter_map(|(key, value)| Some((key, value.as_str()?)))
+        .chain(own.map(|(key, value)| (key, value.as_str())))
+        .find(|(key, value)| closes_gateway(key, value))
+        .map(|(key, _)| key.clone());
+    let mut gateway: Object<Gateway> = super::parse(object);
+    gateway.spec.restriction = restriction;
+    gateway
 }
 
 impl ReferenceGrant {

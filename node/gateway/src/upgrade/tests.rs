@@ -30,7 +30,7 @@ fn one_remedy_lists_the_backend_hosts_of_all_objects() {
     let services = &mut objects.snapshot.services;
     services.insert(key("nas"), Arc::new(ServiceInfo::of(nas)));
     objects.annotated_ingress(("b/", "Prefix"), "nas", &json!({}), false);
-    let remedy = set("backendHosts", "'login.sso.svc,nas.test'");
+    let remedy = set("backendHosts", "login.sso.svc,nas.test");
     let expected = ["00", "01"].map(|it| format!("Ingress ns/{it}: {remedy}"));
     assert_eq!(found(&mut objects), expected);
 
@@ -39,7 +39,7 @@ fn one_remedy_lists_the_backend_hosts_of_all_objects() {
     assert!(found(&mut objects).is_empty());
     let address = Arc::new(vec!["10.244.0.7".parse().unwrap()]);
     objects.pods.push((key("other/db"), address));
-    let remedy = set("backendHosts", "'10.244.0.7,nas.test'");
+    let remedy = set("backendHosts", "10.244.0.7,nas.test");
     assert_eq!(found(&mut objects), [format!("Ingress ns/00: {remedy}")]);
     objects.settings(&json!({"backendHosts": "10.244.0.7,nas.test"}));
     assert!(found(&mut objects).is_empty());
@@ -86,11 +86,35 @@ fn the_remedy_for_a_shared_port_lists_both_users() {
     assert!(found(&mut objects).is_empty());
     objects.gateway(json!([listener(80, "")]));
     let both = "Gateway/ns/gateway,IngressClass/pintle";
-    let remedy = set("sharedAddress", &format!("'{both}'"));
+    let remedy = set("sharedAddress", both);
     assert_eq!(found(&mut objects), [format!("Ingress ns/00: {remedy}")]);
     // The port's refusal hides no other change.
     objects.annotated_ingress(("c/", "Prefix"), "web", &json!({}), true);
     assert_eq!(found(&mut objects).len(), 3);
     objects.settings(&json!({"sharedAddress": both, "sslRedirect": "false"}));
     assert!(found(&mut objects).is_empty());
+}
+
+#[test]
+fn a_protection_that_was_ignored_is_named() {
+    let mut objects = site("a/", &json!({}), false);
+    let protect = |objects: &mut Objects, key_of_annotation: &str| {
+        let service = json!({"metadata": {"annotations": {key_of_annotation: "10.0.0.0/8"}}, "spec": {"ports": [{"port": 80}]}});
+        let info = ServiceInfo::of(serde_json::from_value(service).unwrap());
+        objects.snapshot.services.insert(key("web"), Arc::new(info));
+    };
+    // Kustomize's commonAnnotations put it there, where ingress-nginx does not read it.
+    protect(&mut objects, &format!("{PREFIX}whitelist-source-range"));
+    assert!(found(&mut objects).is_empty());
+    protect(&mut objects, "haproxy.org/allow-list");
+    let gateway = json!({
+        "metadata": {"annotations": {api::balancer::SOURCE_RANGES: "10.0.0.0/8"}},
+        "spec": {"listeners": [listener(8080, "")]},
+    });
+    let gateway = crate::objects::gateway::parse(serde_json::from_value(gateway).unwrap());
+    let gateways = &mut objects.snapshot.gateways;
+    gateways.insert(key("gateway"), Arc::new(gateway));
+    let found = found(&mut objects);
+    let named = Vec::from_iter(found.iter().filter_map(|it| it.split(':').next()));
+    assert_eq!(named, ["Gateway ns/gateway", "Ingress ns/00"]);
 }

@@ -24,7 +24,7 @@ fn an_archive_keeps_owners_modes_links_and_holes() {
          ln -s /nowhere link; mkfifo pipe; truncate -s 1G holes; chown 70 .; chmod 700 .",
     );
     let target = tempfile::tempdir().unwrap();
-    extract(archive.as_slice(), None, target.path()).unwrap();
+    import_into(&archive, target.path()).unwrap();
     let found = |name: &str| target.path().join(name).symlink_metadata().unwrap();
     let table = found("table");
     assert_eq!(fs::read(target.path().join("same")).unwrap(), b"rows\n");
@@ -41,6 +41,10 @@ fn an_archive_keeps_owners_modes_links_and_holes() {
     assert_eq!((found(".").uid(), found(".").mode() & 0o777), (70, 0o700));
 }
 
+fn import_into(archive: &[u8], directory: &Path) -> anyhow::Result<()> {
+    extract(archive, None, directory, &File::open(directory)?)
+}
+
 #[test]
 fn an_archive_that_is_cut_off_or_corrupt_is_refused() {
     let compressed = archive_of("printf %0512d 1 > a; printf %0512d 2 > b");
@@ -48,7 +52,7 @@ fn an_archive_that_is_cut_off_or_corrupt_is_refused() {
     MultiGzDecoder::new(compressed.as_slice())
         .read_to_end(&mut plain)
         .unwrap();
-    let import = |archive: &[u8]| extract(archive, None, tempfile::tempdir().unwrap().path());
+    let import = |archive: &[u8]| import_into(archive, tempfile::tempdir().unwrap().path());
     import(&plain).unwrap();
 
     let content = format!("{:0512}", 1);
@@ -75,7 +79,7 @@ fn zeros_at_the_end_of_a_file_are_no_end_marker() {
         .append_data(&mut header, "zeros", &[0; 4096][..])
         .unwrap();
     let cut = builder.get_ref().clone();
-    let import = |archive: &[u8]| extract(archive, None, tempfile::tempdir().unwrap().path());
+    let import = |archive: &[u8]| import_into(archive, tempfile::tempdir().unwrap().path());
     import(&builder.into_inner().unwrap()).unwrap();
     assert_eq!(
         import(&cut).unwrap_err().to_string(),
