@@ -72,5 +72,5 @@ use std::io::Write as _;
 /// Prints a remark beside a command's result.
 fn note(text: &str) {
     // A failed write to stderr cannot be reported anywhere.
-    let _ = writeln!(std::io::stderr(), "{text}");
+    let _ = writeln!(std::io::stderr(), "{}", telemetry::text::escaped(text));
 }

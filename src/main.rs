@@ -251,7 +251,8 @@ fn end(name: &str, done: anyhow::Result<()>) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            telemetry::log::fatal(&format!("pintle {name}"), format_args!("{error:#}"));
+            let text = format!("{error:#}");
+            telemetry::log::fatal(&format!("pintle {name}"), telemetry::text::escaped(&text));
             ExitCode::FAILURE
         }
     }

@@ -4,7 +4,6 @@ mod authenticate;
 mod authorize;
 mod follow;
 
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -98,7 +97,7 @@ impl Lookup for Found {
 }
 
 fn read(path: &Path) -> std::result::Result<String, Failure> {
-    fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()).into())
+    osutil::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()).into())
 }
 
 impl AuthChain {

@@ -76,7 +76,7 @@ impl ConfigFile {
     pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
         Ok(Self {
             path: path.to_owned(),
-            content: std::fs::read(path)
+            content: osutil::fs::read(path)
                 .map_err(|error| ConfigError::context(path.display(), error))?,
         })
     }
@@ -87,7 +87,7 @@ impl ConfigFile {
         let path = self.path.display().to_string();
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
-            match tokio::fs::read(&self.path).await {
+            match osutil::fs::read(&self.path) {
                 Err(error) => failures.warn("read a configuration file", &path, error),
                 Ok(content) if content == self.content => {}
                 Ok(content) => {

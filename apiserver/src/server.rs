@@ -491,10 +491,13 @@ impl Server {
         }
         let is_create = ctx.info.verb == "create" && has(Verb::Create);
         // Both are held to the end of the request.
-        let (mut held, mut _permit) = (self.bodies.held(), None);
+        let (mut held, mut _permit) = (self.bodies.held_by(&ctx.user.name), None);
         let read = async {
             let body = read_body(body, &mut held).await?;
-            let bytes = body.len() + stored_size(cache, ctx);
+            let bytes = match decoding::may_have_aliases(&ctx.headers, &body) {
+                true => usize::MAX,
+                false => body.len() + stored_size(cache, ctx),
+            };
             _permit = self.decoding.acquire(bytes).await;
             Result::<Bytes>::Ok(body)
         };

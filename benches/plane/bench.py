@@ -12,6 +12,7 @@ from definitions import crds
 from full_size import full
 from planes import PROTOBUF, Plane, cpu_seconds
 from replacement import replace
+from sizes import sizes
 from workloads import PODS, Results, deploy, in_parallel, print_ratios, report
 
 
@@ -202,6 +203,7 @@ if __name__ == "__main__":
         replace,
         churn,
         crds,
+        sizes,
     ]
     for function in functions:
         command = commands.add_parser(function.__name__, help=function.__doc__)

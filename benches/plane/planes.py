@@ -3,7 +3,6 @@
 import base64
 import http.client
 import json
-import os
 import re
 import socket
 import ssl
@@ -17,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
+STRATEGIC = "application/strategic-merge-patch+json"
 TABLE = f"{JSON};as=Table;v=v1;g=meta.k8s.io"
 # Enough for 8,192 nodes.
 CLUSTER_CIDR = "--cluster-cidr=10.128.0.0/11"
@@ -32,8 +32,8 @@ def free_ports(count: int) -> list[int]:
 
 
 def cpu_seconds(pid: int) -> float:
-    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    # The ID that clock_getcpuclockid(3) gives; /proc counts only in steps of 10 ms.
+    return time.clock_gettime((~pid << 3) | 2)
 
 
 def memory_mib(pid: int, field: str) -> float:
@@ -198,7 +198,12 @@ class Plane:
         sys.exit(f"timed out waiting for {what}")
 
     def open(
-        self, method: str, path: str, body: object = None, accept: str = JSON
+        self,
+        method: str,
+        path: str,
+        body: object = None,
+        accept: str = JSON,
+        media: str | None = None,
     ) -> http.client.HTTPResponse:
         """Sends a request on this thread's connection. Raises an HTTPException unless it succeeds."""
         connection = self.local.__dict__.pop("connection", None)
@@ -208,7 +213,7 @@ class Plane:
         connection = connection or http.client.HTTPSConnection(
             "127.0.0.1", self.port, context=self.tls, timeout=300
         )
-        media = "application/strategic-merge-patch+json" if method == "PATCH" else JSON
+        media = media or (STRATEGIC if method == "PATCH" else JSON)
         data = None if body is None else json.dumps(body).encode()
         connection.request(
             method, path, data, {"Content-Type": media, "Accept": accept}

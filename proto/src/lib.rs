@@ -12,6 +12,7 @@
 
 pub mod codec;
 pub mod encoded;
+pub mod txn_size;
 
 /// All definitions as a `FileDescriptorSet`, for reflection by field name.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

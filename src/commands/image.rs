@@ -114,7 +114,12 @@ impl Image {
                     }
                     for name in names {
                         let id = image.id.get(7..19).unwrap_or(&image.id);
-                        writeln!(out, "{id}  {:>8} KiB  {name}", image.size / 1024)?;
+                        writeln!(
+                            out,
+                            "{id}  {:>8} KiB  {}",
+                            image.size / 1024,
+                            telemetry::text::escaped(&name)
+                        )?;
                     }
                 }
             }

@@ -14,9 +14,9 @@ mod node;
 mod server;
 mod server_flags;
 
+use std::io;
 use std::io::Write;
 use std::path::PathBuf;
-use std::{fs, io};
 
 use anyhow::{Context, bail, ensure};
 
@@ -152,7 +152,7 @@ impl Join {
     /// The token, with the URL of `--server`. Its file may have been deleted after the join.
     fn token(&self, has_joined: bool) -> anyhow::Result<Option<Token>> {
         let text = match &self.token_file {
-            Some(path) => match fs::read_to_string(path) {
+            Some(path) => match osutil::fs::read_to_string(path) {
                 Err(error) if has_joined && error.kind() == io::ErrorKind::NotFound => None,
                 text => Some(text.with_context(|| format!("failed to read {}", path.display()))?),
             },
@@ -171,7 +171,7 @@ impl Join {
     fn check_cluster(&self, token: &Token, state: State) -> anyhow::Result<bool> {
         let path = self.up.data_dir.join("pki/ca.crt");
         let failed = || format!("failed to read {}", path.display());
-        let ca = match fs::read_to_string(&path) {
+        let ca = match osutil::fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
             ca => ca.with_context(failed)?,
         };

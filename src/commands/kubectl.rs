@@ -127,7 +127,17 @@ impl Kubectl {
 fn kubeconfig(data_dir: PathBuf) -> anyhow::Result<PathBuf> {
     let path = std::path::absolute(admin_kubeconfig::path(&data_dir))?;
     Admin { data_dir }.check()?;
-    Ok(path)
+    if !path.as_os_str().as_encoded_bytes().contains(&b':') {
+        return Ok(path);
+    }
+    // `KUBECONFIG` is a list, so kubectl inherits the directory as a descriptor.
+    let flags = rustix::fs::OFlags::PATH;
+    let directory = rustix::fs::open(osutil::fs::parent(&path), flags, rustix::fs::Mode::empty())?;
+    let directory = format!(
+        "/proc/self/fd/{}",
+        std::os::fd::IntoRawFd::into_raw_fd(directory)
+    );
+    Ok(Path::new(&directory).join(path.file_name().unwrap_or_default()))
 }
 
 /// A file without a name, so that the administrator's key reaches no disk.

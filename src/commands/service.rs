@@ -186,8 +186,11 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
     if plan.is_server {
         let path =
             crate::host::shell::path(&crate::state::admin_kubeconfig::path(&plan.up.data_dir));
-        writeln!(out, "\n    export KUBECONFIG={path}")?;
-        if crate::host::shell::is_under_sudo() {
+        // `KUBECONFIG` is a list.
+        if !path.contains(':') {
+            writeln!(out, "\n    export KUBECONFIG={path}")?;
+        }
+        if path.contains(':') || crate::host::shell::is_under_sudo() {
             let pintle = crate::host::shell::sudo_pintle();
             writeln!(
                 out,

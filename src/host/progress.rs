@@ -64,5 +64,9 @@ impl Progress {
 /// Prints a command's warning to stderr.
 pub(crate) fn warn(text: &str) {
     // A failed write to stderr cannot be reported anywhere.
-    let _ = writeln!(std::io::stderr(), "warning: {text}");
+    let _ = writeln!(
+        std::io::stderr(),
+        "warning: {}",
+        telemetry::text::escaped(text)
+    );
 }

@@ -123,9 +123,10 @@ fn hidden<'a>(
 fn path_notice(cluster: &Cluster, path: &Path) -> String {
     format!(
         "What pods write to {0} stays in their node. To use this machine's files instead, run `pintle cluster edit \
-         {1} --mount {0}:{0}`.",
+         {1} --mount {2}:{2}`.",
         path.display(),
-        cluster.home.name
+        cluster.home.name,
+        osutil::shell::word(path)
     )
 }
 

@@ -17,6 +17,11 @@ pub(crate) fn next_steps(url: &str, data_dir: &Path, resource: &str) -> String {
     let export = format!("{EXPORT}{kubeconfig}");
     let mut text = format!("{READY} {url}\n\n");
     text += &match shell::is_under_sudo() {
+        // `KUBECONFIG` is a list.
+        _ if kubeconfig.contains(':') => format!(
+            "    {}\n    kubectl get {resource}",
+            command("kubeconfig --merge", data_dir)
+        ),
         // The user's kubectl cannot read root's file.
         true => format!(
             "    {}\n    kubectl get {resource}\n\nIn a root shell, use instead: {export}",

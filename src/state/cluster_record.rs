@@ -315,7 +315,9 @@ pub(crate) fn start_command(data_dir: &Path) -> String {
 
 /// A `pintle up` command for a data directory, without backticks.
 pub(crate) fn up_command(arguments: &[String], data_dir: &Path) -> String {
-    let data_dir = ["--data-dir".to_owned(), data_dir.display().to_string()];
-    let words = data_dir.iter().chain(arguments).map(osutil::shell::word);
+    let data_dir = ["--data-dir".to_owned(), osutil::shell::path(data_dir)];
+    let words = data_dir
+        .into_iter()
+        .chain(arguments.iter().map(osutil::shell::word));
     format!("pintle up {}", Vec::from_iter(words).join(" "))
 }

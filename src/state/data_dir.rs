@@ -137,6 +137,11 @@ pub(crate) fn is_new_cluster(path: &Path) -> bool {
 
 /// Creates the directory for its owner only, or notes what an existing one already holds.
 pub(crate) fn create(path: &Path) -> anyhow::Result<()> {
+    // The roles get paths below it as flags.
+    anyhow::ensure!(
+        std::path::absolute(path)?.to_str().is_some(),
+        "the absolute path of {path:?} is not UTF-8: pass another --data-dir"
+    );
     let create = || {
         create_private_dir(path)?;
         gitignore::write(path);

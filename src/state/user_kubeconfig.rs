@@ -35,8 +35,9 @@ pub(crate) enum Error {
     },
     #[error(
         "{} already has a context {name:?} that Pintle did not write; choose another name, or run \
-         `kubectl config rename-context {name} NEW`",
-        path.display()
+         `kubectl config rename-context {} NEW`",
+        path.display(),
+        osutil::shell::word(name)
     )]
     Taken { path: PathBuf, name: String },
     #[error("{} exists; remove it if no kubectl or pintle command is running", .0.display())]
@@ -273,7 +274,7 @@ impl UserKubeconfig {
     }
 
     fn bytes(&self) -> Result<Vec<u8>, Error> {
-        match fs::read(&self.path) {
+        match osutil::fs::read(&self.path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
             read => read.map_err(|cause| self.failed(cause)),
         }

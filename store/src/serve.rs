@@ -28,7 +28,7 @@ mod measured;
 mod messages;
 mod placement;
 mod read_ahead;
-mod receive_budget;
+pub(crate) mod receive_budget;
 mod reject;
 mod sniff;
 mod socket;

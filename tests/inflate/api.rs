@@ -42,6 +42,11 @@ impl Api {
             .no_proxy()
             .pool_idle_timeout(Duration::from_secs(5))
             .timeout(limit);
+        // The store serves gRPC there too.
+        let http = match url.starts_with("http:") {
+            true => http.http2_prior_knowledge(),
+            false => http,
+        };
         Self {
             runtime: runtime.enable_all().build().unwrap(),
             http: http.build().unwrap(),
@@ -83,7 +88,7 @@ impl Api {
     }
 
     /// `media` is the type of the body, or of the response if there is no body.
-    fn send(
+    pub(crate) fn send(
         &self,
         method: Method,
         path: &str,

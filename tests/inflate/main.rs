@@ -11,6 +11,7 @@ mod api;
 mod case;
 mod cgroup;
 mod clients;
+mod crowd;
 mod devices;
 mod kinds;
 mod node;
@@ -24,6 +25,15 @@ use harness::netns;
 fn no_inflated_object_takes_the_node() {
     if netns::is_isolated() {
         return run::run();
+    }
+    clients::build();
+    assert!(netns::reexec_test().status().unwrap().success());
+}
+
+#[test]
+fn twenty_clients_with_the_worst_inputs_stop_no_lease() {
+    if netns::is_isolated() {
+        return crowd::run();
     }
     clients::build();
     assert!(netns::reexec_test().status().unwrap().success());

@@ -148,11 +148,7 @@ impl Node {
 
     /// The server's peak resident memory in MiB since the last call, unless it has died.
     pub(crate) fn take_peak(&self) -> Option<u64> {
-        let file = |name| format!("/proc/{}/{name}", self.pid.trim());
-        let status = fs::read_to_string(file("status")).ok()?;
-        let line = status.lines().find_map(|it| it.strip_prefix("VmHWM:"))?;
-        fs::write(file("clear_refs"), "5").ok()?;
-        Some(line.trim_end_matches("kB").trim().parse::<u64>().unwrap() >> 10)
+        take_peak(self.pid.trim())
     }
 
     /// The slowest response of `/livez` since the last call.
@@ -171,6 +167,13 @@ impl Node {
             Err(Fault::Panic(line.chars().take(400).collect()))
         })
     }
+}
+
+pub(crate) fn take_peak(pid: &str) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let line = status.lines().find_map(|it| it.strip_prefix("VmHWM:"))?;
+    fs::write(format!("/proc/{pid}/clear_refs"), "5").ok()?;
+    Some(line.trim_end_matches("kB").trim().parse::<u64>().unwrap() >> 10)
 }
 
 /// Requests `/livez` four times a second.

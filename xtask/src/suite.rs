@@ -307,7 +307,7 @@ fn inflate(workspace: &Path) -> anyhow::Result<()> {
         let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
         inflate.env(BINARY, workspace.join(target).join("release/pintle"));
     }
-    run_visibly(inflate.args(["--", "--nocapture"]))
+    run_visibly(inflate.args(["--", "--nocapture", "--test-threads=1"]))
 }
 
 fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {

@@ -4,7 +4,6 @@
 //! Several API servers may each publish their own settings, so only expired certificates are ever removed.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use api::pem;
@@ -49,7 +48,9 @@ impl Trust {
         let mut result = Self::default();
         let mut read = |key, path: Option<&Path>| {
             if let Some(path) = path {
-                result.ca_bundles.insert(key, fs::read_to_string(path)?);
+                result
+                    .ca_bundles
+                    .insert(key, osutil::fs::read_to_string(path)?);
             }
             Ok::<_, std::io::Error>(())
         };

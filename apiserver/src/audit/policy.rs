@@ -81,7 +81,7 @@ pub(super) enum LoadError {
 
 impl Policy {
     pub(super) fn load(path: &str) -> Result<Self, LoadError> {
-        let bytes = std::fs::read(path);
+        let bytes = osutil::fs::read(path);
         let bytes = bytes.map_err(|error| LoadError::Read(path.to_owned(), error))?;
         Self::parse(&bytes).map_err(|error| LoadError::Parse(path.to_owned(), error))
     }

@@ -133,7 +133,7 @@ impl Configuration {
             })
         };
         let ca = flags.oidc_ca_file.as_ref().map(|path| {
-            std::fs::read_to_string(path)
+            osutil::fs::read_to_string(path)
                 .map_err(|error| ConfigError::context(path.display(), error))
         });
         let authenticator = JwtAuthenticator {

@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -18,12 +19,22 @@ const RETRY: u32 = 1;
 
 /// A shared memory budget in bytes. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Budget(Arc<AtomicUsize>);
+pub struct Budget(Arc<Totals>);
+
+#[derive(Debug, Default)]
+struct Totals {
+    all: AtomicUsize,
+    /// By a hash of the user's name, so that their number is fixed.
+    by_user: [AtomicUsize; 32],
+    hasher: RandomState,
+}
 
 /// One body's share of the budget, released on drop.
 #[derive(Debug)]
 pub struct Held {
-    all: Arc<AtomicUsize>,
+    totals: Arc<Totals>,
+    /// The index in `by_user`.
+    user: Option<usize>,
     own: usize,
 }
 
@@ -32,9 +43,17 @@ impl Budget {
     #[must_use]
     pub fn held(&self) -> Held {
         Held {
-            all: self.0.clone(),
+            totals: self.0.clone(),
+            user: None,
             own: 0,
         }
+    }
+
+    /// The same for a user, who gets at most half of the budget and so cannot stall the others' uploads.
+    pub(crate) fn held_by(&self, user: &str) -> Held {
+        let mut held = self.held();
+        held.user = Some(self.0.hasher.hash_one(user) as usize % self.0.by_user.len());
+        held
     }
 }
 
@@ -67,15 +86,25 @@ impl Held {
         if bytes <= EXEMPT_BYTES || bytes <= self.own {
             return Ok(());
         }
+        let of_user = self.user.map(|it| &self.totals.by_user[it]);
+        let added = bytes - self.own;
+        let is_fair =
+            of_user.is_none_or(|it| it.load(Ordering::Relaxed) + added <= TOTAL_BYTES / 2);
         let taken = self
+            .totals
             .all
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |all| {
                 let others = all - self.own;
-                others.checked_add(bytes).filter(|_| fits(others))
+                others
+                    .checked_add(bytes)
+                    .filter(|_| is_fair && fits(others))
             });
         if taken.is_err() {
             let why = "Too many requests, please try again later.";
             return Err(Status::too_many_requests(why, RETRY));
+        }
+        if let Some(of_user) = of_user {
+            of_user.fetch_add(added, Ordering::Relaxed);
         }
         self.own = bytes;
         Ok(())
@@ -84,6 +113,9 @@ impl Held {
 
 impl Drop for Held {
     fn drop(&mut self) {
-        self.all.fetch_sub(self.own, Ordering::Relaxed);
+        self.totals.all.fetch_sub(self.own, Ordering::Relaxed);
+        if let Some(user) = self.user {
+            self.totals.by_user[user].fetch_sub(self.own, Ordering::Relaxed);
+        }
     }
 }

@@ -31,6 +31,16 @@ impl DecodeLimit {
     }
 }
 
+/// Whether a body is YAML whose size says nothing of its memory. Most clients apply JSON, which has no aliases.
+pub(super) fn may_have_aliases(headers: &http::HeaderMap, body: &[u8]) -> bool {
+    let kind = headers.get(http::header::CONTENT_TYPE);
+    let is_yaml = kind.is_some_and(|it| it.to_str().is_ok_and(|it| it.contains("yaml")));
+    is_yaml
+        && body.contains(&b'&')
+        && body.contains(&b'*')
+        && serde_json::from_slice::<serde::de::IgnoredAny>(body).is_err()
+}
+
 #[cfg(test)]
 mod tests {
     use std::pin::pin;

@@ -1,7 +1,6 @@
 //! Reads a webhook's address and credentials from a kubeconfig file.
 
 use std::fmt;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use api::validate::tree::{items, text};
@@ -138,7 +137,7 @@ impl Kubeconfig {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, ConfigError> {
-    fs::read(path).map_err(|source| ConfigError::Open {
+    osutil::fs::read(path).map_err(|source| ConfigError::Open {
         path: path.to_owned(),
         source,
     })

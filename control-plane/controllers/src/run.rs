@@ -115,7 +115,7 @@ async fn lead(options: &Options, stop: CancellationToken) -> Result<(), Failure>
         work(stop).await;
         return Ok(());
     }
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let host = osutil::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let identity = format!("{}_{:032x}", host.trim(), rand::random::<u128>());
     let election = Election {
         lease_duration: flags.leader_elect_lease_duration,
@@ -155,7 +155,7 @@ async fn connection(flags: &Flags) -> Result<Config, Failure> {
 fn settings(options: &Options) -> Result<Settings, Failure> {
     let flags = &options.flags;
     let root_ca = match &flags.root_ca_file {
-        Some(path) => std::fs::read_to_string(path)
+        Some(path) => osutil::fs::read_to_string(path)
             .map_err(|error| format!("--root-ca-file {}: {error}", path.display()))?,
         None => String::new(),
     };

@@ -46,7 +46,8 @@ impl ServiceAccountTokens {
     /// The file cannot be read, or has no supported key.
     pub fn new(key_file: &Path, root_ca: &str) -> Result<Self, String> {
         let failed = |error: String| format!("{}: {error}", key_file.display());
-        let pem = std::fs::read_to_string(key_file).map_err(|error| failed(error.to_string()))?;
+        let pem =
+            osutil::fs::read_to_string(key_file).map_err(|error| failed(error.to_string()))?;
         Ok(Self {
             key: SigningKey::parse(&pem).map_err(|error| failed(error.to_string()))?,
             root_ca: root_ca.to_owned(),

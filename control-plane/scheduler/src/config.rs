@@ -183,7 +183,7 @@ pub(crate) struct Loaded {
 
 impl Loaded {
     pub(crate) fn open(path: &Path) -> Result<Self, ConfigError> {
-        let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Open {
+        let text = osutil::fs::read_to_string(path).map_err(|source| ConfigError::Open {
             path: path.display().to_string(),
             source,
         })?;

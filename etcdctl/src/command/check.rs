@@ -78,7 +78,7 @@ fn check_prefix_is_empty(
     if found.kvs.is_empty() {
         return Ok(());
     }
-    let hint = hint(&lossy(prefix));
+    let hint = hint(&osutil::shell::word(&*lossy(prefix)));
     let text = format!("prefix {} has keys. Delete with {hint}", quote(prefix));
     Err(Failure::new(exit::INVALID_INPUT, text))
 }

@@ -125,7 +125,11 @@ pub fn service_protection<'a>(
     use Protection::{AccessList, Authentication, Firewall, Middleware};
     // On a Service, the words of the other kinds describe the connection to the backend.
     let mut all = protections(annotations);
-    all.retain(|it| !ONLY_ON_INGRESSES.iter().any(|prefix| it.0.starts_with(prefix)));
+    all.retain(|it| {
+        !ONLY_ON_INGRESSES
+            .iter()
+            .any(|prefix| it.0.starts_with(prefix))
+    });
     all.into_iter()
         .find(|it| matches!(it.1, AccessList | Authentication | Firewall | Middleware))
         .map(|it| it.0)

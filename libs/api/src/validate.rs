@@ -9,7 +9,7 @@ pub mod admission;
 mod amounts;
 mod api_service;
 mod autoscaler;
-mod bound;
+pub(crate) mod bound;
 mod certificate;
 mod condition;
 mod config_map;

@@ -58,3 +58,46 @@ fn errors_name_the_field_but_not_its_value() {
     }
     assert!(Document::parse_first(b"{} more").is_ok());
 }
+
+/// Compares all but booleans and fractions, which cannot be read.
+fn assert_same(value: &Value<'_>, expected: &serde_json::Value) {
+    assert_eq!(value.is_null(), expected.is_null());
+    match expected {
+        serde_json::Value::Null => {}
+        serde_json::Value::String(text) => assert_eq!(&value.string().unwrap(), text),
+        serde_json::Value::Array(expected) => {
+            let items = value.list(|it| Ok(it.occurrences[0])).unwrap();
+            assert_eq!(items.len(), expected.len());
+            for (raw, expected) in items.into_iter().zip(expected) {
+                assert_same(&Value::single(String::new(), raw), expected);
+            }
+        }
+        serde_json::Value::Object(expected) => {
+            assert_eq!(value.entries().unwrap().count(), expected.len());
+            for (key, member) in value.entries().unwrap() {
+                assert_same(&member, &expected[&key]);
+            }
+        }
+        other => assert_eq!(value.integer().ok(), other.as_i64()),
+    }
+}
+
+#[test]
+fn mutated_documents_are_read_as_serde_json_reads_them() {
+    let seeds = [
+        r#"{"c": {"User": "web", "Env": ["A=\"b\"\n", null], "Labels": {"a": "1", "a": "2"}}}"#,
+        r#" [{"size": 1024, "ratio": -1.5e3, "empty": true}, "é\u00e9\ud83d\ude00", []] "#,
+    ];
+    assert!(
+        seeds
+            .iter()
+            .all(|it| Document::parse(it.as_bytes()).is_ok())
+    );
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        // Broken Unicode, which serde_json rejects, reaches only this call.
+        let _ = read(bytes);
+        if let Ok(expected) = serde_json::from_slice::<serde_json::Value>(bytes) {
+            assert_same(&Document::parse(bytes).unwrap().root(), &expected);
+        }
+    });
+}

@@ -6,8 +6,12 @@ use sys::yaml::{Event, Parser};
 
 use crate::Error;
 use crate::NESTING_MAX;
+use crate::convert::{ALIASED_BYTES_MAX, EXCESSIVE_ALIASING};
 use crate::error::{syntax_error, yaml_error};
 use crate::lenient;
+
+/// The largest published CRDs have a tenth of this.
+const NODES_MAX: usize = 500_000;
 
 /// A node of a document.
 pub(super) struct Node {
@@ -43,7 +47,7 @@ pub(super) fn compose(bytes: &[u8]) -> Result<Vec<Node>, Error> {
 
 fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, Error> {
     let mut nodes: Vec<Node> = Vec::new();
-    let mut anchors = HashMap::new();
+    let (mut anchors, mut tag_bytes) = (HashMap::new(), 0);
     // The positions of the lists and maps that have not ended.
     let mut open: Vec<usize> = Vec::new();
     for event in Parser::new(bytes) {
@@ -61,6 +65,11 @@ fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, Error> {
                 } else {
                     text
                 };
+                // A `%TAG` directive is an alias for the beginning of tags.
+                tag_bytes += tag.as_ref().map_or(0, String::len);
+                if tag_bytes > ALIASED_BYTES_MAX {
+                    return Err(yaml_error(EXCESSIVE_ALIASING));
+                }
                 let plain = is_plain && tag.is_none();
                 (Kind::Scalar { text, tag, plain }, anchor)
             }
@@ -77,6 +86,11 @@ fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, Error> {
             }
         };
         let at = nodes.len();
+        if at == NODES_MAX {
+            return Err(yaml_error(format!(
+                "document has more than {NODES_MAX} keys and values"
+            )));
+        }
         if let Some(parent) = open.last()
             && let Kind::List(children) | Kind::Map(children) = &mut nodes[*parent].kind
         {
@@ -95,4 +109,16 @@ fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, Error> {
         });
     }
     Ok(nodes)
+}
+
+#[test]
+fn tags_and_nodes_are_counted_while_they_are_read() {
+    let tagged = format!(
+        "%TAG !e! tag:{}\n---\n[{}]",
+        "a".repeat(50_000),
+        "!e!x 1,".repeat(400)
+    );
+    assert!(crate::check_aliases(tagged.as_bytes()).is_err());
+    let long = format!("[{}]", "a,".repeat(NODES_MAX));
+    assert!(compose(long.as_bytes()).is_err_and(|it| it.to_string().contains("500000")));
 }

@@ -13,7 +13,7 @@ use crate::resolve::{self, Scalar};
 use crate::{Document, Error};
 
 /// The bytes that aliases may expand to: several times the largest object. go-yaml's rule counts only nodes.
-const ALIASED_BYTES_MAX: usize = 16 << 20;
+pub(super) const ALIASED_BYTES_MAX: usize = 16 << 20;
 pub(super) const EXCESSIVE_ALIASING: &str = "document contains excessive aliasing";
 
 /// Converts the nodes of a document.

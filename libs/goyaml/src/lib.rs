@@ -56,7 +56,11 @@ pub fn read_keeping_text(bytes: &[u8], is_text: fn(&str) -> bool) -> Result<Docu
 /// # Errors
 /// There are too many aliases.
 pub fn check_aliases(bytes: &[u8]) -> Result<(), Error> {
-    match bytes.contains(&b'*').then(|| read(bytes)) {
+    match bytes
+        .iter()
+        .any(|it| b"*%".contains(it))
+        .then(|| read(bytes))
+    {
         Some(Err(error)) if error.0.ends_with(convert::EXCESSIVE_ALIASING) => Err(error),
         _ => Ok(()),
     }

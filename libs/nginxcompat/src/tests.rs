@@ -97,3 +97,46 @@ fn a_clients_text_cannot_change_the_structure_of_a_url() {
         "//shop.example/a/%40a%2F%3F%26%23%24host?b=c&c2"
     );
 }
+
+#[test]
+fn mutated_annotations_are_read_or_reported() {
+    let seeds = [
+        "auth-url=https://login:8443/check?to=$host auth-signin=/in auth-response-headers=X-User",
+        "whitelist-source-range=10.0.0.0/8,::1 limit-rps=5 proxy-body-size=8m rewrite-target=/$2",
+        "enable-cors=true cors-allow-origin=https://*.shop.example canary=true canary-weight=10",
+    ];
+    for seed in seeds {
+        assert_eq!(effect(seed), None, "{seed}");
+    }
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        let text = String::from_utf8_lossy(bytes);
+        let lines = Vec::from_iter(text.split(' ').map(|it| format!("{PREFIX}{it}")));
+        let pairs = BTreeMap::from_iter(lines.iter().filter_map(|it| it.split_once('=')));
+        let (options, findings) = Options::parse("ns", pairs.clone());
+        assert!(findings.is_sorted_by(|a, b| a.effect >= b.effect));
+        for (key, value) in pairs {
+            let is_read = options.source.1.contains_key(key);
+            let is_reported = findings.iter().any(|it| it.key == key);
+            assert!(is_read || is_reported || value.trim().is_empty(), "{key}");
+        }
+    });
+}
+
+#[test]
+fn mutated_templates_expand_to_valid_headers_and_urls() {
+    let seeds = [
+        "$scheme://$host:$server_port$request_uri",
+        "/v2/$1/${http_x_tenant}$is_args$args",
+        "id $cookie_id, page $arg_page",
+    ];
+    assert!(seeds.iter().all(|it| Template::parse(it).is_some()));
+    let request = http::Request::get("/a?page=2").header("x-tenant", "a b");
+    let request = request.body(()).unwrap().into_parts().0;
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        if let Some(template) = Template::parse(&String::from_utf8_lossy(bytes)) {
+            assert!(http::HeaderValue::from_bytes(&template.text(&request)).is_ok());
+            let url = template.url(&request, None);
+            assert!(url.bytes().all(|it| it.is_ascii_graphic()), "{url}");
+        }
+    });
+}

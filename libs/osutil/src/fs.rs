@@ -23,13 +23,34 @@ pub fn parent(path: &Path) -> &Path {
 /// # Errors
 /// [`io::ErrorKind::FileTooLarge`], or it cannot be read.
 pub fn read_settings(source: impl Read) -> io::Result<Vec<u8>> {
-    let (mut bytes, mut limited) = (Vec::new(), source.take(256 << 10));
+    read_below(source, 256 << 10, "the file must be smaller than 256 KiB")
+}
+
+/// As [`fs::read`], for a file that a user names, such as one of certificates or manifests. It may have up to 32 MiB.
+///
+/// # Errors
+/// As [`read_settings`].
+pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    read_below(
+        File::open(path)?,
+        32 << 20,
+        "the file must be smaller than 32 MiB",
+    )
+}
+
+/// As [`read`], for UTF-8.
+///
+/// # Errors
+/// As [`read_settings`], or it is not UTF-8.
+pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
+    io::read_to_string(read(path)?.as_slice())
+}
+
+fn read_below(source: impl Read, limit: u64, refusal: &str) -> io::Result<Vec<u8>> {
+    let (mut bytes, mut limited) = (Vec::new(), source.take(limit));
     limited.read_to_end(&mut bytes)?;
     match limited.limit() {
-        0 => Err(io::Error::new(
-            ErrorKind::FileTooLarge,
-            "the file must be smaller than 256 KiB",
-        )),
+        0 => Err(io::Error::new(ErrorKind::FileTooLarge, refusal)),
         _ => Ok(bytes),
     }
 }

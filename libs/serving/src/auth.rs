@@ -21,6 +21,9 @@ use rustls::pki_types::CertificateDer;
 use cache::Cache;
 pub use certificate::Authorities;
 
+/// The longest token or path that is cached. Clients without credentials choose them.
+const CACHED_BYTES_MAX: usize = 4096;
+
 /// An authenticated user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct User {
@@ -113,8 +116,10 @@ impl Authenticator {
             groups: user.groups.unwrap_or_default(),
             extra: user.extra.unwrap_or_default(),
         });
-        self.tokens
-            .put(token.to_owned(), user.clone(), Instant::now(), self.ttl);
+        if token.len() <= CACHED_BYTES_MAX {
+            self.tokens
+                .put(token.to_owned(), user.clone(), Instant::now(), self.ttl);
+        }
         user
     }
 }
@@ -186,7 +191,9 @@ impl Authorizer {
         } else {
             self.denied_ttl
         };
-        self.decisions.put(key, is_allowed, Instant::now(), ttl);
+        if !matches!(&key.2, Target::Path(path) if path.len() > CACHED_BYTES_MAX) {
+            self.decisions.put(key, is_allowed, Instant::now(), ttl);
+        }
         Some(is_allowed)
     }
 }

@@ -54,6 +54,19 @@ impl S3 {
         format!("s3://{}/{}", self.configured.name(), self.key(name))
     }
 
+    /// An object's HTTP address, with the bucket's name in the path.
+    pub fn path_style_url(&self, name: &str) -> String {
+        let (url, bucket) = (self.configured.base_url(), self.configured.name());
+        let base = match url.path() {
+            "/" => format!(
+                "{}{bucket}/",
+                url.as_str().replacen(&format!("//{bucket}."), "//", 1)
+            ),
+            _ => url.to_string(),
+        };
+        base + &self.key(name)
+    }
+
     /// The region, which may come from the environment.
     pub fn region(&self) -> &str {
         self.configured.region()
@@ -85,7 +98,7 @@ impl S3 {
             let mut action = bucket.list_objects_v2(Some(&self.credentials));
             action.query_mut().remove("encoding-type");
             action.with_prefix(self.key(start));
-            if let Some(token) = token.take() {
+            if let Some(token) = token.clone() {
                 action.with_continuation_token(token);
             }
             let body = self
@@ -100,9 +113,12 @@ impl S3 {
             found.extend(page.objects.iter().filter_map(|(key, size)| {
                 Some((key.strip_prefix(&self.prefix)?.to_owned(), *size))
             }));
-            token = page.next;
-            if token.is_none() {
-                return Ok(found);
+            match page.next {
+                None => return Ok(found),
+                next if next == token => {
+                    return Err(anyhow::anyhow!("the listing repeats a page").context(failed()));
+                }
+                next => token = next,
             }
         }
     }
@@ -192,7 +208,7 @@ impl S3 {
     ) -> Result<String, Error> {
         let attempt = || async {
             let response = self.send(action.clone(), body.clone()).await?;
-            let (status, text) = (response.status(), response.text().await?);
+            let (status, text) = (response.status(), request::text(response).await?);
             // CompleteMultipartUpload can fail after its status has been sent.
             match text.contains("<Error>") {
                 true => Err(Error::rejected(status, &text)),

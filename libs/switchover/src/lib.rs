@@ -105,7 +105,7 @@ pub struct Token(hmac::Key);
 impl Token {
     /// Reads a token, without the white space around it.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        let content = std::fs::read(path).map_err(|why| Error::TokenFile(path.into(), why))?;
+        let content = osutil::fs::read(path).map_err(|why| Error::TokenFile(path.into(), why))?;
         let secret = content.trim_ascii();
         if secret.len() < TOKEN_BYTES_MIN {
             return Err(Error::ShortToken(path.into()));

@@ -23,6 +23,8 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
+use crate::text::shortened;
+
 static FORMAT: OnceLock<Format> = OnceLock::new();
 
 /// The format of a process's log.
@@ -200,11 +202,11 @@ impl<'a> Line<'a> {
 
 impl Visit for Line<'_> {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.insert(field.name(), format!("{value:?}"));
+        self.insert(field.name(), shortened(format!("{value:?}")));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.insert(field.name(), value);
+        self.insert(field.name(), shortened(value.to_owned()));
     }
 
     fn record_bool(&mut self, field: &Field, value: bool) {

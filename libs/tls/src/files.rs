@@ -31,7 +31,7 @@ pub(crate) fn stamp(path: &Path) -> Result<Stamp, Error> {
 
 /// The certificates in a file, in its order.
 pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let pem = fs::read(path).map_err(Error::read(path))?;
+    let pem = osutil::fs::read(path).map_err(Error::read(path))?;
     CertificateDer::pem_slice_iter(&pem)
         .collect::<Result<_, _>>()
         .map_err(|why| Error::malformed(path, why))
@@ -41,7 +41,7 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
 pub(crate) fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let found = certificates(path)?;
     if found.is_empty() {
-        let pem = fs::read(path).map_err(Error::read(path))?;
+        let pem = osutil::fs::read(path).map_err(Error::read(path))?;
         return Err(Error::NoCertificate {
             instead: kinds(&pem),
         });
@@ -62,7 +62,7 @@ fn kinds(pem: &[u8]) -> Vec<String> {
 /// The first key in a file.
 pub(crate) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     use rustls::pki_types::pem::Error as Pem;
-    let pem = fs::read(path).map_err(Error::read(path))?;
+    let pem = osutil::fs::read(path).map_err(Error::read(path))?;
     PrivateKeyDer::from_pem_slice(&pem).map_err(|why| match why {
         Pem::NoItemsFound => Error::NoKey {
             instead: kinds(&pem),

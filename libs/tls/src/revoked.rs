@@ -4,7 +4,6 @@
 
 use std::collections::HashSet;
 use std::fmt::Write as _;
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -67,7 +66,7 @@ impl Revoked {
     }
 
     fn read(&self) -> Result<Serials, Error> {
-        let bytes = fs::read(&self.path).map_err(Error::read(&self.path))?;
+        let bytes = osutil::fs::read(&self.path).map_err(Error::read(&self.path))?;
         // etcd accepts only DER. PEM, which most tools write, is unambiguous and accepted too.
         let der = match CertificateRevocationListDer::from_pem_slice(&bytes) {
             Ok(der) => der.to_vec(),

@@ -83,23 +83,32 @@ pub(crate) fn grow(image: &Path, size: u64) -> anyhow::Result<()> {
         return run(command("resize2fs").arg(&device)).map(drop);
     }
     check(image, &["-f"])?;
-    run(command("resize2fs").arg(image)).map(drop)
+    run(&mut on_image("resize2fs", &[], image)).map(drop)
 }
 
 /// Replays the journal of an image that is not mounted anywhere, and repairs it if it is marked as having errors.
 pub(crate) fn check(image: &Path, options: &[&str]) -> anyhow::Result<()> {
-    let checked = output(command("e2fsck").arg("-p").args(options).arg(image))?;
+    let checked = output(&mut on_image("e2fsck", &[&["-p"], options].concat(), image))?;
     match checked.status.code() {
         Some(0) => {}
         Some(1) => tracing::warn!(image = %image.display(), "e2fsck has repaired a file system"),
         _ => bail!(
             "e2fsck failed with {}: if its disk is full, free some space; otherwise copy the image and run \
-             `e2fsck -f {}`",
+             `cd {} && e2fsck -f {}`",
             checked.status,
-            osutil::shell::path(image)
+            osutil::shell::path(osutil::fs::parent(image)),
+            osutil::shell::word(image.file_name().unwrap_or_default())
         ),
     }
     Ok(())
+}
+
+/// Names the image from its own directory, because e2fsprogs read what follows a `?` in a path as options.
+fn on_image(program: &str, options: &[&str], image: &Path) -> Command {
+    let mut command = command(program);
+    command.current_dir(osutil::fs::parent(image)).args(options);
+    command.arg(Path::new(".").join(image.file_name().unwrap_or_default()));
+    command
 }
 
 /// Whether the superblock of an image is marked as having errors.

@@ -22,7 +22,7 @@ pub async fn follow(client: &Client, path: &Path) {
 
 /// Applies nothing of a file that does not parse. Otherwise tries all objects, since one may need a later one.
 async fn apply_file(client: &Client, file: PathBuf) -> anyhow::Result<()> {
-    let mut objects = parse(&tokio::fs::read_to_string(&file).await?)?;
+    let mut objects = parse(&osutil::fs::read_to_string(&file)?)?;
     objects.sort_by_key(|it| it["kind"] != "Namespace");
     let catalog = discovery::discover(client).await?;
     let mut errors = Vec::new();

@@ -239,4 +239,28 @@ mod tests {
             assert!(error.contains(cause), "{error}");
         }
     }
+
+    #[test]
+    fn mutated_entries_answer_for_the_names_that_they_list() {
+        let keys = ["hosts", "stubDomains", "upstreamNameservers"];
+        let seeds = [
+            "192.0.2.7 NAS nas.example # disk\n2001:db8::7 *.lab.example\n",
+            r#"{"corp.example": ["192.0.2.1", "[2001:db8::1]:5353"]}"#,
+            r#"["192.0.2.9:53", "2001:db8::9"]"#,
+        ];
+        assert!(keys.into_iter().zip(seeds).all(|it| parse(&[it]).is_ok()));
+        harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+            let text = String::from_utf8_lossy(bytes);
+            let results = keys.map(|key| parse(&[(key, &*text)]));
+            for config in results.into_iter().flatten() {
+                for (domain, _) in &config.stub_domains {
+                    assert!(config.servers(domain).is_some(), "{domain}");
+                }
+                for name in config.hosts.keys() {
+                    let query = Query::query(name.clone(), RecordType::A);
+                    assert!(config.host(&query).is_some(), "{name}");
+                }
+            }
+        });
+    }
 }

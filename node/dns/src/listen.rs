@@ -25,6 +25,9 @@ use crate::serve::Handler;
 
 /// The longest query over UDP.
 const MAX_DATAGRAM: usize = 4096;
+/// The queries that a UDP socket, and the connections that a listener, may have at once. Further ones are dropped.
+const MAX_QUERIES: usize = 10_000;
+const MAX_CONNECTIONS: usize = 2000;
 /// How long a client over TCP may take to send its next query, or to read a response.
 const TCP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The delay after a failed read or accept, which is usually a lack of memory or file descriptors.
@@ -46,6 +49,10 @@ pub(crate) async fn udp(socket: UdpSocket, handler: Arc<Handler>, closed: Cancel
             let (socket, handler) = (socket.clone(), handler.clone());
             let query = buffer[..length].to_vec();
             while queries.try_join_next().is_some() {}
+            // The client asks again.
+            if queries.len() >= MAX_QUERIES {
+                continue;
+            }
             queries.spawn(async move {
                 let response = pin!(respond(&handler, query, client, Protocol::Udp));
                 if let Ok(Some(response)) = catch_async(Unit::Request, client, response).await
@@ -73,6 +80,9 @@ pub(crate) async fn tcp(listener: TcpListener, handler: Arc<Handler>, closed: Ca
         };
         let handler = handler.clone();
         while connections.try_join_next().is_some() {}
+        if connections.len() >= MAX_CONNECTIONS {
+            continue;
+        }
         connections.spawn(async move {
             let serving = pin!(connection(stream, client, &handler));
             if let Ok(Err(error)) = catch_async(Unit::Connection, client, serving).await {

@@ -29,6 +29,8 @@ const TTL: u32 = 30;
 const VERSION: &str = "1.1.0";
 /// The sum of the weights of a port's SRV records, as in CoreDNS.
 const WEIGHT: usize = 100;
+/// More SRV records do not fit into a message. A Service has one for each endpoint and port.
+const SRV_MAX: usize = 4096;
 
 /// The Services, endpoints and namespaces from which the cluster domain's records are built.
 #[derive(Debug)]
@@ -268,7 +270,7 @@ impl Zone {
     fn targets(&self, name: &Name, key: &Key, members: &[Member<'_>], part: Part<'_>) -> Answer {
         let (mut ports, mut addresses, mut count) = (BTreeSet::new(), BTreeSet::new(), 0);
         for (label, ip, own) in members {
-            for port in own.iter().filter(|it| part.has(it)) {
+            for port in own.iter().filter(|it| part.has(it)).take(SRV_MAX - count) {
                 ports.insert((*label, port.number));
                 addresses.insert((*label, *ip));
                 count += 1;

@@ -112,3 +112,34 @@ pub(crate) fn parse_advertisement(message: &[u8]) -> Option<Answer> {
         options = options.get(usize::from(*length) * 8..)?;
     }
 }
+
+#[test]
+fn mutated_arp_frames_yield_the_sender_fields() {
+    let (mac, target) = (Mac([2, 0, 0, 0, 0, 1]), Ipv4Addr::new(192, 0, 2, 1));
+    let seeds = [Ipv4Addr::UNSPECIFIED, target].map(|it| arp_request(mac, it, target));
+    assert!(seeds.iter().all(|it| parse_arp(it).is_some()));
+    harness::fuzz_decoder(&seeds, |frame| {
+        if let Some(answer) = parse_arp(frame) {
+            let address: [u8; 4] = frame[28..32].try_into().unwrap();
+            assert_eq!(answer.address, IpAddr::from(address));
+            assert_eq!(answer.mac.0, frame[22..28]);
+        }
+    });
+}
+
+#[test]
+fn mutated_advertisements_yield_the_target_and_an_aligned_option() {
+    let plain = advertisement(Mac([2, 0, 0, 0, 0, 1]), "2001:db8::1".parse().unwrap());
+    let nonce_option: [u8; 8] = [14, 1, 9, 8, 7, 6, 5, 4];
+    let with_nonce = [&plain[..24], &nonce_option[..], &plain[24..]].concat();
+    let seeds = [plain, with_nonce];
+    assert!(seeds.iter().all(|it| parse_advertisement(it).is_some()));
+    harness::fuzz_decoder(&seeds, |message| {
+        if let Some(answer) = parse_advertisement(message) {
+            let address: [u8; 16] = message[8..24].try_into().unwrap();
+            assert_eq!(answer.address, IpAddr::from(address));
+            let option = [&[TARGET_MAC_OPTION, 1][..], &answer.mac.0[..]].concat();
+            assert!(message[24..].chunks(8).any(|it| it == option.as_slice()));
+        }
+    });
+}

@@ -166,3 +166,24 @@ fn verify(hash: &str, password: &[u8]) -> bool {
         Hash::Plain(text) => is_same(text.as_bytes(), password),
     })
 }
+
+#[test]
+fn mutated_files_keep_only_users_that_round_trip() {
+    let seeds = [
+        "# staff\nann:$2y$05$saltanddigest\r\nbob:$apr1$salt$digest:on leave\n",
+        "cat:$6$rounds=5000$salt$digest\ndan:{PLAIN}word\n",
+        "eve:{SHA}AAAAAAAAAAAAAAAAAAAAAAAAAAA=",
+    ];
+    for seed in seeds {
+        assert_eq!(Users::of_file(seed).unwrap().skipped, 0, "{seed}");
+    }
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        let Some(users) = Users::of_file(&String::from_utf8_lossy(bytes)) else {
+            return;
+        };
+        assert!(users.hashes.values().all(|it| it.len() <= MAX_HASH_BYTES));
+        let lines = users.hashes.iter().map(|it| format!("{}:{}", it.0, it.1));
+        let again = Users::of_file(&Vec::from_iter(lines).join("\n")).unwrap();
+        assert_eq!((&again.hashes, again.skipped), (&users.hashes, 0));
+    });
+}

@@ -8,13 +8,11 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use axum::Router;
-use axum::extract::State;
-use axum::http::{HeaderName, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use http::{HeaderName, StatusCode, header};
 use parking_lot::Mutex;
 use reconcile::informer::Key;
 use serde_json::json;
+use serving::server::{Port, Response};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -118,42 +116,26 @@ impl Health {
     }
 }
 
-/// A listener that logs failures to accept; axum's own retries silently.
-struct Retrying(TcpListener);
-
-impl axum::serve::Listener for Retrying {
-    type Io = tokio::net::TcpStream;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (Self::Io, Self::Addr) {
-        osutil::open_files::accept("health check node port", || self.0.accept()).await
-    }
-
-    fn local_addr(&self) -> std::io::Result<Self::Addr> {
-        self.0.local_addr()
-    }
-}
-
 async fn listen(port: u16, check: Arc<HealthCheck>) {
-    let service = check.service.clone();
-    let router = Router::new().fallback(respond).with_state(check);
     let address = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
     let listener = match TcpListener::bind(address).await {
         Ok(listener) => Ok(listener),
         // A kernel without IPv6.
         Err(_) => TcpListener::bind(SocketAddr::from(([0; 4], port))).await,
     };
-    let served = match listener {
-        Ok(listener) => axum::serve(Retrying(listener), router).await,
-        Err(error) => Err(error),
-    };
-    if let Err(error) = served {
-        let (namespace, name) = (service.namespace, service.name);
-        tracing::warn!(namespace, name, port, %error, "failed to serve health check node port");
+    match listener {
+        Ok(listener) => {
+            let handle = move |_, _| std::future::ready(respond(&check));
+            match Port::from(listener).serve(None, handle).await {}
+        }
+        Err(error) => {
+            let Key { namespace, name } = &check.service;
+            tracing::warn!(namespace, name, port, %error, "failed to serve health check node port");
+        }
     }
 }
 
-async fn respond(State(check): State<Arc<HealthCheck>>) -> Response {
+fn respond(check: &HealthCheck) -> Response {
     let count = *check.endpoints.lock();
     let written = check.written.load(Ordering::Relaxed);
     let code = if count > 0 && written {
@@ -167,13 +149,12 @@ async fn respond(State(check): State<Arc<HealthCheck>>) -> Response {
         "localEndpoints": count,
         "serviceProxyHealthy": written,
     });
-    let headers = [
-        (header::CONTENT_TYPE, "application/json".to_owned()),
-        (
-            HeaderName::from_static("x-content-type-options"),
-            "nosniff".to_owned(),
-        ),
-        (WEIGHT, count.to_string()),
-    ];
-    (code, headers, body.to_string()).into_response()
+    let response = http::Response::builder()
+        .status(code)
+        .header(header::CONTENT_TYPE, "application/json")
+        .header(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
+        .header(WEIGHT, count);
+    response
+        .body(body.to_string().into())
+        .expect("the headers are valid")
 }

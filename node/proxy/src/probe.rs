@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use axum::http::Request;
 use futures::future::join_all;
+use http::Request;
 use kube::client::Body;
 use kube::{Client, Config};
 use tokio::sync::watch;

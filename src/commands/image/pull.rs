@@ -47,7 +47,11 @@ pub(super) async fn pull(cri: &Cri, reference: &str) -> Result<String, Status> {
     bar.finish_and_clear();
     if let (Err(_), Some(error)) = (&pulled, &found.error) {
         // A failed write to stderr cannot be reported anywhere.
-        let _ = writeln!(std::io::stderr(), "pintle image: warning: {error}");
+        let _ = writeln!(
+            std::io::stderr(),
+            "pintle image: warning: {}",
+            telemetry::text::escaped(&error.to_string())
+        );
     }
     pulled
 }

@@ -1,7 +1,6 @@
 //! The cluster's files of an imported cluster: kubeadm's CAs and keys, and the records of its settings.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::SystemTime;
@@ -197,5 +196,5 @@ fn blocks(pem: &str) -> impl Iterator<Item = Pem> {
 }
 
 fn read(path: &Path) -> anyhow::Result<String> {
-    fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))
+    osutil::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))
 }

@@ -42,7 +42,8 @@ impl Maps {
             ensure!(
                 count >= u64::from(MIN_IDS),
                 "{file} gives the user {name} {count} subordinate IDs, and containers need {MIN_IDS}: add a free range, \
-                 for example with `sudo usermod --add-subuids 100000-165535 --add-subgids 100000-165535 {name}`"
+                 for example with `sudo usermod --add-subuids 100000-165535 --add-subgids 100000-165535 {}`",
+                osutil::shell::word(&name)
             );
             ranges.insert(
                 0,

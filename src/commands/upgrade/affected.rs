@@ -8,6 +8,7 @@ mod objects;
 use std::io::{self, Write};
 
 use anyhow::Context as _;
+use telemetry::text::escaped;
 
 use super::settings::Settings;
 use crate::operations::admin::Admin;
@@ -85,9 +86,9 @@ pub(super) fn write(found: &[Affected], out: &mut dyn Write) -> io::Result<()> {
             subject, change, ..
         } in found.iter().filter(|it| it.remedy == *remedy)
         {
-            writeln!(out, "{subject}: {change}")?;
+            writeln!(out, "{}: {}", escaped(subject), escaped(change))?;
         }
-        writeln!(out, "    {remedy}\n")?;
+        writeln!(out, "    {}\n", escaped(remedy))?;
     }
     Ok(())
 }

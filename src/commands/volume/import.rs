@@ -65,7 +65,10 @@ impl Import {
             node.cluster()?.adopt(&disk, &record, generation).await
         };
         let next = moving.await.with_context(|| {
-            format!("failed to move the PersistentVolume; finish with `pintle volume restore {name} --move`")
+            let data_dir = osutil::fs::parent(&node.kubelet_root);
+            let restore =
+                crate::state::data_dir::command(&format!("volume restore {name} --move"), data_dir);
+            format!("failed to move the PersistentVolume; finish with {restore}")
         })?;
         Ok(writeln!(
             out,

@@ -68,7 +68,7 @@ pub(super) struct Inventory {
     /// Why some directories are not among the entries.
     pub(super) unreadable: Vec<VolumeError>,
     cluster: anyhow::Result<Cluster>,
-    kubelet_root: PathBuf,
+    pub(super) kubelet_root: PathBuf,
 }
 
 impl Inventory {

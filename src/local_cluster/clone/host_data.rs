@@ -141,10 +141,11 @@ async fn check_room(cluster: &Cluster, original: &Path) -> anyhow::Result<()> {
     anyhow::ensure!(
         space::can_grow(cluster, bytes),
         "a copy of {path} ({} MiB) would leave too little room in {}: free some space, or share it with \
-         `--mount {path}:NODE_PATH[:ro]`",
+         `--mount {word}:NODE_PATH[:ro]`",
         bytes >> 20,
         cluster.home.state_dir().display(),
-        path = original.display()
+        path = original.display(),
+        word = osutil::shell::path(original)
     );
     Ok(())
 }

@@ -135,7 +135,7 @@ pub(crate) fn write(
 
 /// Reads only the manifest.
 pub(crate) fn manifest(input: impl Read) -> anyhow::Result<Manifest> {
-    first_entry(&mut open(input)?.entries()?)
+    first_entry(&mut open(input)?.entries()?.raw(true))
 }
 
 /// Reads and verifies a whole snapshot. The store's snapshot is copied to `store`, and is valid only on success.
@@ -144,11 +144,12 @@ pub(crate) fn read(
     store: &mut dyn Write,
 ) -> anyhow::Result<(Manifest, ClusterFiles)> {
     let mut archive = open(input)?;
-    let mut entries = archive.entries()?;
+    // Otherwise the library would read an extended header whole, whatever its size. A snapshot has none.
+    let mut entries = archive.entries()?.raw(true);
     let manifest = first_entry(&mut entries)?;
     let (mut missing, mut files) = (manifest.files.clone(), Vec::new());
     for entry in entries {
-        let mut entry = entry.map_err(damaged)?;
+        let entry = entry.map_err(damaged)?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         let Some(expected) = missing.remove(&name) else {
             bail!("{DAMAGED}: it has an entry that the manifest does not list");
@@ -160,7 +161,7 @@ pub(crate) fn read(
                 files.push((name.to_owned(), String::from_utf8_lossy(&text).into_owned()));
                 found
             }
-            None if name == STORE => copy(&mut entry, store),
+            None if name == STORE => copy(&mut entry.take(expected.size.saturating_add(1)), store),
             None => bail!("its entry {name:?} is unknown to this version of Pintle"),
         };
         let is_intact = found.map_err(damaged)? == expected;

@@ -145,7 +145,8 @@ impl Archive {
     /// Reads the entries from the lowest of `indexes` on.
     fn scan(&self, indexes: &[u64]) -> anyhow::Result<Scan> {
         let mut scan = Scan::default();
-        let mut next = indexes.iter().min().map(|index| *index.max(&1));
+        let indexes = std::collections::BTreeSet::from_iter(indexes.iter().copied());
+        let mut next = indexes.first().map(|index| *index.max(&1));
         while let Some(first) = next.take() {
             let Some(view) = self.view(first, u64::MAX)? else {
                 break;

@@ -92,7 +92,7 @@ impl Policy {
     pub(crate) fn recorded(data_dir: &Path) -> anyhow::Result<Option<Self>> {
         let path = data_dir.join(VOLUME_BACKUPS);
         let failed = || format!("failed to read {}", path.display());
-        match fs::read(&path) {
+        match osutil::fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             bytes => serde_json::from_slice(&bytes.with_context(failed)?).with_context(failed),
         }
@@ -110,7 +110,7 @@ impl Policy {
     /// Reads the password as `restic --password-file` does.
     pub(super) fn password(&self) -> anyhow::Result<String> {
         let shown = self.password_file.display();
-        let text = fs::read_to_string(&self.password_file)
+        let text = osutil::fs::read_to_string(&self.password_file)
             .with_context(|| format!("failed to read {shown}"))?;
         let password = text.trim_start_matches('\u{feff}').trim();
         ensure!(

@@ -44,6 +44,14 @@ impl Storage {
         }
     }
 
+    /// The same as restic's `--repo` takes it.
+    pub(super) fn restic_location(&self, name: &str) -> String {
+        match &self.place {
+            Place::Directory(_) => self.location(name),
+            Place::Bucket(s3) => format!("s3:{}", s3.path_style_url(&self.key(name))),
+        }
+    }
+
     /// The files at any depth in a folder, whose name ends with a slash: their paths from there, and their sizes.
     pub(super) async fn list(&self, folder: &str) -> anyhow::Result<Vec<(String, u64)>> {
         let start = self.key(folder);

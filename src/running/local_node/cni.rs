@@ -78,7 +78,7 @@ impl PodNetwork {
 
     /// What the administrator has to decide, for `pintle status`.
     pub(super) fn problem(&self, runtime: &Settings) -> Option<String> {
-        let directory = self.conf_dir.display();
+        let directory = osutil::shell::path(&self.conf_dir);
         if self.is_kept {
             return Some(format!(
                 "its pods use the CNI configuration in {directory}, although no flag says so: pass --cni-conf-dir \

@@ -199,7 +199,7 @@ impl Lifecycle {
             "the cluster's key {} is missing: copy it from another server, or from a snapshot with \
              `tar -xf SNAPSHOT -C {} pki`; {} gives up this server's copy of the cluster",
             self.path.join(missing).display(),
-            self.path.display(),
+            osutil::shell::path(&self.path),
             command("server reset", &self.path)
         )
     }

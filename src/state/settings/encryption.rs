@@ -50,7 +50,7 @@ pub(crate) async fn check_not_needed(data_dir: &Path, store: Route) -> anyhow::R
             "the cluster's Secrets are encrypted, but their key file {} is missing: copy it from another server, or \
              from a snapshot with `tar -xf SNAPSHOT -C {} {FILE}`",
             data_dir.join(FILE).display(),
-            data_dir.display()
+            osutil::shell::path(data_dir)
         );
     }
     Ok(())

@@ -96,7 +96,11 @@ pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
         interval: Some(flags.grpc_keepalive_interval).filter(|time| !time.is_zero()),
         timeout: flags.grpc_keepalive_timeout,
     };
-    let options = Options::of_proxy(usize::MAX, flags.max_concurrent_streams, &keepalive);
+    let options = Options::of_proxy(
+        flags.request_bytes_max(),
+        flags.max_concurrent_streams,
+        &keepalive,
+    );
     let (stop, stopped) = tokio::sync::watch::channel(false);
     let mut terminate = signal(SignalKind::terminate()).map_err(StartError::Signal)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(StartError::Signal)?;
@@ -289,7 +293,7 @@ fn routes(
             let server = Server::new($service)
                 .accept_compressed(CompressionEncoding::Gzip)
                 .send_compressed(CompressionEncoding::Gzip)
-                .max_decoding_message_size(usize::MAX)
+                .max_decoding_message_size(flags.request_bytes_max())
                 .max_encoding_message_size(usize::MAX);
             routes = routes.add_service(server);
         }};

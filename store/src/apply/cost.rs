@@ -96,6 +96,31 @@ fn add_branch_reads(branch: &[pb::RequestOp], reads: &mut Vec<RangeQuery>) {
     }
 }
 
+/// The bytes that reads return of their own transaction's puts, which no measurement of the store shows.
+pub(crate) fn own_put_bytes(command: &Command, reads: &[RangeQuery]) -> usize {
+    match command {
+        Command::Txn(txn) => own_put_bytes_of(txn, reads),
+        _ => 0,
+    }
+}
+
+fn own_put_bytes_of(txn: &pb::TxnRequest, reads: &[RangeQuery]) -> usize {
+    let covers = |read: &RangeQuery, key: &Bytes| match read.range_end.as_ref() {
+        [] => *key == read.key,
+        end => *key >= read.key && (end == [0] || key.as_ref() < end),
+    };
+    let ops = txn.success.iter().chain(&txn.failure);
+    let bytes = ops.map(|op| match &op.request {
+        Some(Request::RequestPut(put)) => {
+            let count = reads.iter().filter(|it| covers(it, &put.key)).count();
+            count * (size_of::<proto::mvccpb::KeyValue>() + put.key.len() + put.value.len())
+        }
+        Some(Request::RequestTxn(txn)) => own_put_bytes_of(txn, reads),
+        _ => 0,
+    });
+    bytes.sum()
+}
+
 fn query(key: &Bytes, range_end: &Bytes) -> RangeQuery {
     RangeQuery {
         key: key.clone(),

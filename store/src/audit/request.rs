@@ -73,6 +73,9 @@ pub(crate) struct PlainPut<'a> {
 
 impl Decoded {
     pub(crate) fn of(method: &MethodDescriptor, message: Bytes) -> Option<Self> {
+        if method.name() == "Txn" && proto::txn_size::is_inflated(&message) {
+            return None;
+        }
         DynamicMessage::decode(method.input(), message)
             .ok()
             .map(Self)

@@ -1,7 +1,6 @@
 //! JWT auth tokens (RFC 7519), which carry the user and auth revision. The options are those of etcd's
 //! `--auth-token=jwt,...`.
 
-use std::fs;
 use std::time::Duration;
 
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
@@ -148,7 +147,8 @@ impl Options {
             None => TTL_DEFAULT,
         };
         let file = |name: &str| {
-            let read = |path| fs::read(path).map_err(|error| format!("open {path}: {error}"));
+            let read =
+                |path| osutil::fs::read(path).map_err(|error| format!("open {path}: {error}"));
             option(name).map(read).transpose()
         };
         let (public, private) = (file("pub-key")?, file("priv-key")?);

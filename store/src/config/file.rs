@@ -16,10 +16,12 @@ type Mapping = serde_json::Map<String, Yaml>;
 
 /// Reads a file over the defaults.
 pub(super) fn read(path: &Path) -> Result<Settings, Error> {
-    let bytes = std::fs::read(path).map_err(|error| {
-        let why = crate::config::file::os_error(&error);
-        Error::Invalid(format!("open {}: {why}", path.display()))
-    })?;
+    let bytes = std::fs::File::open(path)
+        .and_then(osutil::fs::read_settings)
+        .map_err(|error| {
+            let why = crate::config::file::os_error(&error);
+            Error::Invalid(format!("open {}: {why}", path.display()))
+        })?;
     let mut settings = Settings::new();
     let root = match yaml::parse(&bytes) {
         Ok(Yaml::Object(root)) => root,

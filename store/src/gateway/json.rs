@@ -6,6 +6,7 @@ use bytes::{Buf as _, Bytes};
 use prost::Message as _;
 use prost::encoding::{DecodeContext, decode_key, decode_varint, skip_field};
 use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor, SerializeOptions};
+use proto::txn_size;
 use serde_json::value::RawValue;
 use tonic::Status;
 
@@ -28,6 +29,11 @@ pub(super) fn decode(kind: MessageDescriptor, value: &RawValue) -> Result<Bytes,
         return Err(Status::invalid_argument(format!(
             "proto: syntax error (line 1:1): unexpected token {token}"
         )));
+    }
+    // An operation is two objects.
+    let objects = text.bytes().filter(|byte| *byte == b'{').count();
+    if objects > txn_size::OPS_ALWAYS_ALLOWED + txn_size::ops_max(text.len()) {
+        return Err(Status::invalid_argument(txn_size::TOO_MANY_OPS));
     }
     let options = DeserializeOptions::new().deny_unknown_fields(false);
     let mut reader = serde_json::Deserializer::from_str(text);

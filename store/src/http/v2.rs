@@ -250,6 +250,15 @@ impl V2Api {
 
     /// Proposes a write and waits for its event.
     async fn write(&self, request: v2::Request) -> Result<Event, Failure> {
+        let may_add = request.method() != v2::Method::Delete && !request.refresh;
+        let is_key = request.path.starts_with(v2::KEYS);
+        if may_add
+            && is_key
+            && self.member.state.read().v2.bytes() as u64 > self.member.room.bytes() / 2
+        {
+            let why = "the v2 keys take an eighth of the member's memory: delete some";
+            return Err(v2::Error::of_request(v2::Code::InvalidForm, why).into());
+        }
         let outcome = self.member.proposer.propose(&Command::V2(request)).await;
         if let Err(ProposeError::TooLarge) = outcome {
             let why = "the request is larger than --max-request-bytes";

@@ -33,6 +33,10 @@ pub(super) struct Fields {
 
 impl Fields {
     fn add(&mut self, field: &Field, value: Value) {
+        let value = match value {
+            Value::String(text) => telemetry::text::shortened(text).into(),
+            other => other,
+        };
         match field.name() {
             "message" => {
                 self.message = match value {

@@ -71,9 +71,22 @@ pub(super) fn delete_range(request: &pb::DeleteRangeRequest) -> Checked {
 /// `ops_max` is `--max-txn-ops`; a nested transaction may use what the outer one leaves of it.
 pub(super) fn txn(request: &pb::TxnRequest, ops_max: usize) -> Checked {
     txn_ops(request, ops_max)?;
+    // Nesting multiplies what `ops_max` allows, and each put is compared with each delete.
+    if all_ops(request) > proto::txn_size::OPS_ALWAYS_ALLOWED.max(ops_max.saturating_mul(3)) {
+        return Err(status::too_many_ops());
+    }
     overlaps(&request.success)?;
     overlaps(&request.failure)?;
     Ok(())
+}
+
+fn all_ops(request: &pb::TxnRequest) -> usize {
+    let ops = request.success.iter().chain(&request.failure);
+    let counts = ops.map(|op| match &op.request {
+        Some(Request::RequestTxn(nested)) => 1 + all_ops(nested),
+        _ => 1,
+    });
+    request.compare.len() + counts.sum::<usize>()
 }
 
 fn txn_ops(request: &pb::TxnRequest, ops_max: usize) -> Checked {

@@ -270,8 +270,12 @@ impl Member {
         command: &Command,
     ) -> Result<Option<MemoryPermit>, Status> {
         let reads = cost::reply_reads(command);
-        if reads.is_empty() || self.state.read().store.are_brief(&reads) {
+        if reads.is_empty() {
             return Ok(None);
+        }
+        let own = cost::own_put_bytes(command, &reads);
+        if self.state.read().store.are_brief(&reads) {
+            return self.room.take(own).await;
         }
         // A caller must not learn the size of keys that it may not read. The log rejects its command.
         let caller = self.caller(by).await?;
@@ -279,7 +283,7 @@ impl Member {
             return Ok(None);
         }
         let reads = cost::expected_reply_reads(&self.state.read(), command);
-        Box::pin(range::reserve(&self.state, &reads, &self.room)).await
+        Box::pin(range::reserve(&self.state, &reads, own, &self.room)).await
     }
 }
 

@@ -10,6 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 use super::{memory_limit, status};
+use crate::serve::receive_budget::ReceiveBudget;
 
 /// Responses up to this size are not counted, so small requests never wait.
 const FREE: usize = 1 << 20;
@@ -25,6 +26,8 @@ pub struct MemoryBudget {
     /// The bytes that the whole process may use.
     limit: u64,
     timeout: Duration,
+    /// Half as much again, for the watches that are open.
+    pub(super) watches: ReceiveBudget,
 }
 
 /// One response's share of the budget, released when the last clone is dropped.
@@ -43,7 +46,13 @@ impl MemoryBudget {
             all,
             limit: u64::MAX,
             timeout,
+            watches: ReceiveBudget::new(usize::try_from(bytes / 2).unwrap_or(usize::MAX / 2)),
         }
+    }
+
+    /// The size of the whole budget.
+    pub(crate) fn bytes(&self) -> u64 {
+        u64::from(self.all) * UNIT
     }
 
     /// A quarter of this machine's memory, or of the limit of this process's cgroup if that is lower.

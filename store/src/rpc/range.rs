@@ -93,7 +93,7 @@ async fn read_long(
         held.store.check_revision(query.revision.max(0), revision)?;
     }
     let queries = [pinned(query.clone(), revision)];
-    let held = reserve(state, &queries, budget).await?;
+    let held = reserve(state, &queries, 0, budget).await?;
     let result = read_in_steps(state, &queries[0]).await?;
     Ok(RangeRead {
         result,
@@ -111,13 +111,14 @@ pub(super) fn pinned(mut query: RangeQuery, revision: i64) -> RangeQuery {
 }
 
 /// Takes the budget for reads that run one after the other, and whose results are all kept. It is taken at once, so that
-/// no request holds a part while it waits for the rest.
+/// no request holds a part while it waits for the rest. `unstored` bytes are returned too.
 pub(super) async fn reserve(
     state: &Shared,
     queries: &[RangeQuery],
+    unstored: usize,
     budget: &MemoryBudget,
 ) -> Result<Option<MemoryPermit>, Status> {
-    let mut results = 0;
+    let mut results = unstored;
     let mut scratch = 0;
     for (at, query) in queries.iter().enumerate() {
         if at > 0 {

@@ -58,7 +58,7 @@ pub(super) async fn read(
         permit::txn(&state.read(), caller, txn)?;
         let mut queries = Vec::new();
         let mut response = plan(state, txn, revision, &mut queries).await?;
-        let held = range::reserve(state, &queries, budget).await?;
+        let held = range::reserve(state, &queries, 0, budget).await?;
         for (query, slot) in queries.iter().zip(ranges(&mut response)) {
             *slot = range_response(range::read_in_steps(state, query).await?, revision);
             yield_now().await;

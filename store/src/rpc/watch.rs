@@ -21,10 +21,13 @@ use super::inline_stream::{InlineStream, Outbox};
 use super::leaderless::Guarded;
 use super::{Member, status};
 use crate::poll_gate::PollGate;
+use crate::serve::receive_budget::Share;
 use crate::watch::{Spec, Stream, Update};
 
 /// The ID in responses that concern no watch.
 const NO_WATCH: i64 = -1;
+/// About what a watch takes besides its keys.
+const WATCH_BYTES: usize = 512;
 /// Progress intervals get random jitter of up to the interval divided by this, so that streams that start together do
 /// not report together.
 const JITTER_DIVISOR: u64 = 10;
@@ -48,6 +51,8 @@ impl encoded::watch_server::Watch for Service {
                 member: self.0.clone(),
                 stream: Stream::new(self.0.hub.clone()),
                 watches: HashMap::new(),
+                share: self.0.room.watches.share(),
+                bytes: 0,
                 outbox,
             };
             session.run(requests)
@@ -63,6 +68,8 @@ struct WatchOptions {
     progress: bool,
     /// Nothing was sent since the last progress report was due.
     is_quiet: bool,
+    /// What it has taken of the budget.
+    bytes: usize,
 }
 
 struct Session {
@@ -71,6 +78,9 @@ struct Session {
     member: Arc<Member>,
     stream: Stream,
     watches: HashMap<i64, WatchOptions>,
+    share: Share,
+    /// The sum of the watches' bytes.
+    bytes: usize,
     outbox: Outbox<WatchResponse>,
 }
 
@@ -133,6 +143,7 @@ impl Session {
             fragment: request.fragment,
             progress: request.progress_notify,
             is_quiet: true,
+            bytes: WATCH_BYTES + 2 * (request.key.len() + request.range_end.len()),
         };
         let id = request.watch_id;
         let spec = spec(request);
@@ -143,9 +154,18 @@ impl Session {
                 .reject(format!("rpc error: code = {code:?} desc = {text}"))
                 .await;
         }
+        if !self.share.hold(self.bytes + options.bytes) {
+            let why =
+                "etcdserver: too many requests: watches may take an eighth of the member's memory";
+            return self.reject(why.to_owned()).await;
+        }
         match self.stream.create(id, spec) {
-            Err(error) => self.reject(error.to_string()).await,
+            Err(error) => {
+                self.share.hold(self.bytes);
+                self.reject(error.to_string()).await
+            }
             Ok((watch_id, revision)) => {
+                self.bytes += options.bytes;
                 self.watches.insert(watch_id, options);
                 let header = self.member.header(revision);
                 self.send(pb::WatchResponse {
@@ -181,7 +201,8 @@ impl Session {
         if !self.stream.cancel(watch_id) {
             return;
         }
-        self.watches.remove(&watch_id);
+        self.bytes -= self.watches.remove(&watch_id).map_or(0, |it| it.bytes);
+        self.share.hold(self.bytes);
         let header = self.member.header_now();
         self.send(pb::WatchResponse {
             header,
@@ -235,7 +256,10 @@ impl Session {
                 watch_id,
                 compact_revision,
             } => {
-                self.watches.remove(&watch_id);
+                // It keeps its ID and its memory until the client cancels it.
+                self.watches
+                    .entry(watch_id)
+                    .and_modify(|it| it.progress = false);
                 // etcd sends this one without a revision, and without a reason.
                 let header = self.member.header(0);
                 self.send(pb::WatchResponse {

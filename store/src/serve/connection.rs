@@ -189,10 +189,13 @@ impl Frontend {
         let is_v2 = request.uri().path().starts_with("/v2/");
         let is_http1 = request.version() < http::Version::HTTP_2;
         let length = hyper::body::Body::size_hint(request.body()).lower();
-        let request = request.map(|body| match is_http1 {
+        let mut request = request.map(|body| match is_http1 {
             true => Body::new(Drained(Body::new(body))),
             false => Body::new(body),
         });
+        if !STREAMING_REQUESTS.contains(&request.uri().path()) {
+            request = request.map(|body| self.arriving.charge(body));
+        }
         let mut response = call(&self.services.http, request).await;
         if is_http1 && length > UNREAD_BYTES_MAX as u64 && !response.status().is_success() {
             let close = HeaderValue::from_static("close");

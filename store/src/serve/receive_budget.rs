@@ -1,4 +1,4 @@
-//! Memory budget for partially received large gRPC messages.
+//! Memory budget for what clients have sent: partially received large requests, and the keys of watches.
 //!
 //! A write is admitted only once it is complete ([`crate::propose`]), but thousands of large ones may be arriving at
 //! once. Bytes are charged as they arrive, not as announced, so a client has to send as much as it occupies. A message
@@ -7,37 +7,55 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use axum::body::Body;
+use futures::StreamExt as _;
+
+use crate::rpc::status;
+
 /// This many bytes of each message are exempt, so reads, renewals and ordinary writes are always admitted.
 pub(super) const FREE_BYTES: usize = 32 << 10;
 
 /// The bytes that are left. Clones share them.
 #[derive(Debug, Clone)]
-pub(super) struct ReceiveBudget(Arc<AtomicUsize>);
+pub(crate) struct ReceiveBudget(Arc<AtomicUsize>);
 
 /// One request's share of the budget, released when dropped.
 #[derive(Debug)]
-pub(super) struct Share {
+pub(crate) struct Share {
     left: Arc<AtomicUsize>,
     held: usize,
 }
 
 impl ReceiveBudget {
-    pub(super) fn new(bytes: usize) -> Self {
+    pub(crate) fn new(bytes: usize) -> Self {
         Self(Arc::new(AtomicUsize::new(bytes)))
     }
 
     /// Returns an empty share for a new request.
-    pub(super) fn share(&self) -> Share {
+    pub(crate) fn share(&self) -> Share {
         Share {
             left: self.0.clone(),
             held: 0,
         }
     }
+
+    /// Charges an HTTP body, which is one request, as it is read.
+    pub(super) fn charge(&self, body: Body) -> Body {
+        let (mut share, mut bytes) = (self.share(), 0);
+        Body::from_stream(body.into_data_stream().map(move |data| {
+            let data = data?;
+            bytes += data.len();
+            match share.hold(bytes) {
+                true => Ok(data),
+                false => Err(axum::Error::new(status::too_many_requests().message())),
+            }
+        }))
+    }
 }
 
 impl Share {
     /// Resizes the share to the bytes received of an incomplete message; false if the budget is exhausted.
-    pub(super) fn hold(&mut self, bytes: usize) -> bool {
+    pub(crate) fn hold(&mut self, bytes: usize) -> bool {
         let wanted = bytes.saturating_sub(FREE_BYTES);
         let exchange = |left: usize| (left + self.held).checked_sub(wanted);
         let fits = wanted == self.held
@@ -56,4 +74,17 @@ impl Drop for Share {
     fn drop(&mut self) {
         self.hold(0);
     }
+}
+
+#[tokio::test]
+async fn a_body_is_refused_while_others_hold_the_budget() {
+    let budget = ReceiveBudget::new(FREE_BYTES);
+    let read = |bytes| axum::body::to_bytes(budget.charge(vec![0; bytes].into()), usize::MAX);
+    let mut other = budget.share();
+    assert!(other.hold(2 * FREE_BYTES));
+    read(FREE_BYTES).await.unwrap();
+    let refusal = read(FREE_BYTES + 1).await.unwrap_err();
+    assert_eq!(refusal.to_string(), "etcdserver: too many requests");
+    drop(other);
+    read(2 * FREE_BYTES).await.unwrap();
 }

@@ -82,6 +82,12 @@ impl Store {
         Ok(event)
     }
 
+    /// About the memory that all keys and directories take.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.tree.bytes
+    }
+
     /// An upper bound on what [`Store::get`] copies of the keys below a path.
     #[must_use]
     pub fn listed_bytes(&self, path: &str, recursive: bool) -> usize {

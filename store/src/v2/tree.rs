@@ -27,6 +27,10 @@ impl Node {
         self.value.is_none()
     }
 
+    fn bytes(&self, path: &str) -> usize {
+        2 * size_of::<(String, Self)>() + path.len() + self.value.as_ref().map_or(0, String::len)
+    }
+
     /// Returns the node as clients see it at `now`, without children.
     pub(super) fn to_extern(&self, path: &str, now: i64) -> NodeExtern {
         let expires = (self.expires != 0).then_some(self.expires);
@@ -59,6 +63,8 @@ pub(super) struct Tree {
     nodes: BTreeMap<String, Node>,
     /// The nodes with a TTL, by expiration time.
     expiring: BTreeSet<(i64, String)>,
+    /// The sum of [`Node::bytes`].
+    pub(super) bytes: usize,
 }
 
 impl Default for Tree {
@@ -71,6 +77,7 @@ impl Default for Tree {
         };
         let nodes = FIXED.map(|path| (path.to_owned(), directory.clone()));
         Self {
+            bytes: nodes.iter().map(|(path, node)| node.bytes(path)).sum(),
             nodes: nodes.into(),
             expiring: BTreeSet::new(),
         }
@@ -120,10 +127,13 @@ impl Tree {
         if node.expires != 0 {
             self.expiring.insert((node.expires, path.clone()));
         }
-        if let Some(old) = self.nodes.insert(path.clone(), node.clone())
-            && old.expires != 0
-            && old.expires != node.expires
-        {
+        self.bytes += node.bytes(&path);
+        let expires = node.expires;
+        let Some(old) = self.nodes.insert(path.clone(), node) else {
+            return;
+        };
+        self.bytes -= old.bytes(&path);
+        if old.expires != 0 && old.expires != expires {
             self.expiring.remove(&(old.expires, path));
         }
     }
@@ -144,7 +154,7 @@ impl Tree {
                         modified: index + 1,
                         expires: 0,
                     };
-                    self.nodes.insert(step.to_owned(), directory);
+                    self.put(step.to_owned(), directory);
                 }
             }
         }
@@ -163,9 +173,11 @@ impl Tree {
         // A directory sorts before its children.
         paths.reverse();
         for path in &paths {
-            if let Some(node) = self.nodes.remove(path)
-                && node.expires != 0
-            {
+            let Some(node) = self.nodes.remove(path) else {
+                continue;
+            };
+            self.bytes -= node.bytes(path);
+            if node.expires != 0 {
                 self.expiring.remove(&(node.expires, path.clone()));
             }
         }

@@ -213,3 +213,68 @@ fn another_server_goes_on_with_the_backups_until_they_are_turned_off() {
             .contains("no server has --volume-backup-password-file")
     });
 }
+
+#[test]
+fn a_cluster_in_an_awkward_directory_is_backed_up_and_restored() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let awkward = |name: &str| format!("-{name} 'a\" ?b=%20 #c:d,$e\\\nf");
+    let outside = |name: &str| network.directory().join(awkward(name));
+    fs::write(outside("password"), "right").unwrap();
+    let backups = [
+        format!("--snapshot-dir={}", outside("backups").display()),
+        format!(
+            "--volume-backup-password-file={}",
+            outside("password").display()
+        ),
+    ];
+    let [old, new] = ["old", "new"].map(|it| format!("--data-dir={}", awkward(it)));
+    let mut server = network.machine("server", 0);
+    // The harness's own commands go by this link.
+    let use_directory = |server: &Machine, name: &str| {
+        drop(fs::remove_file(server.data_dir()));
+        std::os::unix::fs::symlink(awkward(name), server.data_dir()).unwrap();
+    };
+    let paste = |server: &Machine, text: &str, start: &str| {
+        let command = &text[text.find(start).expect(text)..];
+        let command = command.split(['`', '\n']).next().unwrap();
+        let mut bash = server.command("bash");
+        let script = format!("cd /; pintle() {{ \"$0\" \"$@\"; }}; {command}");
+        bash.args(["-c", &script]).arg(&server.program);
+        result(output(&mut bash, DEADLINE).unwrap()).unwrap()
+    };
+    use_directory(&server, "old");
+    server.start(&[
+        "up",
+        &old,
+        &backups[0],
+        &backups[1],
+        "--snapshot-interval=0",
+    ]);
+    server.import_image();
+    apply_database(&server);
+    shell(&server, "echo one > /a/file; echo two > /b/file");
+    let saved = server.pintle(&["snapshot", "save", &old]);
+    let name = saved
+        .lines()
+        .find(|it| it.ends_with(".tar.gz"))
+        .expect(&saved);
+    let name = name.rsplit('/').next().unwrap();
+    server.pintle(&["status", &old]);
+
+    let refusal = server.try_pintle(&["up", "--data-dir=other"]).unwrap_err();
+    paste(&server, &refusal, "pintle down --data-dir");
+    assert!(server.wait());
+    let restored = server.pintle(&["snapshot", "restore", name, &new, &backups[0], &backups[1]]);
+    let start = restored
+        .split('`')
+        .find(|it| it.starts_with("pintle up"))
+        .expect(&restored);
+    use_directory(&server, "new");
+    let pintle = std::mem::replace(&mut server.program, "bash".into());
+    let script = format!("cd /; exec \"$0\" {}", &start["pintle ".len()..]);
+    server.start(&["-c", &script, pintle.to_str().unwrap()]);
+    server.program = pintle;
+    assert_eq!(shell(&server, "cat /a/file /b/file"), "one\ntwo");
+}

@@ -134,7 +134,9 @@ impl Scope {
                 let source = ["component", "host"].map(|field| text(&source[field]));
                 let object = ["kind", "namespace", "name", "uid", "apiVersion"]
                     .map(|field| text(&object[field]));
-                source.concat() + &object.concat()
+                // The key is cached, and an Event's text may be long.
+                let letters = source.iter().chain(&object).flat_map(|it| it.chars());
+                letters.take(1024).collect()
             }
         }
     }

@@ -5,6 +5,9 @@ use std::collections::{HashMap, HashSet};
 use super::Rule;
 use super::rule::has_url;
 
+/// About what a subrule with short strings takes.
+const SUBRULE_BYTES: usize = 256;
+
 /// Returns the permissions in `wanted` that `held` does not cover, as subrules of one verb on one resource or URL.
 ///
 /// Each subrule is checked by itself, so several held rules can cover one rule together.
@@ -18,7 +21,7 @@ pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
 }
 
 /// Counts the subrules to compare, which is the product of a rule's list lengths. Rules that a single held rule covers
-/// are not counted.
+/// are not counted. A subrule copies its strings, so one with long ones counts several times.
 #[must_use]
 pub fn subrule_count(held: &[Rule], wanted: &[Rule]) -> usize {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
@@ -29,7 +32,17 @@ pub fn subrule_count(held: &[Rule], wanted: &[Rule]) -> usize {
             .into_iter()
             .fold(rule.groups.len(), usize::saturating_mul);
         let on_paths = rule.urls.len().saturating_mul(rule.verbs.len());
-        on_resources.saturating_mul(names).saturating_add(on_paths)
+        let longest = |list: &Vec<String>| list.iter().map(String::len).max().unwrap_or(0);
+        let lists = [
+            &rule.groups,
+            &rule.resources,
+            &rule.verbs,
+            &rule.names,
+            &rule.urls,
+        ];
+        let weight = 1 + lists.map(longest).iter().sum::<usize>() / SUBRULE_BYTES;
+        let count = on_resources.saturating_mul(names).saturating_add(on_paths);
+        count.saturating_mul(weight)
     });
     sizes.fold(0, usize::saturating_add)
 }

@@ -15,7 +15,7 @@ fn budget_limits_only_large_bodies() {
     all.pop();
     late.grow(largest).unwrap();
     drop((late, all));
-    assert_eq!(budget.0.load(Ordering::Relaxed), 0);
+    assert_eq!(budget.0.all.load(Ordering::Relaxed), 0);
 }
 
 #[test]
@@ -32,5 +32,16 @@ fn one_list_at_a_time_may_exceed_the_budget() {
     drop(first);
     second.grow_required(3 * TOTAL_BYTES).unwrap();
     drop((kept, second));
-    assert_eq!(budget.0.load(Ordering::Relaxed), 0);
+    assert_eq!(budget.0.all.load(Ordering::Relaxed), 0);
+}
+
+#[test]
+fn one_user_gets_half() {
+    let budget = Budget::default();
+    let (mut first, mut second) = (budget.held_by("a"), budget.held_by("a"));
+    first.grow(TOTAL_BYTES / 2).unwrap();
+    assert_eq!(second.grow(EXEMPT_BYTES + 1).unwrap_err().code, 429);
+    budget.held().grow(TOTAL_BYTES / 2).unwrap();
+    drop(first);
+    second.grow(TOTAL_BYTES / 2).unwrap();
 }

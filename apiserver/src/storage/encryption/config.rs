@@ -68,7 +68,7 @@ struct KmsConfig {
 }
 
 pub(super) fn read(path: &std::path::Path) -> Result<Vec<u8>, String> {
-    match std::fs::read(path) {
+    match osutil::fs::read(path) {
         Ok(bytes) if bytes.is_empty() => Err(format!(
             "encryption provider configuration file {path:?} is empty"
         )),

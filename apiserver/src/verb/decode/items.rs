@@ -13,7 +13,7 @@ pub(in crate::verb) fn check(count: usize) -> Result<()> {
     match count <= MAX_ITEMS {
         true => Ok(()),
         false => Err(Status::request_entity_too_large(format!(
-            "its lists have {count} items, limit is {MAX_ITEMS}"
+            "its lists have {count} items, or it has twice as many maps; limit is {MAX_ITEMS}"
         ))),
     }
 }

@@ -167,6 +167,9 @@ impl<'a> Document<'a> {
             return Err(self.invalid(&patched, why));
         }
         let bytes = serde_json::to_vec(&patched).map_err(Status::internal)?;
+        if self.kind == PatchType::Json && copies(patch) {
+            decode::items::check_json(&bytes)?;
+        }
         let read = json::read(schema, id, &bytes).map_err(|error| {
             let why = error.to_string();
             match is_strategic {
@@ -216,6 +219,14 @@ fn is_same_update(ctx: &RequestContext, mut one: Option<Value>, mut other: Optio
         }
     }
     one == other
+}
+
+fn copies(patch: &Value) -> bool {
+    patch
+        .as_array()
+        .into_iter()
+        .flatten()
+        .any(|it| it["op"] == "copy")
 }
 
 fn has_float(value: &Value) -> bool {

@@ -199,7 +199,8 @@ fn an_annotation_has_the_verdict_of_the_page() {
             },
             kind => {
                 let spec = json!({"controller": CONTROLLER, "gatewayClassName": "own"});
-                let object = json!({"metadata": {"annotations": {key.as_str(): value}}, "spec": spec});
+                let object =
+                    json!({"metadata": {"annotations": {key.as_str(): value}}, "spec": spec});
                 match own_warnings((group(kind), kind), &object, &Classes(CONTROLLER)).first() {
                     None => Verdict::Honoured,
                     Some(it) if it.contains("does not serve") => Verdict::Refused,

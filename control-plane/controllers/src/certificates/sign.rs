@@ -82,7 +82,7 @@ impl Signer {
         now: Timestamp,
     ) -> Result<String, String> {
         let read = |path: &PathBuf| {
-            std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))
+            osutil::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))
         };
         let (certificate, key) = (read(&self.certificate)?, read(&self.key)?);
         let key = String::from_utf8(key).map_err(|error| error.to_string())?;

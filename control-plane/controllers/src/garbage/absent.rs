@@ -22,7 +22,17 @@ impl Default for AbsentOwners {
 impl AbsentOwners {
     /// Adds an owner, and evicts the least recently used one if the cache is full.
     pub(super) fn add(&self, identity: Identity) {
-        self.0.lock().put(identity, ());
+        let Identity {
+            api_version,
+            kind,
+            name,
+            uid,
+            ..
+        } = &identity;
+        // Nothing limits the texts of an owner reference.
+        if api_version.len() + kind.len() + name.len() + uid.len() <= 1024 {
+            self.0.lock().put(identity, ());
+        }
     }
 
     /// Whether an owner is known to be absent.

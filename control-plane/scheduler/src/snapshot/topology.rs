@@ -12,6 +12,8 @@ use crate::view::Labels;
 const NONE: u32 = u32::MAX;
 /// Unused domain IDs are kept until there are this many more IDs than nodes.
 const SPARE: usize = 1024;
+/// Pods choose the labels. Beyond this many, the columns are built again as they are needed.
+const COLUMNS_MAX: usize = 256;
 
 /// The topology domain of each node for one label.
 #[derive(Clone, Debug, Default)]
@@ -73,7 +75,11 @@ impl Columns {
             column.set(host.slot, host.node.labels.get(label));
         }
         let column = Arc::new(column);
-        self.0.write().insert(label.to_owned(), column.clone());
+        let mut columns = self.0.write();
+        if columns.len() == COLUMNS_MAX {
+            columns.clear();
+        }
+        columns.insert(label.to_owned(), column.clone());
         column
     }
 

@@ -45,3 +45,27 @@ fn words_are_bare_single_or_double_quoted() {
     assert!(split(br#""\q""#).is_err());
     assert!(split(b" \t").unwrap().is_empty());
 }
+
+#[test]
+fn mutated_comparisons_keep_their_key_and_value_when_quoted_again() {
+    let seeds = [
+        r#"mod("/jobs/1") > "41""#,
+        r#"value("k\x00\u00e9") = `say "hi"`"#,
+        r#"lease(`k`) != "1f""#,
+        r#"val( "a\"b")  <  "\377\n""#,
+    ];
+    assert!(seeds.iter().all(|it| compare::parse(it.as_bytes()).is_ok()));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        let Ok(parsed) = compare::parse(bytes) else {
+            return;
+        };
+        let value = match &parsed.target_union {
+            Some(TargetUnion::Value(value)) => value.to_vec(),
+            _ => Vec::new(),
+        };
+        let [key, quoted] = [&parsed.key[..], &value[..]].map(gocompat::quote::quote);
+        let again = compare::parse(format!("val({key}) = {quoted}").as_bytes()).unwrap();
+        assert_eq!(again.key, parsed.key);
+        assert_eq!(again.target_union, Some(TargetUnion::Value(value.into())));
+    });
+}

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::encoding::FieldsError;
 use super::element::{Path, PathElement};
+use crate::validate::bound::Tally;
 
 /// A set of fields of an object. A field may be in it without its children, and the other way round.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -217,6 +218,24 @@ impl FieldSet {
         let mut paths = Vec::new();
         self.collect_paths(&mut Vec::new(), &mut paths);
         paths
+    }
+
+    /// Adds the texts of the [paths](Self::paths) below `prefix`. Returns false once `tally` admits no more.
+    pub(super) fn show_paths(
+        &self,
+        prefix: &str,
+        tally: &mut Tally,
+        texts: &mut Vec<String>,
+    ) -> bool {
+        for member in &self.members {
+            let text = format!("{prefix}{member}");
+            if !tally.admits_bytes(text.len()) {
+                return false;
+            }
+            texts.push(text);
+        }
+        let mut children = self.children.iter();
+        children.all(|(element, set)| set.show_paths(&format!("{prefix}{element}"), tally, texts))
     }
 
     fn collect_paths(&self, prefix: &mut Path, paths: &mut Vec<Path>) {

@@ -7,8 +7,23 @@
 mod read;
 
 use std::borrow::Cow;
+use std::cell::Cell;
 
 use serde_json::Value;
+
+/// The values that one cell may visit. Each union, as in `[0,0][0,0]`, multiplies them.
+const VISITS_MAX: usize = 500_000;
+
+/// The visits that are left.
+struct Budget(Cell<usize>);
+
+impl Budget {
+    /// Returns whether any are left afterwards.
+    fn spend(&self, visits: usize) -> bool {
+        self.0.set(self.0.get().saturating_sub(visits));
+        self.0.get() > 0
+    }
+}
 
 /// A parsed JSONPath expression.
 #[derive(Clone, Debug)]
@@ -56,17 +71,23 @@ type Walk<'a> = Result<Found<'a>, Found<'a>>;
 impl Path {
     /// The first value it leads to; `None` if there is none, or a step does not fit the object.
     pub(super) fn first<'a>(&self, object: &'a Value) -> Option<Cow<'a, Value>> {
-        let found = self.walk(vec![Cow::Borrowed(object)]).ok()?;
-        found.into_iter().next()
+        let budget = Budget(Cell::new(VISITS_MAX));
+        let found = self.walk(vec![Cow::Borrowed(object)], &budget).ok()?;
+        found.into_iter().next().filter(|_| budget.spend(0))
     }
 
-    fn walk<'a>(&self, from: Found<'a>) -> Walk<'a> {
-        self.0.iter().try_fold(from, |found, node| node.walk(found))
+    fn walk<'a>(&self, from: Found<'a>, budget: &Budget) -> Walk<'a> {
+        self.0
+            .iter()
+            .try_fold(from, |found, node| match budget.spend(1 + found.len()) {
+                true => node.walk(found, budget),
+                false => Err(Vec::new()),
+            })
     }
 }
 
 impl Node {
-    fn walk<'a>(&self, from: Found<'a>) -> Walk<'a> {
+    fn walk<'a>(&self, from: Found<'a>, budget: &Budget) -> Walk<'a> {
         match self {
             Self::Word => Err(from),
             Self::Constant(value) => Ok(vec![Cow::Owned(value.clone())]),
@@ -74,8 +95,11 @@ impl Node {
                 let found = from.into_iter().filter_map(|value| child(value, name));
                 Ok(found.collect())
             }
-            Self::Wildcard => Ok(from.into_iter().flat_map(children).collect()),
-            Self::Recursive => Ok(descend(from)),
+            Self::Wildcard => Ok(from
+                .into_iter()
+                .flat_map(|it| children(it, budget))
+                .collect()),
+            Self::Recursive => Ok(descend(from, budget)),
             Self::Slice(slice) => {
                 let mut found = Vec::new();
                 for value in &from {
@@ -85,7 +109,7 @@ impl Node {
                     match slice.bounds(value) {
                         None => return Err(from),
                         Some((range, step)) => {
-                            let items = children(value.clone());
+                            let items = children(value.clone(), budget);
                             let items = items.into_iter().skip(range.start).take(range.len());
                             found.extend(items.step_by(step));
                         }
@@ -96,7 +120,7 @@ impl Node {
             Self::Union(paths) => {
                 let mut found = Vec::new();
                 for path in paths {
-                    match path.walk(from.clone()) {
+                    match path.walk(from.clone(), budget) {
                         Ok(more) => found.extend(more),
                         Err(_) => return Err(from),
                     }
@@ -109,8 +133,8 @@ impl Node {
                     if !value.is_array() {
                         return Err(from);
                     }
-                    for item in children(value.clone()) {
-                        match passes(&item, left, *operator, right) {
+                    for item in children(value.clone(), budget) {
+                        match passes(&item, left, *operator, right, budget) {
                             Some(true) => found.push(item),
                             Some(false) => {}
                             None => return Err(from),
@@ -155,8 +179,13 @@ fn child<'a>(value: Cow<'a, Value>, name: &str) -> Option<Cow<'a, Value>> {
     }
 }
 
-fn children(value: Cow<'_, Value>) -> Found<'_> {
+fn children<'a>(value: Cow<'a, Value>, budget: &Budget) -> Found<'a> {
+    let count = value
+        .as_array()
+        .map(Vec::len)
+        .or(value.as_object().map(|it| it.len()));
     match value {
+        _ if !budget.spend(count.unwrap_or(0)) => Vec::new(),
         Cow::Borrowed(Value::Array(items)) => items.iter().map(Cow::Borrowed).collect(),
         Cow::Borrowed(Value::Object(fields)) => fields.values().map(Cow::Borrowed).collect(),
         Cow::Owned(Value::Array(items)) => items.into_iter().map(Cow::Owned).collect(),
@@ -169,11 +198,11 @@ fn children(value: Cow<'_, Value>) -> Found<'_> {
 }
 
 /// Recursive descent: all values that have children, in pre-order.
-fn descend(from: Found<'_>) -> Found<'_> {
+fn descend<'a>(from: Found<'a>, budget: &Budget) -> Found<'a> {
     let mut found = Vec::new();
     let mut waiting: Vec<_> = from.into_iter().rev().collect();
     while let Some(value) = waiting.pop() {
-        let below = children(value.clone());
+        let below = children(value.clone(), budget);
         // Kubernetes treats a string as a list of bytes.
         if !below.is_empty() || value.as_str().is_some_and(|text| !text.is_empty()) {
             found.push(value);
@@ -184,14 +213,20 @@ fn descend(from: Found<'_>) -> Found<'_> {
 }
 
 /// Whether a filter takes an item; `None` if that cannot be decided.
-fn passes(item: &Value, left: &Path, operator: Operator, right: &Path) -> Option<bool> {
-    let left = left.walk(vec![Cow::Borrowed(item)]);
+fn passes(
+    item: &Value,
+    left: &Path,
+    operator: Operator,
+    right: &Path,
+    budget: &Budget,
+) -> Option<bool> {
+    let left = left.walk(vec![Cow::Borrowed(item)], budget);
     if let Operator::Exists = operator {
         let (Ok(found) | Err(found)) = left;
         return Some(!found.is_empty());
     }
     let left = left.ok()?;
-    let right = right.walk(vec![Cow::Borrowed(item)]).ok()?;
+    let right = right.walk(vec![Cow::Borrowed(item)], budget).ok()?;
     let (left, right) = match (&left[..], &right[..]) {
         ([], _) | (_, []) => return Some(false),
         ([left], [right]) => (left, right),

@@ -184,3 +184,26 @@ fn every_schedule_that_validates_can_run() {
         assert!(schedule.after(Timestamp::UNIX_EPOCH).is_some(), "{text}");
     }
 }
+
+#[test]
+fn mutated_schedules_only_move_forward() {
+    let seeds = [
+        "*/10 8-18 * * mon-fri",
+        "5,35 0 1-7/2 jan-OCT ?",
+        "CRON_TZ=Europe/Berlin 30 2 * * *",
+        "@every 1h2m3.5s",
+        "@weekly",
+    ];
+    let parse = |text: &str| Schedule::parse(text, Some("UTC"));
+    assert!(seeds.iter().all(|it| parse(it).is_ok()));
+    // Half a second before daylight saving time ends in Berlin, which repeats an hour.
+    let start: Timestamp = "2026-10-25T00:59:59.5Z".parse().unwrap();
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        if let Ok(schedule) = parse(&String::from_utf8_lossy(bytes))
+            && let Some(next) = schedule.after(start)
+        {
+            assert!(next > start, "{next}");
+            assert!(schedule.after(next).is_none_or(|it| it > next), "{next}");
+        }
+    });
+}

@@ -31,5 +31,26 @@ pub(super) fn reported(errors: Vec<Error>) -> Vec<Error> {
     kept
 }
 
+/// Counts errors as they are collected.
+#[derive(Default)]
+pub(crate) struct Tally {
+    count: usize,
+    bytes: usize,
+}
+
+impl Tally {
+    /// Whether one more error is reported.
+    pub(crate) fn admits(&mut self, error: &Error) -> bool {
+        let value = error.bad_value.as_ref().and_then(|it| it.as_str());
+        self.admits_bytes(error.path.len() + error.detail.len() + value.map_or(0, str::len))
+    }
+
+    pub(crate) fn admits_bytes(&mut self, bytes: usize) -> bool {
+        let has_room = self.count < MAX_ERRORS && self.bytes < MAX_BYTES;
+        (self.count, self.bytes) = (self.count + 1, self.bytes + bytes);
+        has_room
+    }
+}
+
 #[cfg(test)]
 mod tests;

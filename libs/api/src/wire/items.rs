@@ -9,14 +9,16 @@ use super::protobuf::{Input, Wire};
 use super::{DecodeError, MAX_NESTING};
 use crate::schema::{Schema, Shape, TypeId};
 
-/// The number of list items in JSON text.
+/// The number of list items in JSON text, or half the number of its nested maps if that is higher. A map with entries takes
+/// half as much memory as an item.
 #[must_use]
 pub fn in_json(text: &[u8]) -> usize {
     let (mut count, mut are_lists, mut previous) = (0, Vec::new(), 0);
-    let mut bytes = text.iter().copied();
+    let (mut bytes, mut maps) = (text.iter().copied(), 0);
     while let Some(byte) = bytes.find(|byte| !byte.is_ascii_whitespace()) {
         let is_next = previous == b',' && are_lists.last() == Some(&true);
         count += usize::from(is_next || (previous == b'[' && byte != b']'));
+        maps += usize::from(previous == b'{' && byte != b'}');
         match byte {
             b'[' | b'{' => are_lists.push(byte == b'['),
             b']' | b'}' => _ = are_lists.pop(),
@@ -29,7 +31,7 @@ pub fn in_json(text: &[u8]) -> usize {
         }
         previous = byte;
     }
-    count
+    count.max(maps / 2)
 }
 
 /// The number of list items in a tree.
@@ -140,5 +142,6 @@ mod tests {
         let message = protobuf::write(builtin(), id, &pod).unwrap();
         assert_eq!(in_protobuf(builtin(), id, &message), 11);
         assert_eq!(in_json(b"[[ ], {}, 1"), 3);
+        assert_eq!(in_json(r#"{"a":{},"b":"#.repeat(10).as_bytes()), 5);
     }
 }

@@ -95,3 +95,26 @@ fn directives_without_effect_are_named() {
             .ends_with(": gzip, proxy_set_header")
     );
 }
+
+#[test]
+fn mutated_snippets_are_understood_or_close_their_ingress() {
+    let seeds = [
+        "more_set_headers \"X-Frame-Options: DENY\"; # note\nadd_header X-Id $req_id always;",
+        "location = /metrics { allow 192.0.2.0/24; deny all; }\nproxy_read_timeout 90s;",
+        "if ($host = 'old.example') { return 301 https://new.example$request_uri; }",
+        "rewrite ^/v1/(.*) /v2/$1 last; client_max_body_size 8m;",
+    ];
+    for name in ["configuration", "server"] {
+        assert!(seeds.iter().all(|it| parse(name, it).1.is_empty()));
+        harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+            let text = String::from_utf8_lossy(bytes);
+            let (Options { snippets, .. }, findings) = parse(name, &text);
+            let is_understood = snippets.configuration.is_some() || snippets.server.is_some();
+            let is_closed = findings.iter().any(|it| it.effect == Effect::NotServed);
+            assert_eq!(is_closed, !is_understood && !text.trim().is_empty());
+            // A warning becomes part of a response header.
+            let mut warnings = findings.iter().map(Finding::to_string);
+            assert!(!warnings.any(|it| it.contains(char::is_control)));
+        });
+    }
+}

@@ -58,7 +58,7 @@ impl TrustSource {
     pub(crate) fn new(flags: &ServingFlags, client: Option<Client>) -> Result<Self, PathFlagError> {
         let read = |flag: &str, path: Option<&Path>| {
             let Some(path) = path else { return Ok(None) };
-            let read = std::fs::read_to_string(path).and_then(|pem| Authorities::parse(&pem));
+            let read = osutil::fs::read_to_string(path).and_then(|pem| Authorities::parse(&pem));
             read.map(Some)
                 .map_err(|error| PathFlagError::new(flag, path, error))
         };

@@ -33,3 +33,18 @@ fn retention_selects_only_the_oldest_scheduled_snapshots_of_the_same_server() {
     let names = vec![own(20), own(21), own(3), own(4)];
     assert_eq!(own(4).expired(names, 2), [own(20), own(21)]);
 }
+
+#[test]
+fn mutated_names_parse_only_in_their_own_spelling() {
+    let seeds = [
+        "pintle-20260102T150405.120Z-scheduled-00000000000000c1-00000000000000a7.snapshot",
+        "pintle-20281231T235959.999Z-manual-c-m.snapshot",
+    ];
+    assert!(seeds.iter().all(|it| Name::parse(it).is_some()));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        let text = String::from_utf8_lossy(bytes).into_owned();
+        if let Some(parsed) = Name::parse(&text) {
+            assert_eq!(parsed.to_string(), text);
+        }
+    });
+}

@@ -17,7 +17,8 @@ pub(super) fn load(file: Option<&Path>) -> anyhow::Result<Credentials> {
         "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --s3-credentials-file",
     )?;
     let shown = path.display();
-    let text = std::fs::read_to_string(path).with_context(|| format!("failed to read {shown}"))?;
+    let text =
+        osutil::fs::read_to_string(path).with_context(|| format!("failed to read {shown}"))?;
     let profile = variable("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
     parse(&text, &profile).with_context(|| {
         format!(

@@ -11,6 +11,8 @@ use reqwest::{Client, Method, Response, StatusCode};
 use rusty_s3::S3Action;
 
 const SIGNATURE_VALIDITY: Duration = Duration::from_secs(15 * 60);
+/// A page of 1,000 keys has about 1 MiB at most.
+const DOCUMENT_BYTES_MAX: usize = 16 << 20;
 /// Error codes that are retried, whatever the status of their response.
 const TRANSIENT_CODES: [&str; 5] = [
     "BadDigest",
@@ -29,6 +31,8 @@ pub(super) enum Error {
     Rejected { status: StatusCode, body: Document },
     #[error("the bucket is in another region: pass --s3-region {0}")]
     Region(String),
+    #[error("the response is larger than 16 MiB, so it is no S3 document")]
+    TooLarge,
     #[error(transparent)]
     File(#[from] std::io::Error),
 }
@@ -58,7 +62,7 @@ impl Error {
                         .as_deref()
                         .is_some_and(|it| TRANSIENT_CODES.contains(&it))
             }
-            Self::Region(_) | Self::File(_) => false,
+            Self::Region(_) | Self::TooLarge | Self::File(_) => false,
         }
     }
 }
@@ -124,9 +128,21 @@ pub(super) async fn send_for<'a, A: S3Action<'a>>(
         Some(actual) if actual != region => Err(Error::Region(actual.to_owned())),
         _ => Err(Error::rejected(
             status,
-            &response.text().await.unwrap_or_default(),
+            &text(response).await.unwrap_or_default(),
         )),
     }
+}
+
+/// The body of a response that is a document.
+pub(super) async fn text(mut response: Response) -> Result<String, Error> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        bytes.extend_from_slice(&chunk);
+        if bytes.len() > DOCUMENT_BYTES_MAX {
+            return Err(Error::TooLarge);
+        }
+    }
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// The text of the first XML element of this name.

@@ -277,3 +277,25 @@ fn a_credentials_file_is_read_by_profile() {
     assert_eq!((found.key(), found.token()), ("d", Some("f")));
     assert!(credentials::parse(text, "missing").is_none());
 }
+
+#[test]
+fn mutated_credentials_take_nothing_from_another_profile() {
+    let seeds = [
+        "[ default ]\r\naws_access_key_id = id\r\naws_secret_access_key = word==\r\n",
+        "\u{feff}AWS_ACCESS_KEY_ID='id'\nAWS_SECRET_ACCESS_KEY=\"word\"\nAWS_SESSION_TOKEN=t\n",
+    ];
+    let other = "[other]\naws_access_key_id=x\naws_secret_access_key=y\naws_session_token=z";
+    let read = |text: &str| {
+        let found = credentials::parse(text, "default")?;
+        assert!(!found.key().is_empty() && !found.secret().is_empty());
+        Some(
+            [Some(found.key()), Some(found.secret()), found.token()]
+                .map(|it| it.map(str::to_owned)),
+        )
+    };
+    assert!(seeds.iter().all(|it| read(it).is_some()));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        let text = String::from_utf8_lossy(bytes);
+        assert_eq!(read(&format!("{text}\n{other}")), read(&text));
+    });
+}

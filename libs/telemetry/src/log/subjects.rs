@@ -57,7 +57,7 @@ where
         " {:>5} {}: {}",
         metadata.level(),
         metadata.target(),
-        crate::text::escaped(&line)
+        crate::text::escaped(&crate::text::shortened(line))
     )?;
     for (name, value) in of(context, event) {
         write!(writer, " {name}={value:?}")?;

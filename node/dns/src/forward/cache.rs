@@ -5,12 +5,15 @@ use std::time::{Duration, Instant};
 
 use hickory_server::proto::op::ResponseCode;
 use hickory_server::proto::rr::{RData, Record};
+use hickory_server::proto::serialize::binary::BinEncodable as _;
 use lru::LruCache;
 
 use super::{Question, Reply};
 
 /// The most cached responses, as in CoreDNS.
 const CAPACITY: NonZeroUsize = NonZeroUsize::new(9984).expect("it is not zero");
+/// The memory of a cached response; a full cache takes 80 MiB at most.
+const ENTRY_BYTES_MAX: usize = 8 << 10;
 /// The longest TTL in seconds, as kubeadm configures CoreDNS.
 const MAX_TTL: u32 = 30;
 
@@ -56,10 +59,10 @@ impl Cache {
         counts
     }
 
-    /// Caches a response if it has a TTL.
+    /// Caches a response if it has a TTL, and is not too large.
     pub(super) fn put(&mut self, question: &Question, reply: &Reply) {
         let ttl = ttl(reply).min(MAX_TTL);
-        if ttl > 0 {
+        if ttl > 0 && bytes(reply) <= ENTRY_BYTES_MAX {
             let since = Instant::now();
             let reply = reply.clone();
             self.0.put(question.clone(), Entry { reply, since, ttl });
@@ -88,6 +91,12 @@ pub(super) fn ttl(reply: &Reply) -> u32 {
         }
         _ => 0,
     }
+}
+
+fn bytes(reply: &Reply) -> usize {
+    let all = [&reply.answers, &reply.authorities, &reply.additionals];
+    let size = |it: &Record| size_of::<Record>() + it.to_bytes().map_or(0, |it| it.len());
+    all.into_iter().flatten().map(size).sum()
 }
 
 fn records(reply: &mut Reply) -> impl Iterator<Item = &mut Record> {

@@ -171,3 +171,18 @@ fn responses_are_cached_for_their_ttl() {
         assert_eq!(cache::ttl(&reply), seconds, "{reply:?}");
     }
 }
+
+#[test]
+fn mutated_resolv_conf_yields_at_most_three_servers_and_never_this_one() {
+    let seeds = [
+        "search lan\nnameserver 192.0.2.1\nnameserver 192.0.2.2#5353\nnameserver 192.0.2.3\n",
+        "# uplink\nnameserver fe80::1%2\r\nnameserver\t2001:db8::1\noptions ndots:2\n",
+    ];
+    let own = [SocketAddr::from(([192, 0, 2, 3], resolv::PORT))];
+    assert!(seeds.iter().all(|it| resolv::parse(it, &own).len() == 2));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        let servers = resolv::parse(&String::from_utf8_lossy(bytes), &own);
+        assert!(servers.len() <= 3, "{servers:?}");
+        assert!(!servers.contains(&own[0]), "{servers:?}");
+    });
+}

@@ -60,3 +60,22 @@ fn a_frame_of_the_previous_release_has_no_tenures() {
         entries().map(|it| Entry { tenure: None, ..it })
     );
 }
+
+#[test]
+fn mutated_frames_are_authentic_only_with_what_was_sent() {
+    let key = Key::derive(b"secret", "servers");
+    let current = frame(SENDER, &entries(), &key);
+    let previous = current[..current.len() - LATER_BYTES].to_vec();
+    let seeds = [current, previous];
+    let authentic = |bytes: &[u8]| Heartbeat::parse(bytes).filter(|it| it.is_signed_with(&key));
+    assert!(seeds.iter().all(|it| authentic(it).is_some()));
+    let sent = entries();
+    let without_tenures = sent.map(|it| Entry { tenure: None, ..it });
+    harness::fuzz_decoder(&seeds, |bytes| {
+        if let Some(heartbeat) = authentic(bytes) {
+            // The MAC is in the Ethernet header, which is not signed.
+            assert_eq!(heartbeat.sender.id, SENDER.id);
+            assert!(heartbeat.entries == sent || heartbeat.entries == without_tenures);
+        }
+    });
+}

@@ -120,7 +120,9 @@ impl File {
     /// If the file is unreadable or no valid `KubeletConfiguration`. The message names the file.
     pub fn read(path: &Path) -> Result<Self, String> {
         let fail = |error: String| format!("{}: {error}", path.display());
-        let bytes = std::fs::read(path).map_err(|error| fail(error.to_string()))?;
+        let bytes = std::fs::File::open(path)
+            .and_then(osutil::fs::read_settings)
+            .map_err(|error| fail(error.to_string()))?;
         let (json, _) =
             api::wire::yaml::to_json(&bytes).map_err(|error| fail(error.to_string()))?;
         let tree: serde_json::Value =

@@ -97,7 +97,7 @@ fn read(directory: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
         if is_hidden || !path.is_file() {
             continue;
         }
-        let contents = fs::read(&path).map_err(manifest::Error::Read);
+        let contents = osutil::fs::read(&path).map_err(manifest::Error::Read);
         match contents.and_then(|bytes| manifest::pod(&bytes, &path, node)) {
             Ok(pod) if !names.insert(Key::of(&pod.metadata)) => {
                 tracing::warn!(path = %path.display(), "skipping a static pod manifest: another one has the same pod name");

@@ -65,7 +65,9 @@ struct Backend {
 
 /// Reads the file into the flags. A flag that is on the command line takes precedence.
 pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> Result<(), String> {
-    let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
+    let bytes = std::fs::File::open(path)
+        .and_then(osutil::fs::read_settings)
+        .map_err(|error| error.to_string())?;
     let (json, _) = api::wire::yaml::to_json(&bytes).map_err(|error| error.to_string())?;
     let tree: Value = serde_json::from_slice(&json).map_err(|error| error.to_string())?;
     let (version, kind) = (&tree["apiVersion"], &tree["kind"]);

@@ -21,6 +21,9 @@ use super::reference::Reference;
 const INDEX: &str = "index.json";
 /// The entry point of Docker's legacy format.
 const MANIFEST: &str = "manifest.json";
+/// Limits on what is kept in memory, since many entries may name the same file.
+const MAX_IMAGES: usize = 10_000;
+const MAX_METADATA_BYTES: usize = 64 << 20;
 /// The pseudo file name of the archive itself.
 const WHOLE_ARCHIVE: &str = "";
 /// The maximum size of an index, manifest or config.
@@ -129,10 +132,22 @@ impl Archive {
         let saved = gojson::Document::parse(&bytes)
             .and_then(|document| document.root().list(docker_manifest))
             .map_err(|error| self.invalid(format!("manifest.json: {error}")))?;
-        saved
-            .into_iter()
-            .map(|saved| self.docker_images(saved))
-            .collect()
+        let mut images = Vec::new();
+        for saved in saved {
+            images.push(self.docker_images(saved)?);
+            self.check_configs(&images)?;
+        }
+        Ok(images)
+    }
+
+    fn check_configs(&self, images: &[ArchivedImage]) -> Result<(), Error> {
+        let bytes: usize = images.iter().map(|it| it.config.len()).sum();
+        match images.len() <= MAX_IMAGES && bytes <= MAX_METADATA_BYTES {
+            true => Ok(()),
+            false => {
+                Err(self.invalid("an archive may have 10,000 images, and 64 MiB of their configs"))
+            }
+        }
     }
 
     /// The archive's only image, or an image built from the archive as a root file system.
@@ -266,6 +281,7 @@ impl Archive {
                     })
                     .collect(),
             });
+            self.check_configs(&images)?;
         }
         if images.is_empty() && foreign {
             return Err(self.invalid("no match for platform in manifest: not found"));
@@ -373,7 +389,7 @@ fn name(entry: &Descriptor) -> Option<Reference> {
 fn index(file: &File) -> io::Result<HashMap<String, Member>> {
     let mut index = HashMap::new();
     let size = file.metadata()?.len();
-    let mut at = 0;
+    let (mut at, mut bytes) = (0, 0);
     loop {
         // A new reader for each header skips the file data.
         let mut reader = Reader::new(Section {
@@ -397,6 +413,12 @@ fn index(file: &File) -> io::Result<HashMap<String, Member>> {
             }
             _ => continue,
         };
+        bytes += size_of::<(String, Member)>() + 2 * path.len() + entry.link.len();
+        if bytes > 4 * MAX_METADATA_BYTES {
+            return Err(io::Error::other(
+                "the names of an archive's files may take 256 MiB",
+            ));
+        }
         index.insert(path, member);
     }
 }

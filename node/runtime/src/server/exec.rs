@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use proto::cri::{ExecSyncRequest, ExecSyncResponse};
 use rustix::pipe::{PipeFlags, pipe_with};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{Error, Runtime, State, shim};
 use crate::message::{Ended, Kill, Request, Started};
@@ -13,6 +14,10 @@ use crate::stream::Stream;
 
 /// The limit on each output stream of a command; the rest is discarded.
 const OUTPUT_MAX: usize = 16 << 20;
+/// Every stream may keep this much. The kubelet uses 10 KiB of a probe's output.
+const PIECE: usize = 64 << 10;
+/// The further pieces that all streams share. This memory is outside the pods' limits.
+static PIECES: Semaphore = Semaphore::const_new(4 * OUTPUT_MAX / PIECE);
 
 /// How long to drain the output of an exited command, if other processes keep it open.
 pub(super) const DRAIN_MAX: Duration = Duration::from_secs(10);
@@ -65,7 +70,7 @@ impl Runtime {
                 "failed to exec in container: timeout {seconds}s exceeded: context deadline exceeded"
             )))
         };
-        let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+        let (mut stdout, mut stderr) = (Output::default(), Output::default());
         let exit_code = {
             let drained =
                 async { tokio::join!(read(&output, &mut stdout), read(&errors, &mut stderr)) };
@@ -84,8 +89,8 @@ impl Runtime {
             tokio::join!(discard(output), discard(errors))
         }));
         Ok(ExecSyncResponse {
-            stdout: stdout.into(),
-            stderr: stderr.into(),
+            stdout: stdout.bytes.into(),
+            stderr: stderr.bytes.into(),
             exit_code,
         })
     }
@@ -108,11 +113,25 @@ fn pipe() -> Result<(Stream, OwnedFd), Error> {
     Ok((Stream::new(read)?, write))
 }
 
-async fn read(stream: &Stream, all: &mut Vec<u8>) {
-    let mut buffer = vec![0; 16 << 10];
+/// The beginning of a stream.
+#[derive(Default)]
+struct Output {
+    bytes: Vec<u8>,
+    held: Vec<SemaphorePermit<'static>>,
+}
+
+async fn read(stream: &Stream, all: &mut Output) {
+    let (mut buffer, mut limit) = (vec![0; 16 << 10], OUTPUT_MAX);
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
-        let remaining = OUTPUT_MAX - all.len();
-        all.extend_from_slice(&buffer[..length.min(remaining)]);
+        let length = length.min(limit - all.bytes.len());
+        if all.bytes.len() + length > (all.held.len() + 1) * PIECE {
+            let Ok(permit) = PIECES.try_acquire() else {
+                limit = all.bytes.len();
+                continue;
+            };
+            all.held.push(permit);
+        }
+        all.bytes.extend_from_slice(&buffer[..length]);
     }
 }
 

@@ -229,7 +229,7 @@ impl Catalog {
             }
             bail!(
                 "earlier backups have lost data, which keeps old files from being deleted: run `restic --repo {} forget {}`",
-                osutil::shell::word(self.location(repository)),
+                osutil::shell::word(self.storage.restic_location(repository)),
                 Vec::from_iter(broken.iter().map(Backup::short_id)).join(" ")
             );
         }

@@ -16,11 +16,15 @@ use tonic::Status;
 
 /// The capacity of the cache, as in etcd.
 const MAX_ENTRIES: NonZeroUsize = NonZeroUsize::new(2048).expect("not zero");
+/// etcd has no such limit.
+const MAX_BYTES: usize = 64 << 20;
 
 /// An LRU cache of Range responses, keyed by request.
 pub(super) struct Cache {
     entries: LruCache<Vec<u8>, Entry>,
     compacted: i64,
+    /// The sum of the entries' bytes.
+    bytes: usize,
 }
 
 struct Entry {
@@ -29,6 +33,7 @@ struct Entry {
     /// Responses for a fixed revision never change.
     is_latest: bool,
     reply: pb::RangeResponse,
+    bytes: usize,
 }
 
 impl Default for Cache {
@@ -36,6 +41,7 @@ impl Default for Cache {
         Self {
             entries: LruCache::new(MAX_ENTRIES),
             compacted: -1,
+            bytes: 0,
         }
     }
 }
@@ -51,7 +57,7 @@ impl Cache {
     ) -> Result<Option<pb::RangeResponse>, Status> {
         let name = name(request);
         if request.revision > 0 && request.revision < self.compacted {
-            self.entries.pop(&name);
+            self.remove(&name);
             return Err(Status::out_of_range(
                 "etcdserver: mvcc: required revision has been compacted",
             ));
@@ -69,8 +75,21 @@ impl Cache {
             end: request.range_end.clone(),
             is_latest: request.revision == 0,
             reply: reply.clone(),
+            bytes: 2 * request.encoded_len() + reply.encoded_len() + size_of_val(&*reply.kvs),
         };
-        self.entries.put(name(request), entry);
+        self.bytes += entry.bytes;
+        let mut displaced = self.entries.push(name(request), entry);
+        loop {
+            self.bytes -= displaced.map_or(0, |it| it.1.bytes);
+            if self.bytes <= MAX_BYTES {
+                return;
+            }
+            displaced = self.entries.pop_lru();
+        }
+    }
+
+    fn remove(&mut self, name: &[u8]) {
+        self.bytes -= self.entries.pop(name).map_or(0, |it| it.bytes);
     }
 
     /// Evicts the responses that a write to the range may have changed.
@@ -81,7 +100,7 @@ impl Cache {
             .filter(|(_, entry)| entry.is_latest && overlap((&entry.key, &entry.end), (key, end)));
         let changed: Vec<Vec<u8>> = changed.map(|(name, _)| name.clone()).collect();
         for name in changed {
-            self.entries.pop(&name);
+            self.remove(&name);
         }
     }
 

@@ -246,6 +246,11 @@ impl Flags {
         let received = limit(self.max_recv_bytes, i32::MAX as usize);
         (limit(self.max_send_bytes, 2 * 1024 * 1024), received)
     }
+
+    /// The largest request that is received. Up to it, one that cannot be forwarded gets the error that etcd gives.
+    pub(super) fn request_bytes_max(&self) -> usize {
+        self.message_bytes_max().0.saturating_add(4 << 20)
+    }
 }
 
 fn version(name: &str) -> Result<Option<Version>, String> {

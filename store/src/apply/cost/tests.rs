@@ -64,3 +64,30 @@ fn a_branch_that_is_not_taken_needs_no_memory() {
     assert_eq!(reply_reads(&command).len(), 1);
     assert!(expected_reply_reads(&state, &command).is_empty());
 }
+
+#[test]
+fn a_put_counts_for_each_read_of_its_key() {
+    let op = |request| pb::RequestOp {
+        request: Some(request),
+    };
+    let read = |key: &'static str, end: &'static str| {
+        op(Request::RequestRange(pb::RangeRequest {
+            key: key.into(),
+            range_end: end.into(),
+            ..Default::default()
+        }))
+    };
+    let put = op(Request::RequestPut(pb::PutRequest {
+        key: "b".into(),
+        value: vec![0; 1 << 20].into(),
+        ..Default::default()
+    }));
+    let reads = [("b", ""), ("a", "c"), ("a", "\0"), ("a", "b"), ("c", "")];
+    let mut success = vec![put];
+    success.extend(reads.map(|(key, end)| read(key, end)));
+    let command = Command::Txn(pb::TxnRequest {
+        success,
+        ..Default::default()
+    });
+    assert_eq!(own_put_bytes(&command, &reply_reads(&command)) >> 20, 3);
+}

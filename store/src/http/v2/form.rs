@@ -7,6 +7,9 @@ use axum::http::{Method, Uri};
 
 use crate::http::percent::decode;
 
+/// The API knows about fifteen.
+const FIELDS_MAX: usize = 1000;
+
 /// Form fields; the first of duplicate names wins.
 #[derive(Debug, Default)]
 pub(super) struct Form(Vec<(String, String)>);
@@ -38,6 +41,9 @@ impl Form {
             }
             if pair.is_empty() {
                 continue;
+            }
+            if self.0.len() == FIELDS_MAX {
+                return Err(format!("the form has more than {FIELDS_MAX} fields"));
             }
             let equals = pair.iter().position(|byte| *byte == b'=');
             let (name, value) = match equals {

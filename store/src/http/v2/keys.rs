@@ -16,6 +16,8 @@ use crate::v2::{self, Action, Code, Error, Event, KEYS, path};
 
 /// The maximum number of segments in a key. etcd has no limit, but its clients could not decode deeper nesting.
 const SEGMENTS_MAX: usize = 512;
+/// Each directory above a key stores its own path, so a key may take 256 times its length.
+const KEY_BYTES_MAX: usize = 16 << 10;
 
 /// The operation requested on a key.
 pub(super) enum Operation {
@@ -131,6 +133,10 @@ pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest
     let path = path::clean(&format!("{KEYS}{key}"));
     if path.matches('/').count() > SEGMENTS_MAX {
         let why = format!("key has more than {SEGMENTS_MAX} path segments");
+        return Err(Error::of_request(Code::InvalidForm, why));
+    }
+    if key.len() > KEY_BYTES_MAX && [Method::PUT, Method::POST].contains(method) {
+        let why = format!("key has more than {KEY_BYTES_MAX} bytes");
         return Err(Error::of_request(Code::InvalidForm, why));
     }
     let index = |name: &str| {

@@ -375,3 +375,16 @@ proptest! {
         prop_assert_eq!(checked.is_err(), expected);
     }
 }
+
+#[test]
+fn nesting_does_not_multiply_the_operations_without_limit() {
+    let times = |count, inner: pb::RequestOp| branches(vec![inner; count], Vec::new());
+    let nested = |count, inner| times(count, op(Request::RequestTxn(inner)));
+    txn(&nested(64, times(64, get_of("a"))), 128).unwrap();
+    let refused = txn(&nested(30, nested(30, times(30, get_of("a")))), 128);
+    assert_eq!(
+        refused.unwrap_err().message(),
+        status::too_many_ops().message()
+    );
+    txn(&times(20_000, get_of("a")), 20_000).unwrap();
+}

@@ -6,10 +6,10 @@ use std::fmt;
 use super::owners::ManagerKey;
 use super::prune::PruneError;
 use super::versions::ConvertError;
-use crate::apply::element::show;
 use crate::apply::fields::FieldSet;
 use crate::apply::typed::Errors;
 use crate::go;
+use crate::validate::bound::Tally;
 
 /// Why an apply is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -128,17 +128,16 @@ impl From<TrackError> for ApplyError {
 
 impl From<&[ManagerConflict]> for Conflicts {
     fn from(by_manager: &[ManagerConflict]) -> Self {
+        let mut tally = Tally::default();
         let conflicts = by_manager.iter().flat_map(|conflict| {
             let manager = name(&conflict.owner);
-            conflict
-                .fields
-                .paths()
-                .into_iter()
-                .map(move |path| Conflict {
-                    id: conflict.id.clone(),
-                    manager: manager.clone(),
-                    field: show(&path),
-                })
+            let mut fields = Vec::new();
+            conflict.fields.show_paths("", &mut tally, &mut fields);
+            fields.into_iter().map(move |field| Conflict {
+                id: conflict.id.clone(),
+                manager: manager.clone(),
+                field,
+            })
         });
         Self(conflicts.collect())
     }

@@ -3,6 +3,9 @@
 use std::fmt;
 
 use crate::apply::element::PathElement;
+use crate::validate::bound::Tally;
+
+const ERRORS_MAX: usize = 100;
 
 /// Pairs of path and message. Paths are built while the recursion unwinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,16 +14,17 @@ pub(in crate::apply) struct Errors(Vec<(String, String)>);
 impl Errors {
     /// Adds an error at the current path.
     pub(super) fn push(&mut self, text: impl Into<String>) {
-        self.0.push((String::new(), text.into()));
+        self.append(Self(vec![(String::new(), text.into())]));
     }
 
     /// Adds an error at a child of the current path.
     pub(super) fn push_at(&mut self, element: &PathElement, text: &str) {
-        self.0.push((element.to_string(), text.into()));
+        self.append(Self(vec![(element.to_string(), text.into())]));
     }
 
     pub(super) fn append(&mut self, other: Self) {
-        self.0.extend(other.0);
+        let room = ERRORS_MAX - self.0.len();
+        self.0.extend(other.0.into_iter().take(room));
     }
 
     /// Runs `check` on a child, and prepends `element` to the paths of the errors that it adds.
@@ -31,8 +35,15 @@ impl Errors {
     ) -> T {
         let from = self.0.len();
         let result = check(self);
-        for (path, _) in &mut self.0[from..] {
-            path.insert_str(0, &element.to_string());
+        if self.0.len() > from {
+            // Each error repeats the element, which may be a long key.
+            let (element, mut tally) = (element.to_string(), Tally::default());
+            let errors = self.0[from..].iter();
+            let kept = errors.take_while(|it| tally.admits_bytes(element.len() + it.0.len()));
+            self.0.truncate(from + kept.count());
+            for (path, _) in &mut self.0[from..] {
+                path.insert_str(0, &element);
+            }
         }
         result
     }
@@ -64,4 +75,13 @@ impl fmt::Display for Errors {
             }
         }
     }
+}
+
+#[test]
+fn a_long_key_is_not_repeated_for_every_error() {
+    let mut errors = Errors::default();
+    errors.within(&"k".repeat(500_000), |errors| {
+        (0..1000).for_each(|_| errors.push("wrong"))
+    });
+    assert_eq!(errors.0.len(), 3);
 }

@@ -8,6 +8,7 @@ use super::compile::Node;
 use super::{correlate, format, number};
 use crate::status::field::{Error, Kind, Path};
 use crate::status::text;
+use crate::validate::bound::Tally;
 
 /// The result of validating a value.
 #[derive(Default)]
@@ -15,11 +16,14 @@ pub(super) struct Outcome {
     pub(super) errors: Vec<Error>,
     /// The number of checks run. If no alternative matches, the one with the highest count is reported.
     matches: u32,
+    tally: Tally,
 }
 
 impl Outcome {
     pub(super) fn merge(&mut self, other: Self) {
-        self.errors.extend(other.errors);
+        let errors = other.errors.into_iter();
+        self.errors
+            .extend(errors.take_while(|it| self.tally.admits(it)));
         self.matches += other.matches;
     }
 
@@ -35,7 +39,10 @@ impl Outcome {
         } else {
             Path::new(name)
         };
-        self.errors.push(Error::new(kind, &path, value, detail));
+        let error = Error::new(kind, &path, value, detail);
+        if self.tally.admits(&error) {
+            self.errors.push(error);
+        }
     }
 
     pub(super) fn invalid(&mut self, name: &str, value: Value, rest: &str) {
@@ -73,8 +80,8 @@ fn schema(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcom
     let found = all_constraints(node, name, value, old);
     if found.fails() && old.is_some_and(|old| correlate::is_unchanged(node, value, old)) {
         return Outcome {
-            errors: Vec::new(),
             matches: found.matches,
+            ..Outcome::default()
         };
     }
     found

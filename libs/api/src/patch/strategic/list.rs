@@ -12,6 +12,9 @@ use super::{as_map, merge_map, no_merge_key, unknown_directive};
 use crate::go;
 use crate::patch::PatchError;
 
+/// How often a patch may name one item. Each time, the item's own lists are merged again.
+const REPEATS_MAX: usize = 32;
+
 /// How a list is merged.
 pub(super) struct Merging<'a> {
     /// The schema of the items.
@@ -185,6 +188,7 @@ fn merge_objects(
             indexes.entry(value).or_insert(at);
         }
     }
+    let mut merges = HashMap::new();
     for item in patch {
         let Value::Object(item) = item else {
             continue;
@@ -195,6 +199,14 @@ fn merge_objects(
         let value = Identity::of(value)?;
         match indexes.get(&value) {
             Some(at) => {
+                let count = merges.entry(*at).or_insert(0);
+                *count += 1;
+                if *count > REPEATS_MAX {
+                    return Err(PatchError::TooLarge(format!(
+                        "a list of the patch has the same {} more than {REPEATS_MAX} times",
+                        how.key
+                    )));
+                }
                 let old: Map<String, Value> = match merged[*at].take() {
                     Value::Object(old) => old,
                     _ => Map::new(),

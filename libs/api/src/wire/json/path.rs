@@ -10,6 +10,8 @@ use crate::wire::names::{self, Step};
 
 /// More problems than these are not reported (Kubernetes' bound).
 const PROBLEMS_MAX: usize = 100;
+/// Nor any after this much text, since each repeats its whole path.
+const BYTES_MAX: usize = 1 << 20;
 
 /// The current path, and the strict decoding errors so far.
 #[derive(Default)]
@@ -17,6 +19,8 @@ pub(super) struct Path<'s, 'a> {
     steps: Vec<Step<'s, 'a>>,
     problems: Vec<String>,
     seen: HashSet<String>,
+    /// The length of all problems, also of repeated ones.
+    bytes: usize,
     /// Above zero within values whose own decoders are not strict.
     pub(super) quiet: usize,
 }
@@ -43,7 +47,7 @@ impl<'s, 'a> Path<'s, 'a> {
     }
 
     fn problem(&mut self, what: &str, key: &str) {
-        if self.quiet > 0 || self.problems.len() >= PROBLEMS_MAX {
+        if self.quiet > 0 || self.problems.len() >= PROBLEMS_MAX || self.bytes > BYTES_MAX {
             return;
         }
         let mut path = String::new();
@@ -67,6 +71,7 @@ impl<'s, 'a> Path<'s, 'a> {
         }
         path.push_str(key);
         let text = format!("{what} field {}", quote(&path));
+        self.bytes += text.len();
         if self.seen.insert(text.clone()) {
             self.problems.push(text);
         }

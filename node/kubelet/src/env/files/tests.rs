@@ -42,3 +42,23 @@ fn a_file_is_read_only_from_within_its_volume() {
     assert_eq!(get("absent").unwrap(), None);
     assert!(get("link").is_err());
 }
+
+#[test]
+fn mutated_files_round_trip() {
+    let seeds = [
+        "# database\nHOST='db.example'\r\n  PORT = '5432' # default\nEMPTY=\n",
+        "MOTD='first line\nsecond = #line'\nMOTD='repeated'",
+    ];
+    assert!(seeds.iter().all(|it| parse(it.as_bytes()).is_ok()));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        if let Ok(variables) = parse(bytes) {
+            let mut written = Vec::new();
+            for (name, value) in &variables {
+                written.extend_from_slice(format!("{name}='").as_bytes());
+                written.extend_from_slice(value);
+                written.extend_from_slice(b"'\n");
+            }
+            assert_eq!(parse(&written).unwrap(), variables);
+        }
+    });
+}

@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ContainerStatus;
 use tokio::sync::mpsc;
 
+use super::line::Line;
 use super::options::{Options, Since};
 use super::{instance, read};
 
@@ -216,4 +217,21 @@ async fn a_follower_that_misses_several_rotations_and_the_exit_gets_every_line_a
         assert_eq!(receiver.recv().await, Some(Bytes::from(line)));
     }
     assert_eq!(receiver.recv().await, None);
+}
+
+#[test]
+fn mutated_lines_round_trip() {
+    let seeds = [
+        "2026-01-02T03:04:05.123456789Z stdout F listening on :8080\n",
+        "2026-01-02T04:04:05+01:00 stderr P:more the first half\n",
+        "2026-01-02T03:04:05Z stdout F \n",
+    ];
+    assert!(seeds.iter().all(|it| Line::read(it.as_bytes()).is_some()));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        if let Some(line) = Line::read(bytes) {
+            let mut written = format!("{} {} F ", line.time, line.stream).into_bytes();
+            written.extend_from_slice(line.text);
+            assert_eq!(Line::read(&written), Some(line));
+        }
+    });
 }

@@ -150,3 +150,26 @@ fn the_user_is_read_in_any_case_or_else_refused() {
         "failed to read image config: config.User must be a string"
     );
 }
+
+#[test]
+fn mutated_documents_have_only_digests_that_are_safe_as_file_names() {
+    let (digest, host) = (Digest::of(b"content"), platform("arm64", "v8"));
+    let blob = json!({"digest": digest, "size": 7, "annotations": {"a": "b"}});
+    let entry = json!({"digest": digest, "platform": platform("arm", "v7")});
+    let manifest = json!({"schemaVersion": 2, "config": blob, "layers": [blob]});
+    let seeds = [manifest, json!({"manifests": [entry]})].map(|it| it.to_string().into_bytes());
+    assert!(seeds.iter().all(|it| Document::parse(it).is_ok()));
+    harness::fuzz_decoder(&seeds, |bytes| {
+        let descriptors = match Document::parse(bytes) {
+            Ok(Document::Index(entries)) => entries,
+            Ok(Document::Manifest(it)) => [vec![it.config], it.layers].concat(),
+            Err(_) => return,
+        };
+        for hex in descriptors.iter().map(|it| it.digest.hex()) {
+            assert!(hex.len() == 64 && hex.bytes().all(|it| it.is_ascii_hexdigit()));
+        }
+        for chosen in suitable(&descriptors, &host) {
+            assert!(chosen.platform.iter().all(|it| it.os() == host.os()));
+        }
+    });
+}

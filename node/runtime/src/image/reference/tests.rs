@@ -63,3 +63,20 @@ fn invalid_references_are_rejected() {
     );
     assert!(complete("Nginx").ends_with("repository name must be lowercase"));
 }
+
+#[test]
+fn mutated_references_round_trip() {
+    let pinned = format!("registry.example:5000/team/app:v1.2@{DIGEST}");
+    let seeds = [
+        "web",
+        "index.docker.io/a__b/c--d:1_x",
+        "[::1]:5000/a.b",
+        pinned.as_str(),
+    ];
+    assert!(seeds.iter().all(|it| Reference::parse(it).is_ok()));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        if let Ok(reference) = Reference::parse(&String::from_utf8_lossy(bytes)) {
+            assert_eq!(Reference::parse(&reference.to_string()).unwrap(), reference);
+        }
+    });
+}

@@ -73,3 +73,25 @@ fn ids_out_of_range_are_errors_wherever_they_come_from() {
     let last = resolve(&user("last", &[], true), passwd, group).unwrap();
     assert_eq!((last.uid, last.gid), (2_147_483_647, 2_147_483_647));
 }
+
+#[test]
+fn mutated_files_yield_only_ids_in_range() {
+    // One more digit, or one changed bit, takes these IDs out of range.
+    let edge = "web:x:2147483647:2147483646::\n\nlogs:x:2147483645:web\n";
+    let seeds = [format!("{PASSWD}\n{GROUP}"), edge.to_owned()];
+    let find = |name: &str, files: &str| {
+        let (passwd, group) = files.split_once("\n\n").unwrap_or((files, GROUP));
+        resolve(&user(name, &[], true), passwd, group)
+    };
+    assert!(seeds.iter().all(|it| find("web:logs", it).is_ok()));
+    harness::fuzz_decoder(&seeds.map(String::into_bytes), |bytes| {
+        let files = String::from_utf8_lossy(bytes);
+        let results = ["web", "web:logs", "101"].map(|name| find(name, &files));
+        for found in results.into_iter().flatten() {
+            assert!(i32::try_from(found.uid).is_ok());
+            assert!(found.groups.iter().all(|it| i32::try_from(*it).is_ok()));
+            assert_eq!(found.groups[0], found.gid);
+            assert!(!found.home.is_empty());
+        }
+    });
+}

@@ -54,3 +54,23 @@ fn compacted_revisions_are_not_served() {
         "etcdserver: mvcc: required revision has been compacted"
     );
 }
+
+#[test]
+fn large_responses_displace_older_ones() {
+    let pair = proto::mvccpb::KeyValue {
+        value: vec![0; MAX_BYTES / 4].into(),
+        ..Default::default()
+    };
+    let reply = pb::RangeResponse {
+        kvs: vec![pair],
+        ..Default::default()
+    };
+    let mut cache = Cache::default();
+    for key in ["a", "b", "c", "d", "d"] {
+        cache.add(&read(key, b"", 0), &reply);
+    }
+    assert_eq!(cache.len(), 3);
+    assert!(!kept(&mut cache, &read("a", b"", 0)));
+    cache.invalidate(b"a", &[0]);
+    assert_eq!(cache.bytes, 0);
+}

@@ -27,3 +27,9 @@ fn errors_have_gos_messages() {
     assert_eq!((form.number("a"), form.number("c")), (Err(()), Err(())));
     assert_eq!(form.flag("b"), Err(()));
 }
+
+#[test]
+fn the_fields_are_limited() {
+    read(Method::PUT, "", &"a&".repeat(FIELDS_MAX)).unwrap();
+    read(Method::PUT, "b", &"a&".repeat(FIELDS_MAX)).unwrap_err();
+}

@@ -45,3 +45,23 @@ fn credentials_are_sent_only_to_their_host() {
     };
     assert!(Credentials::of(&invalid, "a").is_err());
 }
+
+#[test]
+fn mutated_challenges_round_trip() {
+    let seeds = [
+        r#"Bearer realm="https://auth.example/token",service=registry, scope="repository:a:pull""#,
+        r#"Basic Realm="the \"inner\" \\ registry",charset=UTF-8"#,
+    ];
+    assert!(seeds.iter().all(|it| parse(it).is_some()));
+    harness::fuzz_decoder(&seeds.map(Vec::from), |bytes| {
+        let Some(challenge) = parse(&String::from_utf8_lossy(bytes)) else {
+            return;
+        };
+        let quoted = challenge.parameters.iter().map(|(key, value)| {
+            let escaped = value.replace('\\', "\\\\").replace('"', "\\\"");
+            format!("{key}=\"{escaped}\"")
+        });
+        let header = format!("Bearer {}", Vec::from_iter(quoted).join(","));
+        assert_eq!(parse(&header).unwrap().parameters, challenge.parameters);
+    });
+}
