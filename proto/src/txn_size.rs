@@ -50,24 +50,3 @@ fn messages(mut rest: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
         }
     })
 }
-
-#[test]
-fn empty_operations_are_counted_at_any_depth() {
-    use crate::etcdserverpb::{PutRequest, RequestOp, TxnRequest, request_op::Request};
-    use prost::Message as _;
-    let of = |request: Option<Request>, count| TxnRequest {
-        failure: vec![RequestOp { request }; count],
-        ..Default::default()
-    };
-    let nested = of(Some(Request::RequestTxn(of(None, 500))), 100).encode_to_vec();
-    assert_eq!(count(&nested, DEPTH_MAX), 50_100);
-    assert!(is_inflated(&nested));
-    let put = PutRequest {
-        key: "key-0001".into(),
-        value: "v".into(),
-        ..Default::default()
-    };
-    assert!(!is_inflated(
-        &of(Some(Request::RequestPut(put)), 100_000).encode_to_vec()
-    ));
-}

@@ -17,6 +17,7 @@ mod disk_space;
 mod idle_timeout;
 pub mod inline_executor;
 mod poll_gate;
+mod receive_budget;
 pub mod threads;
 mod throttle;
 pub mod version;

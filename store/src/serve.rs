@@ -28,7 +28,6 @@ mod measured;
 mod messages;
 mod placement;
 mod read_ahead;
-pub(crate) mod receive_budget;
 mod reject;
 mod sniff;
 mod socket;

@@ -6,6 +6,7 @@ pub mod field;
 mod generic;
 mod json;
 mod reason;
+pub(crate) mod tally;
 pub mod text;
 
 use std::collections::HashSet;
@@ -210,7 +211,7 @@ impl Status {
     /// 422: the object failed validation. `kind` is its kind, without the group.
     #[must_use]
     pub fn invalid(group: &str, kind: &str, name: &str, errors: &[field::Error]) -> Self {
-        let mut tally = crate::validate::bound::Tally::default();
+        let mut tally = tally::Tally::default();
         let errors = &errors[..errors.iter().take_while(|it| tally.admits(it)).count()];
         let subject = format!("{} {} is invalid", full(group, kind), text::quote(name));
         let message = match field::aggregate(errors) {

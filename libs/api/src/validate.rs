@@ -9,7 +9,7 @@ pub mod admission;
 mod amounts;
 mod api_service;
 mod autoscaler;
-pub(crate) mod bound;
+mod bound;
 mod certificate;
 mod condition;
 mod config_map;

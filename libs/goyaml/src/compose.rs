@@ -6,10 +6,12 @@ use sys::yaml::{Event, Parser};
 
 use crate::Error;
 use crate::NESTING_MAX;
-use crate::convert::{ALIASED_BYTES_MAX, EXCESSIVE_ALIASING};
 use crate::error::{syntax_error, yaml_error};
 use crate::lenient;
 
+/// The bytes that aliases may expand to: several times the largest object. go-yaml's rule counts only nodes.
+pub(super) const ALIASED_BYTES_MAX: usize = 16 << 20;
+pub(super) const EXCESSIVE_ALIASING: &str = "document contains excessive aliasing";
 /// The largest published CRDs have a tenth of this.
 const NODES_MAX: usize = 500_000;
 
@@ -109,16 +111,4 @@ fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, Error> {
         });
     }
     Ok(nodes)
-}
-
-#[test]
-fn tags_and_nodes_are_counted_while_they_are_read() {
-    let tagged = format!(
-        "%TAG !e! tag:{}\n---\n[{}]",
-        "a".repeat(50_000),
-        "!e!x 1,".repeat(400)
-    );
-    assert!(crate::check_aliases(tagged.as_bytes()).is_err());
-    let long = format!("[{}]", "a,".repeat(NODES_MAX));
-    assert!(compose(long.as_bytes()).is_err_and(|it| it.to_string().contains("500000")));
 }

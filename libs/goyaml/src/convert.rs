@@ -6,15 +6,11 @@ use gocompat::quote::quote;
 use serde_json::{Map, Value};
 
 use crate::NESTING_MAX;
-use crate::compose::{Kind, Node};
+use crate::compose::{ALIASED_BYTES_MAX, EXCESSIVE_ALIASING, Kind, Node};
 use crate::error::yaml_error;
 use crate::float;
 use crate::resolve::{self, Scalar};
 use crate::{Document, Error};
-
-/// The bytes that aliases may expand to: several times the largest object. go-yaml's rule counts only nodes.
-pub(super) const ALIASED_BYTES_MAX: usize = 16 << 20;
-pub(super) const EXCESSIVE_ALIASING: &str = "document contains excessive aliasing";
 
 /// Converts the nodes of a document.
 pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Document, Error> {

@@ -61,7 +61,7 @@ pub fn check_aliases(bytes: &[u8]) -> Result<(), Error> {
         .any(|it| b"*%".contains(it))
         .then(|| read(bytes))
     {
-        Some(Err(error)) if error.0.ends_with(convert::EXCESSIVE_ALIASING) => Err(error),
+        Some(Err(error)) if error.0.ends_with(compose::EXCESSIVE_ALIASING) => Err(error),
         _ => Ok(()),
     }
 }

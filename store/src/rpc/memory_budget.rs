@@ -10,7 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 use super::{memory_limit, status};
-use crate::serve::receive_budget::ReceiveBudget;
+use crate::receive_budget::ReceiveBudget;
 
 /// Responses up to this size are not counted, so small requests never wait.
 const FREE: usize = 1 << 20;

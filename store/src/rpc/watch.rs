@@ -21,7 +21,7 @@ use super::inline_stream::{InlineStream, Outbox};
 use super::leaderless::Guarded;
 use super::{Member, status};
 use crate::poll_gate::PollGate;
-use crate::serve::receive_budget::Share;
+use crate::receive_budget::Share;
 use crate::watch::{Spec, Stream, Update};
 
 /// The ID in responses that concern no watch.

@@ -7,9 +7,8 @@ use super::godebug;
 use super::http1::{Drained, Escaping, UNREAD_BYTES_MAX};
 use super::listen::Traffic;
 use super::measured::{Measured, Meter, outcome};
-use super::messages::Messages;
+use super::messages::{Messages, charged};
 use super::read_ahead::{Buffered, ReadAhead};
-use super::receive_budget::ReceiveBudget;
 use super::reject;
 use super::sniff::{Protocol, SNIFF_TIMEOUT, protocol};
 use super::socket::Socket;
@@ -22,6 +21,7 @@ use crate::idle_timeout::IdleTimeout;
 use crate::inline_executor::InlineExecutor;
 use crate::metrics::Grpc;
 use crate::peer;
+use crate::receive_budget::ReceiveBudget;
 use crate::rpc::{CommonName, MemoryPermit};
 use crate::slow::{Origin, Slow};
 use authority::Lenient;
@@ -194,7 +194,7 @@ impl Frontend {
             false => Body::new(body),
         });
         if !STREAMING_REQUESTS.contains(&request.uri().path()) {
-            request = request.map(|body| self.arriving.charge(body));
+            request = request.map(|body| charged(body, self.arriving.share()));
         }
         let mut response = call(&self.services.http, request).await;
         if is_http1 && length > UNREAD_BYTES_MAX as u64 && !response.status().is_success() {

@@ -8,13 +8,14 @@
 //!
 //! A message that declares a length above the limit fails the call at once, with the code and text of grpc-go, which
 //! clients match (tonic's differ). So does a body that ends inside a message, or one that exceeds the [memory
-//! budget](super::receive_budget).
+//! budget](crate::receive_budget).
 
-use super::receive_budget::Share;
 use crate::metrics::Call;
+use crate::receive_budget::Share;
 use crate::rpc::status;
 use crate::slow::Head;
 use bytes::{Buf as _, Bytes};
+use futures::StreamExt as _;
 use http_body::{Body, Frame, SizeHint};
 use prometheus::IntCounter;
 use std::pin::Pin;
@@ -106,6 +107,19 @@ where
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
     }
+}
+
+/// Charges the body of an HTTP request, which is one message, as it is read.
+pub(super) fn charged(body: axum::body::Body, mut share: Share) -> axum::body::Body {
+    let mut bytes = 0;
+    axum::body::Body::from_stream(body.into_data_stream().map(move |data| {
+        let data = data?;
+        bytes += data.len();
+        match share.hold(bytes) {
+            true => Ok(data),
+            false => Err(axum::Error::new(status::too_many_requests().message())),
+        }
+    }))
 }
 
 /// Finds where messages begin.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::encoding::FieldsError;
 use super::element::{Path, PathElement};
-use crate::validate::bound::Tally;
+use crate::status::tally::Tally;
 
 /// A set of fields of an object. A field may be in it without its children, and the other way round.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -16,7 +16,8 @@ fn the_last_survivor_takes_over_and_keeps_the_address_when_the_others_return() {
         let survivor = (first + 2) % 3;
         link.cut_power(first);
         link.cut_power((first + 1) % 3);
-        link.run(1_400);
+        // To the survivor this looks like the loss of its own link, so it waits first.
+        link.run(10_400);
         assert_eq!(link.holder(), survivor, "seed {seed}");
         link.restart(first);
         link.run(10_000);

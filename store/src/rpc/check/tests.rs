@@ -388,3 +388,14 @@ fn nesting_does_not_multiply_the_operations_without_limit() {
     );
     txn(&times(20_000, get_of("a")), 20_000).unwrap();
 }
+
+#[test]
+fn empty_operations_are_counted_at_any_depth_before_they_are_decoded() {
+    let is_inflated = |count, inner: pb::RequestOp| {
+        let request = branches(Vec::new(), vec![inner; count]);
+        proto::txn_size::is_inflated(&prost::Message::encode_to_vec(&request))
+    };
+    let empty = branches(vec![pb::RequestOp::default(); 500], Vec::new());
+    assert!(is_inflated(100, op(Request::RequestTxn(empty))));
+    assert!(!is_inflated(100_000, put_of("key-000001")));
+}

@@ -3,7 +3,7 @@
 use http_body_util::{BodyExt as _, StreamBody};
 
 use super::*;
-use crate::serve::receive_budget::{FREE_BYTES, ReceiveBudget};
+use crate::receive_budget::{FREE_BYTES, ReceiveBudget};
 
 fn message(length: usize) -> Vec<u8> {
     let mut bytes = vec![0];
@@ -87,4 +87,18 @@ async fn partial_large_messages_hold_budget() {
         .unwrap();
     drop(stalled);
     receive(&budget, &[most, rest]).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_body_is_refused_while_others_hold_the_budget() {
+    let budget = ReceiveBudget::new(FREE_BYTES);
+    let read =
+        |bytes| axum::body::to_bytes(charged(vec![0; bytes].into(), budget.share()), usize::MAX);
+    let mut other = budget.share();
+    assert!(other.hold(2 * FREE_BYTES));
+    read(FREE_BYTES).await.unwrap();
+    let refusal = read(FREE_BYTES + 1).await.unwrap_err();
+    assert_eq!(refusal.to_string(), "etcdserver: too many requests");
+    drop(other);
+    read(2 * FREE_BYTES).await.unwrap();
 }

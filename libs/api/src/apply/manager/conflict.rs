@@ -9,7 +9,7 @@ use super::versions::ConvertError;
 use crate::apply::fields::FieldSet;
 use crate::apply::typed::Errors;
 use crate::go;
-use crate::validate::bound::Tally;
+use crate::status::tally::Tally;
 
 /// Why an apply is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::apply::element::PathElement;
-use crate::validate::bound::Tally;
+use crate::status::tally::Tally;
 
 const ERRORS_MAX: usize = 100;
 

@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 use super::compile::Node;
 use super::{correlate, format, number};
 use crate::status::field::{Error, Kind, Path};
+use crate::status::tally::Tally;
 use crate::status::text;
-use crate::validate::bound::Tally;
 
 /// The result of validating a value.
 #[derive(Default)]

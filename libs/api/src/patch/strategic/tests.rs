@@ -160,9 +160,8 @@ fn errors_match_kubernetes() {
 
 #[test]
 fn an_item_is_not_merged_without_end() {
-    let original = json!({"spec": {"containers": [{"name": "a"}]}});
-    let repeated =
-        |count| json!({"spec": {"containers": vec![json!({"name": "a", "image": "b"}); count]}});
+    let original = json!({"containers": [{"name": "a"}]});
+    let repeated = |count| json!({"containers": vec![json!({"name": "a", "image": "b"}); count]});
     pod(&original, &repeated(32)).unwrap();
     assert_eq!(pod(&original, &repeated(33)).unwrap_err().status(), 413);
 }

@@ -221,3 +221,16 @@ proptest! {
         prop_assert_eq!(read_any(printed.as_bytes()).unwrap().value, value, "{}", printed);
     }
 }
+
+#[test]
+fn tags_and_nodes_are_counted_while_they_are_read() {
+    let tagged = format!(
+        "%TAG !e! tag:{}\n---\n[{}]",
+        "a".repeat(50_000),
+        "!e!x 1,".repeat(400)
+    );
+    goyaml::check_aliases(tagged.as_bytes()).unwrap_err();
+    let long = format!("[{}]", "a,".repeat(500_000));
+    let refusal = goyaml::read(long.as_bytes()).unwrap_err().to_string();
+    assert!(refusal.contains("more than 500000"), "{refusal}");
+}

@@ -7,13 +7,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use axum::body::Body;
-use futures::StreamExt as _;
-
-use crate::rpc::status;
-
 /// This many bytes of each message are exempt, so reads, renewals and ordinary writes are always admitted.
-pub(super) const FREE_BYTES: usize = 32 << 10;
+pub(crate) const FREE_BYTES: usize = 32 << 10;
 
 /// The bytes that are left. Clones share them.
 #[derive(Debug, Clone)]
@@ -38,19 +33,6 @@ impl ReceiveBudget {
             held: 0,
         }
     }
-
-    /// Charges an HTTP body, which is one request, as it is read.
-    pub(super) fn charge(&self, body: Body) -> Body {
-        let (mut share, mut bytes) = (self.share(), 0);
-        Body::from_stream(body.into_data_stream().map(move |data| {
-            let data = data?;
-            bytes += data.len();
-            match share.hold(bytes) {
-                true => Ok(data),
-                false => Err(axum::Error::new(status::too_many_requests().message())),
-            }
-        }))
-    }
 }
 
 impl Share {
@@ -74,17 +56,4 @@ impl Drop for Share {
     fn drop(&mut self) {
         self.hold(0);
     }
-}
-
-#[tokio::test]
-async fn a_body_is_refused_while_others_hold_the_budget() {
-    let budget = ReceiveBudget::new(FREE_BYTES);
-    let read = |bytes| axum::body::to_bytes(budget.charge(vec![0; bytes].into()), usize::MAX);
-    let mut other = budget.share();
-    assert!(other.hold(2 * FREE_BYTES));
-    read(FREE_BYTES).await.unwrap();
-    let refusal = read(FREE_BYTES + 1).await.unwrap_err();
-    assert_eq!(refusal.to_string(), "etcdserver: too many requests");
-    drop(other);
-    read(2 * FREE_BYTES).await.unwrap();
 }
