@@ -1,6 +1,6 @@
 //! The `put` command: writes a key.
 
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 
 use gocompat::strconv;
 use proto::etcdserverpb as pb;
@@ -69,14 +69,13 @@ pub(super) fn request(flags: &Parsed, stdin: &mut dyn Read) -> Result<pb::PutReq
     let value = match flags.args.get(1) {
         _ if ignore_value => Vec::new(),
         Some(value) => value.clone(),
-        None => {
-            let mut value = Vec::new();
-            let read = stdin.read_to_end(&mut value);
-            if read.is_err() || value.is_empty() {
-                return Err(Failure::args(USAGE));
+        None => match osutil::fs::read_value(stdin) {
+            Ok(value) if !value.is_empty() => value,
+            Err(why) if why.kind() == ErrorKind::FileTooLarge => {
+                return Err(Failure::args(why.to_string()));
             }
-            value
-        }
+            _ => return Err(Failure::args(USAGE)),
+        },
     };
     let lease = strconv::parse_int(flags.text("lease"), 16)
         .map_err(|why| Failure::args(format!("bad lease ID ({why}), expecting ID in Hex")))?;

@@ -1,6 +1,6 @@
 //! The state of one v2 invocation (streams and flags), and the setup of its client.
 
-use std::io::{Read as _, Write as _};
+use std::io::{ErrorKind, Write as _};
 
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
@@ -196,11 +196,12 @@ impl<'a> Session<'a> {
         if let Some(value) = self.flags.args.get(1) {
             return Ok(value.clone());
         }
-        let mut value = Vec::new();
-        let read = self.io.stdin.read_to_end(&mut value);
-        match read.is_ok() && !value.is_empty() {
-            true => Ok(value),
-            false => fault::report(self.io, fault::BAD_ARGS, "value required"),
+        match osutil::fs::read_value(&mut self.io.stdin) {
+            Ok(value) if !value.is_empty() => Ok(value),
+            Err(why) if why.kind() == ErrorKind::FileTooLarge => {
+                fault::report(self.io, fault::BAD_ARGS, &why.to_string())
+            }
+            _ => fault::report(self.io, fault::BAD_ARGS, "value required"),
         }
     }
 }

@@ -46,6 +46,14 @@ pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
     io::read_to_string(read(path)?.as_slice())
 }
 
+/// Reads all of a stream that becomes a request, which may have up to 128 MiB.
+///
+/// # Errors
+/// As [`read_settings`].
+pub fn read_value(source: impl Read) -> io::Result<Vec<u8>> {
+    read_below(source, 128 << 20, "the input must be smaller than 128 MiB")
+}
+
 fn read_below(source: impl Read, limit: u64, refusal: &str) -> io::Result<Vec<u8>> {
     let (mut bytes, mut limited) = (Vec::new(), source.take(limit));
     limited.read_to_end(&mut bytes)?;

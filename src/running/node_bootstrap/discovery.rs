@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use http_body_util::Limited;
 use jiff::Timestamp;
 use kube::config::AuthInfo;
 use kube::{Client, Config};
@@ -27,6 +28,8 @@ const RBAC_DELAY: Duration = Duration::from_secs(2);
 /// How long a server may be unreachable: the first one restarts when a second one joins.
 const RESTART_DELAY: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A ConfigMap holds 1 MiB, which JSON may double.
+const UNVERIFIED_BYTES_MAX: usize = 2 << 20;
 
 /// A verified server that accepts the token.
 pub(crate) struct Cluster {
@@ -102,7 +105,7 @@ async fn pinned_ca(url: &str, token: &Token) -> anyhow::Result<String> {
     let mut config = Config::new(url.parse()?);
     config.accept_invalid_certs = true;
     config.root_cert = Some(Vec::new());
-    let client = reconcile::client::connect(config)?;
+    let client = with_limited_responses(reconcile::client::connect(config)?);
     let foreign = || format!("the server at {url} belongs to another cluster than the token");
     let (offered, problem) = match when_authorized(|| call::get(&client, CA_PATH)).await {
         Ok(config_map) => {
@@ -132,6 +135,18 @@ async fn pinned_ca(url: &str, token: &Token) -> anyhow::Result<String> {
     offered.into_iter().find(is_pinned).context(problem)
 }
 
+/// For a server that has not proved who it is.
+fn with_limited_responses(client: Client) -> Client {
+    let send = move |request| {
+        let client = client.clone();
+        async move {
+            let response = client.send(request).await;
+            response.map(|it| it.map(|body| Limited::new(body, UNVERIFIED_BYTES_MAX)))
+        }
+    };
+    Client::new(tower::service_fn(send), "default")
+}
+
 /// Why the cluster rejects a token whose checksum is right.
 fn refusal(token: &Token) -> anyhow::Error {
     let cause = match token.expires.filter(|time| *time <= Timestamp::now()) {
@@ -140,4 +155,16 @@ fn refusal(token: &Token) -> anyhow::Error {
     };
     let id = &token.id;
     anyhow!("the token {id} {cause}: create a new one with `pintle token create`")
+}
+
+#[tokio::test]
+async fn an_unverified_server_cannot_send_much() {
+    for (bytes, is_read) in [(1000, true), (UNVERIFIED_BYTES_MAX, false)] {
+        let respond = move |_| async move {
+            let body = serde_json::to_vec(&"a".repeat(bytes));
+            body.map(|it| http::Response::new(kube::client::Body::from(it)))
+        };
+        let client = with_limited_responses(Client::new(tower::service_fn(respond), "default"));
+        assert_eq!(call::get(&client, CA_PATH).await.is_ok(), is_read);
+    }
 }

@@ -37,9 +37,9 @@ pub(super) async fn execute(
     request: Request<Body>,
     bytes_max: usize,
 ) -> Result<Response<Body>, Status> {
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
     let deadline = timeout(&parts.headers)?.and_then(|after| Instant::now().checked_add(after));
-    let requests = Requests::new(body, bytes_max);
+    let requests = Requests::new(body, bytes_max, parts.extensions.remove());
     let mut sent = Bytes::new();
     let body = if call.is_client_streaming() {
         messages(call.clone(), requests)

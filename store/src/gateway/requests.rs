@@ -6,6 +6,8 @@ use futures::StreamExt as _;
 use serde_json::value::RawValue;
 use tonic::Status;
 
+use crate::receive_budget::Arriving;
+
 /// Splits a request body into JSON values as it arrives.
 pub(super) struct Requests {
     body: BodyDataStream,
@@ -14,6 +16,7 @@ pub(super) struct Requests {
     scan: Scan,
     /// Values larger than this are rejected.
     bytes_max: usize,
+    arriving: Option<Arriving>,
 }
 
 /// Scanner state over the buffered bytes, so that each is examined once however the body is split.
@@ -51,12 +54,13 @@ impl Scan {
 }
 
 impl Requests {
-    pub(super) fn new(body: Body, bytes_max: usize) -> Self {
+    pub(super) fn new(body: Body, bytes_max: usize, arriving: Option<Arriving>) -> Self {
         Self {
             body: body.into_data_stream(),
             buffer: BytesMut::new(),
             scan: Scan::default(),
             bytes_max,
+            arriving,
         }
     }
 
@@ -110,6 +114,9 @@ impl Requests {
         };
         let _ = self.buffer.split_to(end);
         self.scan = Scan::default();
+        if let Some(arriving) = &self.arriving {
+            arriving.end_message();
+        }
         Ok(Some(value))
     }
 

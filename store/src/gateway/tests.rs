@@ -7,7 +7,7 @@ use super::requests::Requests;
 async fn all(pieces: &[&'static str]) -> (Vec<String>, Option<String>) {
     let pieces: Vec<Result<Bytes, std::io::Error>> =
         pieces.iter().map(|piece| Ok(Bytes::from(*piece))).collect();
-    let mut requests = Requests::new(Body::from_stream(stream::iter(pieces)), 64);
+    let mut requests = Requests::new(Body::from_stream(stream::iter(pieces)), 64, None);
     let mut found = Vec::new();
     loop {
         match requests.next().await {

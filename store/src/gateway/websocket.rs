@@ -28,8 +28,11 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocketConfig};
+use tokio_util::io::InspectReader;
+use tokio_util::sync::CancellationToken;
 
 use super::Gateway;
+use crate::receive_budget::Arriving;
 use crate::rpc::MemoryPermit;
 
 const BEARER: &str = "Bearer";
@@ -96,10 +99,11 @@ pub(super) fn upgrade(
     *call.uri_mut() = request.uri().clone();
     call.headers_mut()
         .extend(authorization(headers).map(|value| (AUTHORIZATION, value)));
+    let arriving = request.extensions_mut().remove();
     let upgraded = hyper::upgrade::on(&mut request);
     *handover.0.lock() = Some(Box::pin(async move {
         match upgraded.await {
-            Ok(connection) => session(&gateway, call, connection).await,
+            Ok(connection) => session(&gateway, call, connection, arriving).await,
             Err(error) => tracing::debug!(%error, "failed to upgrade to a WebSocket"),
         }
     }));
@@ -118,13 +122,23 @@ fn authorization(headers: &HeaderMap) -> Option<HeaderValue> {
     HeaderValue::try_from(format!("{BEARER} {}", token.trim_matches('"'))).ok()
 }
 
-/// Runs one call, until it ends or the client closes the socket.
-async fn session(gateway: &Gateway, call: Request<()>, connection: Upgraded) {
+/// Runs one call, until it ends, the client closes the socket, or a message exceeds the budget.
+async fn session(
+    gateway: &Gateway,
+    call: Request<()>,
+    connection: Upgraded,
+    arriving: Option<Arriving>,
+) {
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .max_message_size(Some(gateway.bytes_max))
         .max_frame_size(Some(gateway.bytes_max));
-    let socket = TokioIo::new(connection);
+    let over_budget = CancellationToken::new();
+    let socket = InspectReader::new(TokioIo::new(connection), |bytes: &[u8]| {
+        if arriving.as_ref().is_some_and(|it| !it.add(bytes.len())) {
+            over_budget.cancel();
+        }
+    });
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
     let (mut outgoing, mut incoming) = socket.split();
     let (requests, body) = mpsc::channel::<Result<Bytes, Infallible>>(1);
@@ -137,6 +151,9 @@ async fn session(gateway: &Gateway, call: Request<()>, connection: Upgraded) {
     let receive = async {
         while let Some(Ok(message)) = incoming.next().await {
             if message.is_text() || message.is_binary() {
+                if let Some(arriving) = &arriving {
+                    arriving.end_message();
+                }
                 let line = [&message.into_data()[..], b"\n"].concat();
                 // A call that reads no more requests still sends its responses.
                 let _ = requests.send(Ok(line.into())).await;
@@ -165,6 +182,7 @@ async fn session(gateway: &Gateway, call: Request<()>, connection: Upgraded) {
     };
     tokio::select! {
         () = receive => {}
+        () = over_budget.cancelled() => {}
         sent = send => if let Err(error) = sent {
             tracing::debug!(%error, "failed to write to a WebSocket");
         }

@@ -21,7 +21,7 @@ use crate::idle_timeout::IdleTimeout;
 use crate::inline_executor::InlineExecutor;
 use crate::metrics::Grpc;
 use crate::peer;
-use crate::receive_budget::ReceiveBudget;
+use crate::receive_budget::{Arriving, ReceiveBudget};
 use crate::rpc::{CommonName, MemoryPermit};
 use crate::slow::{Origin, Slow};
 use authority::Lenient;
@@ -193,9 +193,9 @@ impl Frontend {
             true => Body::new(Drained(Body::new(body))),
             false => Body::new(body),
         });
-        if !STREAMING_REQUESTS.contains(&request.uri().path()) {
-            request = request.map(|body| charged(body, self.arriving.share()));
-        }
+        let arriving = Arriving::new(&self.arriving);
+        request.extensions_mut().insert(arriving.clone());
+        let request = request.map(|body| charged(body, arriving));
         let mut response = call(&self.services.http, request).await;
         if is_http1 && length > UNREAD_BYTES_MAX as u64 && !response.status().is_success() {
             let close = HeaderValue::from_static("close");

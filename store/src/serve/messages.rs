@@ -11,7 +11,7 @@
 //! budget](crate::receive_budget).
 
 use crate::metrics::Call;
-use crate::receive_budget::Share;
+use crate::receive_budget::{Arriving, Share};
 use crate::rpc::status;
 use crate::slow::Head;
 use bytes::{Buf as _, Bytes};
@@ -109,13 +109,11 @@ where
     }
 }
 
-/// Charges the body of an HTTP request, which is one message, as it is read.
-pub(super) fn charged(body: axum::body::Body, mut share: Share) -> axum::body::Body {
-    let mut bytes = 0;
+/// Charges the body of an HTTP request as it is read.
+pub(super) fn charged(body: axum::body::Body, arriving: Arriving) -> axum::body::Body {
     axum::body::Body::from_stream(body.into_data_stream().map(move |data| {
         let data = data?;
-        bytes += data.len();
-        match share.hold(bytes) {
+        match arriving.add(data.len()) {
             true => Ok(data),
             false => Err(axum::Error::new(status::too_many_requests().message())),
         }

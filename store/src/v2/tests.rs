@@ -133,6 +133,17 @@ async fn slow_and_dropped_watchers_are_removed() {
 }
 
 #[tokio::test]
+async fn large_events_drop_a_slow_watcher_sooner() {
+    let (mut store, value) = (Store::default(), "x".repeat(1 << 20));
+    let [_slow, mut quick] = [(); 2].map(|()| store.watch("/1", true, true, 0).unwrap());
+    for _ in 0..70 {
+        let index = set(&mut store, "/k", &value).index();
+        assert_eq!(quick.next().await.unwrap().index(), index);
+    }
+    assert_eq!(store.stats().watchers, 1);
+}
+
+#[tokio::test]
 async fn removing_a_directory_notifies_watchers_of_its_contents() {
     let mut store = Store::default();
     set(&mut store, "/d/e/k", "v");

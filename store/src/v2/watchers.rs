@@ -4,12 +4,23 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use prost::Message as _;
 use tokio::sync::mpsc;
 
 use super::{Event, path};
+use crate::receive_budget::{ReceiveBudget, Share};
 
 /// The queue capacity of a watcher. As in etcd, one that falls further behind is dropped.
 const WAITING_MAX: usize = 100;
+/// The bytes of the large events in all queues. Beyond that, only watchers that keep up stay.
+const WAITING_BYTES_MAX: usize = 128 << 20;
+
+/// An event in the queues of its watchers.
+struct Queued {
+    event: Arc<Event>,
+    /// `None` if the budget was exhausted.
+    share: Option<Share>,
+}
 
 /// The parameters of a watch.
 #[derive(Debug, Clone)]
@@ -26,17 +37,25 @@ pub(super) struct WatchSpec {
 struct Watcher {
     id: u64,
     spec: WatchSpec,
-    events: mpsc::Sender<Arc<Event>>,
+    events: mpsc::Sender<Arc<Queued>>,
 }
 
 impl Watcher {
     /// Sends the event if it matches. A watcher with a full queue is dropped.
-    fn notify(&self, event: &Arc<Event>, at_its_key: bool, is_removed: bool) -> Option<Retention> {
+    fn notify(
+        &self,
+        queued: &Arc<Queued>,
+        at_its_key: bool,
+        is_removed: bool,
+    ) -> Option<Retention> {
         let matches = self.spec.recursive || at_its_key || is_removed;
-        if !matches || event.index() < self.spec.since {
+        if !matches || queued.event.index() < self.spec.since {
             return None;
         }
-        match self.events.try_send(event.clone()) {
+        if queued.share.is_none() && self.events.capacity() < WAITING_MAX {
+            return Some(Retention::Remove);
+        }
+        match self.events.try_send(queued.clone()) {
             Ok(()) if self.spec.stream => Some(Retention::Keep),
             _ => Some(Retention::Remove),
         }
@@ -50,15 +69,25 @@ enum Retention {
 }
 
 /// All watchers, by path.
-#[derive(Default)]
 pub(super) struct Watchers {
     by_path: HashMap<String, Vec<Watcher>>,
     ids: u64,
+    budget: ReceiveBudget,
+}
+
+impl Default for Watchers {
+    fn default() -> Self {
+        Self {
+            by_path: HashMap::new(),
+            ids: 0,
+            budget: ReceiveBudget::new(WAITING_BYTES_MAX),
+        }
+    }
 }
 
 /// A registered watch, which is cancelled on drop.
 pub struct Watching {
-    events: mpsc::Receiver<Arc<Event>>,
+    events: mpsc::Receiver<Arc<Queued>>,
     /// The store's index when it began.
     pub began: u64,
     /// Whether the watch continues after its first event.
@@ -74,7 +103,7 @@ enum Registration {
         id: u64,
     },
     Unregistered {
-        _open: mpsc::Sender<Arc<Event>>,
+        _open: mpsc::Sender<Arc<Queued>>,
     },
 }
 
@@ -83,7 +112,7 @@ impl Watching {
     pub(super) fn of_past(event: Arc<Event>, began: u64, is_stream: bool) -> Self {
         let (sender, events) = mpsc::channel(1);
         // The channel is new, so it has capacity.
-        let _ = sender.try_send(event);
+        let _ = sender.try_send(Arc::new(Queued { event, share: None }));
         Self {
             events,
             began,
@@ -108,7 +137,7 @@ impl Watching {
 
     /// Returns the next event; `None` when the watch has ended.
     pub async fn next(&mut self) -> Option<Arc<Event>> {
-        self.events.recv().await
+        Some(self.events.recv().await?.event.clone())
     }
 }
 
@@ -121,7 +150,7 @@ impl Drop for Watching {
 }
 
 impl Watchers {
-    fn add(&mut self, spec: WatchSpec, events: mpsc::Sender<Arc<Event>>) -> u64 {
+    fn add(&mut self, spec: WatchSpec, events: mpsc::Sender<Arc<Queued>>) -> u64 {
         self.ids += 1;
         let id = self.ids;
         let watcher = Watcher {
@@ -152,23 +181,29 @@ impl Watchers {
         if self.by_path.is_empty() {
             return;
         }
+        let mut share = self.budget.share();
+        let queued = &Arc::new(Queued {
+            event: event.clone(),
+            share: share.hold(event.encoded_len()).then_some(share),
+        });
         for path in removed {
-            self.broadcast_at(event, path, true);
+            self.broadcast_at(queued, path, true);
         }
-        self.broadcast_at(event, "/", false);
+        self.broadcast_at(queued, "/", false);
         for step in path::steps(&event.node.key) {
-            self.broadcast_at(event, step, false);
+            self.broadcast_at(queued, step, false);
         }
     }
 
-    fn broadcast_at(&mut self, event: &Arc<Event>, at: &str, is_removed: bool) {
+    fn broadcast_at(&mut self, queued: &Arc<Queued>, at: &str, is_removed: bool) {
         let Some(watchers) = self.by_path.get_mut(at) else {
             return;
         };
-        let at_its_key = event.node.key == at;
-        if at_its_key || !path::is_hidden_from(at, &event.node.key) {
+        let key = &queued.event.node.key;
+        let at_its_key = key == at;
+        if at_its_key || !path::is_hidden_from(at, key) {
             watchers.retain(|watcher| {
-                watcher.notify(event, at_its_key, is_removed) != Some(Retention::Remove)
+                watcher.notify(queued, at_its_key, is_removed) != Some(Retention::Remove)
             });
         }
         if watchers.is_empty() {

@@ -92,8 +92,8 @@ async fn partial_large_messages_hold_budget() {
 #[tokio::test]
 async fn a_body_is_refused_while_others_hold_the_budget() {
     let budget = ReceiveBudget::new(FREE_BYTES);
-    let read =
-        |bytes| axum::body::to_bytes(charged(vec![0; bytes].into(), budget.share()), usize::MAX);
+    let body = |bytes| charged(vec![0; bytes].into(), Arriving::new(&budget));
+    let read = |bytes| axum::body::to_bytes(body(bytes), usize::MAX);
     let mut other = budget.share();
     assert!(other.hold(2 * FREE_BYTES));
     read(FREE_BYTES).await.unwrap();
@@ -101,4 +101,18 @@ async fn a_body_is_refused_while_others_hold_the_budget() {
     assert_eq!(refusal.to_string(), "etcdserver: too many requests");
     drop(other);
     read(2 * FREE_BYTES).await.unwrap();
+}
+
+#[test]
+fn a_stream_holds_the_size_of_its_largest_message() {
+    let budget = ReceiveBudget::new(FREE_BYTES);
+    let stream = Arriving::new(&budget);
+    for bytes in [2 * FREE_BYTES, 2 * FREE_BYTES, 1] {
+        assert!(stream.add(bytes));
+        stream.end_message();
+    }
+    assert!(!Arriving::new(&budget).add(FREE_BYTES + 1));
+    assert!(stream.add(2 * FREE_BYTES) && !stream.add(1));
+    drop(stream);
+    assert!(Arriving::new(&budget).add(2 * FREE_BYTES));
 }
