@@ -2,6 +2,7 @@
 
 import base64
 import http.client
+import io
 import json
 import os
 import random
@@ -10,6 +11,7 @@ import shutil
 import statistics
 import subprocess
 import sys
+import tarfile
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -353,6 +355,69 @@ def commands(pintle: str, scale: int) -> Costs:
     return costs
 
 
+def archive_of_files(path: str, scale: int) -> None:
+    """1,000 files of up to 20 kB, in 50 directories"""
+    rng = random.Random(scale)
+    with tarfile.open(path, "w:gz", compresslevel=1) as archive:
+        for number in range(1000 * scale):
+            text = rng.randbytes(rng.randrange(10_000)).hex().encode()
+            entry = tarfile.TarInfo(f"{number % 50}/{number}")
+            entry.size = len(text)
+            archive.addfile(entry, io.BytesIO(text))
+
+
+def volumes(pintle: str, scale: int) -> Costs:
+    """100 volumes, and as many in the trash"""
+    costs = Costs([])
+    with tempfile.TemporaryDirectory() as directory:
+        for number in range(200 * scale):
+            name = f"pvc-{number}"
+            place = f".trash/{name}@20270101T000000.000Z" if number % 2 else name
+            volume = Path(directory, "volumes", place)
+            (volume / "data").mkdir(parents=True)
+            record = {
+                "version": 1,
+                "persistentVolume": name,
+                "claim": f"default/{name}",
+                "reclaimPolicy": "Delete",
+                "type": "directory",
+                "size": 1 << 30,
+                "storageClass": "local",
+                "accessModes": ["ReadWriteOnce"],
+            }
+            (volume / "volume.json").write_text(json.dumps(record))
+        archive_of_files(f"{directory}/in.tar.gz", scale)
+        for verb, *rest in [
+            ["list"],
+            ["import", "pvc-0", f"{directory}/in.tar.gz"],
+            ["export", "pvc-0", f"{directory}/out.tar.gz"],
+        ]:
+            words = [pintle, "volume", verb, *rest, f"--data-dir={directory}"]
+            costs.command(f"`pintle volume {verb}`", *words)
+    return costs
+
+
+def images(pintle: str, scale: int) -> Costs:
+    """An image of one layer"""
+    with tempfile.TemporaryDirectory() as directory:
+        archive_of_files(f"{directory}/in.tar.gz", scale)
+        socket = Path(directory, "runtime.sock")
+        flags = [f"--listen=unix://{socket}", "--network=cni"]
+        flags += [f"--{it}={directory}/{it}" for it in ["root", "state", "cni-conf-dir"]]
+        runtime = subprocess.Popen([pintle, "runtime", *flags], stderr=subprocess.DEVNULL)
+        try:
+            while not socket.exists() and runtime.poll() is None:
+                time.sleep(0.1)
+            costs = Costs([runtime.pid])
+            image = [pintle, "image", f"--container-runtime-endpoint=unix://{socket}"]
+            for verb, *rest in [["import", "--name=a:1", f"{directory}/in.tar.gz"], ["ls"]]:
+                costs.command(f"`pintle image {verb}`", *image, verb, *rest)
+        finally:
+            runtime.terminate()
+            runtime.wait()
+    return costs
+
+
 def print_rows(
     ours: Callable[[int], Costs], peer: Callable[[int], Costs] | None
 ) -> list[str]:
@@ -405,6 +470,8 @@ def sizes(pintle: str) -> None:
         ),
         *print_rows(partial(api, pintle, False), partial(api, pintle, True)),
         *print_rows(partial(commands, pintle), None),
+        *print_rows(partial(volumes, pintle), None),
+        *print_rows(partial(images, pintle), None),
     ]
     if missed:
         sys.exit(
