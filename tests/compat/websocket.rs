@@ -114,10 +114,12 @@ fn a_large_range_is_one_object_over_http_and_a_websocket() {
                 "QUFB".repeat(200_000)
             ));
         }
-        let whole = exchange(&mut open(&server, "/v3/kv/range", None), range);
-        assert_eq!(whole["count"], "3");
-        assert!(post(format!("range {range}")).2[0]["kvs"] == whole["kvs"]);
-        whole
+        let kvs = post(format!("range {range}")).2[0]["kvs"].clone();
+        (server, kvs)
     });
-    assert!(ours == theirs);
+    assert!(ours.1 == theirs.1);
+    // etcd sends nothing over a WebSocket if the response is this large.
+    let whole = exchange(&mut open(&ours.0, "/v3/kv/range", None), range);
+    assert_eq!(whole["count"], "3");
+    assert!(whole["kvs"] == theirs.1);
 }

@@ -2,10 +2,17 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::Method;
+use http_body_util::Full;
+use hyper::client::conn::http2::handshake;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde_json::Value;
+use tokio::net::TcpStream;
 
 use crate::trial::Fault;
+
+pub(crate) const GRPC: &str = "application/grpc";
 
 /// A response with its whole body.
 pub(crate) struct Response {
@@ -42,11 +49,6 @@ impl Api {
             .no_proxy()
             .pool_idle_timeout(Duration::from_secs(5))
             .timeout(limit);
-        // The store serves gRPC there too.
-        let http = match url.starts_with("http:") {
-            true => http.http2_prior_knowledge(),
-            false => http,
-        };
         Self {
             runtime: runtime.enable_all().build().unwrap(),
             http: http.build().unwrap(),
@@ -95,6 +97,9 @@ impl Api {
         media: &str,
         body: Vec<u8>,
     ) -> Result<Response, Fault> {
+        if media == GRPC {
+            return Ok(self.runtime.block_on(self.call(path, body)));
+        }
         let header = match body.is_empty() {
             true => "accept",
             false => "content-type",
@@ -109,5 +114,22 @@ impl Api {
                 body: response.bytes().await?.into(),
             })
         })
+    }
+
+    /// A gRPC call without TLS. Its refusal is in the headers, and becomes the body.
+    async fn call(&self, path: &str, frames: Vec<u8>) -> Response {
+        let socket = TcpStream::connect(self.url.trim_start_matches("http://"));
+        let socket = TokioIo::new(socket.await.unwrap());
+        let (mut sender, connection) = handshake(TokioExecutor::new(), socket).await.unwrap();
+        tokio::spawn(connection);
+        let request = http::Request::post(format!("{}{path}", self.url));
+        let request = request.header("content-type", GRPC);
+        let request = request.body(Full::new(Bytes::from(frames))).unwrap();
+        let response = sender.send_request(request).await.unwrap();
+        Response {
+            code: response.status().as_u16(),
+            warnings: 0,
+            body: response.headers()["grpc-message"].as_bytes().into(),
+        }
     }
 }

@@ -11,7 +11,7 @@ use harness::{DEADLINE, Process, wait_until};
 use http::Method;
 use serde_json::json;
 
-use crate::api::Api;
+use crate::api::{Api, GRPC};
 use crate::cgroup::Cgroup;
 use crate::node::{NAMESPACE, Node};
 
@@ -19,7 +19,6 @@ const CLIENTS: usize = 20;
 const JSON: &str = "application/json";
 const YAML: &str = "application/yaml";
 const FORM: &str = "application/x-www-form-urlencoded";
-const GRPC: &str = "application/grpc";
 /// The renew deadline of Kubernetes' leader election.
 const RENEWAL_LIMIT: Duration = Duration::from_secs(10);
 

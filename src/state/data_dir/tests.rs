@@ -336,7 +336,7 @@ fn advice_names_the_data_directory_as_a_shell_needs_it() {
     for (path, expected) in [
         ("pintle-data", "`pintle up`"),
         ("/var/lib/pintle", "`pintle up --data-dir /var/lib/pintle`"),
-        ("Al's data", r"`pintle up --data-dir 'Al'\''s data'`"),
+        ("/Al's data", r"`pintle up --data-dir '/Al'\''s data'`"),
     ] {
         assert_eq!(command("up", Path::new(path)), expected);
     }

@@ -13,9 +13,11 @@ async fn run_for(seconds: u64, work: impl Future<Output = Infallible>) {
 #[tokio::test(start_paused = true)]
 async fn a_round_awaits_its_turn_and_leaves_a_gap() {
     // Without a snapshot, a round only publishes its condition.
+    let directory = tempfile::tempdir().unwrap();
     let admin = Admin {
-        data_dir: "unused".into(),
+        data_dir: directory.path().into(),
     };
+    std::fs::write(crate::state::admin_kubeconfig::path(&admin.data_dir), "").unwrap();
     let turn = Mutex::new(());
     let (snapshots, taken) = watch::channel(Taken::default());
     let (condition, mut rounds) = watch::channel(Condition::Unknown);
