@@ -1,6 +1,6 @@
 //! The standard streams and clocks of one invocation, injected so that tests can drive [`crate::run`] in process.
 
-use std::io::{BufRead, BufReader, BufWriter, Write};
+use std::io::{BufRead, BufReader, BufWriter, Read as _, Write};
 use std::time::{Instant, SystemTime};
 
 /// Where the output of a child process (`watch … -- cmd`) goes.
@@ -49,7 +49,10 @@ impl Io {
     /// response.
     pub fn process() -> Self {
         Self {
-            stdin: Box::new(BufReader::new(std::io::stdin())),
+            stdin: Box::new(BufReader::new(osutil::fs::Below(
+                std::io::stdin().take(128 << 20),
+                "the input must be smaller than 128 MiB",
+            ))),
             stdout: Box::new(BufWriter::with_capacity(64 * 1024, std::io::stdout())),
             stderr: Box::new(std::io::stderr()),
             child_output: ChildOutput::Inherit,

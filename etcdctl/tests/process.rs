@@ -57,3 +57,23 @@ fn the_command_timeout_applies_without_a_server() {
         "{text}"
     );
 }
+
+#[test]
+fn endless_input_is_refused() {
+    for (api, words) in [
+        ("3", "put k"),
+        ("3", "txn"),
+        ("3", "watch -i"),
+        ("2", "set k"),
+    ] {
+        let output = etcdctl()
+            .env("ETCDCTL_API", api)
+            .arg("--endpoints=http://127.0.0.1:1")
+            .args(words.split(' '))
+            .stdin(std::fs::File::open("/dev/zero").unwrap())
+            .output()
+            .unwrap();
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(text.contains("smaller than 128 MiB"), "{words}: {text}");
+    }
+}

@@ -9,7 +9,7 @@ pub(crate) fn run(flags: &UpFlags) -> ExitCode {
     match flags.start() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            telemetry::log::fatal("pintle up", format_args!("{error:#}"));
+            telemetry::log::fatal("pintle up", telemetry::text::escaped(&format!("{error:#}")));
             ExitCode::FAILURE
         }
     }

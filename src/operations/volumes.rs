@@ -9,7 +9,6 @@ use addons::local_volume::{
 };
 use anyhow::{Context as _, anyhow, bail, ensure};
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume};
-use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use reconcile::call::{self, Propagation};
 use reconcile::discovery::Resource;
@@ -418,7 +417,7 @@ async fn read_config(path: &Path) -> anyhow::Result<Config> {
     let failed = || format!("failed to read {}", path.display());
     let file = match path.ends_with("admin.kubeconfig") {
         true => crate::state::admin_kubeconfig::read(path),
-        false => Kubeconfig::read_from(path),
+        false => reconcile::client::read_kubeconfig(path),
     };
     let file = file.with_context(failed)?;
     let config = reconcile::client::config(file).await;

@@ -49,7 +49,7 @@ pub(crate) fn path(data_dir: &Path) -> PathBuf {
 
 /// Reads the file with the administrator's context selected, whichever is current for kubectl.
 pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
-    let mut file = Kubeconfig::read_from(path)?;
+    let mut file = reconcile::client::read_kubeconfig(path)?;
     if file.clusters.iter().any(|it| it.name == CLUSTER)
         && file.auth_infos.iter().any(|it| it.name == USER)
     {

@@ -9,7 +9,6 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use kube::Config;
-use kube::config::Kubeconfig;
 use reconcile::election::Election;
 use reconcile::process::{self, Failure};
 use reconcile::{Controller, supervise};
@@ -138,7 +137,7 @@ async fn lead(options: &Options, stop: CancellationToken) -> Result<(), Failure>
 async fn connection(flags: &Flags) -> Result<Config, Failure> {
     let mut config = match &flags.kubeconfig {
         Some(path) => {
-            let file = Kubeconfig::read_from(path)?;
+            let file = reconcile::client::read_kubeconfig(path)?;
             reconcile::client::config(file).await?
         }
         None => Config::incluster()?,

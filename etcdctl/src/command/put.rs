@@ -66,11 +66,12 @@ pub(super) fn request(flags: &Parsed, stdin: &mut dyn Read) -> Result<pb::PutReq
         let text = "put command needs only 1 argument when 'ignore-value' is set";
         return Err(Failure::args(text));
     }
+    let mut piped = Vec::new();
     let value = match flags.args.get(1) {
         _ if ignore_value => Vec::new(),
         Some(value) => value.clone(),
-        None => match osutil::fs::read_value(stdin) {
-            Ok(value) if !value.is_empty() => value,
+        None => match stdin.read_to_end(&mut piped) {
+            Ok(1..) => piped,
             Err(why) if why.kind() == ErrorKind::FileTooLarge => {
                 return Err(Failure::args(why.to_string()));
             }

@@ -1,6 +1,6 @@
 //! The state of one v2 invocation (streams and flags), and the setup of its client.
 
-use std::io::{ErrorKind, Write as _};
+use std::io::{ErrorKind, Read as _, Write as _};
 
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
@@ -196,8 +196,9 @@ impl<'a> Session<'a> {
         if let Some(value) = self.flags.args.get(1) {
             return Ok(value.clone());
         }
-        match osutil::fs::read_value(&mut self.io.stdin) {
-            Ok(value) if !value.is_empty() => Ok(value),
+        let mut value = Vec::new();
+        match self.io.stdin.read_to_end(&mut value) {
+            Ok(1..) => Ok(value),
             Err(why) if why.kind() == ErrorKind::FileTooLarge => {
                 fault::report(self.io, fault::BAD_ARGS, &why.to_string())
             }

@@ -5,7 +5,9 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Read, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{
+    DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _,
+};
 use std::path::Path;
 
 /// The directory that holds `path`; `.` for a relative path of one component.
@@ -46,20 +48,32 @@ pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
     io::read_to_string(read(path)?.as_slice())
 }
 
-/// Reads all of a stream that becomes a request, which may have up to 128 MiB.
+/// Checks a file that a library reads by its path against the limit of [`read`]. A pipe passes.
 ///
 /// # Errors
-/// As [`read_settings`].
-pub fn read_value(source: impl Read) -> io::Result<Vec<u8>> {
-    read_below(source, 128 << 20, "the input must be smaller than 128 MiB")
+/// [`io::ErrorKind::FileTooLarge`], or it cannot be examined.
+pub fn check_size(path: &Path) -> io::Result<()> {
+    match fs::metadata(path)?.file_type().is_fifo() {
+        true => Ok(()),
+        false => read(path).map(drop),
+    }
 }
 
-fn read_below(source: impl Read, limit: u64, refusal: &str) -> io::Result<Vec<u8>> {
-    let (mut bytes, mut limited) = (Vec::new(), source.take(limit));
-    limited.read_to_end(&mut bytes)?;
-    match limited.limit() {
-        0 => Err(io::Error::new(ErrorKind::FileTooLarge, refusal)),
-        _ => Ok(bytes),
+fn read_below(source: impl Read, limit: u64, refusal: &'static str) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    Below(source.take(limit), refusal).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// A reader that fails with [`io::ErrorKind::FileTooLarge`] and this text where [`io::Take`] would end in silence.
+pub struct Below<R>(pub io::Take<R>, pub &'static str);
+
+impl<R: Read> Read for Below<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self.0.limit() {
+            0 => Err(io::Error::new(ErrorKind::FileTooLarge, self.1)),
+            _ => self.0.read(buffer),
+        }
     }
 }
 

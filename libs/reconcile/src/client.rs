@@ -11,6 +11,7 @@ pub(crate) mod retry;
 mod tests;
 pub(crate) mod watch;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -102,6 +103,16 @@ fn connect_with(
         .contains(&(USER_AGENT, user_agent("kube-proxy")));
     let open = move || open(config.clone());
     reconnecting(open, namespace, host.unwrap_or_default(), is_kube_proxy)
+}
+
+/// Reads a kubeconfig.
+///
+/// # Errors
+///
+/// If the file is too large, unreadable or invalid.
+pub fn read_kubeconfig(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
+    osutil::fs::check_size(path).map_err(|it| KubeconfigError::ReadConfig(it, path.to_owned()))?;
+    Kubeconfig::read_from(path)
 }
 
 /// The configuration of a kubeconfig's current context. It ignores `HTTPS_PROXY`, which is meant for registries and

@@ -4,7 +4,6 @@ use std::future::Future;
 use std::path::Path;
 use std::process::ExitCode;
 
-use kube::config::Kubeconfig;
 use kube::{Client, Config};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -41,7 +40,7 @@ pub async fn client_of(
 ) -> Result<Client, Failure> {
     let mut config = match kubeconfig {
         Some(path) => {
-            let file = Kubeconfig::read_from(path)?;
+            let file = crate::client::read_kubeconfig(path)?;
             crate::client::config(file).await?
         }
         None => Config::incluster()?,

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use kube::config::{AuthInfo, Kubeconfig};
+use kube::config::AuthInfo;
 use kube::{Client, Config};
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair};
 use reconcile::client;
@@ -28,7 +28,7 @@ pub(crate) struct Connector {
 
 impl Connector {
     pub(crate) async fn new(flags: &Flags) -> Result<Self, Failure> {
-        let mut config = client::config(Kubeconfig::read_from(&flags.kubeconfig)?).await?;
+        let mut config = client::config(client::read_kubeconfig(&flags.kubeconfig)?).await?;
         client::set_user_agent(&mut config, "kubelet");
         let load = |directory: &Path| {
             read_ca(directory).map_err(|error| {

@@ -5,7 +5,6 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail, ensure};
 use jiff::Timestamp;
-use kube::config::Kubeconfig;
 use tokio::time::timeout;
 
 use crate::operations::join_token::format::Token;
@@ -203,7 +202,7 @@ async fn as_admin(
     flags: &NodeFlags,
 ) -> anyhow::Result<Enrollment> {
     let failed = || format!("failed to read {}", path.display());
-    let file = Kubeconfig::read_from(path).with_context(failed)?;
+    let file = reconcile::client::read_kubeconfig(path).with_context(failed)?;
     let config = reconcile::client::config(file).await;
     let mut config = config.with_context(failed)?;
     if let Some(server) = server {

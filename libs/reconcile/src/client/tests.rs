@@ -89,3 +89,9 @@ async fn kube_proxy_uses_its_own_credentials_only_when_impersonation_is_forbidde
         Some(401)
     );
 }
+
+#[test]
+fn an_endless_kubeconfig_is_refused() {
+    let error = read_kubeconfig(Path::new("/dev/zero")).unwrap_err();
+    assert!(error.to_string().contains("32 MiB"), "{error}");
+}

@@ -223,7 +223,7 @@ async fn read(path: &Path) -> Result<(Kubeconfig, Config), String> {
     let failed = |error| format!("{}: {error}", path.display());
     // Relative paths in the file are resolved against its directory, and may be copied to another file.
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let file = Kubeconfig::read_from(absolute).map_err(failed)?;
+    let file = reconcile::client::read_kubeconfig(&absolute).map_err(failed)?;
     let config = reconcile::client::config(file.clone()).await;
     Ok((file, config.map_err(failed)?))
 }

@@ -5,15 +5,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use prost::Message as _;
 use proto::etcdserverpb as pb;
 use store::metrics::Metrics;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::AbortHandle;
 
 use super::super::caller::Caller;
 use super::super::kv::Kv;
 use super::broadcast;
 use super::group::{BroadcastId, Group, Id, Outcome, Watcher};
+
+/// The maximum size of the responses queued for a client.
+const WAITING_BYTES_MAX: u32 = 64 << 20;
 
 /// A key range, as clients specify it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -33,14 +37,31 @@ impl Range {
 #[derive(Clone)]
 pub(super) struct ClientSender {
     /// The client's stream.
-    pub(super) responses: mpsc::Sender<pb::WatchResponse>,
+    pub(super) responses: mpsc::Sender<Queued>,
     /// Notified when the channel is full: a client that does not read loses its stream.
     pub(super) full: Arc<Notify>,
+    /// The bytes that may still be queued. It is closed with the first response that is left out.
+    room: Arc<Semaphore>,
 }
 
+/// A response, and its share of its client's queue.
+pub(super) type Queued = (pb::WatchResponse, OwnedSemaphorePermit);
+
 impl ClientSender {
+    pub(super) fn new(responses: mpsc::Sender<Queued>) -> Self {
+        Self {
+            responses,
+            full: Arc::default(),
+            room: Arc::new(Semaphore::new(WAITING_BYTES_MAX as usize)),
+        }
+    }
+
     pub(super) fn send(&self, response: pb::WatchResponse) {
-        if let Err(mpsc::error::TrySendError::Full(_)) = self.responses.try_send(response) {
+        // A response of any size passes alone, or its client would ask for it forever.
+        let bytes = u32::try_from(response.encoded_len()).unwrap_or(u32::MAX);
+        let share = Arc::clone(&self.room).try_acquire_many_owned(bytes.min(WAITING_BYTES_MAX / 2));
+        if !share.is_ok_and(|it| self.responses.try_send((response, it)).is_ok()) {
+            self.room.close();
             self.full.notify_one();
         }
     }
@@ -174,4 +195,19 @@ impl State {
             self.groups.remove(range);
         }
     }
+}
+
+#[test]
+fn a_full_queue_takes_nothing_after_the_response_that_it_left_out() {
+    let response = |bytes| pb::WatchResponse {
+        cancel_reason: "x".repeat(bytes),
+        ..Default::default()
+    };
+    let (sender, mut queue) = mpsc::channel(100);
+    let sender = ClientSender::new(sender);
+    sender.send(response(70 << 20));
+    assert!(queue.try_recv().is_ok());
+    (0..7).for_each(|_| sender.send(response(10 << 20)));
+    sender.send(response(1));
+    assert_eq!(queue.len(), 6);
 }

@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use proto::mvccpb::event::EventType;
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{Code, Status, Streaming};
 
@@ -16,7 +16,7 @@ use super::super::caller::{Caller, no_leader};
 use super::super::kv::Kv;
 use super::super::leader::Lost;
 use super::group::{Id, Watcher};
-use super::ranges::{ClientSender, Range, Ranges};
+use super::ranges::{ClientSender, Queued, Range, Ranges};
 
 /// The maximum number of responses queued for a client.
 const WAITING_MAX: usize = 1024;
@@ -33,10 +33,7 @@ pub(super) fn serve(
 ) -> Responses {
     let (sender, receiver) = mpsc::channel(WAITING_MAX);
     let (end, ended) = oneshot::channel();
-    let sender = ClientSender {
-        responses: sender,
-        full: Arc::new(Notify::new()),
-    };
+    let sender = ClientSender::new(sender);
     let full = Arc::clone(&sender.full);
     let mut watches = Watches {
         kv,
@@ -75,7 +72,7 @@ pub(super) fn serve(
 
 /// The responses of a stream. A terminating error overtakes queued ones.
 pub(crate) struct Responses {
-    receiver: mpsc::Receiver<pb::WatchResponse>,
+    receiver: mpsc::Receiver<Queued>,
     ended: Option<oneshot::Receiver<Status>>,
 }
 
@@ -92,7 +89,8 @@ impl Stream for Responses {
                 return Poll::Ready(Some(Err(why)));
             }
         }
-        self.receiver.poll_recv(context).map(|next| next.map(Ok))
+        let next = self.receiver.poll_recv(context);
+        next.map(|next| next.map(|(response, _)| Ok(response)))
     }
 }
 
