@@ -213,7 +213,11 @@ fn parse_and_locate(arguments: Vec<OsString>) -> Result<clap::ArgMatches, ExitCo
     if name == "kubectl" {
         return Ok(matches);
     }
-    let next = direct(&Invocation::of(&matches), arguments);
+    let invocation = Invocation::of(&matches);
+    if let Some(path) = invocation.named_directory() {
+        state::data_dir::HERE.set(path);
+    }
+    let next = direct(&invocation, arguments);
     match next.map_err(|error| end(name, Err(error)))? {
         Next::Unchanged => Ok(matches),
         Next::Exit(code) => Err(code),

@@ -61,3 +61,14 @@ pub(crate) fn literal(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let (literal, rest) = text.split_at_checked(len)?;
     Some((unquote(literal)?, rest))
 }
+
+/// The value of a variable, quoted as etcd does, but so that a shell expands nothing in it.
+pub(crate) fn variable(text: impl AsRef<[u8]>) -> String {
+    let quoted = gocompat::quote::quote(text);
+    quoted.replace('$', "\\$").replace('`', "\\`")
+}
+
+#[test]
+fn a_variable_expands_nothing() {
+    assert_eq!(variable("a $(b) `c` \""), r#""a \$(b) \`c\` \"""#);
+}

@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::operations::admin::{self, Admin};
 use crate::operations::key_rotation::objects;
 use crate::operations::key_rotation::plan::{Plan, Plans};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::rotation::{Phase, Rotation, Scope};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -134,7 +135,7 @@ impl Rotate {
             Phase::Retire => self.finish(&rotation, out).await,
             _ => Ok(writeln!(
                 out,
-                "The old keys are still trusted: run `pintle keys rotate` to continue."
+                "The old keys are still trusted: run `pintle keys rotate{HERE}` to continue."
             )?),
         }
     }
@@ -202,7 +203,7 @@ impl Rotate {
         if rotation.replaces_cas() {
             writeln!(
                 out,
-                "Join tokens are revoked. Replace copies of admin.kubeconfig, as with `pintle kubeconfig --merge`."
+                "Join tokens are revoked. Replace copies of admin.kubeconfig, as with `pintle kubeconfig --merge{HERE}`."
             )?;
         }
         Ok(())

@@ -18,6 +18,7 @@ use crate::operations::join_token::format::{self, Pin, Role, Token};
 use crate::operations::join_token::{objects, sealed};
 use crate::running::node_bootstrap::shared_settings::Published;
 use crate::running::node_bootstrap::{network, servers};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;
 use crate::state::settings::floating::FloatingRecord;
@@ -91,11 +92,14 @@ impl Tokens {
                 }
             }
             Action::Revoke { admin, id } => {
-                let id = format::id_in(id).context(
-                    "a token ID has six lower-case letters or digits: see `pintle token list`",
-                )?;
+                let id = format::id_in(id).context(format!(
+                    "a token ID has six lower-case letters or digits: see `pintle token list{HERE}`"
+                ))?;
                 let existed = objects::delete(&connect(admin).await?, id).await?;
-                ensure!(existed, "there is no token {id}: see `pintle token list`");
+                ensure!(
+                    existed,
+                    "there is no token {id}: see `pintle token list{HERE}`"
+                );
                 writeln!(out, "Revoked the token {id}.")?;
             }
         }
@@ -108,7 +112,7 @@ impl Create {
         let client = connect(&self.admin).await?;
         ensure!(
             self.role == Role::Node || !Rotation::is_unfinished(&self.admin.data_dir)?,
-            "no server can join while the cluster's keys are being rotated: finish that with `pintle keys rotate`"
+            "no server can join while the cluster's keys are being rotated: finish that with `pintle keys rotate{HERE}`"
         );
         let files = ClusterFiles::read(&self.admin.data_dir)?;
         let pin = Pin::of(files.get("ca.crt").unwrap_or_default())?;

@@ -83,6 +83,12 @@ impl<'a> Invocation<'a> {
             && self.flags.value_source(id) != Some(ValueSource::DefaultValue)
     }
 
+    /// The data directory, if the command line or one of its config files has chosen it.
+    pub(crate) fn named_directory(&self) -> Option<&'a PathBuf> {
+        let path = self.flags.try_get_one(FLAG).ok().flatten();
+        path.filter(|_| self.has(FLAG) || self.has(config::ID))
+    }
+
     /// Whether a command with [`Access::Optional`] has been asked for something that only a cluster has.
     fn wants_cluster(&self) -> bool {
         let snapshot = self.flags.try_get_one::<PathBuf>("snapshot").ok().flatten();

@@ -26,6 +26,7 @@ use crate::operations::{backup, cluster_record};
 use crate::state::certificates::{self, Expiry};
 use crate::state::cluster_record::ClusterRecord;
 use crate::state::data_dir;
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
 use crate::state::data_dir::lock::Lock;
 use crate::state::data_dir::rotation::Rotation;
@@ -161,9 +162,9 @@ impl Report {
         report.find_problems(&findings, disk::problems(data_dir));
         match Rotation::is_unfinished(data_dir) {
             Ok(false) => {}
-            Ok(true) => report
-                .problems
-                .push("the old keys are still trusted: finish `pintle keys rotate`".to_owned()),
+            Ok(true) => report.problems.push(format!(
+                "the old keys are still trusted: finish `pintle keys rotate{HERE}`"
+            )),
             Err(error) => report.problems.push(format!("{error:#}")),
         }
         if let Err(error) = lifecycle.and_then(|it| it.check_intact()) {

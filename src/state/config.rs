@@ -13,8 +13,11 @@ mod yaml;
 pub(crate) use yaml::{decode, read as read_text};
 
 use std::ffi::OsString;
+use std::fs;
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
+use anyhow::ensure;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
@@ -73,6 +76,11 @@ pub(crate) fn apply(
     let mut settings: Vec<Setting> = Vec::new();
     for path in &files {
         let read = file::read(path, &command, if starts { name } else { "join" })?;
+        ensure!(
+            !starts || !fs::metadata(path)?.file_type().is_fifo(),
+            "the config file {} is a pipe: save it to a file, since Pintle reads it again when it restarts itself",
+            path.display()
+        );
         settings.retain(|old| read.iter().all(|new| new.key != old.key));
         settings.extend(read);
     }

@@ -18,8 +18,9 @@ mod tests;
 mod volumes;
 
 use std::collections::BTreeSet;
-use std::path::Path;
-use std::{fs, io};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use std::{fmt, fs, io};
 
 use anyhow::Context;
 use osutil::fs::{create_private_dir, write_private};
@@ -164,6 +165,28 @@ pub(crate) fn command(words: &str, path: &Path) -> String {
         return format!("`pintle {words}`");
     }
     format!("`pintle {words} --data-dir {}`", osutil::shell::path(path))
+}
+
+/// The data directory that the user has named to this process. It is shown as the flag that leads a command in a message
+/// there, with a leading space, or as nothing. Without it, a pasted remedy would act on another cluster.
+pub(crate) static HERE: Named = Named(OnceLock::new());
+
+/// See [`HERE`].
+pub(crate) struct Named(OnceLock<PathBuf>);
+
+impl Named {
+    pub(crate) fn set(&self, path: &Path) {
+        self.0.get_or_init(|| path.to_owned());
+    }
+}
+
+impl fmt::Display for Named {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.get().filter(|it| *it != Path::new(DEFAULT)) {
+            Some(path) => write!(out, " --data-dir {}", osutil::shell::path(path)),
+            None => Ok(()),
+        }
+    }
 }
 
 /// The entries that are not the present cluster's.

@@ -75,6 +75,9 @@ impl Configuration {
             &self.fields,
             ctx.query.flag("force"),
         )?;
+        if let Some(live) = live.filter(|_| ctx.part.is_none()) {
+            decode::items::check_growth(api::wire::items::in_tree(live), &new)?;
+        }
         let (schema, id) = expected.schema;
         api::wire::normalize(schema, id, &mut new)
             .map_err(|error| self.unconvertible(expected, error.to_string()))?;

@@ -2,7 +2,6 @@
 
 use std::io::Write;
 
-use gocompat::quote::quote;
 use gocompat::strconv;
 use proto::etcdserverpb as pb;
 use store::config::Url;
@@ -14,6 +13,7 @@ use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::session::Session;
 use crate::tree::{Action, Command, Group};
+use crate::words::variable;
 
 pub(super) const COMMAND: Command = group(
     "member",
@@ -133,10 +133,10 @@ fn add(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         cluster.extend(pairs.map(|url| [known, b"=", url.as_bytes()].concat()));
     }
     let out = &mut context.io.stdout;
-    writeln!(out, "\nETCD_NAME={}", quote(&name))?;
-    let cluster = quote(cluster.join(&b','));
+    writeln!(out, "\nETCD_NAME={}", variable(&name))?;
+    let cluster = variable(cluster.join(&b','));
     writeln!(out, "ETCD_INITIAL_CLUSTER={cluster}")?;
-    let given = quote(given.as_bytes());
+    let given = variable(given.as_bytes());
     writeln!(out, "ETCD_INITIAL_ADVERTISE_PEER_URLS={given}")?;
     Ok(writeln!(out, "ETCD_INITIAL_CLUSTER_STATE=\"existing\"")?)
 }

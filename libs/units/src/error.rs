@@ -31,7 +31,7 @@ pub enum Error {
     Program(String),
     /// The data directory's path cannot stand in a unit.
     #[error(
-        "a unit cannot name the data directory {0:?}: choose a path without quotes, backslashes and control characters"
+        "a unit cannot name the data directory {0:?}: choose a path without double quotes, backslashes and control characters"
     )]
     Directory(String),
 }

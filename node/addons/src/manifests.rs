@@ -64,7 +64,10 @@ fn name(object: &Value) -> &str {
 
 /// The objects of a file with YAML documents, or with JSON. Lists are flattened.
 fn parse(text: &str) -> anyhow::Result<Vec<Value>> {
-    let text = text.trim_start_matches('\u{feff}');
+    // Files that were joined keep their byte-order marks.
+    let text = &text
+        .trim_start_matches('\u{feff}')
+        .replace("\n\u{feff}", "\n");
     let json: Result<Vec<Value>, _> = serde_json::Deserializer::from_str(text)
         .into_iter()
         .collect();
@@ -123,6 +126,7 @@ mod tests {
         for text in [
             format!("\u{feff}# header\r\n---\r\n{a}\r\n--- # second\r\n{b}\r\n---\r\n"),
             format!("{a}\n{b}"),
+            format!("\u{feff}{a}\n\u{feff}---\n\u{feff}{b}\n"),
             format!("kind: List\nitems:\n- {a}\n- {b}\n"),
         ] {
             let objects = parse(&text).unwrap();

@@ -13,6 +13,7 @@ use crate::operations::key_rotation::parcel::Parcel;
 use crate::operations::key_rotation::plan::{Plan, Plans};
 use crate::operations::members::label;
 use crate::running::node_bootstrap::connection::{host_and_port, pem};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::rotation::{Phase, Rotation};
 
 enum Step {
@@ -67,7 +68,7 @@ impl Rotate {
             else {
                 return Ok(Progress::Waiting(format!(
                     "the server {0} does not take part: start it, with this release and without --safe-mode, or run \
-                     `pintle server remove {0}`",
+                     `pintle server remove {0}{HERE}`",
                     label(member)
                 )));
             };
@@ -95,7 +96,7 @@ impl Rotate {
         {
             if next.phase > Phase::Trust {
                 return Ok(Progress::Failed(format!(
-                    "the server {name} has joined without the new keys: run `pintle server remove {name}`, and add \
+                    "the server {name} has joined without the new keys: run `pintle server remove {name}{HERE}`, and add \
                      it again after the rotation"
                 )));
             }

@@ -12,6 +12,7 @@ use crate::operations::admin::{self, Admin, Obstacle};
 use crate::operations::cluster_record;
 use crate::running::server_process::store::Store;
 use crate::state::cluster_record::{ClusterRecord, start_command};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::lifecycle;
 use crate::state::data_dir::lock::Lock;
 use crate::state::data_dir::membership::{Membership, Peer};
@@ -27,7 +28,7 @@ pub(super) fn run(
     let _lock = Lock::take(data_dir).context("stop the server first")?;
     let Some(peer) = Membership::read(data_dir)?.peer else {
         bail!(
-            "this is the cluster's only server, so it needs no recovery: start it with `pintle up`"
+            "this is the cluster's only server, so it needs no recovery: start it with `pintle up{HERE}`"
         );
     };
     let runtime = tokio::runtime::Runtime::new().context("failed to start the async runtime")?;

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::operations::admin::Admin;
 use crate::operations::members::{self, register};
+use crate::state::data_dir::HERE;
 
 /// The store refuses a removal until the members that stay have been connected for five seconds.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -47,7 +48,7 @@ pub(super) async fn run(admin: &Admin, server: &str, out: &mut dyn Write) -> any
         ensure!(
             Instant::now() < deadline,
             "failed to remove {label} ({}): a majority of the servers must be running, before and after; if it \
-             is lost for good, see `pintle server recover`",
+             is lost for good, see `pintle server recover{HERE}`",
             status.message()
         );
         sleep(RETRY_INTERVAL).await;
@@ -56,7 +57,7 @@ pub(super) async fn run(admin: &Admin, server: &str, out: &mut dyn Write) -> any
     // A failed write to stderr cannot be reported anywhere.
     let _ = writeln!(
         std::io::stderr(),
-        "Its disk has the cluster's keys and Secrets. Unless you erase it, shut it out with `pintle keys rotate`, and \
+        "Its disk has the cluster's keys and Secrets. Unless you erase it, shut it out with `pintle keys rotate{HERE}`, and \
          replace the Secrets and the key that encrypts them."
     );
     if member.name.is_empty() {

@@ -19,6 +19,7 @@ use crate::operations::backup::history::{self, Times};
 use crate::operations::backup::name::{Kind, Name};
 use crate::operations::backup::target::Target;
 use crate::operations::volume_backup::policy::PasswordFlag;
+use crate::state::data_dir::HERE;
 use snapshots::s3::S3;
 
 /// Enough of a snapshot for its manifest.
@@ -172,7 +173,7 @@ fn print_table(
     if rows.is_empty() {
         return writeln!(
             out,
-            "There are no snapshots. `pintle snapshot save` takes one."
+            "There are no snapshots. `pintle snapshot save{HERE}` takes one."
         );
     }
     let cells = |row: &Row| {
@@ -220,7 +221,7 @@ fn print_table(
         let times = history::describe(times);
         writeln!(
             out,
-            "\n`pintle snapshot restore --to` takes any time {times}."
+            "\n`pintle snapshot restore{HERE} --to` takes any time {times}."
         )?;
     }
     Ok(())

@@ -21,6 +21,7 @@ use crate::operations::backup::target::Target;
 use crate::operations::backup::{directory, history, name};
 use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::state::cluster_record;
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::membership::Membership;
 use crate::state::data_dir::{self, replacement};
@@ -231,7 +232,7 @@ impl Restore {
         let Some(latest) = spans.iter().map(|span| span.times.to).max() else {
             bail!(
                 "{} has no history to restore from: that needs a server that ran with --point-in-time-restore, and \
-                 its snapshots; restore a snapshot from `pintle snapshot list` instead",
+                 its snapshots; restore a snapshot from `pintle snapshot list{HERE}` instead",
                 data_dir.display()
             );
         };

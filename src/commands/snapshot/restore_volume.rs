@@ -16,6 +16,7 @@ use crate::operations::volume_backup::order::Existing;
 use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::volume_backup::restore::{self, Request};
 use crate::operations::volumes::{Cluster, split_claim};
+use crate::state::data_dir::HERE;
 
 /// The flags of `pintle snapshot restore-volume`.
 #[derive(clap::Args)]
@@ -174,7 +175,7 @@ impl RestoreVolume {
             all.retain(|it| it.label() == self.claim);
             return catalog::of_history(all, &record).pop().with_context(|| {
                 format!(
-                    "{} has no backup: see `pintle snapshot list --volumes`",
+                    "{} has no backup: see `pintle snapshot list --volumes{HERE}`",
                     self.claim
                 )
             });
@@ -182,7 +183,7 @@ impl RestoreVolume {
         all.retain(|it| it.id.starts_with(id));
         ensure!(all.len() < 2, "several backups begin with {id:?}");
         all.pop().with_context(|| {
-            format!("there is no backup {id}: see `pintle snapshot list --volumes`")
+            format!("there is no backup {id}: see `pintle snapshot list --volumes{HERE}`")
         })
     }
 }

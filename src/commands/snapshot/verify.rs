@@ -21,6 +21,7 @@ use crate::operations::volume_backup::audit::{self, Extent};
 use crate::operations::volume_backup::catalog::Catalog;
 use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::volume_backup::{exclusively, restore};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::lock::Lock;
 
 /// The flags of `pintle snapshot verify`.
@@ -41,7 +42,7 @@ pub(super) struct Verify {
 
 /// The faults of the volumes' backups, if files are among them.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}; on the running cluster, `pintle snapshot save` makes a complete backup again")]
+#[error("{0}; on the running cluster, `pintle snapshot save{HERE}` makes a complete backup again")]
 struct Damaged(String);
 
 async fn latest(data_dir: &Path, target: &Target) -> anyhow::Result<PathBuf> {

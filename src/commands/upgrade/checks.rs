@@ -16,6 +16,7 @@ use crate::running::node_bootstrap::own_node;
 use crate::running::report::Report;
 use crate::running::role_label;
 use crate::state::cluster_record::LocalCopy;
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::{self, lock::Lock, membership::Membership};
 use crate::state::release::Release;
 use crate::state::settings::protections::gives_up;
@@ -123,7 +124,7 @@ pub(super) fn keeps_settings(data_dir: &Path, release: Release) -> anyhow::Resul
     };
     ensure!(
         !copy.record.is_copy,
-        "release {release} would write this restored copy's backups over the original's: run `pintle snapshot take-over` first"
+        "release {release} would write this restored copy's backups over the original's: run `pintle snapshot take-over{HERE}` first"
     );
     let given = match Lock::holder(data_dir) {
         Some(pid) => Settings::of_process(pid),

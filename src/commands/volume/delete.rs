@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail};
 
 use super::inventory::{Entry, Inventory, Status};
 use crate::host::progress::Progress;
+use crate::state::data_dir::HERE;
 
 #[derive(clap::Args)]
 pub(super) struct Delete {
@@ -38,8 +39,9 @@ impl Delete {
 
 fn deletable<'a>(node: &'a Inventory, name: &str) -> anyhow::Result<&'a Entry> {
     let entry = node.entries.iter().find(|it| it.disk.name() == name);
-    let entry = entry
-        .with_context(|| format!("this node has no volume {name}: see `pintle volume list`"))?;
+    let entry = entry.with_context(|| {
+        format!("this node has no volume {name}: see `pintle volume list{HERE}`")
+    })?;
     let (volume, claim) = (&entry.record.persistent_volume, &entry.record.claim);
     if entry.status != Status::Trashed {
         node.cluster()?;

@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use crate::operations::volumes::{Cluster, is_named};
 use crate::running::local_node::node_name;
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::VOLUMES;
 
 /// The state of a volume.
@@ -129,7 +130,7 @@ impl Inventory {
             ([entry], _) => Ok(entry),
             ([], Some(Volume { node, .. })) => bail!("{name} is on node {node}: run this there"),
             ([], None) => {
-                bail!("this node has no such volume for {name}: see `pintle volume list`")
+                bail!("this node has no such volume for {name}: see `pintle volume list{HERE}`")
             }
             _ => {
                 let names: Vec<&str> = found.iter().map(|it| it.disk.name()).collect();

@@ -9,6 +9,7 @@ use super::generations::Generations;
 use super::inventory::{Entry, Inventory, Status};
 use crate::host::progress::warn;
 use crate::operations::volumes::split_claim;
+use crate::state::data_dir::HERE;
 
 #[derive(clap::Args)]
 pub(super) struct Restore {
@@ -34,7 +35,7 @@ impl Restore {
         let entry = node.find(&self.volume, Status::is_detached)?;
         match entry.status {
             Status::Missing | Status::Pending => bail!(
-                "{} has no data on this node: name a volume in the trash, or use `pintle volume import`",
+                "{} has no data on this node: name a volume in the trash, or use `pintle volume import{HERE}`",
                 self.volume
             ),
             status => ensure!(

@@ -18,6 +18,7 @@ use store::snapshot::Import;
 use super::succession::NODES;
 use crate::operations::join_token::objects::{FILES_PREFIX, TOKEN_PREFIX};
 use crate::state::cluster_record::Access;
+use crate::state::data_dir::HERE;
 use crate::state::settings::encryption;
 
 const SECRETS: &str = "/registry/secrets/kube-system/";
@@ -102,8 +103,8 @@ impl Revocations {
                 "--keep-removals needs the data directory of a server that has seen the removals"
             );
             revocations.warn(
-                "this machine does not know which tokens were revoked after the snapshot, so these are valid until \
-                 they expire or you run `pintle token revoke`",
+                &format!("this machine does not know which tokens were revoked after the snapshot, so these are valid until \
+                 they expire or you run `pintle token revoke{HERE}`"),
                 &granted.tokens(),
             );
             revocations.warn(
@@ -129,8 +130,8 @@ impl Revocations {
             self.omitted.insert(format!("{SECRETS}{FILES_PREFIX}{id}"));
         }
         self.warn(
-            "these tokens were gone or used when this server last saw the cluster, and do not return; \
-             `pintle token create` makes new ones",
+            &format!("these tokens were gone or used when this server last saw the cluster, and do not return; \
+             `pintle token create{HERE}` makes new ones"),
             &ended,
         );
     }

@@ -15,6 +15,7 @@ use store::snapshot::Import;
 use super::local_directory::Directory;
 use crate::operations::key_rotation::plan;
 use crate::state::cluster_record::{self, ClusterRecord, LocalCopy};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::{self, Phase, Rotation};
 use crate::state::key_digests::{self, ENCRYPTION, KeyDigests};
@@ -150,7 +151,7 @@ impl Succession {
             Some(format!(
                 "the volume of {} has moved from node {} to node {newest}: its pods {until} run \
                  `pintle volume restore {name} --move` there, or, if that node is lost, \
-                 `pintle snapshot restore-volume {0} --replace`",
+                 `pintle snapshot restore-volume {0} --replace{HERE}`",
                 volume.record.claim, volume.node
             ))
         });
@@ -237,9 +238,8 @@ pub(crate) fn undone_keys(present: &ClusterFiles, files: &ClusterFiles) -> Vec<S
     let rotated = present.other_signing_keys(&restored);
     if rotated.is_empty() && reopens_rotation {
         undone.push(
-            "the snapshot is from the middle of a rotation, and trusts the withdrawn keys until you run \
-             `pintle keys rotate` again"
-                .to_owned(),
+            format!("the snapshot is from the middle of a rotation, and trusts the withdrawn keys until you run \
+             `pintle keys rotate{HERE}` again"),
         );
     } else if !rotated.is_empty() {
         undone.push(format!(

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::directory::{self, Local};
 use crate::state::cluster_record::{ClusterRecord, ServerRecord};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::SNAPSHOT_TARGET;
 use snapshots::s3::{S3, S3Flags};
 
@@ -61,7 +62,7 @@ pub(crate) struct Target {
 pub(crate) enum Refusal {
     #[error(
         "this cluster is a restored copy, so it writes no backups to its bucket or --snapshot-dir, which the original \
-         may use: once that is gone for good, run `pintle snapshot take-over`"
+         may use: once that is gone for good, run `pintle snapshot take-over{HERE}`"
     )]
     Copy,
     #[error(

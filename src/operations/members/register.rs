@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 use crate::clients::store::store_at;
 use crate::operations::admin::{self, Obstacle};
 use crate::operations::members;
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::membership::{Membership, Peer};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -76,7 +77,7 @@ async fn warn_of_wait(data_dir: &Path, peer: &Peer) {
         None => tracing::warn!(
             others,
             "waiting for a majority of the servers; if they are lost for good, or all servers have new addresses, \
-             stop this one and run `pintle server recover`"
+             stop this one and run `pintle server recover{HERE}`"
         ),
     }
 }

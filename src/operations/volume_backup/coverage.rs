@@ -23,6 +23,7 @@ use crate::operations::backup::succession::WANTS_BACKUP;
 use crate::operations::backup::target::Target;
 use crate::operations::join_token::objects::annotation;
 use crate::state::cluster_record::ClusterRecord;
+use crate::state::data_dir::HERE;
 
 /// The annotations of a PV: when its last backup began, its [place](super::catalog::Catalog::place), and what has been
 /// found wrong with it since.
@@ -64,26 +65,26 @@ pub(crate) enum Verdict {
     #[error("{}", Unsupported::NodeLost)]
     NodeLost,
     #[error(
-        "the volume waits for its restore: if none is under way, run `pintle snapshot restore-volume` on the claim"
+        "the volume waits for its restore: if none is under way, run `pintle snapshot restore-volume{HERE}` on the claim"
     )]
     AwaitsRestore,
     #[error(
         "no server backs volumes up any more: start one that has restic with --volume-backup-password-file, or with --no-volume-backup to do without"
     )]
     NoServer,
-    #[error("the volume has no backup: run `pintle snapshot save`")]
+    #[error("the volume has no backup: run `pintle snapshot save{HERE}`")]
     Missing,
     #[error(
         "the last backup is on server {0}, which has left the cluster or makes no backups: run `pintle snapshot save` on one \
         that has --volume-backup-password-file"
     )]
     Lost(String),
-    #[error("{0}: run `pintle snapshot save`")]
+    #[error("{0}: run `pintle snapshot save{HERE}`")]
     Damaged(String),
-    #[error("two scheduled backups in a row are missing: run `pintle snapshot save`")]
+    #[error("two scheduled backups in a row are missing: run `pintle snapshot save{HERE}`")]
     Stale,
     #[error(
-        "the last backup is dated in the future: check the servers' clocks, and run `pintle snapshot save`"
+        "the last backup is dated in the future: check the servers' clocks, and run `pintle snapshot save{HERE}`"
     )]
     Future,
 }

@@ -32,6 +32,7 @@ use crate::operations::backup::name::cluster_of;
 use crate::operations::backup::succession::Contents;
 use crate::operations::backup::target::Target;
 use crate::operations::volumes::Cluster;
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::MEMBER;
 
 /// The list's name in the member's directory.
@@ -95,7 +96,7 @@ pub(crate) async fn select(
     anyhow::ensure!(
         !contents.has_unreadable_volumes,
         "the snapshot's PVs are encrypted with a key that it does not hold: restore it alone, and \
-         then each claim with `pintle snapshot restore-volume`"
+         then each claim with `pintle snapshot restore-volume{HERE}`"
     );
     let known = catalog.repositories().await?;
     let volumes = contents
@@ -473,7 +474,7 @@ async fn restore_own(
     if let Some(node) = cluster.newest_elsewhere(&directory).await? {
         anyhow::bail!(
             "node {node} has a newer copy than the backup: run `pintle volume restore {directory} --move` there, or \
-             take the backup with `pintle snapshot restore-volume {} --replace`",
+             take the backup with `pintle snapshot restore-volume {} --replace{HERE}`",
             job.label
         );
     }

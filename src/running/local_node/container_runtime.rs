@@ -10,6 +10,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use osutil::fs::write_private;
 
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::RUNTIME_RECORD as NAME;
 
 /// The file's content for the embedded runtime.
@@ -54,7 +55,7 @@ impl ContainerRuntime {
             Some(recorded) if recorded == *self => Ok(()),
             Some(recorded) => bail!(
                 "this node's pods run in another container runtime ({}): keep using it, \
-                 or stop them with `pintle down`",
+                 or stop them with `pintle down{HERE}`",
                 recorded.name()
             ),
             None => write_private(&data_dir.join(NAME), self.name().as_bytes())

@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::operations::join_token::objects::annotation;
 use crate::running::local_node::node_network;
 use crate::running::node_bootstrap::duplicate;
+use crate::state::data_dir::HERE;
 use crate::state::release::Release;
 
 #[derive(Serialize)]
@@ -110,7 +111,7 @@ pub(super) fn missing(nodes: &[NodeState], volumes: Vec<Value>, restoring: &[&st
         let own = stranded.iter().filter(|volume| volume.node == *name);
         let claims = Vec::from_iter(own.map(|volume| &*volume.record.claim));
         format!(
-            "{}; if it is gone for good, run `pintle snapshot restore-volume CLAIM --node OTHER` on each claim that has \
+            "{}; if it is gone for good, run `pintle snapshot restore-volume CLAIM --node OTHER{HERE}` on each claim that has \
              its volume there, or delete those without a backup: {}",
             unregistered(name),
             claims.join(", ")

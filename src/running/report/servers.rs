@@ -6,6 +6,7 @@ use crate::operations::health::Reason;
 use crate::operations::health::membership::View;
 use crate::operations::health::record::{self, Records};
 use crate::operations::members::{Role, ServerState};
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::membership::Membership;
 
 /// What is known about the servers besides their roles.
@@ -46,7 +47,7 @@ impl Findings {
     pub(super) fn problems(&self, servers: &[ServerState], knows_own_disk: bool) -> Vec<String> {
         let mut problems = self.splits.clone();
         if !servers.is_empty() && servers.iter().all(|server| server.role != Role::Leader) {
-            problems.push("the store has no leader: start the missing servers, or see `pintle server recover`".to_owned());
+            problems.push(format!("the store has no leader: start the missing servers, or see `pintle server recover{HERE}`"));
         }
         for server in servers {
             let name = Some(&server.name).filter(|name| !name.is_empty());
@@ -64,7 +65,7 @@ impl Findings {
                     ));
                 }
                 (Role::Unreachable, None) => problems.push(format!(
-                    "server {name} is unreachable: start it, or run `pintle server remove {name}`"
+                    "server {name} is unreachable: start it, or run `pintle server remove {name}{HERE}`"
                 )),
                 (Role::Learner, _) => {
                     problems.push(format!("server {name} has not finished joining"))

@@ -177,3 +177,16 @@ fn a_file_beyond_the_limits_is_refused() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn only_a_command_that_never_restarts_takes_a_pipe() {
+    use std::os::fd::AsRawFd as _;
+    let with_pipe = |line| {
+        let (pipe, _) = std::io::pipe().unwrap();
+        let path = PathBuf::from(format!("/dev/fd/{}", pipe.as_raw_fd()));
+        parse(line, &path, &[])
+    };
+    let error = with_pipe("up --config FILE").unwrap_err();
+    assert!(error.to_string().contains("is a pipe"), "{error}");
+    assert!(with_pipe("doctor --config FILE").is_ok());
+}

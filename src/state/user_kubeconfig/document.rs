@@ -38,7 +38,7 @@ impl Document {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, Invalid> {
         let mut root = goyaml::read(bytes)?.value;
         // kubectl ignores a second document and the first of two equal keys, which a rewrite would lose.
-        serde_norway::from_slice::<serde_norway::Value>(bytes)?;
+        serde_norway::from_str::<serde_norway::Value>(&crate::state::config::decode(bytes))?;
         if root.is_null() {
             root = json!({"apiVersion": "v1", "kind": "Config"});
         }

@@ -237,3 +237,17 @@ fn a_cluster_with_a_new_url_or_a_new_ca_is_the_same() {
     file.merge("dev", &rotated, None).unwrap();
     assert_eq!(file.merged_names(), ["dev"]);
 }
+
+#[test]
+fn a_file_with_a_byte_order_mark_is_merged_into() {
+    let text = format!("\u{feff}{OTHERS}");
+    let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let merged = |bytes: &[u8]| {
+        let (_directory, file) = file_with("");
+        fs::write(file.path(), bytes).unwrap();
+        file.merge("dev", &source("key"), None).unwrap();
+        content(&file)
+    };
+    assert_eq!(merged(text.as_bytes()), merged(OTHERS.as_bytes()));
+    assert_eq!(merged(&wide), merged(OTHERS.as_bytes()));
+}

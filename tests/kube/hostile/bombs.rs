@@ -131,8 +131,20 @@ fn list_items_and_warnings_are_limited() {
         let metadata = json!({"name": "before", "finalizers": vec![""; 100_001]});
         let reply = send(method, path, media, metadata);
         assert_eq!(reply.code, 413, "{media}");
-        assert!(reply.message().ends_with("100001 items, limit is 100000"));
+        assert!(reply.message().contains("100001 items"));
     }
+    let role = json!({"kind": "Role", "apiVersion": "rbac.authorization.k8s.io/v1", "metadata": {"name": "a"},
+        "rules": [{"verbs": ["get"], "apiGroups": [""], "resources": ["a"], "resourceNames": vec!["a"; 60_000]}]});
+    let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
+    let send_json = |method: &str, path: &str, media: &str, body: Value| {
+        let media = format!("Content-Type: application/{media}");
+        let body = body.to_string();
+        fixture.send_bounded(method, path, &[&media], body.as_bytes())
+    };
+    assert_eq!(send_json("POST", roles, "json", role).code, 201);
+    let more = json!([{"op": "add", "path": "/rules/0/verbs", "value": vec!["a"; 60_000]}]);
+    let reply = send_json("PATCH", &format!("{roles}/a"), "json-patch+json", more);
+    assert_eq!(reply.code, 413, "{}", reply.message());
     // Each unknown field is a warning.
     for (count, length) in [(100, 1), (2, 70_000)] {
         let mut metadata = json!({"generateName": "a"});

@@ -262,6 +262,12 @@ fn a_cluster_in_an_awkward_directory_is_backed_up_and_restored() {
         .expect(&saved);
     let name = name.rsplit('/').next().unwrap();
     server.pintle(&["status", &old]);
+    let unknown = server.try_pintle(&["token", "revoke", "abcdef", &old]);
+    paste(
+        &server,
+        &unknown.unwrap_err(),
+        "pintle token list --data-dir",
+    );
 
     let refusal = server.try_pintle(&["up", "--data-dir=other"]).unwrap_err();
     paste(&server, &refusal, "pintle down --data-dir");

@@ -2,6 +2,7 @@
 
 use api::schema::{Schema, TypeId};
 use api::wire::{envelope, items, yaml};
+use serde_json::Value;
 
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
@@ -15,6 +16,14 @@ pub(in crate::verb) fn check(count: usize) -> Result<()> {
         false => Err(Status::request_entity_too_large(format!(
             "its lists have {count} items, or it has twice as many maps; limit is {MAX_ITEMS}"
         ))),
+    }
+}
+
+/// Refuses a patch that adds items beyond the limit, since no client could send its result back.
+pub(in crate::verb) fn check_growth(before: usize, patched: &Value) -> Result<()> {
+    match items::in_tree(patched) {
+        after if after > before => check(after),
+        _ => Ok(()),
     }
 }
 

@@ -141,6 +141,11 @@ impl<'a> Document<'a> {
             .as_ref()
             .filter(|_| !decode::is_custom(ctx));
         let patch = with_floats.unwrap_or(&self.parsed.value);
+        // A controller must be able to write the status of any object.
+        let before = ctx
+            .part
+            .is_none()
+            .then(|| api::wire::items::in_tree(&object));
         let patched = match (self.kind, patch) {
             (PatchType::Json, _) => {
                 if is_checked {
@@ -169,6 +174,9 @@ impl<'a> Document<'a> {
         let bytes = serde_json::to_vec(&patched).map_err(Status::internal)?;
         if self.kind == PatchType::Json && copies(patch) {
             decode::items::check_json(&bytes)?;
+        }
+        if let Some(before) = before.filter(|_| bytes.len() > decode::items::MAX_ITEMS) {
+            decode::items::check_growth(before, &patched)?;
         }
         let read = json::read(schema, id, &bytes).map_err(|error| {
             let why = error.to_string();

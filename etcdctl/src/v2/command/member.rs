@@ -2,7 +2,6 @@
 
 use std::io::Write as _;
 
-use gocompat::quote::quote;
 use tokio::time::Instant;
 
 use crate::exit::{Done, Failure};
@@ -12,6 +11,7 @@ use crate::v2::client::members::{self, Member};
 use crate::v2::client::{Client, Error};
 use crate::v2::fault::{self, BAD_ARGS};
 use crate::v2::session::Session;
+use crate::words::variable;
 
 pub(super) const COMMAND: Command = Command::group(
     "member",
@@ -109,7 +109,7 @@ fn add(session: &mut Session<'_>) -> Done {
         let urls = member.peer_urls.iter();
         cluster.extend(urls.map(|url| [member_name, b"=", url.as_bytes()].concat()));
     }
-    let (name, cluster) = (quote(&name), quote(cluster.join(&b',')));
+    let (name, cluster) = (variable(&name), variable(cluster.join(&b',')));
     Ok(writeln!(
         session.io.stdout,
         "\nETCD_NAME={name}\nETCD_INITIAL_CLUSTER={cluster}\nETCD_INITIAL_CLUSTER_STATE=\"existing\""

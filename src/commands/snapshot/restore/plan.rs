@@ -23,6 +23,7 @@ use crate::operations::volume_backup::policy::Policy;
 use crate::operations::volume_backup::restore::{self, Job};
 use crate::state::cluster_record::{self, ClusterRecord, LocalCopy, ServerRecord};
 use crate::state::data_dir;
+use crate::state::data_dir::HERE;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
 use crate::state::data_dir::rotation::{self, Rotation};
@@ -227,7 +228,7 @@ impl Plan {
             writeln!(
                 out,
                 "As these nodes become ready, they get the volumes and images that they lack, and keep those that they have: \
-                 {nodes}. `pintle status` shows the progress."
+                 {nodes}. `pintle status{HERE}` shows the progress."
             )?;
         }
         Ok(())
@@ -280,7 +281,7 @@ impl Plan {
             if contents.directories.contains_key(name) {
                 if contents.has_encrypted_volumes {
                     self.warnings.push(format!(
-                        "the PV of {0} is encrypted, so its pods cannot be held back: stop them, and run `pintle snapshot restore-volume {0}`",
+                        "the PV of {0} is encrypted, so its pods cannot be held back: stop them, and run `pintle snapshot restore-volume {0}{HERE}`",
                         job.label
                     ));
                     continue;

@@ -8,6 +8,7 @@ use nftables::Prefix;
 use super::{ADOPTED, NetworkSettings};
 use crate::host::ip_family::{Family, PerFamily};
 use crate::host::machine::Route;
+use crate::state::data_dir::HERE;
 use crate::state::settings::cluster_cidr::{self, ClusterCidr, MAX_MASK_SIZE, MAX_MASK_SIZE_IPV6};
 use crate::state::settings::service_cidr::{self, ServiceCidr};
 use crate::state::settings::wireguard::{self, OFF_FLAG_USED};
@@ -281,7 +282,7 @@ fn check_kept(
     ensure!(
         new == old || new.extends(old),
         "this cluster's {kind} CIDR is {old} and cannot be changed: omit {flag}, or delete the cluster with \
-         `pintle down --purge` first"
+         `pintle down --purge{HERE}` first"
     );
     Ok(())
 }
