@@ -10,8 +10,13 @@ const MANY: usize = 1000;
 
 /// Runs `work` on a number of objects. If they are many, another thread takes over the worker meanwhile.
 pub(crate) fn for_objects<T>(count: usize, work: impl FnOnce() -> T) -> T {
+    if_long(count >= MANY, work)
+}
+
+/// Runs `work`. If it is long, another thread takes over the worker meanwhile.
+pub(crate) fn if_long<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     let has_workers = |runtime: Handle| runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
-    if count >= MANY && Handle::try_current().is_ok_and(has_workers) {
+    if is_long && Handle::try_current().is_ok_and(has_workers) {
         tokio::task::block_in_place(work)
     } else {
         work()

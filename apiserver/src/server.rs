@@ -22,9 +22,13 @@ mod route;
 mod starting;
 mod swagger;
 
+use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Context;
 use std::time::{Duration, Instant};
 
 use api::resources::Verb;
@@ -61,7 +65,7 @@ use crate::verb::{
     admit, bind, component_status, create, delete, get, list, outdated, patch, review, scale,
     update, watch as watching, write_options,
 };
-use crate::{audit, chain, connect, documents, extension_api, metrics, revocation};
+use crate::{audit, blocking, chain, connect, documents, extension_api, metrics, revocation};
 use decoding::DecodeLimit;
 pub(crate) use filters::Filters;
 use filters::{AUDIT_ID, read_body};
@@ -437,8 +441,14 @@ impl Server {
             parts.headers,
             self.shared.clone(),
         )?);
+        let is_large = AtomicBool::new(false);
         // Boxed, so that a request that still waits in the filters does not hold the memory of the largest verb.
-        let outcome = Box::pin(self.verb(&ctx, body)).await;
+        let mut verb = Box::pin(self.verb(&ctx, body, &is_large));
+        // Any step of a large write may compute for a second, and a few of them would occupy all workers.
+        let step = |task: &mut Context<'_>| {
+            blocking::if_long(is_large.load(Relaxed), || verb.as_mut().poll(task))
+        };
+        let outcome = poll_fn(step).await;
         warnings.append(&mut ctx.warnings.lock());
         match is_revoked.filter(|_| ctx.info.verb == "watch") {
             Some(is_revoked) => Ok(outcome?.map(|body| revocation::until(is_revoked, body))),
@@ -473,6 +483,7 @@ impl Server {
         &self,
         ctx: &Arc<RequestContext>,
         body: &mut RequestBody,
+        is_large: &AtomicBool,
     ) -> Result<Response<Body>> {
         let verbs = ctx
             .part
@@ -491,14 +502,18 @@ impl Server {
         }
         let is_create = ctx.info.verb == "create" && has(Verb::Create);
         // Both are held to the end of the request.
-        let (mut held, mut _permit) = (self.bodies.held_by(&ctx.user.name), None);
+        let (mut held, mut permit) = (self.bodies.held_by(&ctx.user.name), None);
         let read = async {
             let body = read_body(body, &mut held).await?;
             let bytes = match decoding::may_have_aliases(&ctx.headers, &body) {
                 true => usize::MAX,
                 false => body.len() + stored_size(cache, ctx),
             };
-            _permit = self.decoding.acquire(bytes).await;
+            permit = self.decoding.acquire(bytes).await;
+            if permit.is_some() {
+                is_large.store(true, Relaxed);
+                tokio::task::yield_now().await;
+            }
             Result::<Bytes>::Ok(body)
         };
         match ctx.part.as_ref().map_or("", |part| &part.name) {

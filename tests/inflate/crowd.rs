@@ -1,5 +1,6 @@
 //! The worst known input of each way into the API server and the store, from 20 clients at once.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -27,12 +28,18 @@ type Input = (&'static str, String, &'static str, Vec<u8>, &'static [u16]);
 
 pub(crate) fn run() {
     let network = Network::new();
-    api_server(&network);
-    store(&network);
+    let faults = [api_server(&network), store(&network)];
+    assert!(faults.iter().all(BTreeSet::is_empty), "{faults:#?}");
 }
 
-/// Sends each input from all clients, and renews a lease meanwhile. `peak` is `None` if the server has died.
-fn crowd(api: &Api, inputs: Vec<Input>, renew: impl Fn() -> bool, peak: impl Fn() -> Option<u64>) {
+/// Sends each input from all clients, renews a lease meanwhile, and returns the faults. `peak` is `None` if the server has died.
+fn crowd(
+    api: &Api,
+    inputs: Vec<Input>,
+    renew: impl Fn() -> bool,
+    peak: impl Fn() -> Option<u64>,
+) -> BTreeSet<String> {
+    let mut faults = BTreeSet::new();
     for (name, request, media, body, codes) in inputs {
         let (method, path) = request.split_once(' ').unwrap();
         let method: Method = method.parse().unwrap();
@@ -42,31 +49,29 @@ fn crowd(api: &Api, inputs: Vec<Input>, renew: impl Fn() -> bool, peak: impl Fn(
             let clients = Vec::from_iter((0..CLIENTS).map(|_| scope.spawn(send)));
             while !clients.iter().all(|it| it.is_finished()) {
                 let start = Instant::now();
-                assert!(renew(), "{name}: a renewal has failed");
+                faults.extend((!renew()).then(|| format!("{name}: a renewal has failed")));
                 slowest = slowest.max(start.elapsed());
                 thread::sleep(Duration::from_millis(100));
             }
             for client in clients {
-                let response = client.join().unwrap();
-                let response = response.unwrap_or_else(|fault| panic!("{name}: {fault}"));
-                let excerpt = response.excerpt();
-                assert!(
-                    codes.contains(&response.code),
-                    "{name}: {} {excerpt}",
-                    response.code
-                );
+                faults.extend(match client.join().unwrap() {
+                    Ok(it) if codes.contains(&it.code) => None,
+                    Ok(it) => Some(format!("{name}: {} {}", it.code, it.excerpt())),
+                    Err(fault) => Some(format!("{name}: {fault}")),
+                });
             }
         });
         let peak = peak().unwrap_or_else(|| panic!("{name}: the server has died"));
         println!("{name:36} {peak:4} MiB, slowest renewal {slowest:.2?}");
     }
+    faults
 }
 
 fn repeated(item: &str, count: usize) -> String {
     vec![item; count].join(",")
 }
 
-fn api_server(network: &Network) {
+fn api_server(network: &Network) -> BTreeSet<String> {
     let node = Node::start(network);
     let (admin, editor) = (&node.admin, &node.editor);
     let create = |path: &str, body: String| {
@@ -169,11 +174,12 @@ fn api_server(network: &Network) {
         let renewed = editor.merge(&format!("{leases}/a"), &renewal);
         renewed.is_ok_and(|it| it.code == 200) && start.elapsed() < RENEWAL_LIMIT
     };
-    crowd(admin, inputs, renew, || node.take_peak());
+    let faults = crowd(admin, inputs, renew, || node.take_peak());
     node.check_panics().unwrap();
+    faults
 }
 
-fn store(network: &Network) {
+fn store(network: &Network) -> BTreeSet<String> {
     let (cgroup, directory) = (Cgroup::new(), network.directory());
     let mut command = Command::new("sh");
     let script = format!("{} && exec \"$0\" etcd --enable-v2", cgroup.enter());
@@ -230,5 +236,5 @@ fn store(network: &Network) {
     ];
     crowd(&api, inputs, renew, || {
         crate::node::take_peak(&server.pid()?.to_string())
-    });
+    })
 }

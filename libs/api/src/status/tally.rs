@@ -22,8 +22,12 @@ impl Tally {
     }
 
     pub(crate) fn admits_bytes(&mut self, bytes: usize) -> bool {
-        let has_room = self.count < MAX_ERRORS && self.bytes < MAX_BYTES;
+        let has_room = self.has_room();
         (self.count, self.bytes) = (self.count + 1, self.bytes + bytes);
         has_room
+    }
+
+    pub(crate) fn has_room(&self) -> bool {
+        self.count < MAX_ERRORS && self.bytes < MAX_BYTES
     }
 }

@@ -277,6 +277,9 @@ fn list(node: &Node, name: &str, items: &[Value], old: Option<&Value>, out: &mut
     if let Some(of) = &node.items {
         let before = correlate::old_items(node, items, old);
         for (at, value) in items.iter().enumerate() {
+            if !out.tally.has_room() {
+                return;
+            }
             let old = before.get(at).copied().flatten();
             out.merge(schema(of, &format!("{name}[{at}]"), value, old));
         }
@@ -338,6 +341,9 @@ fn object(
         too_many(out, name, size, max);
     }
     for (key, value) in map {
+        if !out.tally.has_room() {
+            return;
+        }
         if node.properties.contains_key(key.as_str()) {
             continue;
         }
