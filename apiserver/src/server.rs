@@ -65,7 +65,7 @@ use crate::verb::{
     admit, bind, component_status, create, delete, get, list, outdated, patch, review, scale,
     update, watch as watching, write_options,
 };
-use crate::{audit, blocking, chain, connect, documents, extension_api, metrics, revocation};
+use crate::{audit, chain, connect, documents, extension_api, metrics, revocation};
 use decoding::DecodeLimit;
 pub(crate) use filters::Filters;
 use filters::{AUDIT_ID, read_body};
@@ -444,9 +444,9 @@ impl Server {
         let is_large = AtomicBool::new(false);
         // Boxed, so that a request that still waits in the filters does not hold the memory of the largest verb.
         let mut verb = Box::pin(self.verb(&ctx, body, &is_large));
-        // Any step of a large write may compute for a second, and a few of them would occupy all workers.
-        let step = |task: &mut Context<'_>| {
-            blocking::if_long(is_large.load(Relaxed), || verb.as_mut().poll(task))
+        let step = |task: &mut Context<'_>| match is_large.load(Relaxed) {
+            true => self.decoding.compute(|| verb.as_mut().poll(task)),
+            false => verb.as_mut().poll(task),
         };
         let outcome = poll_fn(step).await;
         warnings.append(&mut ctx.warnings.lock());
@@ -505,7 +505,7 @@ impl Server {
         let (mut held, mut permit) = (self.bodies.held_by(&ctx.user.name), None);
         let read = async {
             let body = read_body(body, &mut held).await?;
-            let bytes = match decoding::may_have_aliases(&ctx.headers, &body) {
+            let bytes = match decoding::may_expand(&ctx.headers, &body) {
                 true => usize::MAX,
                 false => body.len() + stored_size(cache, ctx),
             };

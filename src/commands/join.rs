@@ -176,7 +176,9 @@ impl Join {
             ca => ca.with_context(failed)?,
         };
         let former = data_dir::rotation::former_cas(&self.up.data_dir);
+        // A machine that has been reset has forgotten the former CAs, but its service still has its first token.
         if Pin::of(&ca).with_context(failed)? == token.pin
+            || token.pin.is_first_of(&ca)
             || token.pin.is_in(&ca)
             || token.pin.is_in(&former)
         {

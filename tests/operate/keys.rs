@@ -221,3 +221,19 @@ fn a_restore_to_a_time_within_a_rotation_keeps_the_new_keys() {
     one.pintle(&ROTATE);
     assert_ne!(read(&one, "pki/ca.key"), rotated);
 }
+
+#[test]
+fn a_node_that_has_joined_again_after_a_rotation_starts_with_its_first_token() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let (mut one, mut node) = (network.machine("one", 0), network.machine("node", 1));
+    one.start(&["up", "--no-node"]);
+    let first = create(&one, &[]);
+    one.pintle(&ROTATE);
+    node.start(&["join", "--token", &create(&one, &[])]);
+    node.pintle(&["down"]);
+    assert!(node.wait());
+    node.start(&["join", "--token", &first]);
+    node.pintle(&["status"]);
+}

@@ -4,6 +4,7 @@
 //! forty times the size of the text. A small patch decodes the whole stored object too, so the controllers and the
 //! kubelet could exhaust the memory with a few large pods.
 
+use parking_lot::ReentrantMutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// The bytes of bodies and stored objects that large writes decode at once. A larger write runs alone.
@@ -12,11 +13,17 @@ const CAPACITY: usize = 2 << 20;
 const EXEMPT: usize = 128 << 10;
 
 /// Admits large writes in the order of their arrival.
-pub(super) struct DecodeLimit(Semaphore);
+pub(super) struct DecodeLimit {
+    bytes: Semaphore,
+    computing: ReentrantMutex<()>,
+}
 
 impl Default for DecodeLimit {
     fn default() -> Self {
-        Self(Semaphore::new(CAPACITY))
+        Self {
+            bytes: Semaphore::new(CAPACITY),
+            computing: ReentrantMutex::new(()),
+        }
     }
 }
 
@@ -27,15 +34,32 @@ impl DecodeLimit {
             return None;
         }
         let permits = u32::try_from(bytes.min(CAPACITY)).expect("the capacity fits");
-        self.0.acquire_many(permits).await.ok()
+        self.bytes.acquire_many(permits).await.ok()
+    }
+
+    /// Runs a step of an admitted write. It may take a second and 200 MiB, so it occupies no worker, and runs alone.
+    pub(super) fn compute<T>(&self, step: impl FnOnce() -> T) -> T {
+        crate::blocking::if_long(true, || {
+            let _alone = self.computing.lock();
+            step()
+        })
     }
 }
 
-/// Whether a body is YAML whose size says nothing of its memory. Most clients apply JSON, which has no aliases.
-pub(super) fn may_have_aliases(headers: &http::HeaderMap, body: &[u8]) -> bool {
+/// Whether a body's size says nothing of its memory: a JSON patch with copies, or YAML with aliases. Most clients apply
+/// JSON, which has none.
+pub(super) fn may_expand(headers: &http::HeaderMap, body: &[u8]) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Operation {
+        op: String,
+    }
     let kind = headers.get(http::header::CONTENT_TYPE);
-    let is_yaml = kind.is_some_and(|it| it.to_str().is_ok_and(|it| it.contains("yaml")));
-    is_yaml
+    let kind = kind.and_then(|it| it.to_str().ok()).unwrap_or_default();
+    if kind.contains("json-patch") {
+        let operations = serde_json::from_slice::<Vec<Operation>>(body);
+        return !operations.is_ok_and(|all| all.iter().all(|it| it.op != "copy"));
+    }
+    kind.contains("yaml")
         && body.contains(&b'&')
         && body.contains(&b'*')
         && serde_json::from_slice::<serde::de::IgnoredAny>(body).is_err()

@@ -53,6 +53,12 @@ impl Pin {
         Ok(Self(Sha256::digest(key).into()))
     }
 
+    /// Whether it is the pin of the first CA of the cluster that has this CA now.
+    pub(crate) fn is_first_of(&self, ca: &str) -> bool {
+        let own = String::from_iter(self.0.iter().map(|it| format!("{it:02x}")));
+        crate::state::certificates::cluster_id(ca).is_some_and(|id| own.starts_with(&id))
+    }
+
     /// Whether it is the pin of a certificate in a bundle.
     pub(crate) fn is_in(&self, bundle: &str) -> bool {
         pki::certificates(bundle).any(|it| Self::of(it).is_ok_and(|pin| pin == *self))

@@ -61,7 +61,9 @@ impl Cluster {
             let is_it = |it: &&Value| it["claim"] == format!("default/{claim}");
             let volume = volumes.iter().find(is_it)?;
             let began: jiff::Timestamp = volume["lastBackup"].as_str()?.parse().ok()?;
-            let (server, repository) = volume["location"].as_str()?.split_once(':')?;
+            let location = volume["location"].as_str().map(str::to_owned);
+            let location = location.or_else(|| self.find_repository(volume["name"].as_str()?))?;
+            let (server, repository) = location.split_once(':')?;
             let backup = Backup {
                 repository: repository.into(),
                 began: began.into(),
@@ -75,6 +77,15 @@ impl Cluster {
             .iter()
             .all(|it| *it == server)
             .then_some(Backups { server, volumes })
+    }
+
+    /// For 0.1.3, whose `status` does not say where a backup is, and whose backups stay with the first server.
+    fn find_repository(&self, volume: &str) -> Option<String> {
+        let mut find = Command::new("find");
+        find.arg(self.hosts[0].machine.data_dir().join("snapshots"));
+        let found = harness::output(find.args(["-name", volume]), DEADLINE).unwrap();
+        let found = String::from_utf8(found.stdout).unwrap();
+        Some(format!("{}:{}", NAMES[0], found.lines().next()?))
     }
 
     /// Whether restic reads the rows of that backup from the repository's latest one.

@@ -88,10 +88,19 @@ async fn execute(
             return Ok(watch::handle(api, watching));
         }
     };
-    let mut response = event_response(api, &event, parsed.no_value);
-    if let Some(held) = held {
+    let Some(held) = held else {
+        return Ok(event_response(api, &event, parsed.no_value));
+    };
+    // A few large listings would occupy all workers, and leases would expire meanwhile.
+    let index = event.at;
+    let encode = move || {
+        let mut response = object(StatusCode::OK, &EventText::of(&event, false));
         response.extensions_mut().insert(held);
-    }
+        response
+    };
+    let encoded = tokio::task::spawn_blocking(encode).await;
+    let mut response = encoded.map_err(|error| Failure::Cluster(error.to_string()))?;
+    api.add_index_headers(response.headers_mut(), index);
     Ok(response)
 }
 

@@ -139,7 +139,12 @@ impl Cluster {
         host.start_service();
         let problems = || self.hosts[server].status().err().unwrap_or_default();
         harness::wait_for("a report of the lost volume", problems, |problems| {
-            !problems.is_empty() && problems.iter().all(|it| it.contains("mount its disk"))
+            // The backup was made by hand, perhaps on a server that makes none itself.
+            let mut others = problems
+                .iter()
+                .filter(|it| !it.contains("makes no backups"))
+                .peekable();
+            others.peek().is_some() && others.all(|it| it.contains("mount its disk"))
         });
     }
 
