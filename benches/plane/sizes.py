@@ -342,7 +342,7 @@ def commands(pintle: str, scale: int) -> Costs:
                 *words.split(),
                 f"--data-dir={plane.directory}",
             )
-        snapshot = next(plane.directory.glob("snapshots/*.tar.gz"))
+        snapshot = next(plane.directory.glob("snapshots/*.snapshot"))
         costs.servers = []
         costs.command(
             "`pintle snapshot restore`",

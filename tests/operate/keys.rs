@@ -228,12 +228,12 @@ fn a_node_that_has_joined_again_after_a_rotation_starts_with_its_first_token() {
         return;
     };
     let (mut one, mut node) = (network.machine("one", 0), network.machine("node", 1));
-    one.start(&["up", "--no-node"]);
+    one.start(&["up"]);
     let first = create(&one, &[]);
     one.pintle(&ROTATE);
     node.start(&["join", "--token", &create(&one, &[])]);
     node.pintle(&["down"]);
     assert!(node.wait());
     node.start(&["join", "--token", &first]);
-    node.pintle(&["status"]);
+    wait_for_ok("status", || node.try_pintle(&["status"]));
 }

@@ -33,6 +33,7 @@ const OF_THE_LAST_RELEASE: &[Tests] = &[
     ),
     ("drills", "a_local_cluster_of_the_last_release"),
     ("drills", "upgrade::defaults"),
+    ("drills", "services_of_the_last_release"),
     ("operate", "protections_survive_an_upgrade_from_the_last"),
 ];
 

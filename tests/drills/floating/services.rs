@@ -3,7 +3,7 @@
 use harness::{wait_for, wait_until};
 use serde_json::{Value, json};
 
-use super::lan::{Lan, ROUTER_MAC, await_text, curl};
+use super::lan::{API, API_IPV6, Lan, ROUTER_MAC, await_text, curl};
 
 /// It begins with the router's address and a node's, and has two free IPv4 addresses.
 const POOL: &str = "--address-pool=10.99.0.254,10.99.0.2,10.99.0.110-10.99.0.111,2001:db8::110/124";
@@ -163,4 +163,52 @@ fn check_moves(lan: &Lan) {
     lan.first().kubectl(&format!("label node one {exclusion}-"));
     lan.first().kubectl("drain two --force");
     await_holder(lan, WEB, 0);
+}
+
+#[test]
+fn services_of_the_last_release_keep_their_addresses() {
+    let Some(released) = harness::released_binary() else {
+        return;
+    };
+    let Some(mut lan) = Lan::isolated(&["one"]) else {
+        return;
+    };
+    let build = std::mem::replace(&mut lan.machines[0].program, released);
+    let api = format!("--api-address={API},{API_IPV6}");
+    let up = ["up", &api, "--address-pool=10.99.0.110-10.99.0.119"];
+    lan.start(&up, "server");
+    lan.run_pod("one");
+    // A new allocation would fill the first one's gap, share an address among the ports, or follow the annotation.
+    let services = [
+        ("gone", WEB, 80),
+        ("web", LOCAL, 80),
+        ("other", "10.99.0.112", 81),
+    ];
+    for (name, address, port) in services {
+        apply(
+            &lan,
+            name,
+            &json!({"ports": [{"port": port, "targetPort": 8080}]}),
+        );
+        lan.await_kubectl(&addresses_of(name), address);
+    }
+    lan.first().kubectl("delete service gone");
+    lan.first()
+        .kubectl("annotate service other metallb.io/loadBalancerIPs=10.99.0.119");
+
+    lan.machines[0].stop();
+    lan.machines[0].program = build;
+    lan.machines[0].start(&up);
+    // Once a new Service has its address, the controller has seen the old ones.
+    apply(&lan, "new", &json!({}));
+    lan.await_kubectl(&addresses_of("new"), WEB);
+    for (name, address, port) in &services[1..] {
+        await_text("served by", || {
+            curl(&lan.client, &format!("{address}:{port}"))
+        });
+        assert_eq!(lan.first().kubectl(&addresses_of(name)), *address);
+    }
+    lan.save_kubeconfig(0);
+    lan.await_api();
+    lan.await_health();
 }

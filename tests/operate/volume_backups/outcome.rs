@@ -258,7 +258,7 @@ fn a_cluster_in_an_awkward_directory_is_backed_up_and_restored() {
     let saved = server.pintle(&["snapshot", "save", &old]);
     let name = saved
         .lines()
-        .find(|it| it.ends_with(".tar.gz"))
+        .find(|it| it.ends_with(".snapshot"))
         .expect(&saved);
     let name = name.rsplit('/').next().unwrap();
     server.pintle(&["status", &old]);
