@@ -12,6 +12,7 @@ use reconcile::metrics::{self, NO_LABELS};
 pub(crate) use super::catalog::inventory::{Damage, Extent};
 use super::catalog::{self, Catalog};
 use super::coverage::{self, Covered, Verdict};
+use super::order::Content;
 use crate::state::cluster_record::ClusterRecord;
 
 pub(super) static DAMAGES: LazyLock<IntCounterVec> = LazyLock::new(|| {
@@ -34,9 +35,32 @@ pub(crate) async fn run(
     for volume in coverage::read(api, record).await? {
         let repository = format!("{}{}", catalog::VOLUMES, volume.record.persistent_volume);
         let examined = examine(api, catalog, &known, &repository, Some(&volume)).await;
+        let is_sound = known.contains(&repository) && matches!(examined, Ok(None));
         result = result.and(examined.map(drop));
+        if is_sound && volume.last_backup.is_none() {
+            result = result.and(adopt(api, catalog, record, &repository, &volume).await);
+        }
     }
     result
+}
+
+/// Notes the last backup of a repository in its PV. Release 0.1.3 noted none.
+async fn adopt(
+    api: &Client,
+    catalog: &Catalog,
+    record: &ClusterRecord,
+    repository: &str,
+    volume: &Covered,
+) -> anyhow::Result<()> {
+    // A user's own PV may have the name of an earlier one.
+    if !matches!(volume.source, Some((_, Content::Volume { .. }))) {
+        return Ok(());
+    }
+    if let Some(last) = catalog::of_history(catalog.backups(repository).await?, record).pop() {
+        let name = &volume.record.persistent_volume;
+        coverage::note_backup(api, name, last.time, &catalog.place(repository)).await?;
+    }
+    Ok(())
 }
 
 /// Looks for damage in a repository, and reports it if the volume's last backup is there. `known` are those that exist.

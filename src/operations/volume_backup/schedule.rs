@@ -67,6 +67,10 @@ pub(crate) async fn run(
     let admin = Admin {
         data_dir: data_dir.to_owned(),
     };
+    // At the first start, a snapshot or a pending restore may come before the API server's credentials.
+    while !crate::state::admin_kubeconfig::path(data_dir).exists() {
+        sleep(Duration::from_secs(1)).await;
+    }
     // A backup between two jobs of a restore would keep the pods of the remaining ones waiting.
     let turn = Mutex::new(());
     tokio::join!(
@@ -98,10 +102,6 @@ async fn back_up(
     let failures = FAILURES.with_label_values(NO_LABELS);
     // An alert sees no increase in the first sample of a series.
     audit::DAMAGES.with_label_values(NO_LABELS);
-    // At the first start, a snapshot may come before the API server's credentials.
-    while !crate::state::admin_kubeconfig::path(&admin.data_dir).exists() {
-        sleep(Duration::from_secs(1)).await;
-    }
     let (mut backoff, mut upkeep) = (FIRST_BACKOFF, Upkeep::default());
     loop {
         let held = turn.lock().await;

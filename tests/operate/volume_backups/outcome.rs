@@ -38,6 +38,11 @@ fn damage_is_reported_and_the_next_backup_is_complete() {
     await_problem(&server, "default/a-db-0: the volume has no backup");
     server.pintle(&["snapshot", "save"]);
     server.pintle(&["status"]);
+    // Release 0.1.3 noted no backup in the PV.
+    server.kubectl("annotate pv --all pintle.io/last-backup- pintle.io/last-backup-place-");
+    server.stop();
+    server.respawn();
+    wait_until(|| server.try_pintle(&["status"]).is_ok());
     let repository = repository(&server, "default/a-db-0");
     let largest_pack = || {
         let folders = fs::read_dir(repository.join("data")).unwrap();
