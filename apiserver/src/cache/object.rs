@@ -27,6 +27,8 @@ pub(crate) enum Object {
     Plain(Arc<Entry>),
     /// Is never packed either, and differs from what is stored.
     Shaped(Arc<shaped::Shaped>),
+    /// A pod that is too large to be packed, with its row.
+    LargePod(Arc<(Arc<Entry>, PodRow)>),
     /// Will be packed, unless it is overwritten first.
     Recent(Arc<Recent>),
     Packed(Arc<Packed>),
@@ -46,15 +48,19 @@ impl From<Entry> for Object {
 
 impl Object {
     pub(super) fn new(entry: Entry, input: Option<PackInput>) -> Self {
-        match input.filter(|_| Packed::can_hold(&entry)) {
-            Some(input) => Self::Recent(Arc::new(Recent::new(entry, input))),
-            None => entry.into(),
+        match input.filter(|_| entry.bare.is_ok() && entry.version.is_empty()) {
+            Some(input) if Packed::can_hold(&entry) => {
+                Self::Recent(Arc::new(Recent::new(entry, input)))
+            }
+            Some(PackInput { row: Some(row), .. }) => Self::LargePod(Arc::new((entry.into(), row))),
+            _ => entry.into(),
         }
     }
 
     pub(crate) fn view(&self) -> View<'_> {
         match self {
             Self::Plain(entry) => View::Entry(entry),
+            Self::LargePod(pod) => View::Entry(&pod.0),
             Self::Shaped(shaped) => View::Entry(&shaped.served),
             Self::Recent(recent) => View::Entry(&recent.entry),
             Self::Packed(packed) => View::Packed(packed),
@@ -65,6 +71,7 @@ impl Object {
     pub(crate) fn as_plain(&self) -> Option<&Arc<Entry>> {
         match self {
             Self::Plain(entry) => Some(entry),
+            Self::LargePod(pod) => Some(&pod.0),
             Self::Shaped(shaped) => Some(&shaped.served),
             _ => None,
         }
@@ -185,7 +192,7 @@ impl Object {
     /// The length of the protobuf message, if that is cached.
     pub(crate) fn protobuf_len(&self) -> Option<usize> {
         match self {
-            Self::Plain(_) | Self::Shaped(_) => None,
+            Self::Plain(_) | Self::Shaped(_) | Self::LargePod(_) => None,
             Self::Recent(recent) => recent.protobuf.as_ref().map(Vec::len),
             Self::Packed(packed) => packed.pod.as_ref().map(|pod| pod.protobuf.len),
         }
@@ -198,7 +205,7 @@ impl Object {
         out: &mut Vec<u8>,
     ) -> Option<()> {
         match self {
-            Self::Plain(_) | Self::Shaped(_) => return None,
+            Self::Plain(_) | Self::Shaped(_) | Self::LargePod(_) => return None,
             Self::Recent(recent) => out.extend_from_slice(recent.protobuf.as_ref()?),
             Self::Packed(packed) => decompressor.append(&packed.pod.as_ref()?.protobuf, out),
         }
@@ -209,6 +216,7 @@ impl Object {
     pub(crate) fn row(&self) -> Option<&PodRow> {
         match self {
             Self::Plain(_) | Self::Shaped(_) => None,
+            Self::LargePod(pod) => Some(&pod.1),
             Self::Recent(recent) => recent.row.as_ref(),
             Self::Packed(packed) => packed.pod.as_ref()?.row.as_ref(),
         }

@@ -30,10 +30,7 @@ pub(super) struct PodForms {
 
 impl Packed {
     pub(super) fn can_hold(entry: &Entry) -> bool {
-        entry.bare.is_ok()
-            && entry.version.is_empty()
-            && entry.size() <= delta::MAX_BYTES
-            && Selectable::can_hold(entry)
+        entry.size() <= delta::MAX_BYTES && Selectable::can_hold(entry)
     }
 
     pub(crate) fn label(&self, key: &str) -> Option<&str> {

@@ -30,7 +30,7 @@ pub(in crate::cache) struct PackInput {
     group: u64,
     /// The protobuf in its envelope, without a resource version.
     envelope: Option<Bytes>,
-    row: Option<PodRow>,
+    pub(super) row: Option<PodRow>,
 }
 
 impl PackInput {

@@ -165,3 +165,11 @@ fn a_cached_row_equals_the_printed_one_at_any_time() {
         }
     }
 }
+
+#[test]
+fn a_pod_that_is_too_large_to_be_packed_keeps_its_row() {
+    let mut pod = pod(0, 0);
+    pod["spec"]["containers"][0]["args"] = json!(["a".repeat(100_000)]);
+    let object = cached(&pod, 1);
+    assert!(object.as_plain().is_some() && object.row().is_some());
+}
