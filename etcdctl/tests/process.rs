@@ -64,7 +64,7 @@ fn endless_input_is_refused() {
         ("3", "put k"),
         ("3", "txn"),
         ("3", "watch -i"),
-        ("2", "set k"),
+        ("2", "--no-sync set k"),
     ] {
         let output = etcdctl()
             .env("ETCDCTL_API", api)

@@ -51,7 +51,7 @@ fn expanding_bodies_are_bounded() {
         refused(json, deep.as_bytes(), &[code]);
         let inside =
             format!("{{\"data\":{{\"a\":\"b\"}},\"metadata\":{{\"annotations\":{deep}}}}}");
-        refused(json, inside.as_bytes(), &[code]);
+        refused(json, inside.as_bytes(), &[413]);
         refused("application/yaml", deep.as_bytes(), &[400]);
     }
     let indented: String = (0..1700).fold(String::new(), |text, depth| {

@@ -27,7 +27,7 @@ pub const MAX_COPIED: usize = 3 * 1024 * 1024;
 /// The most values that one patch may pass over: those of what it moves deeper, and the items that it shifts in lists.
 const MAX_WORK: usize = 10_000_000;
 /// Shifting this many items takes about as long as visiting one value.
-const ITEMS_PER_VALUE: usize = 10;
+const ITEMS_PER_VALUE: usize = 20;
 
 /// The document after all operations of the patch.
 ///
