@@ -1,6 +1,6 @@
 //! Consistency check of a whole bbolt file, equivalent to `bbolt check`.
 
-use super::cursor::{Pages, Value, Walk};
+use super::cursor::{Entry, Pages, Value, Walk};
 use super::format::{FIRST_DATA_PAGE, HEADER_BYTES, Kind, NO_FREE_LIST, u64_at};
 use super::{BucketHandle, Error, Reader};
 
@@ -15,28 +15,47 @@ impl Reader {
     ///
     /// Returns the first inconsistency found.
     pub fn check(&self) -> Result<(), Error> {
+        self.check_reading(None, |_| Ok(()))
+    }
+
+    /// As [`Reader::check`], and passes the entries of the bucket with this path to `visit` on the way.
+    pub(crate) fn check_reading<E: From<Error>>(
+        &self,
+        path: Option<&[&[u8]]>,
+        mut visit: impl FnMut(Entry) -> Result<(), E>,
+    ) -> Result<(), E> {
         let mut visited = Pages::default();
-        self.check_bucket(&self.root(), &mut visited, 0)?;
+        self.check_bucket(&self.root(), &mut visited, 0, path, &mut visit)?;
         if self.meta().free_list != NO_FREE_LIST {
             self.check_free_list(&mut visited)?;
         }
         Ok(())
     }
 
-    fn check_bucket(
+    fn check_bucket<E: From<Error>>(
         &self,
         bucket: &BucketHandle,
         visited: &mut Pages,
         nesting: usize,
-    ) -> Result<(), Error> {
+        path: Option<&[&[u8]]>,
+        visit: &mut impl FnMut(Entry) -> Result<(), E>,
+    ) -> Result<(), E> {
         if nesting > NESTING_MAX {
             let what = format!("buckets nested more than {NESTING_MAX} deep");
-            return Err(self.damaged(bucket.page, what));
+            return Err(self.damaged(bucket.page, what).into());
         }
         let mut walk = Walk::new(bucket);
         while let Some(entry) = walk.next(self, visited) {
-            if let Value::Bucket(child) = entry?.value {
-                self.check_bucket(&child, visited, nesting + 1)?;
+            let entry = entry?;
+            if let Value::Bucket(child) = &entry.value {
+                let below = match path {
+                    Some([name, rest @ ..]) if **name == *entry.key => Some(rest),
+                    _ => None,
+                };
+                self.check_bucket(child, visited, nesting + 1, below, visit)?;
+            }
+            if path.is_some_and(<[_]>::is_empty) {
+                visit(entry)?;
             }
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use bytes::Bytes;
 
@@ -25,12 +25,18 @@ impl Import {
     /// Accepts a database of etcd 3.0 or later. Missing data is left unset, and buckets and keys unknown to etcd 3.7
     /// are ignored.
     pub fn open(path: &Path, digest: Digest) -> Result<Self, Error> {
+        let import = Self::open_unchecked(path, digest)?;
+        import.reader.check()?;
+        Ok(import)
+    }
+
+    /// As [`Import::open`], but leaves the database's structure to [`Import::check_records`].
+    pub(super) fn open_unchecked(path: &Path, digest: Digest) -> Result<Self, Error> {
         fs::metadata(path).map_err(Error::io("stat", path))?;
         if digest == Digest::Required {
             digest::verify(path)?;
         }
         let reader = Reader::open(path)?;
-        reader.check()?;
         let buckets = reader.buckets()?;
         let description = describe(&Source {
             reader: &reader,
@@ -49,6 +55,21 @@ impl Import {
         &self.description
     }
 
+    /// Checks the database's structure, and passes the records to `visit` in the same pass.
+    pub(super) fn check_records(
+        &self,
+        mut visit: impl FnMut(Record) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.reader.check_reading(Some(&[names::KEY]), |entry| {
+            let (key, value) = pair(&self.reader, names::KEY, entry)?;
+            visit(self.record(&key, value)?)
+        })
+    }
+
+    fn record(&self, key: &[u8], value: Bytes) -> Result<Record, Error> {
+        Record::from_bucket(key, value).map_err(content(&self.reader, names::KEY, key))
+    }
+
     /// The records in the order of their revisions; ends after the first error.
     pub fn records(&self) -> impl Iterator<Item = Result<Record, Error>> + '_ {
         let source = Source {
@@ -57,7 +78,7 @@ impl Import {
         };
         source.pairs(names::KEY).map(move |pair| {
             let (key, value) = pair?;
-            Record::from_bucket(&key, value).map_err(content(&self.reader, names::KEY, &key))
+            self.record(&key, value)
         })
     }
 }
@@ -107,29 +128,34 @@ impl Iterator for Pairs<'_> {
     type Item = Result<(Bytes, Bytes), Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        Some(match self.cursor.as_mut()?.next()? {
-            Ok(Entry {
-                key,
-                value: Value::Data(value),
-            }) => Ok((key, value)),
-            Ok(entry) => {
-                self.cursor = None;
-                let what = "a bucket where a value is expected".to_owned();
-                Err(content(self.reader, self.bucket, &entry.key)(what))
-            }
-            Err(error) => Err(error.into()),
-        })
+        let entry = self.cursor.as_mut()?.next()?.map_err(Error::from);
+        let found = entry.and_then(|it| pair(self.reader, self.bucket, it));
+        if found.is_err() {
+            self.cursor = None;
+        }
+        Some(found)
     }
 }
 
-fn content(reader: &Reader, bucket: &[u8], key: &[u8]) -> impl FnOnce(String) -> Error {
-    let path: PathBuf = reader.path().to_owned();
-    let bucket = String::from_utf8_lossy(bucket).into_owned();
-    let key = key.to_vec();
+fn pair(reader: &Reader, bucket: &[u8], entry: Entry) -> Result<(Bytes, Bytes), Error> {
+    match entry.value {
+        Value::Data(value) => Ok((entry.key, value)),
+        Value::Bucket(_) => {
+            let what = "a bucket where a value is expected".to_owned();
+            Err(content(reader, bucket, &entry.key)(what))
+        }
+    }
+}
+
+fn content<'a>(
+    reader: &'a Reader,
+    bucket: &'a [u8],
+    key: &'a [u8],
+) -> impl FnOnce(String) -> Error + 'a {
     move |what| Error::Content {
-        path,
-        bucket,
-        key,
+        path: reader.path().to_owned(),
+        bucket: String::from_utf8_lossy(bucket).into_owned(),
+        key: key.to_vec(),
         what,
     }
 }

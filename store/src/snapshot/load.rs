@@ -18,8 +18,7 @@ pub(super) fn records(
     target: &mut mvcc::Import<'_>,
 ) -> Result<i64, Error> {
     let mut last = 1;
-    for record in import.records() {
-        let record = record?;
+    import.check_records(|record| {
         last = record.main.max(last);
         if let Some(pair) = checked(file, &record, target.last())? {
             let rev = Revision {
@@ -28,7 +27,8 @@ pub(super) fn records(
             };
             target.push(rev, record.tombstone, &pair)?;
         }
-    }
+        Ok(())
+    })?;
     Ok(last)
 }
 

@@ -73,7 +73,7 @@ impl Restore<'_> {
 
     /// Restores into a data directory that the caller has claimed.
     pub(crate) fn run_in(&self, target: &Target) -> Result<Restored, Error> {
-        let import = Import::open(self.file, self.digest)?;
+        let import = Import::open_unchecked(self.file, self.digest)?;
         let staging = target.staging()?;
         let (revision, compact_revision) = {
             let sled = staging.path().join("sled");

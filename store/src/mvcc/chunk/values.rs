@@ -18,6 +18,9 @@ pub(super) const MARKS: u64 = 7 << 32;
 /// The byte and record limits of a block, enforced once it is half full.
 const BLOCK_BYTES: usize = if cfg!(test) { 200 } else { 2 << 10 };
 const BLOCK_RECORDS: usize = 32;
+/// After this many incompressible blocks in a row, as of encrypted values, only one in [`PROBE_BLOCKS`] is tried.
+const MISSES_MAX: usize = 3;
+const PROBE_BLOCKS: usize = 8;
 /// LZ4's maximum compression ratio.
 const LZ4_RATIO_MAX: usize = 255;
 
@@ -58,15 +61,19 @@ impl Packer {
     /// Encodes the entry. A block is compressed if that saves an eighth.
     pub(super) fn seal(&self, count: u64, first: Revision) -> Vec<u8> {
         let (mut table, mut stored, mut last) = (Vec::new(), Vec::new(), first);
+        let mut misses = 0;
         for (at, (rev, block)) in self.blocks.iter().enumerate() {
             let packed = match at {
-                0 => lz4_flex::block::compress(block),
-                _ => lz4_flex::block::compress_with_dict(block, &self.blocks[0].1),
+                0 => Some(lz4_flex::block::compress(block)),
+                _ if misses >= MISSES_MAX && misses % PROBE_BLOCKS != 0 => None,
+                _ => Some(lz4_flex::block::compress_with_dict(
+                    block,
+                    &self.blocks[0].1,
+                )),
             };
-            let bytes = match packed.len() < block.len() / 8 * 7 {
-                true => Cow::Owned(packed),
-                false => Cow::Borrowed(&block[..]),
-            };
+            let packed = packed.filter(|it| it.len() < block.len() / 8 * 7);
+            misses = if packed.is_some() { 0 } else { misses + 1 };
+            let bytes = packed.map_or(Cow::Borrowed(&block[..]), Cow::Owned);
             put_rev(&mut table, last, *rev);
             put(&mut table, block.len() as u64);
             put(&mut table, bytes.len() as u64);
