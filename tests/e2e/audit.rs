@@ -47,6 +47,8 @@ fn writes_and_administrative_calls_are_logged_without_their_secrets() {
     curl("/v2/keys/b%20c?prevValue=", &["-XPUT", "-uroot:hush-4"]);
     curl("/v2/nothing", &["-XPUT", "-uroot:hush-4"]);
     curl("/v2/keys/b%20c?value=hush-5", &["-XPUT", "-uroot:hush-2"]);
+    curl("/v2/keys/q?value=hush-5", &["-XPOST", "-uroot:hush-2"]);
+    curl("/v2/keys/q?recursive=true", &["-XDELETE", "-uroot:hush-2"]);
     store.ok(&format!(
         "--user=root:hush-2 snapshot save {}/db",
         dir.path().display()
@@ -78,6 +80,8 @@ fn writes_and_administrative_calls_are_logged_without_their_secrets() {
             "result": "PermissionDenied", "error": "etcdserver: permission denied"}),
         json!({"method": "PUT", "path": "/v2/keys/b c", "index": 0, "result": "Unauthorized"}),
         json!({"method": "PUT", "path": "/v2/keys/b c", "user": "root", "index": 4, "result": "OK"}),
+        json!({"method": "POST", "path": "/v2/keys/q", "user": "root", "created": "/q/00000000000000000005", "index": 5, "result": "OK"}),
+        json!({"method": "DELETE", "path": "/v2/keys/q", "user": "root", "recursive": true, "index": 6, "result": "OK"}),
         json!({"method": "Snapshot", "user": "root", "request": {}, "result": "OK"}),
         json!({"method": "DeleteRange", "user": "root", "request": {"key": "a", "range_end": "b"}, "revision": 4, "result": "OK"}),
     ] {

@@ -93,6 +93,10 @@ const FLAGS: &[Flag] = &[
         "5s",
         "how long clients may wait before a switch is undone",
     ),
+    text(
+        "hidden-v2-keys",
+        "v2 keys and directories to copy whose name begins with `_`, separated by commas; no listing shows them",
+    ),
     Flag::switch("discard-v2-keys", "leave the keys of the v2 API behind"),
     Flag::switch(
         "leave-clients-behind",
@@ -115,6 +119,10 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         target: target(&flags, &context.globals)?,
         gateways: gateways(&flags)?,
         switch_timeout: flags.duration("switch-timeout"),
+        hidden_v2_keys: lossy(flags.text("hidden-v2-keys"))
+            .split_terminator(',')
+            .map(|it| format!("/{}", it.trim_matches('/')))
+            .collect(),
         accepted: Accepted {
             v2_keys: flags.switch("discard-v2-keys"),
             clients: flags.switch("leave-clients-behind"),

@@ -31,6 +31,7 @@ pub(super) struct Leftovers {
     client: Client,
     /// One for each member, unless all losses are accepted.
     endpoints: Vec<String>,
+    hidden_v2_keys: Vec<String>,
     accepted: Accepted,
 }
 
@@ -39,11 +40,13 @@ impl Leftovers {
     pub(super) async fn new(
         source: &mut Cluster,
         given: &[String],
+        hidden_v2_keys: &[String],
         accepted: Accepted,
     ) -> Result<Self> {
         let mut found = Self {
             client: source.client.clone(),
             endpoints: Vec::new(),
+            hidden_v2_keys: hidden_v2_keys.to_vec(),
             accepted,
         };
         if accepted.v2_keys && accepted.clients {
@@ -74,7 +77,7 @@ impl Leftovers {
     /// The v2 keys that are to be copied; `None` if no member serves them, or they are discarded.
     pub(super) async fn v2_keys(&self) -> Result<Option<v2::Tree>> {
         for endpoint in self.endpoints.iter().filter(|_| !self.accepted.v2_keys) {
-            if let Some(tree) = self.v2(endpoint).read_source().await? {
+            if let Some(tree) = self.v2(endpoint).read_source(&self.hidden_v2_keys).await? {
                 return Ok(Some(tree));
             }
         }

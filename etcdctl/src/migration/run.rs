@@ -32,9 +32,13 @@ pub(crate) struct Options {
     pub(crate) target: Globals,
     pub(crate) gateways: Gateways,
     pub(crate) switch_timeout: Duration,
+    pub(crate) hidden_v2_keys: Vec<String>,
     pub(crate) accepted: Accepted,
     pub(crate) clock: Clock,
 }
+
+const ANONYMOUS_V2: &str = "while v3's authentication is on, Pintle's v2 API refuses anonymous clients. To let them in, run \
+    `ETCDCTL_API=2 etcdctl --endpoints TARGET --username USER:PASSWORD` with `user add root` and `auth enable`";
 
 /// A running migration.
 pub(crate) struct Migration<'a> {
@@ -163,9 +167,17 @@ impl<'a> Migration<'a> {
         if is_seeding {
             self.say("Taking a snapshot of the source.".to_owned());
             let v2_index = v2_keys.as_ref().map(|tree| tree.index);
-            let unlisted = seed::make(&mut source, self.directory, &mut self.state, v2_index);
-            if let Some(key) = unlisted.await?.filter(|_| !self.options.accepted.v2_keys) {
-                let why = format!("the source has {key:?}, but does not list it");
+            let unlisted =
+                seed::make(&mut source, self.directory, &mut self.state, v2_index).await?;
+            let is_lost = |key: &&String| !v2_keys.as_ref().is_some_and(|it| it.covers(key));
+            if let Some(key) = unlisted
+                .iter()
+                .find(is_lost)
+                .filter(|_| !self.options.accepted.v2_keys)
+            {
+                let why = format!(
+                    "the source has {key:?}, but does not list it, and --hidden-v2-keys does not name it"
+                );
                 return Err(Error::V2Keys(why));
             }
             self.directory.save(&mut self.state, Phase::Following)?;
@@ -218,15 +230,11 @@ impl<'a> Migration<'a> {
     fn announce_v2(&mut self) {
         self.say(
             "Warning: v2 keys carry over only to Pintle with --enable-v2. etcd does not list those with a name that begins \
-            with `_`, so they stay behind."
+            with `_`: name them in --hidden-v2-keys."
                 .to_owned(),
         );
         if self.state.seed.auth_enabled {
-            self.say(
-                "Warning: while v3's authentication is on, Pintle's v2 API refuses anonymous clients. To let them in, run \
-                `ETCDCTL_API=2 etcdctl --username USER:PASSWORD` with `user add root` and `auth enable` right after the switch."
-                    .to_owned(),
-            );
+            self.say(format!("Warning: {ANONYMOUS_V2} right after the switch."));
         }
     }
 
@@ -250,7 +258,8 @@ impl<'a> Migration<'a> {
 
     async fn leftovers(&self, source: &mut Cluster) -> Result<Leftovers> {
         let options = &self.options;
-        Leftovers::new(source, &options.source.endpoints, options.accepted).await
+        let (given, hidden) = (&options.source.endpoints, &options.hidden_v2_keys);
+        Leftovers::new(source, given, hidden, options.accepted).await
     }
 
     fn target(&self) -> Target {

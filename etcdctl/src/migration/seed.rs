@@ -19,14 +19,14 @@ use super::v2::INDEX_GAP;
 use crate::client::method;
 use crate::progress;
 
-/// Writes the seed under its temporary name, and describes it in `state`. Returns a v2 key of the snapshot that cannot be
-/// copied; only Pintle's snapshots show those.
+/// Writes the seed under its temporary name, and describes it in `state`. Returns the v2 keys of the snapshot that no
+/// listing shows; only Pintle's snapshots have v2 keys.
 pub(super) async fn make(
     source: &mut Cluster,
     directory: Directory<'_>,
     state: &mut State,
     v2_index: Option<u64>,
-) -> Result<Option<String>> {
+) -> Result<Vec<String>> {
     let (original, path) = (directory.path(SNAPSHOT_PART), directory.path(SEED_PART));
     download(source, &original).await?;
     let spinner = progress::of_unknown("writing the seed".to_owned());
@@ -77,13 +77,15 @@ fn rewrite(
     path: &Path,
     user: User,
     v2_index: Option<u64>,
-) -> Result<(Seed, Option<String>)> {
+) -> Result<(Seed, Vec<String>)> {
     let import = Import::open(original, Digest::Required)?;
     let mut description = import.description().clone();
     let mut seed = access::close(&mut description.auth, user);
     // No watch reports v2 keys, so the snapshot's would be out of date.
     let v2 = description.v2.take().unwrap_or_default();
-    let unlisted = v2.keys().find(|it| v2_index.is_none() || it.contains("/_"));
+    let unlisted = v2
+        .keys()
+        .filter(|it| v2_index.is_none() || it.contains("/_"));
     description.v2 = v2_index.map(|index| Persisted::at(index + INDEX_GAP));
     description.alarms.clear();
     // An older etcd would refuse these versions, although it can read all of the content.
@@ -102,7 +104,7 @@ fn rewrite(
         })
     })?;
     append_checksum(file).map_err(Error::file(path))?;
-    Ok((seed, unlisted.map(str::to_owned)))
+    Ok((seed, unlisted.map(str::to_owned).collect()))
 }
 
 fn append_checksum(mut file: File) -> io::Result<()> {

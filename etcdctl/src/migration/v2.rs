@@ -32,14 +32,21 @@ pub(super) struct Api<'a> {
     pub(super) endpoint: &'a str,
 }
 
-/// The keys and directories at one index, without the hidden ones.
+/// The keys and directories at one index. Of the hidden ones, whose name begins with `_`, it has those that were asked for.
 #[derive(Default)]
 pub(super) struct Tree {
     pub(super) index: u64,
     nodes: BTreeMap<String, Node>,
+    hidden: Vec<String>,
 }
 
 impl Tree {
+    /// Whether a hidden key is read with this tree.
+    pub(super) fn covers(&self, key: &str) -> bool {
+        let mut rests = self.hidden.iter().filter_map(|it| key.strip_prefix(it));
+        rests.any(|it| it.is_empty() || (it.starts_with('/') && !it.contains("/_")))
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.nodes.is_empty()
     }
@@ -100,13 +107,13 @@ impl Tree {
 
 impl Api<'_> {
     /// Reads the source's tree; `None` if v2 is not served. Fails if something cannot be copied.
-    pub(super) async fn read_source(&self) -> Result<Option<Tree>> {
+    pub(super) async fn read_source(&self, hidden: &[String]) -> Result<Option<Tree>> {
         if self.has_authentication().await? {
             return Err(Error::V2Keys(
                 "the source has v2 authentication, whose passwords cannot be read".to_owned(),
             ));
         }
-        let tree = self.read().await?;
+        let tree = self.read(hidden).await?;
         let mut keys = tree.iter().flat_map(|tree| tree.nodes.keys());
         if let Some(key) = keys.find(|key| key.contains(char::REPLACEMENT_CHARACTER)) {
             return Err(Error::V2Keys(format!("the name {key:?} is not UTF-8")));
@@ -114,7 +121,7 @@ impl Api<'_> {
         Ok(tree)
     }
 
-    pub(super) async fn read(&self) -> Result<Option<Tree>> {
+    async fn read(&self, hidden: &[String]) -> Result<Option<Tree>> {
         let response = self.act(&keys::get(b"/", true, false, true)).await?;
         if response.is_unrouted() {
             return Ok(None);
@@ -123,8 +130,19 @@ impl Api<'_> {
         let mut tree = Tree {
             index: listing.index,
             nodes: BTreeMap::new(),
+            hidden: hidden.to_vec(),
         };
         let mut rest = listing.node.nodes.unwrap_or_default();
+        for key in hidden {
+            let response = self
+                .act(&keys::get(key.as_bytes(), true, false, true))
+                .await?;
+            match keys::response(&response) {
+                Ok(found) => rest.push(found.node),
+                Err(why) if why.is_key_not_found() => {}
+                Err(why) => return Err(self.failed(&format_args!("{key:?}: {why}"))),
+            }
+        }
         while let Some(mut node) = rest.pop() {
             rest.extend(node.nodes.take().into_iter().flatten());
             tree.nodes.insert(node.key.clone(), node);
@@ -135,14 +153,14 @@ impl Api<'_> {
     /// Makes the target's tree equal to `wanted`, and returns it.
     pub(super) async fn write(&self, wanted: &Tree) -> Result<Tree> {
         loop {
-            let present = match self.read().await? {
+            let present = match self.read(&wanted.hidden).await? {
                 Some(present) if present.index >= INDEX_GAP => present,
                 _ if wanted.is_empty() => return Ok(Tree::default()),
                 Some(_) => return Err(Error::V2Index),
                 None => return Err(Error::V2NotServed(self.endpoint.to_owned())),
             };
             if self.apply(wanted.changes(&present)).await? {
-                return Ok(self.read().await?.unwrap_or_default());
+                return Ok(self.read(&wanted.hidden).await?.unwrap_or_default());
             }
         }
     }
@@ -169,7 +187,7 @@ impl Api<'_> {
             // A step fails if it is repeated, so only the outcome counts.
             self.send(request).await?;
         }
-        match self.read().await {
+        match self.read(&[]).await {
             Err(_) if self.has_authentication().await? => Ok(()),
             _ => Err(self.failed(&"it still serves guests")),
         }

@@ -96,6 +96,14 @@ async fn handle(State(api): State<Arc<V2Api>>, request: Request) -> Response {
         line.add("user", user);
     }
     let response = dispatch(api, request).await;
+    if let Some(effect) = response.extensions().get::<keys::Effect>() {
+        if let Some(key) = &effect.created {
+            line.add("created", key);
+        }
+        if effect.is_recursive {
+            line.add("recursive", true);
+        }
+    }
     let index = response.headers().get("x-etcd-index");
     if let Some(index) = index.and_then(|it| it.to_str().ok()?.parse::<u64>().ok()) {
         line.add("index", index);

@@ -53,14 +53,19 @@ fn v2_keys_carry_over_with_their_ttls() {
             "set /kind file",
             "set /kept 1 --ttl=3600",
             "mkdir /empty",
+            "set /_own/a 1",
+            "set /_own/gone 1",
             "mkdir /lapsing --ttl=7200",
             "mk --in-order /lapsing first",
         ] {
             v2(&source, line);
         }
         let mut target = Store::new(Kind::Pintle, 1, "--enable-v2");
-        let mut migration = Migration::ready(&source, &mut target, NO_GATEWAY);
+        let flags = format!("{NO_GATEWAY} --hidden-v2-keys=/_own/,kept2/_late");
+        let mut migration = Migration::ready(&source, &mut target, &flags);
         for line in [
+            "rm /_own/gone",
+            "set /kept2/_late 2",
             "set /changed after",
             "rm -r /gone",
             "rm /kind",
@@ -75,6 +80,8 @@ fn v2_keys_carry_over_with_their_ttls() {
         assert!(migration.switch().contains("it stays fenced"));
 
         assert_eq!(all(&target), keys);
+        assert_eq!(v2(&target, "ls /_own").trim(), "/_own/a");
+        assert_eq!(v2(&target, "get /kept2/_late").trim(), "2");
         // A client that has bypassed the gateways must not keep a lock there.
         assert_eq!(v2_get(&source, "/leader")["errorCode"], 110);
         let ttl = |key: &Value| key["node"]["ttl"].as_u64().unwrap();

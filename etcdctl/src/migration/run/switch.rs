@@ -5,7 +5,7 @@ use std::time::Duration;
 use switchover::Step;
 use tokio::time::{Instant, timeout};
 
-use super::Migration;
+use super::{ANONYMOUS_V2, Migration};
 use crate::client::Client;
 use crate::migration::error::{Error, Result};
 use crate::migration::replay::Replay;
@@ -179,6 +179,14 @@ impl Migration<'_> {
         } else {
             "Stop the source; it stays fenced."
         };
+        let mut advice = advice.to_owned();
+        if self.state.v2_endpoint.is_some() && !self.options.accepted.v2_keys {
+            advice += " Hidden v2 keys that --hidden-v2-keys did not name are still at the source, whose v2 user root has the \
+                password in state.json.";
+            if self.state.seed.auth_enabled {
+                advice = format!("{advice} Warning: {ANONYMOUS_V2} now.");
+            }
+        }
         self.directory.save(&mut self.state, Phase::Done)?;
         self.say(format!(
             "Switched at revision {last}{}. {advice}",

@@ -40,6 +40,13 @@ pub(super) fn client_path(path: &str) -> &str {
     path.strip_prefix(KEYS).unwrap_or(path)
 }
 
+/// What a request has done that its path does not tell, for the audit log.
+#[derive(Clone)]
+pub(super) struct Effect {
+    pub(super) created: Option<String>,
+    pub(super) is_recursive: bool,
+}
+
 /// Handles a request for a key, which is the path after `/v2/keys`.
 pub(super) async fn handle(api: &V2Api, key: &str, request: Request) -> Response {
     if let Err(response) = allowed(&request, "HEAD,GET,PUT,POST,DELETE") {
@@ -89,7 +96,15 @@ async fn execute(
         }
     };
     let Some(held) = held else {
-        return Ok(event_response(api, &event, parsed.no_value));
+        let mut response = event_response(api, &event, parsed.no_value);
+        if api.member.audit.is_some() {
+            response.extensions_mut().insert(Effect {
+                created: (parts.method == Method::POST)
+                    .then(|| client_path(&event.node.key).to_owned()),
+                is_recursive: parsed.recursive,
+            });
+        }
+        return Ok(response);
     };
     // A few large listings would occupy all workers, and leases would expire meanwhile.
     let index = event.at;
