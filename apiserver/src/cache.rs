@@ -89,6 +89,8 @@ pub struct Cache {
     pub(crate) messages: messages::Messages,
     pub(crate) trees: trees::Trees,
     holds_events: bool,
+    /// `--short-paths`. Without them, each stored value is decoded whole.
+    pub(crate) has_short_paths: bool,
     /// The number of stored Events when they were last counted.
     stored_events: AtomicI64,
     pub(crate) event_counts: uncached::EventCounts,
@@ -120,6 +122,7 @@ impl Cache {
             messages: messages::Messages::default(),
             trees: trees::Trees::default(),
             holds_events: true,
+            has_short_paths: true,
             stored_events: AtomicI64::new(0),
             event_counts: uncached::EventCounts::default(),
         }

@@ -288,6 +288,9 @@ pub struct Flags {
     /// Serve reads from the watch cache
     #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub watch_cache: bool,
+    /// Take shortcuts for frequent writes and for decoding. With false, every object is processed whole
+    #[arg(long, default_value = "true", action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    pub short_paths: bool,
     /// Log verbosity; higher values log more
     #[arg(short, long, default_value_t = 0)]
     pub v: u8,

@@ -43,7 +43,7 @@ pub struct Metrics {
     pub(crate) aggregator: aggregator::Aggregator,
     pub(crate) health: HealthMetrics,
     pub(crate) writes_by_section: IntCounterVec,
-    pub(crate) replica_creates: prometheus::IntCounter,
+    pub(crate) section_fallbacks: IntCounterVec,
     objects: IntGaugeVec,
     resources: IntGaugeVec,
     process: process::Process,
@@ -80,9 +80,12 @@ impl Metrics {
             webhooks: crate::webhook_endpoint::Metrics::new(&register.0)?,
             aggregator: aggregator::Aggregator::new(&register)?,
             health: HealthMetrics::default(),
-            replica_creates: register.add(prometheus::IntCounter::new(
-                "pintle_apiserver_replica_creates_total",
-                "Pods that were created as a copy of the result of an equal request.",
+            section_fallbacks: register.add(IntCounterVec::new(
+                Opts::new(
+                    "pintle_apiserver_section_fallbacks_total",
+                    "Writes of a kind that can go by section which processed the whole object, by reason.",
+                ),
+                &["reason"],
             ))?,
             writes_by_section: register.add(IntCounterVec::new(
                 Opts::new(

@@ -222,6 +222,7 @@ async fn serve_until_stopped(
     if options.reads_events_from_store {
         cache = cache.without_events();
     }
+    cache.has_short_paths = flags.short_paths;
     let cache = Arc::new(cache);
     let auth_chain = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
@@ -255,6 +256,7 @@ async fn serve_until_stopped(
         metrics,
     );
     shared.enforces_network_policy = options.enforces_network_policy;
+    shared.has_short_paths = flags.short_paths;
     shared.revocations = options.revocations;
     shared.node_feed = options.node_feed;
     let shared = Arc::new(shared.with_runtime_config(production.runtime_config));

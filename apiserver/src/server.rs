@@ -94,7 +94,6 @@ pub struct Server {
     /// The memory budget of request bodies.
     bodies: Budget,
     decoding: DecodeLimit,
-    prototypes: create::Prototypes,
     pub(crate) filters: Filters,
     node_streams: node_stream::NodeStreams,
     waiting_room: starting::WaitingRoom,
@@ -126,7 +125,6 @@ impl Server {
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
             bodies: Budget::default(),
             decoding: DecodeLimit::default(),
-            prototypes: create::Prototypes::default(),
             filters: Filters::default(),
             node_streams: node_stream::NodeStreams::default(),
             waiting_room: starting::WaitingRoom::default(),
@@ -549,9 +547,7 @@ impl Server {
             "get" if has(Verb::Get) => get::get(cache, ctx).await,
             "list" if has(Verb::List) => list::respond(&self.cache, ctx).await,
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
-            "create" if has(Verb::Create) => {
-                create::create_or_copy(cache, ctx, &read.await?, &self.prototypes).await
-            }
+            "create" if has(Verb::Create) => create::create(cache, ctx, &read.await?).await,
             "update" if has(Verb::Update) => update::update(cache, ctx, &read.await?).await,
             "patch" if has(Verb::Patch) => patch::patch(cache, ctx, &read.await?).await,
             "delete" if has(Verb::Delete) => delete::delete(cache, ctx, &read.await?).await,

@@ -51,6 +51,8 @@ pub struct Shared {
     pub(crate) webhooks: webhook_endpoint::Settings,
     pub(crate) runtime_config: RuntimeConfig,
     pub(crate) enforces_network_policy: bool,
+    /// `--short-paths`
+    pub(crate) has_short_paths: bool,
     pub(crate) revocations: Option<Arc<dyn Revocations>>,
     pub(crate) node_feed: Option<Arc<dyn crate::node_feed::NodeFeed>>,
     served: watch::Sender<Arc<Served>>,
@@ -96,6 +98,7 @@ impl Shared {
             encodings: Arc::default(),
             runtime_config: RuntimeConfig::default(),
             enforces_network_policy: false,
+            has_short_paths: true,
             revocations: None,
             node_feed: None,
             redefining: tokio::sync::RwLock::default(),

@@ -20,7 +20,7 @@ pub const NAME: &str = "ServiceAccount";
 
 const DEFAULT: &str = "default";
 /// The prefix of the token volume's name.
-pub(crate) const VOLUME: &str = "kube-api-access-";
+const VOLUME: &str = "kube-api-access-";
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const MIRROR: &str = "kubernetes.io/config.mirror";
 const ENFORCE: &str = "kubernetes.io/enforce-mountable-secrets";

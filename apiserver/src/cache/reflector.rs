@@ -203,7 +203,8 @@ fn written_object(
     shapes: &ShapesGuard<'_>,
     stored: &Stored,
 ) -> Option<(String, Object)> {
-    let Some(own) = cache.own_writes.take(stored) else {
+    let own = cache.own_writes.take(stored);
+    let Some(own) = own.filter(|_| cache.has_short_paths) else {
         return decode_one(cache, shapes, stored);
     };
     debug_assert_eq!(

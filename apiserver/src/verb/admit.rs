@@ -7,14 +7,12 @@ mod charge;
 mod connect;
 mod dynamic;
 pub(super) mod lookup;
-mod reads;
 mod refresh;
 
 use serde_json::Value;
 
 pub(crate) use self::connect::connect;
 use self::lookup::CacheLookup;
-pub(super) use self::reads::Reads;
 pub(super) use self::refresh::{refresh, refresh_for_access_check};
 use super::deletion::Options;
 use crate::admission::dynamic::Scope;
@@ -35,7 +33,6 @@ pub struct Admission<'a> {
     is_dynamic: bool,
     /// What earlier attempts of the request have been charged.
     paid: parking_lot::Mutex<charge::Amounts>,
-    reads: Option<&'a Reads>,
 }
 
 impl<'a> Admission<'a> {
@@ -49,13 +46,7 @@ impl<'a> Admission<'a> {
             notes: Notes::default(),
             is_dynamic: false,
             paid: parking_lot::Mutex::default(),
-            reads: None,
         }
-    }
-
-    /// Records which other objects the built-in plugins read.
-    pub(super) fn recording(self, reads: Option<&'a Reads>) -> Self {
-        Self { reads, ..self }
     }
 
     /// Binds the whole chain to a request and its operation.
@@ -221,10 +212,7 @@ impl<'a> Admission<'a> {
             may: &may,
             notes: &self.notes,
         };
-        let outcome = match self.reads {
-            Some(reads) => then(&request, &reads.lookup(self.cache)),
-            None => then(&request, &CacheLookup(self.cache)),
-        };
+        let outcome = then(&request, &CacheLookup(self.cache));
         for warning in std::mem::take(&mut *self.notes.warnings.lock()) {
             ctx.warn(warning);
         }

@@ -1,16 +1,12 @@
 //! The CREATE verb: name generation, admission, validation and the write of a new object.
 
-mod prototypes;
-mod replica;
-
 use api::resources::Verb;
 use api::status::Reason;
 use bytes::Bytes;
-use http::{Response, StatusCode};
+use http::Response;
 use serde_json::Value;
 
-pub(crate) use self::prototypes::Prototypes;
-use super::admit::{Admission, Reads, refresh_for_access_check};
+use super::admit::{Admission, refresh_for_access_check};
 use super::decode::{self, Expected};
 use super::sections::{self, Created, SpecFields};
 use super::{allocation, managed_fields, owner_references, store, strategy, unenforced};
@@ -52,8 +48,6 @@ struct Source<'a> {
     labels: Labels,
     /// The part of `managedFields` that the tree lacks.
     spec_fields: Option<SpecFields>,
-    /// Receives what admission reads.
-    reads: Option<&'a Reads>,
 }
 
 /// Creates the object in a request body.
@@ -61,38 +55,6 @@ struct Source<'a> {
 /// # Errors
 /// The body is invalid, or the object is rejected or already exists.
 pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    create_from_body(cache, ctx, body, None)
-        .await?
-        .respond(cache, ctx)
-}
-
-/// As [`create`], but a pod may be created as a [replica] of an earlier one.
-pub(crate) async fn create_or_copy(
-    cache: &Cache,
-    ctx: &RequestContext,
-    body: &Bytes,
-    prototypes: &Prototypes,
-) -> Result<Response<Body>> {
-    let Some(request) = replica::Request::new(cache, ctx, body) else {
-        return create(cache, ctx, body).await;
-    };
-    if let Some(version) = request.copy(prototypes).await? {
-        return version.respond(ctx, StatusCode::CREATED);
-    }
-    let reads = request.can_have_replicas().then(Reads::default);
-    let created = create_from_body(cache, ctx, body, reads.as_ref()).await?;
-    if let (Some(reads), Created::Encoded(version)) = (reads, &created) {
-        request.remember(prototypes, version, reads);
-    }
-    created.respond(cache, ctx)
-}
-
-async fn create_from_body(
-    cache: &Cache,
-    ctx: &RequestContext,
-    body: &Bytes,
-    reads: Option<&Reads>,
-) -> Result<Created> {
     let decode_body = || decode::object(ctx, body, &Expected::of(ctx)?);
     let mut object = decode_body()?;
     let is_job = (&*ctx.endpoint.group, &*ctx.endpoint.plural) == ("batch", "jobs");
@@ -110,9 +72,9 @@ async fn create_from_body(
         original,
         labels,
         spec_fields,
-        reads,
     };
-    admit_and_store(cache, ctx, object, source).await
+    let created = admit_and_store(cache, ctx, object, source).await?;
+    created.respond(cache, ctx)
 }
 
 /// Writes a new object.
@@ -150,7 +112,6 @@ pub async fn create_with_managed_fields(
         original,
         labels: Labels::Own,
         spec_fields: None,
-        reads: None,
     };
     match admit_and_store(cache, ctx, object.clone(), source).await? {
         Created::Whole(object) => Ok(object),
@@ -175,7 +136,6 @@ async fn admit_and_store(
         ));
     }
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
-    let admission = admission.recording(source.reads);
     if let Some(fields) = source
         .spec_fields
         .take_if(|_| !sections::is_allowed(ctx, &admission))

@@ -10,8 +10,8 @@ use prometheus::IntCounter;
 use serde_json::{Value, json};
 
 use super::watch::{Content, Framer, Kind};
-use crate::cache::encodings::Encodings;
-use crate::cache::{Entry, Event};
+use crate::cache::encodings::{Encodings, Framing};
+use crate::cache::{Decompressor, Entry, Event, Object};
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::fault::Result;
 use crate::registry::ServedResource;
@@ -195,11 +195,27 @@ impl Framer for Frames {
         Some(frame)
     }
 
-    fn frame_message(&mut self, kind: Kind, message: &[u8]) -> Option<Bytes> {
-        response::is_cached_protobuf(&self.endpoint, self.accepted).then(|| {
-            self.count.inc();
-            let object = envelope::join(&self.endpoint.api_version(), &self.endpoint.kind, message);
-            envelope::watch_frame(kind.name(), &object).into()
-        })
+    fn cached_frame(&mut self, object: &Object, decompressor: &mut Decompressor) -> Option<Bytes> {
+        let endpoint = &self.endpoint;
+        if !response::is_cached_protobuf(endpoint, self.accepted) || object.as_plain().is_some() {
+            return None;
+        }
+        let mut message = Vec::new();
+        let sealed = if object.write_protobuf(decompressor, &mut message).is_some() {
+            envelope::join(&endpoint.api_version(), &endpoint.kind, &message).into()
+        } else {
+            // Each unpacked copy has another address, under which no other client would find its encoding.
+            let (folder, identity) = (&endpoint.folder, object.identity());
+            let encode = || {
+                let tree = response::tree(endpoint, &object.entry(decompressor));
+                seal(&tree.map_err(drop)?).map_err(drop)
+            };
+            let encodings = &self.encodings;
+            encodings
+                .get_or_encode(folder, identity, Framing::Envelope, encode)
+                .ok()?
+        };
+        self.count.inc();
+        Some(envelope::watch_frame(Kind::Added.name(), &sealed).into())
     }
 }

@@ -9,6 +9,8 @@ mod managers;
 pub(super) mod outlines;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use serde_json::Value;
@@ -23,16 +25,29 @@ use crate::excerpt::{self, Omitted, Outline};
 use crate::fault::Result;
 use crate::request_context::{FieldValidation, RequestContext};
 
-/// Whether nothing needs the whole object of a request, and a faulty body would cause an error or a warning.
+/// Whether nothing needs the whole object of a request, and a faulty body would cause an error or a warning. A refusal
+/// is counted.
 pub(super) fn is_allowed(ctx: &RequestContext, admission: &Admission<'_>) -> bool {
-    ctx.endpoint.custom.is_none()
-        && !admission.is_dynamic()
-        && ctx.shared.admission.accepts_excerpts()
-        && !ctx.query.is_dry_run()
-        && ctx
-            .field_validation()
-            .is_ok_and(|it| it != FieldValidation::Ignore)
-        && !crate::audit::records_bodies()
+    let is_lenient = ctx
+        .field_validation()
+        .ok()
+        .is_none_or(|it| it == FieldValidation::Ignore);
+    let obstacles = [
+        ("disabled", !ctx.shared.has_short_paths),
+        ("custom_resource", ctx.endpoint.custom.is_some()),
+        ("webhook_or_policy", admission.is_dynamic()),
+        ("admission_plugin", !ctx.shared.admission.accepts_excerpts()),
+        ("dry_run", ctx.query.is_dry_run()),
+        ("field_validation", is_lenient),
+        ("audit", crate::audit::records_bodies()),
+    ];
+    let first = obstacles.iter().find(|it| it.1);
+    first.inspect(|it| count_fallback(ctx, it.0)).is_none()
+}
+
+fn count_fallback(ctx: &RequestContext, reason: &str) {
+    let fallbacks = &ctx.shared.metrics.section_fallbacks;
+    fallbacks.with_label_values(&[reason]).inc();
 }
 
 /// A write by section of one cached version. Dropping it withdraws its warnings.
@@ -44,6 +59,7 @@ pub(super) struct Attempt<'a> {
     object: Object,
     entry: Arc<Entry>,
     earlier_warnings: usize,
+    has_written: AtomicBool,
 }
 
 /// The part of the cached object that a decision sees, and the rest.
@@ -61,12 +77,15 @@ impl<'a> Attempt<'a> {
         ctx: &'a RequestContext,
         admission: &'a Admission<'a>,
     ) -> Option<Self> {
-        if !is_allowed(ctx, admission) || cache.is_lagging() {
+        if !is_allowed(ctx, admission) {
             return None;
         }
         let relative_key = ctx.rest();
         let bucket = cache.bucket(&ctx.endpoint.folder);
-        let object = bucket.object(&relative_key)?;
+        let Some(object) = bucket.object(&relative_key).filter(|_| !cache.is_lagging()) else {
+            count_fallback(ctx, "cache");
+            return None;
+        };
         Some(Self {
             cache,
             ctx,
@@ -75,6 +94,7 @@ impl<'a> Attempt<'a> {
             entry: bucket.unpack(&object),
             object,
             earlier_warnings: ctx.warnings.lock().len(),
+            has_written: AtomicBool::new(false),
         })
     }
 
@@ -162,9 +182,10 @@ impl<'a> Attempt<'a> {
 
     /// Replaces the cached version. `None` means that the verb must start again.
     pub(super) async fn commit(&self, encoded: Encoded) -> Result<Option<Version>> {
-        encoded
-            .write(self.cache, self.ctx, &self.key, Some(&self.entry))
-            .await
+        let writing = encoded.write(self.cache, self.ctx, &self.key, Some(&self.entry));
+        let version = writing.await?;
+        self.has_written.store(version.is_some(), Relaxed);
+        Ok(version)
     }
 
     /// Keeps the protobuf of a version for the next write.
@@ -197,5 +218,8 @@ impl<'a> Attempt<'a> {
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         self.ctx.warnings.lock().truncate(self.earlier_warnings);
+        if !*self.has_written.get_mut() {
+            count_fallback(self.ctx, "attempt");
+        }
     }
 }

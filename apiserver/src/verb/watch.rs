@@ -27,11 +27,13 @@ use super::convert::{self, EventConverter};
 use super::freshness;
 use super::list::{Selector, first_limit, later_pages, read_page};
 use super::options::{ListOptions, Version};
-use crate::cache::{Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object};
+use crate::cache::{
+    Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, FieldValue, Object,
+};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-use crate::response::{self, Pages};
+use crate::response::Pages;
 
 /// The interval between bookmarks for an idle watcher.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
@@ -100,7 +102,7 @@ pub enum Content<'a> {
 }
 
 /// Encodes frames in the form that the client accepts.
-pub trait Framer: Send + 'static {
+pub(crate) trait Framer: Send + 'static {
     /// Encodes one event as a frame.
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes;
 
@@ -109,8 +111,8 @@ pub trait Framer: Send + 'static {
         None
     }
 
-    /// Encodes an event from its object's protobuf message. After `None`, [`Framer::frame`] is called instead.
-    fn frame_message(&mut self, _kind: Kind, _message: &[u8]) -> Option<Bytes> {
+    /// Encodes an initial event from what is cached of its object. After `None`, [`Framer::frame`] is called instead.
+    fn cached_frame(&mut self, _object: &Object, _: &mut Decompressor) -> Option<Bytes> {
         None
     }
 }
@@ -134,7 +136,6 @@ struct Watch<F> {
     held: Option<Held>,
     /// The initial objects that are still in the store.
     unread: Option<Pages>,
-    is_protobuf: bool,
     /// The revision of the bookmark that ends them, until it is sent.
     initial_end: Option<i64>,
     bookmarks: bool,
@@ -150,7 +151,7 @@ struct Watch<F> {
 ///
 /// # Errors
 /// The store is unreachable, or the resource version is in the future.
-pub async fn watch<F: Framer>(
+pub(crate) async fn watch<F: Framer>(
     cache: &Arc<Cache>,
     ctx: &RequestContext,
     options: &ListOptions,
@@ -272,7 +273,6 @@ pub async fn watch<F: Framer>(
         initial,
         held,
         unread,
-        is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
         initial_end,
         bookmarks: options.bookmarks,
         next_bookmark,

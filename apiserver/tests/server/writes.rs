@@ -5,7 +5,6 @@ mod deletion;
 mod generic;
 mod kinds;
 mod pods;
-mod replicas;
 mod scale;
 mod sections;
 mod services;
@@ -67,17 +66,16 @@ async fn by_section() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replicas_of_a_pod() {
-    let server = ApiServer::start(&[
-        "--authorization-mode=AlwaysAllow",
-        "--enable-admission-plugins=NodeRestriction",
-    ])
-    .await;
-    let client = &server.client;
-    replicas::each_has_its_own_identity(client).await;
-    replicas::the_request_still_decides(client).await;
-    replicas::some_pods_have_none(client).await;
-    replicas::new_rules_apply(client).await;
+async fn without_short_paths() {
+    let flags = [
+        "--disable-admission-plugins=ServiceAccount",
+        "--short-paths=false",
+    ];
+    let server = crate::support::Environment::new()
+        .start_pintle(&flags)
+        .await
+        .unwrap();
+    sections::none_without_short_paths(&server.client).await;
 }
 
 fn deployment(name: &str) -> Value {

@@ -47,7 +47,7 @@ fn decode_similar<'a>(
     previous: &mut Previous<'a>,
 ) -> Option<(String, Object)> {
     let (resource_prefix, rest) = cache.split_key(&stored.key)?;
-    if !SIMILAR_RESOURCES.contains(&resource_prefix) {
+    if !cache.has_short_paths || !SIMILAR_RESOURCES.contains(&resource_prefix) {
         return None;
     }
     let series = previous

@@ -29,14 +29,6 @@ impl Admission<'_> {
         Ok(())
     }
 
-    /// Whether the namespace of the request has a ResourceQuota.
-    pub(in crate::verb) fn has_quotas(&self) -> bool {
-        let resource = ("", "resourcequotas");
-        let quotas =
-            CacheLookup(self.cache).decode_all(resource, &self.ctx.info.namespace, |_| Some(()));
-        !quotas.is_empty()
-    }
-
     /// Whether a write adds to a quota. A dry run never does, and fails here if it would exceed one.
     pub(in crate::verb) fn needs_charge(
         &self,

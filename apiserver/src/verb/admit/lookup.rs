@@ -12,7 +12,7 @@ use crate::storage::keys;
 pub(in crate::verb) struct CacheLookup<'a>(pub(in crate::verb) &'a Cache);
 
 impl CacheLookup<'_> {
-    pub(super) fn entry(
+    fn entry(
         &self,
         group: &str,
         resource: &str,
@@ -26,7 +26,7 @@ impl CacheLookup<'_> {
         }
     }
 
-    pub(super) fn decode_all<T>(
+    fn decode_all<T>(
         &self,
         (group, resource): (&str, &str),
         namespace: &str,

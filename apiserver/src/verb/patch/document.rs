@@ -63,7 +63,10 @@ impl<'a> Document<'a> {
         expected: &Expected<'_>,
     ) -> Result<Value> {
         let mut names = map(&self.parsed.value["metadata"]);
-        if self.kind != PatchType::Json && !names.any(|(name, _)| name.contains(MANAGED_FIELDS)) {
+        if ctx.shared.has_short_paths
+            && self.kind != PatchType::Json
+            && !names.any(|(name, _)| name.contains(MANAGED_FIELDS))
+        {
             let apply = || {
                 self.apply(ctx, without_managed_fields(object), expected)
                     .ok()

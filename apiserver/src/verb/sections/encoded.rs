@@ -55,10 +55,6 @@ impl Encoded {
         Some(Self { shown, json, value })
     }
 
-    pub(in crate::verb) fn excerpt(&self) -> &Value {
-        &self.shown
-    }
-
     /// Panics unless the whole object has the same bytes, and looks the same to selectors and in a `Table`.
     pub(in crate::verb) fn assert_same(&self, ctx: &RequestContext, whole: Value) {
         let whole = Self::new(ctx, whole, &Omitted::Nothing, None).expect("it can be encoded");

@@ -88,6 +88,10 @@ impl SpecFields {
         if ctx.endpoint.folder != "pods" {
             return Ok(None);
         }
+        if !ctx.shared.has_short_paths {
+            super::count_fallback(ctx, "disabled");
+            return Ok(None);
+        }
         let text = managed_fields::with(ctx, None, |request| {
             api::apply::create_with_encoded_spec(request, object)
         })?;

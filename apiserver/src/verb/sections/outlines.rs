@@ -14,10 +14,6 @@ pub(in crate::verb) const POD: Outline = Except(&[
 pub(in crate::verb) const POD_STATUS: Outline =
     Except(&[("metadata", STATUS_METADATA), ("spec", POD_SPEC)]);
 
-/// A copy of a new pod, on which no rule runs.
-pub(in crate::verb) const REPLICA: Outline =
-    Except(&[("metadata", REPLICA_METADATA), ("spec", POD_SPEC)]);
-
 /// The status of a ReplicaSet or a Deployment.
 pub(in crate::verb) const WORKLOAD_STATUS: Outline =
     Except(&[("metadata", STATUS_METADATA), ("spec", Emptied)]);
@@ -44,11 +40,6 @@ const STATUS_METADATA: Outline = Except(&[(
         Except(&[("f:metadata", Emptied), ("f:spec", Emptied)]),
     )])),
 )]);
-
-const REPLICA_METADATA: Outline = Except(&[
-    ("annotations", Hidden),
-    ("managedFields", Each(&Except(&[("fieldsV1", Hidden)]))),
-]);
 
 const POD_SPEC: Outline = Only(&[
     ("containers", Each(&CONTAINER)),

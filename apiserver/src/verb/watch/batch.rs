@@ -143,11 +143,7 @@ impl<F: Framer> Watch<F> {
     }
 
     fn initial_frame(&mut self, object: &Object, decompressor: &mut Decompressor) -> Bytes {
-        let mut message = Vec::new();
-        if self.is_protobuf
-            && object.write_protobuf(decompressor, &mut message).is_some()
-            && let Some(frame) = self.framer.frame_message(Kind::Added, &message)
-        {
+        if let Some(frame) = self.framer.cached_frame(object, decompressor) {
             return frame;
         }
         self.framer

@@ -298,6 +298,21 @@ impl<'a> Subject<'a> {
     }
 }
 
+pub(super) async fn none_without_short_paths(client: &Client) {
+    let pod = json!({"metadata": {}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let pod = Subject::create(client, &format!("{CORE}/pods"), pod).await;
+    let binding = json!({"metadata": {"name": pod.name}, "target": {"name": "n"}});
+    pod.send("", Method::POST, "/binding", &binding).await.ok();
+    let patch = json!({"status": {"podIP": "10.0.0.1"}});
+    pod.send("", Method::PATCH, "/status", &patch).await.ok();
+    let marked = pod.send("", Method::DELETE, "", &json!({})).await.ok();
+    assert_eq!(marked["status"]["podIP"], "10.0.0.1");
+    assert_eq!(marked, pod.cached().await);
+    assert_eq!(count(client, "pods").await, 0);
+    let series = "pintle_apiserver_section_fallbacks_total{reason=\"disabled\"} ";
+    assert!(counter(client, series).await >= 4);
+}
+
 /// Runs a case until it has made this many writes by section. It makes fewer while the cache lags.
 async fn expect_writes(client: &Client, resource: &str, expected: u32, case: impl AsyncFn()) {
     let mut counts = Vec::new();
@@ -318,7 +333,7 @@ async fn count(client: &Client, resource: &str) -> u32 {
 }
 
 /// The value of a counter, given the start of its line.
-pub(super) async fn counter(client: &Client, series: &str) -> u32 {
+async fn counter(client: &Client, series: &str) -> u32 {
     let metrics = client.get("/metrics").await.text;
     let value = metrics.lines().find_map(|line| line.strip_prefix(series));
     value.map_or(0, |it| it.parse().unwrap())
