@@ -121,7 +121,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         switch_timeout: flags.duration("switch-timeout"),
         hidden_v2_keys: lossy(flags.text("hidden-v2-keys"))
             .split_terminator(',')
-            .map(|it| format!("/{}", it.trim_matches('/')))
+            .map(|it| format!("/{}", it.trim().trim_matches('/')))
             .collect(),
         accepted: Accepted {
             v2_keys: flags.switch("discard-v2-keys"),

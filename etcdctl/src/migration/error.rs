@@ -55,7 +55,8 @@ pub(crate) enum Error {
         why: Box<Status>,
     },
     #[error(
-        "the source refuses the migration: {0}; give --user or --cert of a user with the root role"
+        "the source refuses the migration: {0}; give --user or --cert of a user with the root role, \
+        and check that --endpoints names the source, not the target"
     )]
     Rights(String),
     #[error(

@@ -49,6 +49,8 @@ pub(crate) struct Migration<'a> {
     last_line: String,
     /// When this run began to hold the clients back.
     paused_at: Option<Instant>,
+    /// The warning of hidden v2 keys that the switch did not find.
+    unmatched: Option<String>,
 }
 
 impl<'a> Migration<'a> {
@@ -75,6 +77,7 @@ impl<'a> Migration<'a> {
             out,
             last_line: String::new(),
             paused_at: None,
+            unmatched: None,
         };
         let outcome = migration.resume(interrupted).await;
         outcome.inspect_err(|error| directory.set_report(&error.to_string()))
@@ -183,8 +186,9 @@ impl<'a> Migration<'a> {
             self.directory.save(&mut self.state, Phase::Following)?;
         }
         seed::publish(self.directory)?;
-        if v2_keys.is_some() {
+        if let Some(tree) = &v2_keys {
             self.announce_v2();
+            tree.unmatched().into_iter().for_each(|it| self.say(it));
         }
         access::check_unchanged(&mut source, &self.state.seed).await?;
         let mut target = self.await_target(&mut spool).await?;
@@ -207,7 +211,7 @@ impl<'a> Migration<'a> {
     async fn await_target(&mut self, spool: &mut Spool) -> Result<Target> {
         let seed = self.directory.path(SEED);
         self.say(format!(
-            "Waiting for the target: restore each member from {} and start it.",
+            "Waiting for the target: restore each member from {} and start it, unless you have.",
             seed.display()
         ));
         loop {

@@ -213,7 +213,7 @@ impl Writer {
     }
 
     fn append(&mut self, events: &[Event]) -> io::Result<()> {
-        if self.length >= SEGMENT_BYTES {
+        if self.length == 0 || self.length >= SEGMENT_BYTES {
             // The source may share the disk.
             osutil::fs::check_room(&self.directory, SEGMENT_BYTES)?;
             self.file = open_for_append(&segment(&self.directory, self.last + 1))?;

@@ -41,6 +41,14 @@ pub(super) struct Tree {
 }
 
 impl Tree {
+    /// A warning, if a hidden key that was asked for does not exist.
+    pub(super) fn unmatched(&self) -> Option<String> {
+        let is_missing = |key: &&String| *key != "/" && !self.nodes.contains_key(*key);
+        let keys = Vec::from_iter(self.hidden.iter().filter(is_missing));
+        (!keys.is_empty())
+            .then(|| format!("Warning: the source lacks {keys:?} of --hidden-v2-keys."))
+    }
+
     /// Whether a hidden key is read with this tree.
     pub(super) fn covers(&self, key: &str) -> bool {
         let mut rests = self.hidden.iter().filter_map(|it| key.strip_prefix(it));

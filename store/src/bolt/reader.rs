@@ -219,6 +219,10 @@ impl Page {
             Kind::Meta | Kind::FreeList => return Ok(page),
         };
         let count = usize::from(header.count);
+        // All keys below it would be lost in silence.
+        if header.kind == Kind::Branch && count == 0 {
+            return Err("a branch without elements".to_owned());
+        }
         if HEADER_BYTES + count * element_bytes > page.bytes.len() {
             return Err(format!("{count} elements do not fit"));
         }

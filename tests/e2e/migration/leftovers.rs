@@ -61,7 +61,7 @@ fn v2_keys_carry_over_with_their_ttls() {
             v2(&source, line);
         }
         let mut target = Store::new(Kind::Pintle, 1, "--enable-v2");
-        let flags = format!("{NO_GATEWAY} --hidden-v2-keys=/_own/,kept2/_late");
+        let flags = format!("{NO_GATEWAY} --hidden-v2-keys=/_own/,kept2/_late,/_typo");
         let mut migration = Migration::ready(&source, &mut target, &flags);
         for line in [
             "rm /_own/gone",
@@ -77,7 +77,11 @@ fn v2_keys_carry_over_with_their_ttls() {
         let all = |store| v2_keys(&v2_get(store, "/?recursive=true&sorted=true")["node"]);
         let (keys, leader) = (all(&source), v2_get(&source, "/leader"));
         let read_at = Instant::now();
-        assert!(migration.switch().contains("it stays fenced"));
+        let said = migration.switch();
+        assert!(
+            said.contains("it stays fenced") && said.contains(r#"lacks ["/_typo"]"#),
+            "{said}"
+        );
 
         assert_eq!(all(&target), keys);
         assert_eq!(v2(&target, "ls /_own").trim(), "/_own/a");

@@ -87,9 +87,10 @@ impl Migration<'_> {
             if !is_fenced || replay.source.header().await?.revision != replay.applied {
                 return Err(Error::Unfenced);
             }
-            access::check_unchanged(&mut replay.source, &self.state.seed).await
+            access::check_unchanged(&mut replay.source, &self.state.seed).await?;
+            Ok(copied.and_then(|(_, original)| original.unmatched()))
         };
-        timeout(limit, steps)
+        self.unmatched = timeout(limit, steps)
             .await
             .map_err(|_| Error::SwitchTimeout(limit))??;
         self.state.last_revision = replay.applied;
@@ -183,6 +184,7 @@ impl Migration<'_> {
         if self.state.v2_endpoint.is_some() && !self.options.accepted.v2_keys {
             advice += " Hidden v2 keys that --hidden-v2-keys did not name are still at the source, whose v2 user root has the \
                 password in state.json.";
+            advice.extend(self.unmatched.iter().flat_map(|it| [" ", it]));
             if self.state.seed.auth_enabled {
                 advice = format!("{advice} Warning: {ANONYMOUS_V2} now.");
             }

@@ -175,3 +175,13 @@ fn unreachable_pages_are_detected() {
         "{error}"
     );
 }
+
+#[test]
+fn a_branch_without_elements_is_damage() {
+    let mut bytes = sample();
+    let is_branch = |page: &[u8]| Header::decode(page).is_ok_and(|it| it.kind == Kind::Branch);
+    let branch = bytes.chunks_mut(PAGE_SIZE).rfind(|it| is_branch(it));
+    branch.unwrap()[10..12].fill(0);
+    let error = read_all(&scratch(&bytes).path).unwrap_err();
+    assert!(error.to_string().contains("without elements"), "{error}");
+}
