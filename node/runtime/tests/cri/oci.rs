@@ -314,7 +314,16 @@ async fn a_shared_pid_namespace_reaps(handler: &str) {
 async fn a_memory_limit_kills(handler: &str) {
     const MEMORY: i64 = 128 << 20;
     let (mut node, pod) = start(handler).await;
-    let mut config = shell("exec dd if=/dev/zero of=/dev/null bs=300M count=1");
+    // `runsc run` shares the pod's limit, so an OOM kill before it has returned would fail the start.
+    let signals = tempfile::tempdir().unwrap();
+    let mut config = shell(
+        "until [ -e /signals/go ]; do sleep 0.05; done; exec dd if=/dev/zero of=/dev/null bs=300M count=1",
+    );
+    config.mounts.push(Mount {
+        container_path: "/signals".to_owned(),
+        host_path: signals.path().display().to_string(),
+        ..Mount::default()
+    });
     config.linux.as_mut().unwrap().resources = Some(LinuxContainerResources {
         memory_limit_in_bytes: MEMORY,
         memory_swap_limit_in_bytes: MEMORY,
@@ -341,6 +350,7 @@ async fn a_memory_limit_kills(handler: &str) {
             .unwrap();
     }
     let id = node.run(&pod, config).await;
+    fs::write(signals.path().join("go"), "").unwrap();
     let status = node.ended(&id).await;
     assert_eq!(
         (status.exit_code, status.reason.as_str()),
