@@ -41,6 +41,7 @@ mod writer;
 
 pub use cursor::{Cursor, Entry, Value};
 pub use error::Error;
+pub(crate) use reader::ReadAhead;
 pub use reader::{BucketHandle, Reader};
 pub(crate) use sequential::Sequential;
 pub use writer::{Bucket, Writer};

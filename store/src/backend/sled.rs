@@ -81,6 +81,8 @@ pub struct SledBackend {
     uncached: Box<dyn DiskFile>,
     reserve: Reserve,
     barrier: Barrier,
+    /// Whether it was made by [`Self::create`].
+    is_staged: bool,
     piled_bytes: AtomicU64,
     /// Bytes that batches have written to blob files since the last flush.
     blob_file_bytes: AtomicUsize,
@@ -99,6 +101,16 @@ struct Slots {
 impl SledBackend {
     /// Opens or creates the database in `path`.
     pub fn open(path: &Path) -> Result<Self, Error> {
+        Self::open_with(path, false)
+    }
+
+    /// Creates a database that is filled, flushed and closed, and that a crash before then discards. So it syncs only
+    /// when it is flushed, and its ballast, which takes 2,500 inserts, waits until it is needed.
+    pub(crate) fn create(path: &Path) -> Result<Self, Error> {
+        Self::open_with(path, true)
+    }
+
+    fn open_with(path: &Path, is_staged: bool) -> Result<Self, Error> {
         let open_error = |source| Error::Open {
             path: path.to_owned(),
             source: Box::new(source),
@@ -121,7 +133,9 @@ impl SledBackend {
             tracing::warn!(%error, path = %path.display(), "failed to remove unused checkpoint files");
         }
         let ballast = db.open_tree("ballast").map_err(open_error)?;
-        fill_ballast(&ballast).map_err(open_error)?;
+        if !is_staged {
+            fill_ballast(&ballast).map_err(open_error)?;
+        }
         let locations = db.open_tree("places").map_err(open_error)?;
         let backend = Self {
             extents: open_extents(path, &locations).map_err(open_error)?,
@@ -131,6 +145,7 @@ impl SledBackend {
             locations,
             reserve,
             barrier,
+            is_staged,
             headers: Slots::open(&db, "headers").map_err(open_error)?,
             values: Slots::open(&db, "values").map_err(open_error)?,
             ballast,
@@ -168,7 +183,7 @@ impl SledBackend {
 
     /// Accounts for a page that was written, and syncs if that is due.
     fn wrote(&self, bytes: usize) -> sled::Result<()> {
-        if self.barrier.wrote(bytes) {
+        if self.barrier.wrote(bytes) && !self.is_staged {
             self.sync()?;
         }
         Ok(())
@@ -201,6 +216,7 @@ impl SledBackend {
             return Ok(());
         }
         self.piled_bytes.store(0, Ordering::Relaxed);
+        fill_ballast(&self.ballast).map_err(failed("write"))?;
         for _ in 0..ACCESSES {
             for page in 0..BALLAST_PAGES {
                 self.ballast

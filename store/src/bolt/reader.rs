@@ -9,6 +9,8 @@ use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fmt, io};
 
 use bytes::Bytes;
 
@@ -23,11 +25,17 @@ use super::{Error, PAGE_SIZE};
 const PAGE_SIZE_BITS: Range<u32> = 10..25;
 
 /// An open bbolt file.
-#[derive(Debug)]
 pub struct Reader {
     file: File,
+    ahead: Option<Arc<dyn ReadAhead>>,
     path: PathBuf,
     meta: Meta,
+}
+
+/// Another reader of the same file, whose bytes can be shared.
+pub(crate) trait ReadAhead: Send + Sync {
+    /// Returns `None` for bytes that are out of its way.
+    fn get(&self, wanted: Range<u64>) -> io::Result<Option<Bytes>>;
 }
 
 /// A bucket found in a file; open it with [`Reader::cursor`].
@@ -60,11 +68,17 @@ impl Reader {
         })?;
         let reader = Self {
             file,
+            ahead: None,
             path: path.to_owned(),
             meta,
         };
         reader.check_meta(bytes)?;
         Ok(reader)
+    }
+
+    /// Takes pages from `ahead` where that has them.
+    pub(crate) fn following(self, ahead: Option<Arc<dyn ReadAhead>>) -> Self {
+        Self { ahead, ..self }
     }
 
     /// The length of the database in bytes: pages in use times page size.
@@ -142,19 +156,26 @@ impl Reader {
                 .map_err(|_| damaged("too long for this machine".to_owned()))?;
             bytes = self.read(id, length)?;
         }
-        Page::new(header, Bytes::from(bytes)).map_err(damaged)
+        Page::new(header, bytes).map_err(damaged)
     }
 
-    fn read(&self, page: u64, length: usize) -> Result<Vec<u8>, Error> {
+    fn read(&self, page: u64, length: usize) -> Result<Bytes, Error> {
+        let offset = page * u64::from(self.meta.page_size);
+        let failed = |source| Error::Read {
+            path: self.path.clone(),
+            page,
+            source,
+        };
+        if let Some(ahead) = &self.ahead
+            && let Some(bytes) = ahead.get(offset..offset + length as u64).map_err(failed)?
+        {
+            return Ok(bytes);
+        }
         let mut bytes = vec![0; length];
         self.file
-            .read_exact_at(&mut bytes, page * u64::from(self.meta.page_size))
-            .map_err(|source| Error::Read {
-                path: self.path.clone(),
-                page,
-                source,
-            })?;
-        Ok(bytes)
+            .read_exact_at(&mut bytes, offset)
+            .map_err(failed)?;
+        Ok(bytes.into())
     }
 
     /// Validates the meta page against the file size, which its checksum does not cover.
@@ -171,6 +192,12 @@ impl Reader {
                 format!("{end} pages of {page_size} bytes in a file of {file_bytes} bytes"),
             )),
         }
+    }
+}
+
+impl fmt::Debug for Reader {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("Reader").field(&self.path).finish()
     }
 }
 
@@ -226,6 +253,7 @@ impl Page {
         if HEADER_BYTES + count * element_bytes > page.bytes.len() {
             return Err(format!("{count} elements do not fit"));
         }
+        let mut total = 0;
         for position in 0..count {
             let (start, key, value) = page.spans(position);
             // All three are below 2^32, so the sum cannot wrap in 64 bits.
@@ -236,6 +264,11 @@ impl Page {
             if key == 0 {
                 return Err(format!("element {position} has an empty key"));
             }
+            total += key as u64 + value as u64;
+        }
+        // Otherwise a small file could restore to a store thousands of times its size.
+        if total > page.bytes.len() as u64 {
+            return Err("elements overlap".to_owned());
         }
         Ok(page)
     }

@@ -308,7 +308,7 @@ pub(super) struct Output<'a> {
     pub(super) backend: &'a dyn Backend,
     slots: Slots,
     chunk_bytes: usize,
-    builder: Builder,
+    pub(super) builder: Builder,
     pub(super) directory: Vec<Chunk>,
     written: Token,
     /// The slot and size of each chunk that was rewritten.
@@ -333,7 +333,11 @@ impl<'a> Output<'a> {
         }
     }
 
-    pub(super) fn push(&mut self, header: &Header, value: &[u8]) -> Result<(), Error> {
+    pub(super) fn push(
+        &mut self,
+        header: &Header<impl AsRef<[u8]>>,
+        value: &[u8],
+    ) -> Result<(), Error> {
         if self.builder.is_full_for(header, self.chunk_bytes) {
             self.end_chunk()?;
         }

@@ -75,6 +75,8 @@ pub(super) struct Builder {
     last_key: Vec<u8>,
     bytes: usize,
     longest_value: usize,
+    /// Whether its chunks stretch for more records, as [`Builder::for_import`] explains.
+    is_import: bool,
 }
 
 /// The encoded entries of a finished chunk.
@@ -90,6 +92,15 @@ pub(super) struct Built {
 }
 
 impl Builder {
+    /// A builder whose chunks of short values all stretch. An import writes the whole store at once, so the backend's cost
+    /// for each chunk would be most of its work.
+    pub(super) fn for_import() -> Self {
+        Self {
+            is_import: true,
+            ..Self::default()
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.count == 0
     }
@@ -105,10 +116,16 @@ impl Builder {
     }
 
     /// Whether a record must start a new chunk, given a target of `chunk_bytes` of keys and values.
-    pub(super) fn is_full_for(&self, header: &Header, chunk_bytes: usize) -> bool {
-        let grown = self.bytes + header.key.len() + header.value_len;
+    pub(super) fn is_full_for(
+        &self,
+        header: &Header<impl AsRef<[u8]>>,
+        chunk_bytes: usize,
+    ) -> bool {
+        let grown = self.bytes + header.key.as_ref().len() + header.value_len;
         let spread = header.rev.main - self.first.main;
-        let has_few_records = self.count < chunk_bytes / USUAL_RECORD_BYTES;
+        let usual_records = chunk_bytes / USUAL_RECORD_BYTES;
+        let has_few_records =
+            self.count < usual_records * if self.is_import { STRETCH_MAX } else { 1 };
         let has_short_values = self.longest_value.max(header.value_len) <= STRETCHED_VALUE_MAX;
         let stretch = if has_few_records && has_short_values {
             STRETCH_MAX
@@ -118,7 +135,8 @@ impl Builder {
         !self.is_empty() && (grown > chunk_bytes.saturating_mul(stretch) || spread > SPREAD_MAX)
     }
 
-    pub(super) fn push(&mut self, header: &Header, value: &[u8]) {
+    pub(super) fn push(&mut self, header: &Header<impl AsRef<[u8]>>, value: &[u8]) {
+        let key = header.key.as_ref();
         assert!(
             self.count == 0 || header.rev > self.last,
             "records of a chunk ascend"
@@ -135,16 +153,17 @@ impl Builder {
         self.values.push(header.rev, header.lease, value);
         put_header(&mut self.headers, self.last, &self.last_key, header);
         self.count += 1;
-        self.bytes += header.key.len() + value.len();
+        self.bytes += key.len() + value.len();
         self.longest_value = self.longest_value.max(value.len());
         self.last = header.rev;
         self.last_key.clear();
-        self.last_key.extend_from_slice(&header.key);
+        self.last_key.extend_from_slice(key);
     }
 
     /// Ends the chunk; the builder is empty afterwards.
     pub(super) fn finish(&mut self) -> Built {
         let done = std::mem::take(self);
+        self.is_import = done.is_import;
         Built {
             first: done.first,
             last: done.last,

@@ -258,8 +258,10 @@ pub struct Import<'a> {
 impl<'a> Import<'a> {
     /// Starts in `backend`, which must be empty. `chunk_bytes` is as in [`super::Options`].
     pub fn new(backend: &'a dyn Backend, chunk_bytes: usize) -> Self {
+        let mut out = Output::new(backend, chunk_bytes);
+        out.builder = chunk::Builder::for_import();
         Self {
-            out: Output::new(backend, chunk_bytes),
+            out,
             last: Revision::default(),
         }
     }
@@ -282,7 +284,7 @@ impl<'a> Import<'a> {
         let value = if tombstone { &[] } else { &pair.value[..] };
         let header = Header {
             rev,
-            key: pair.key.to_vec(),
+            key: &pair.key[..],
             create,
             number,
             lease,

@@ -1,14 +1,15 @@
 //! Reads a backup file in etcd's bbolt schema into a description and MVCC records.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::digest::Scan;
 use super::record::parse_revision;
-use super::{Auth, Description, Digest, Error, Record, digest, names, values};
-use crate::bolt::{BucketHandle, Cursor, Entry, Reader, Value};
+use super::{Auth, Description, Digest, Error, Record, names, values};
+use crate::bolt::{BucketHandle, Cursor, Entry, ReadAhead, Reader, Value};
 
 /// A backup, or a database from a data directory, open for reading.
 #[derive(Debug)]
@@ -25,18 +26,31 @@ impl Import {
     /// Accepts a database of etcd 3.0 or later. Missing data is left unset, and buckets and keys unknown to etcd 3.7
     /// are ignored.
     pub fn open(path: &Path, digest: Digest) -> Result<Self, Error> {
-        let import = Self::open_unchecked(path, digest)?;
+        if let Some(scan) = Scan::start(path, digest)? {
+            scan.verify()?;
+        }
+        let import = Self::of(Reader::open(path)?)?;
         import.reader.check()?;
         Ok(import)
     }
 
-    /// As [`Import::open`], but leaves the database's structure to [`Import::check_records`].
-    pub(super) fn open_unchecked(path: &Path, digest: Digest) -> Result<Self, Error> {
-        fs::metadata(path).map_err(Error::io("stat", path))?;
-        if digest == Digest::Required {
-            digest::verify(path)?;
-        }
-        let reader = Reader::open(path)?;
+    /// Lets `load` read the file, and verifies its checksum in the same pass. The database's structure is left to
+    /// [`Import::check_records`]. What `load` has made must be discarded after an error.
+    pub(super) fn load<T>(
+        path: &Path,
+        digest: Digest,
+        load: impl FnOnce(&Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let scan = Scan::start(path, digest)?.map(Arc::new);
+        let ahead = scan.clone().map(|it| it as Arc<dyn ReadAhead>);
+        let reader = Reader::open(path).map_err(Error::from);
+        let loaded = reader.and_then(|it| load(&Self::of(it.following(ahead))?));
+        // A wrong checksum is the cause of any other error.
+        scan.map_or(Ok(()), |it| it.verify())?;
+        loaded
+    }
+
+    fn of(reader: Reader) -> Result<Self, Error> {
         let buckets = reader.buckets()?;
         let description = describe(&Source {
             reader: &reader,

@@ -73,13 +73,12 @@ impl Restore<'_> {
 
     /// Restores into a data directory that the caller has claimed.
     pub(crate) fn run_in(&self, target: &Target) -> Result<Restored, Error> {
-        let import = Import::open_unchecked(self.file, self.digest)?;
         let staging = target.staging()?;
-        let (revision, compact_revision) = {
+        let (revision, compact_revision) = Import::load(self.file, self.digest, |import| {
             let sled = staging.path().join("sled");
-            let backend = SledBackend::open(&sled).map_err(mvcc::Error::from)?;
-            self.fill_checkpoint(&import, &backend)?
-        };
+            let backend = SledBackend::create(&sled).map_err(mvcc::Error::from)?;
+            self.fill_checkpoint(import, &backend)
+        })?;
         let _log_parents = match self.wal_dir {
             Some(wal) => Some(self.fill_separate_wal(staging.path(), wal)?),
             None => {

@@ -185,3 +185,17 @@ fn a_branch_without_elements_is_damage() {
     let error = read_all(&scratch(&bytes).path).unwrap_err();
     assert!(error.to_string().contains("without elements"), "{error}");
 }
+
+#[test]
+fn elements_that_share_their_bytes_cannot_expand_a_page() {
+    let mut bytes = sample();
+    let is_leaf = |page: &[u8]| {
+        Header::decode(page)
+            .is_ok_and(|it| it.kind == Kind::Leaf && it.count > 9 && it.overflow == 0)
+    };
+    let leaf = bytes.chunks_mut(PAGE_SIZE).find(|it| is_leaf(it)).unwrap();
+    // The first value now covers the other elements.
+    leaf[HEADER_BYTES + 12..][..4].copy_from_slice(&2000_u32.to_le_bytes());
+    let error = read_all(&scratch(&bytes).path).unwrap_err();
+    assert!(error.to_string().contains("overlap"), "{error}");
+}

@@ -194,6 +194,19 @@ fn values_are_compressed_only_if_that_saves_space() {
 }
 
 #[test]
+fn a_large_value_is_compressed_if_only_its_end_shrinks() {
+    let header = header(5, 0, "a", 0, 200 << 10);
+    let mut value = unlike(&header);
+    value[100 << 10..].fill(0);
+    let mut builder = Builder::default();
+    builder.push(&header, &value);
+    let entry = builder.finish().values;
+    assert!(entry.len() < 110 << 10);
+    let values = Values::open(entry.into()).unwrap();
+    assert_eq!(values.get(header.rev, value.len()), Ok((value.into(), 0)));
+}
+
+#[test]
 fn every_bit_flip_and_truncation_is_detected() {
     let [(_, built), (_, other)] = KINDS.map(sample);
     for entry in [&built.headers, &built.values, &other.values] {
@@ -244,8 +257,7 @@ fn mutated_chunks_are_rejected() {
 
 #[test]
 fn only_a_chunk_of_short_values_grows_beyond_its_target() {
-    let records = |first_len: usize, other_len: usize| {
-        let mut builder = Builder::default();
+    let records_of = |mut builder: Builder, first_len: usize, other_len: usize| {
         for main in 1.. {
             let value = vec![0; if main == 1 { first_len } else { other_len }];
             let header = Header {
@@ -261,6 +273,9 @@ fn only_a_chunk_of_short_values_grows_beyond_its_target() {
         }
         builder.finish().records
     };
+    let imported = |len| records_of(Builder::for_import(), len, len);
+    assert_eq!([32, 128, 512, 4096].map(imported), [1024, 512, 256, 8]);
+    let records = |first_len, other_len| records_of(Builder::default(), first_len, other_len);
     assert_eq!(records(128, 128), 256);
     assert_eq!(records(512, 512), 128);
     assert_eq!(records(2048, 2048), 64);

@@ -21,6 +21,10 @@ const BLOCK_RECORDS: usize = 32;
 /// After this many incompressible blocks in a row, as of encrypted values, only one in [`PROBE_BLOCKS`] is tried.
 const MISSES_MAX: usize = 3;
 const PROBE_BLOCKS: usize = 8;
+/// A block that is larger than these samples by far is compressed only if one of them shrinks.
+const SAMPLES: usize = 4;
+const SAMPLE_BYTES: usize = 4 << 10;
+const SAMPLED_BYTES_MIN: usize = 4 * SAMPLES * SAMPLE_BYTES;
 /// LZ4's maximum compression ratio.
 const LZ4_RATIO_MAX: usize = 255;
 
@@ -64,6 +68,7 @@ impl Packer {
         let mut misses = 0;
         for (at, (rev, block)) in self.blocks.iter().enumerate() {
             let packed = match at {
+                _ if !may_shrink(block) => None,
                 0 => Some(lz4_flex::block::compress(block)),
                 _ if misses >= MISSES_MAX && misses % PROBE_BLOCKS != 0 => None,
                 _ => Some(lz4_flex::block::compress_with_dict(
@@ -86,6 +91,13 @@ impl Packer {
         parts.extend(stored.iter().flat_map(|(crc, bytes)| [&crc[..], bytes]));
         seal(count | TABLE, first, &parts)
     }
+}
+
+/// Spares a large value that is encrypted or already compressed a pass of LZ4, and a buffer of its size.
+fn may_shrink(block: &[u8]) -> bool {
+    let shrinks =
+        |part: &[u8]| lz4_flex::block::compress(&part[..SAMPLE_BYTES]).len() < SAMPLE_BYTES;
+    block.len() < SAMPLED_BYTES_MIN || block.chunks_exact(block.len() / SAMPLES).any(shrinks)
 }
 
 /// It covers the revision as well, so that a damaged table cannot pass one block off as another.
