@@ -29,6 +29,8 @@ use crate::disk::inventory::{Conflict, Inventory};
 const LOCK: &str = "lock";
 /// The file that records a separate WAL directory, so that a member whose WAL is missing is not mistaken for a new one.
 const WAL_LOCATION: &str = "wal-dir";
+/// The prefix of a restore's temporary directories. Whatever has it is deleted, so no other program may be likely to use it.
+pub(crate) const STAGING: &str = ".pintle-restore-";
 /// The mode of directories: owner only.
 const MODE: u32 = 0o700;
 
@@ -55,6 +57,18 @@ pub enum Error {
         /// The data directory.
         dir: PathBuf,
         /// The file that identifies it.
+        found: PathBuf,
+    },
+    /// A restore into it has not finished, so a member would start empty.
+    #[error(
+        "data directory {} holds an unfinished restore: repeat the restore, or start empty after `rm -r -- {}`",
+        dir.display(),
+        osutil::shell::path(found)
+    )]
+    UnfinishedRestore {
+        /// The data directory.
+        dir: PathBuf,
+        /// The restore's temporary directory.
         found: PathBuf,
     },
     /// The member's WAL is not in the configured directory.
@@ -220,7 +234,18 @@ pub(crate) fn inspect(path: &Path, wal: Option<&Path>) -> Result<Inventory, Erro
         let dir = path.into();
         return Err(Error::Foreign { dir, found });
     }
-    layout::inventory(path, wal).checked().map_err(unusable)
+    let inventory = layout::inventory(path, wal).checked().map_err(unusable)?;
+    let is_staging = |it: &&PathBuf| {
+        let name = it.file_name().unwrap_or_default().as_encoded_bytes();
+        name.starts_with(STAGING.as_bytes())
+    };
+    match inventory.foreign.iter().find(is_staging) {
+        Some(found) if !path.join("member").exists() => Err(Error::UnfinishedRestore {
+            dir: path.into(),
+            found: found.clone(),
+        }),
+        _ => Ok(inventory),
+    }
 }
 
 /// Whether the file `member/snap/db` of `path` is absent, or was left by an etcd that failed to start on our data.

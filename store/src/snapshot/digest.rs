@@ -7,7 +7,7 @@
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, FileTypeExt as _};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -60,7 +60,13 @@ struct Progress {
 impl Scan {
     /// Returns `None` if the checksum is not required.
     pub(super) fn start(path: &Path, digest: Digest) -> Result<Option<Self>, Error> {
-        let bytes = path.metadata().map_err(Error::io("stat", path))?.len();
+        let found = path.metadata().map_err(Error::io("stat", path))?;
+        if found.is_dir() || found.file_type().is_fifo() {
+            return Err(Error::io("read", path)(io::Error::other(
+                "not a regular file",
+            )));
+        }
+        let bytes = found.len();
         if digest == Digest::Ignored {
             return Ok(None);
         }

@@ -12,9 +12,8 @@ use osutil::fs::{create_private_dir, missing_ancestors};
 use tempfile::TempDir;
 
 use super::Error;
+use crate::datadir::STAGING;
 
-/// The prefix of temporary directories. Whatever has it is deleted, so no other program may be likely to use it.
-const STAGING: &str = ".pintle-restore-";
 /// What a new ext4 volume holds.
 const LOST_AND_FOUND: &str = "lost+found";
 

@@ -28,7 +28,9 @@ fn without_descriptions(output: &str) -> String {
         return output.to_owned();
     };
     let error = before.lines().filter(|line| line.starts_with("Error"));
-    let rows = usage.lines().map(|line| {
+    // The real one reads no encrypted snapshots.
+    let shared = usage.lines().filter(|line| !line.contains("--identity"));
+    let rows = shared.map(|line| {
         let line = line.trim_start();
         let name = match line.starts_with('-') || line.starts_with("etcdutl") {
             true => line.split("  ").next(),

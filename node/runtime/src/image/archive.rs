@@ -126,7 +126,7 @@ impl Archive {
         }
         let Ok(bytes) = self.document(MANIFEST) else {
             return Err(self.invalid(
-                "archive has neither index.json nor manifest.json; to import a root file system, specify an image name",
+                "archive has neither index.json nor manifest.json; to import a root file system, specify an image name with --name",
             ));
         };
         let saved = gojson::Document::parse(&bytes)

@@ -260,7 +260,7 @@ fn only_a_chunk_of_short_values_grows_beyond_its_target() {
     let records_of = |mut builder: Builder, first_len: usize, other_len: usize| {
         for main in 1.. {
             let value = vec![0; if main == 1 { first_len } else { other_len }];
-            let header = Header {
+            let header: Header = Header {
                 rev: Revision { main, sub: 0 },
                 create: main,
                 value_len: value.len(),

@@ -218,6 +218,28 @@ fn an_existing_directory_is_filled_in_place() {
     assert!(reopen(&volume).get(b"a").unwrap().is_some());
 }
 
+#[test]
+fn no_member_starts_empty_in_place_of_an_interrupted_restore() {
+    let (directory, file) = scratch();
+    write(&file, &open_to_all(), &[put(2, 0, "a", b"1")]);
+    let data = directory.path().join("data");
+    fs::create_dir_all(data.join(".pintle-restore-interrupted/sled")).unwrap();
+    let refusal = datadir::DataDir::open(&data, None).unwrap_err();
+    assert!(
+        refusal.to_string().contains("unfinished restore"),
+        "{refusal}"
+    );
+    restore(&file, &data, 0).unwrap();
+    assert!(reopen(&data).get(b"a").unwrap().is_some());
+}
+
+#[test]
+fn a_directory_is_not_taken_for_a_snapshot_without_a_checksum() {
+    let (directory, _) = scratch();
+    let error = restore(directory.path(), &directory.path().join("data"), 0).unwrap_err();
+    assert!(error.to_string().contains("not a regular file"), "{error}");
+}
+
 fn any_history() -> impl Strategy<Value = Vec<Record>> {
     let change = (
         prop_oneof![20 => 1i64..3, 1 => Just(0), 1 => Just(1 << 40)],
