@@ -17,26 +17,12 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+pub(crate) use api::outline::Outline;
 use serde_json::value::RawValue;
 
 pub(crate) use self::json::join as join_json;
 pub(crate) use self::protobuf::join as join_protobuf;
 pub(crate) use self::split::split;
-
-/// Which parts of a value are in its excerpt.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Outline {
-    Shown,
-    Hidden,
-    /// A member that is hidden, with an empty object in its place.
-    Emptied,
-    /// An object whose other members are hidden.
-    Only(&'static [(&'static str, Outline)]),
-    /// An object whose other members are shown.
-    Except(&'static [(&'static str, Outline)]),
-    /// A list, with the outline of its items.
-    Each(&'static Outline),
-}
 
 /// What an excerpt lacks of a value.
 #[derive(Debug, Default)]

@@ -20,42 +20,33 @@ pub(crate) struct Split<'a> {
 /// has a repeated or escaped name.
 pub(crate) fn split(json: &[u8], outline: Outline) -> Option<Split<'_>> {
     let mut parser = serde_json::Deserializer::from_str(std::str::from_utf8(json).ok()?);
-    let split = outline.deserialize(&mut parser).ok()?;
+    let split = Seed(outline).deserialize(&mut parser).ok()?;
     parser.end().ok()?;
     Some(split)
 }
 
-impl Outline {
-    fn member(self, name: &str) -> Self {
-        let (listed, others) = match self {
-            Self::Only(listed) => (listed, Self::Hidden),
-            Self::Except(listed) => (listed, Self::Shown),
-            _ => return self,
-        };
-        let found = listed.iter().find(|(known, _)| *known == name);
-        found.map_or(others, |(_, outline)| *outline)
-    }
-}
+/// Reads a value of this outline.
+struct Seed(Outline);
 
-impl<'a> DeserializeSeed<'a> for Outline {
+impl<'a> DeserializeSeed<'a> for Seed {
     type Value = Split<'a>;
 
     fn deserialize<D: Deserializer<'a>>(self, parser: D) -> Result<Split<'a>, D::Error> {
-        match self {
-            Self::Shown => Ok(Split {
+        match self.0 {
+            Outline::Shown => Ok(Split {
                 shown: Value::deserialize(parser)?,
                 omitted: Omitted::Nothing,
             }),
-            Self::Hidden => Ok(Split {
+            Outline::Hidden => Ok(Split {
                 shown: Value::Null,
                 omitted: Omitted::All(Deserialize::deserialize(parser)?),
             }),
-            Self::Emptied => Ok(Split {
+            Outline::Emptied => Ok(Split {
                 shown: Map::new().into(),
-                ..Self::Hidden.deserialize(parser)?
+                ..Self(Outline::Hidden).deserialize(parser)?
             }),
-            Self::Only(_) | Self::Except(_) => parser.deserialize_map(Members(self)),
-            Self::Each(item) => parser.deserialize_seq(Items(*item)),
+            Outline::Only(_) | Outline::Except(_) => parser.deserialize_map(Members(self.0)),
+            Outline::Each(item) => parser.deserialize_seq(Items(*item)),
         }
     }
 }
@@ -75,7 +66,7 @@ impl<'a> Visitor<'a> for Members {
         let mut members = BTreeMap::new();
         while let Some(name) = input.next_key::<&str>()? {
             let outline = self.0.member(name);
-            let member = input.next_value_seed(outline)?;
+            let member = input.next_value_seed(Seed(outline))?;
             let mut is_repeated = false;
             if !matches!(outline, Outline::Hidden) {
                 is_repeated |= shown.insert(name.to_owned(), member.shown).is_some();
@@ -112,7 +103,7 @@ impl<'a> Visitor<'a> for Items {
     fn visit_seq<A: SeqAccess<'a>>(self, mut input: A) -> Result<Split<'a>, A::Error> {
         let mut shown = Vec::new();
         let mut items = Vec::new();
-        while let Some(item) = input.next_element_seed(self.0)? {
+        while let Some(item) = input.next_element_seed(Seed(self.0))? {
             if item.omitted.text().is_none() {
                 shown.push(item.shown);
             }

@@ -38,6 +38,7 @@ pub mod toleration;
 // Foundations.
 pub mod balancer;
 pub mod ingress;
+pub mod outline;
 pub mod pem;
 pub mod quantity;
 pub mod regexp;

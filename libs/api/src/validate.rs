@@ -21,6 +21,7 @@ mod diff;
 mod embedded;
 mod endpoints;
 mod event;
+mod excerpts;
 mod field;
 mod flow_control;
 mod host;
@@ -116,6 +117,18 @@ pub fn create_on(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error>
 /// stored can still be changed and lose its finalizers.
 #[must_use]
 pub fn update_on(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
+    excerpts::checked(of, new, old, |new, old| new_errors(host, of, new, old))
+}
+
+/// Validates the cluster IPs and IP families of a Service, as its allocator needs them. `old` is null on create.
+#[must_use]
+pub fn service_cluster_ips(new: &Value, old: &Value) -> Vec<Error> {
+    collect(new, old, |service| {
+        service::cluster_ips::check(&service.get("spec"))
+    })
+}
+
+fn new_errors(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = metadata::update(of, new, old);
     errors.extend(match of.part {
         "" => updated(host, of, new, old),
@@ -130,14 +143,6 @@ pub fn update_on(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> 
         errors.retain(|error| !stored.contains(&error.to_string()));
     }
     bound::reported(errors)
-}
-
-/// Validates the cluster IPs and IP families of a Service, as its allocator needs them. `old` is null on create.
-#[must_use]
-pub fn service_cluster_ips(new: &Value, old: &Value) -> Vec<Error> {
-    collect(new, old, |service| {
-        service::cluster_ips::check(&service.get("spec"))
-    })
 }
 
 fn created(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error> {

@@ -3,7 +3,8 @@
 //! An outline must show every field that the write's admission, strategy, validation and warnings read, and those from
 //! which the watch cache takes labels, selectable fields and a pod's `Table` row.
 
-use crate::excerpt::Outline::{self, Each, Emptied, Except, Hidden, Only, Shown};
+use api::outline::Outline::{self, Each, Emptied, Except, Hidden};
+use api::outline::POD_SPEC;
 
 /// Binding and deletion, which involve no field manager.
 pub(in crate::verb) const POD: Outline = Except(&[
@@ -40,26 +41,3 @@ const STATUS_METADATA: Outline = Except(&[(
         Except(&[("f:metadata", Emptied), ("f:spec", Emptied)]),
     )])),
 )]);
-
-const POD_SPEC: Outline = Only(&[
-    ("containers", Each(&CONTAINER)),
-    ("ephemeralContainers", Shown),
-    ("hostNetwork", Shown),
-    ("initContainers", Each(&CONTAINER)),
-    ("nodeName", Shown),
-    ("os", Shown),
-    ("readinessGates", Shown),
-    ("resourceClaims", Shown),
-    ("restartPolicy", Shown),
-    ("schedulerName", Shown),
-    ("schedulingGates", Shown),
-    ("serviceAccountName", Shown),
-    ("terminationGracePeriodSeconds", Shown),
-]);
-
-const CONTAINER: Outline = Only(&[
-    ("name", Shown),
-    ("resources", Shown),
-    ("restartPolicy", Shown),
-    ("restartPolicyRules", Shown),
-]);

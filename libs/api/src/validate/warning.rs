@@ -7,7 +7,7 @@ use serde_json::Value;
 pub(super) use self::network::ip;
 use super::certificate::key_pair;
 use super::tree::{int, is_set, items, map, text};
-use super::{Subject, amounts, name, pod};
+use super::{Subject, amounts, excerpts, name, pod};
 use crate::status::field::Path;
 use crate::status::text::quote;
 
@@ -21,6 +21,10 @@ const LARGE_JOB: (i64, i64) = (100_000, 10_000);
 /// The warnings for a write; `old` is null on create.
 #[must_use]
 pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
+    excerpts::checked(of, new, old, |new, old| of_write(of, new, old))
+}
+
+fn of_write(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
     let mut all = Vec::new();
     if !of.part.is_empty() {
         match (of.group, of.kind, of.part) {
