@@ -4,6 +4,7 @@
 //! The whole server can then stall until it is done.
 
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::JoinError;
 
 /// Decoding this many objects takes tens of milliseconds.
 const MANY: usize = 1000;
@@ -20,6 +21,17 @@ pub(crate) fn if_long<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
         tokio::task::block_in_place(work)
     } else {
         work()
+    }
+}
+
+/// Runs `work` on another thread, so that a task can have several under way.
+pub(crate) async fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let done = tokio::task::spawn_blocking(work).await;
+    match done.map_err(JoinError::try_into_panic) {
+        Ok(result) => result,
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        // The runtime is shutting down.
+        Err(Err(_)) => std::future::pending().await,
     }
 }
 

@@ -11,9 +11,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use tokio::task::JoinError;
 
 use super::{Cache, Object};
+use crate::blocking;
 use crate::storage::keys::after_prefix;
 use crate::storage::{StoreError, Stored};
 pub(super) use decode::decode_one;
@@ -123,7 +123,7 @@ impl Listing {
     }
 }
 
-fn concurrent_pages() -> usize {
+pub(super) fn concurrent_pages() -> usize {
     // One more than there are cores, so that none is idle while the store is read.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     MAX_CONCURRENT_PAGES.min(cores + 1)
@@ -145,11 +145,5 @@ async fn read_page(
     if !is_full {
         return Ok(decode());
     }
-    let decoded = tokio::task::spawn_blocking(decode).await;
-    match decoded.map_err(JoinError::try_into_panic) {
-        Ok(page) => Ok(page),
-        Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The runtime is shutting down.
-        Err(Err(_)) => std::future::pending().await,
-    }
+    Ok(blocking::on_thread(decode).await)
 }

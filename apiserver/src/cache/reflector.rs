@@ -3,19 +3,23 @@
 //! An interrupted watch is resumed only if the store still has the history that the cache was built from. etcd
 //! accepts a watch from a future revision, so a store restored from a snapshot would otherwise go unnoticed.
 
+mod decoded;
+
 use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use failures::FailureLog;
+use futures::{StreamExt as _, stream};
 use tokio::sync::watch;
 
-use super::listing::{Listing, decode_one};
-use super::shape::ShapesGuard;
+use self::decoded::{Decoded, Update};
+use super::listing::{Listing, concurrent_pages};
 use super::{Cache, Object};
 use crate::storage::keys::after_prefix;
-use crate::storage::{Change, StoreError, Stored, WatchBatch};
+use crate::storage::{Change, StoreError, Stored};
 
 /// The delay before the reflector retries after a store error.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -102,12 +106,21 @@ async fn list_and_watch(
     }
     let (prefix, listed) = (cache.prefix.as_bytes(), cache.revision());
     let end = after_prefix(prefix);
-    let mut watching = cache.store.watch(prefix, &end, listed + 1).await?;
+    let watching = cache.store.watch(prefix, &end, listed + 1).await?;
     cache
         .fresh
         .set_progress_requester(watching.progress_requester());
+    let batches = stream::unfold(watching, async |mut watching| {
+        Some((watching.next().await, watching))
+    });
+    let decode = |batch: Result<_, StoreError>| {
+        let cache = cache.clone();
+        async move { Ok::<_, StoreError>(Decoded::of(cache, batch?).await) }
+    };
+    let mut batches = pin!(batches.map(decode).buffered(concurrent_pages()));
     loop {
-        apply_batch(cache, position, watching.next().await?);
+        let decoded = batches.next().await.expect("the stream has no end");
+        apply_batch(cache, position, decoded?);
     }
 }
 
@@ -156,35 +169,34 @@ async fn fill(cache: &Arc<Cache>, position: &mut Position) -> Result<i64, StoreE
     Ok(revision)
 }
 
-fn apply_batch(cache: &Cache, position: &mut Position, batch: WatchBatch) {
-    let mut changes = batch.changes.iter().rev();
+fn apply_batch(cache: &Cache, position: &mut Position, decoded: Decoded) {
+    let mut changes = decoded.batch.changes.iter().rev();
     if let Some(Change::Put(put)) = changes.find(|it| matches!(it, Change::Put(_))) {
         position.last_put = Some(put.clone());
     }
-    apply(cache, batch.changes);
+    let revision = decoded.batch.revision;
+    apply(cache, decoded);
     cache.revision.send_if_modified(|now| {
-        let is_further = batch.revision > *now;
-        *now = batch.revision.max(*now);
+        let is_further = revision > *now;
+        *now = revision.max(*now);
         is_further
     });
 }
 
-fn apply(cache: &Cache, changes: Vec<Change>) {
+fn apply(cache: &Cache, decoded: Decoded) {
     let shapes = cache.shapes.hold();
     let mut pack_queue = cache.pack_queue.lock();
-    for change in changes.into_iter().filter(|it| cache.holds_key(it.key())) {
-        match change {
-            Change::Put(stored) => {
-                if let Some((resource_prefix, object)) = written_object(cache, &shapes, &stored) {
-                    let memory = object.memory();
-                    if let Object::Recent(recent) = &object {
-                        pack_queue.push(recent);
-                    }
-                    cache.bucket(&resource_prefix).put(object);
-                    cache.limit_history(memory);
+    for update in decoded.updates(cache, &shapes) {
+        match update {
+            Update::Put(resource_prefix, object) => {
+                let memory = object.memory();
+                if let Object::Recent(recent) = &object {
+                    pack_queue.push(recent);
                 }
+                cache.bucket(&resource_prefix).put(object);
+                cache.limit_history(memory);
             }
-            Change::Delete { key, revision } => {
+            Update::Delete { key, revision } => {
                 if let Some((resource_prefix, rest)) = cache.split_key(&key) {
                     let bucket = cache.bucket(resource_prefix);
                     let memory = bucket.get(rest).map_or(0, |entry| entry.memory());
@@ -195,22 +207,4 @@ fn apply(cache: &Cache, changes: Vec<Change>) {
         }
         pack_queue.pack_due(cache);
     }
-}
-
-/// As [`decode_one`], without decoding a value that this server has written.
-fn written_object(
-    cache: &Cache,
-    shapes: &ShapesGuard<'_>,
-    stored: &Stored,
-) -> Option<(String, Object)> {
-    let own = cache.own_writes.take(stored);
-    let Some(own) = own.filter(|_| cache.has_short_paths) else {
-        return decode_one(cache, shapes, stored);
-    };
-    debug_assert_eq!(
-        decode_one(cache, shapes, stored).and_then(|(_, it)| it.identity().cloned()),
-        own.identity().cloned(),
-        "an object is not read back as it was written"
-    );
-    Some((cache.split_key(&stored.key)?.0.to_owned(), own))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use api::schema::{Gvk, builtin};
 use api::selector::Selectable;
@@ -42,12 +43,15 @@ pub(super) struct ShapeTable {
     set: RwLock<Table>,
     /// The shapes inferred from stored objects, used where none was set.
     learned: RwLock<Table>,
+    /// Counts the changes of `set`, under its lock.
+    version: AtomicU64,
 }
 
 /// A lock on the shapes, held while objects are added, so that none is built with a shape that is being replaced.
 pub(super) struct ShapesGuard<'a> {
     set: RwLockReadGuard<'a, Table>,
     learned: &'a RwLock<Table>,
+    version: &'a AtomicU64,
 }
 
 impl ShapeTable {
@@ -55,6 +59,7 @@ impl ShapeTable {
         ShapesGuard {
             set: self.set.read(),
             learned: &self.learned,
+            version: &self.version,
         }
     }
 
@@ -68,10 +73,16 @@ impl ShapeTable {
         let mut set = self.set.write();
         then(&shape, set.contains_key(resource_prefix));
         set.insert(resource_prefix.into(), shape);
+        self.version.fetch_add(1, Relaxed);
     }
 }
 
 impl ShapesGuard<'_> {
+    /// A number that differs once a shape has been set.
+    pub(super) fn version(&self) -> u64 {
+        self.version.load(Relaxed)
+    }
+
     /// Returns the shape of the resource that this object belongs to.
     pub(super) fn of(&self, resource_prefix: &str, object: Option<&Value>) -> ObjectShape {
         if let Some(known) = self.set.get(resource_prefix) {
