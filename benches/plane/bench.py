@@ -13,6 +13,7 @@ from full_size import full
 from planes import PROTOBUF, Plane, cpu_seconds
 from replacement import replace
 from sizes import sizes
+from streams import streams
 from workloads import PODS, Results, deploy, in_parallel, print_ratios, report
 
 
@@ -201,6 +202,7 @@ if __name__ == "__main__":
         scheduler,
         full,
         replace,
+        streams,
         churn,
         crds,
         sizes,
@@ -216,10 +218,17 @@ if __name__ == "__main__":
                 "--seconds",
                 type=positive,
                 default=60,
-                help="of each measurement; default: 60",
+                help="of each idle measurement; default: 60",
             )
-        if function is replace:
+            command.add_argument(
+                "--window",
+                type=positive,
+                default=300,
+                help="seconds of the latencies; default: 300, as in Kubernetes' SLOs",
+            )
+        if function in (replace, streams):
             command.add_argument("--released", help="the binary to compare with")
+        if function is replace:
             command.add_argument(
                 "--nodes", type=positive, default=1000, help="default: 1000"
             )

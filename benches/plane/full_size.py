@@ -4,6 +4,7 @@ import json
 import statistics
 import threading
 import time
+from collections.abc import Callable
 from datetime import datetime
 
 from charts import Chart
@@ -18,11 +19,9 @@ def measure_latencies(plane: Plane, apps: int, count: int) -> None:
     created: dict[str, float] = {}
     start = time.monotonic()
 
-    def timed(
-        name: str, method: str, path: str, body: object = None, accept: str = JSON
-    ) -> None:
+    def timed(name: str, call: Callable[[], object]) -> None:
         begin = time.monotonic()
-        plane.request(method, path, body, accept)
+        call()
         seconds.setdefault(name, []).append(time.monotonic() - begin)
 
     def change(number: int) -> None:
@@ -31,14 +30,17 @@ def measure_latencies(plane: Plane, apps: int, count: int) -> None:
         body = Chart("load", f"d{number % apps}").pod(name)
         body["metadata"]["labels"]["probe"] = "true"
         created[name] = time.monotonic()
-        timed("write", "POST", PODS, body)
+        timed("write", lambda: plane.request("POST", PODS, body))
         time.sleep(6)
-        timed("write", "DELETE", f"{PODS}/{name}")
+        timed("write", lambda: plane.request("DELETE", f"{PODS}/{name}"))
         if number % 10 == 0:
-            timed("list of a namespace's pods", "GET", PODS)
+            timed("list of a namespace's pods", lambda: plane.download(PODS))
         if number in (0, count // 2):
             name, accept = ("JSON", JSON) if number == 0 else ("protobuf", PROTOBUF)
-            timed(f"{name} list of all pods", "GET", "/api/v1/pods", None, accept)
+            timed(
+                f"{name} list of all pods",
+                lambda: plane.download("/api/v1/pods", accept),
+            )
 
     def watch() -> None:
         for line in plane.open(
@@ -108,7 +110,9 @@ def fill(plane: Plane, apps: int) -> None:
             plane.create_namespace(namespace)
         count = min(100, apps - first)
         deploy(plane, namespace, count, 30, True)
-        report(f"RSS with {30 * (first + count)} pods, MiB", plane.memory_mib("VmRSS"))
+        pods = 30 * (first + count)
+        report(f"RSS with {pods} pods, MiB", plane.memory_mib("VmRSS"))
+        report(f"store with {pods} pods, MiB", plane.store_mib())
     report("CPU per pod, ms", (plane.cpu() - before) / (30 * apps) * 1e3)
 
 
@@ -145,7 +149,7 @@ def report_health(plane: Plane, node: RealNode | None) -> None:
         node.report()
 
 
-def full(pintle: str, nodes: int, seconds: int) -> None:
+def full(pintle: str, nodes: int, seconds: int, window: int) -> None:
     """Nodes with 30 pods each, in Deployments of 30 with a Service and a NetworkPolicy; then a kill"""
     is_isolated = isolate()
     if not is_isolated:
@@ -159,7 +163,7 @@ def full(pintle: str, nodes: int, seconds: int) -> None:
             fill(plane, nodes)
             measure_idle(plane, "with pods", nodes, empty_mib, seconds)
             measure_lists(plane, 30 * nodes)
-            measure_latencies(plane, min(100, nodes), 10 * seconds)
+            measure_latencies(plane, min(100, nodes), 10 * window)
             report_health(plane, node)
             measure_restart(plane)
             report_health(plane, node)

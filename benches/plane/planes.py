@@ -176,7 +176,8 @@ class Plane:
         identity = self.directory / "client.pem"
         identity.write_text(f"{pem('client-certificate')}\n{pem('client-key')}")
         self.tls.load_cert_chain(identity)
-        self.tls.load_verify_locations(cadata=pem("certificate-authority"))
+        (self.directory / "ca.pem").write_text(pem("certificate-authority"))
+        self.tls.load_verify_locations(self.directory / "ca.pem")
         self.wait("the API server", lambda: bool(self.request("GET", "/readyz")))
 
     def wait(
@@ -233,6 +234,17 @@ class Plane:
         response = self.open(method, path, body, accept)
         return sum(map(len, iter(lambda: response.read(1 << 20), b"")))
 
+    def download(self, path: str, accept: str = JSON) -> None:
+        """Reads a large response in another process, so that it delays none of this one's threads."""
+        flags = "--silent --show-error --fail --http1.1 --noproxy * --cacert ca.pem --cert client.pem"
+        url = f"https://127.0.0.1:{self.port}{path}"
+        subprocess.run(
+            ["curl", *flags.split(), "--header", f"Accept: {accept}", url],
+            check=True,
+            cwd=self.directory,
+            stdout=subprocess.DEVNULL,
+        )
+
     def items(self, path: str) -> list[Any]:
         return list(json.load(self.open("GET", path))["items"])
 
@@ -270,6 +282,12 @@ class Plane:
 
     def memory_mib(self, field: str = "VmHWM") -> float:
         return sum(memory_mib(self.processes[it].pid, field) for it in self.measured)
+
+    def store_mib(self) -> float:
+        """The size that counts against the store's quota."""
+        text = self.open("GET", "/metrics?component=etcd").read().decode()
+        pattern = r"^etcd_mvcc_db_total_size_in_use_in_bytes (\S+)"
+        return float(re.findall(pattern, text, re.MULTILINE)[0]) / 2**20
 
     def watches(self) -> float:
         """The open watches of stored resources, including the control plane's own."""

@@ -143,8 +143,10 @@ fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
         .arg(measured_binary(workspace)?)
         .args(arguments)
         .env("PATH", path);
-    let is_replace = arguments.first().is_some_and(|it| it == "replace");
-    if is_replace && !has_flag(arguments, "--released") {
+    let compares_releases = arguments
+        .first()
+        .is_some_and(|it| it == "replace" || it == "streams");
+    if compares_releases && !has_flag(arguments, "--released") {
         let [.., last] = &crate::releases::RELEASES;
         let released = last.binary(workspace, crate::releases::Build::Optimized)?;
         command.arg("--released").arg(released);
