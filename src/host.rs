@@ -9,6 +9,7 @@ pub(crate) mod memory;
 pub(crate) mod output_owner;
 pub(crate) mod probe;
 pub(crate) mod progress;
+pub(crate) mod runtime;
 pub(crate) mod shell;
 pub(crate) mod sudo;
 pub(crate) mod table;

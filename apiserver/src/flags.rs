@@ -51,6 +51,10 @@ pub struct Options {
     /// Leaves Events out of the watch cache, so that their bucket stays empty.
     #[arg(skip)]
     pub reads_events_from_store: bool,
+    /// Keeps the port closed until the watch cache is filled. A refused connection costs microseconds, while each waiting
+    /// node costs a handshake and its retries. A server that runs alone must answer `/livez` meanwhile.
+    #[arg(skip)]
+    pub listens_once_cached: bool,
     /// Whether nodes may open tunnels to their kubelets.
     #[arg(skip)]
     pub accepts_tunnels: bool,
@@ -81,6 +85,7 @@ impl From<Flags> for Options {
             revocations: None,
             node_feed: None,
             reads_events_from_store: false,
+            listens_once_cached: false,
             auth: auth::AuthFlags::default(),
             admission_control_config_file: None,
         }

@@ -274,14 +274,22 @@ async fn serve_until_stopped(
         .filter_map(Option::as_deref)
         .collect();
     let certificate = tls::Server::naming_client_cas(&tls, &client_cas)?;
-    let listener = serve::bind(SocketAddr::new(flags.bind_address, flags.secure_port)).await?;
-    let address = listener.local_addr()?;
-    tracing::info!("Serving securely on {address}");
+    let socket = serve::bind(SocketAddr::new(flags.bind_address, flags.secure_port))?;
+    let address = socket.local_addr()?;
     // The cache is fed to the end: withdrawing this server's endpoint and the last requests read from it.
     let (stop_reflector, reflector_stopped) = watch::channel(false);
     let reflector = tokio::spawn(cache::run(cache.clone(), reflector_stopped));
     let server = Arc::new(server);
     let following = tokio::spawn(auth_chain.follow(cache.clone(), stop.clone()));
+    if options.listens_once_cached {
+        let mut stopped = stop.clone();
+        tokio::select! {
+            () = server.can_serve_nodes() => {}
+            _ = stopped.wait_for(|stopped| *stopped) => {}
+        }
+    }
+    let listener = serve::listen(socket)?;
+    tracing::info!("Serving securely on {address}");
     let controllers = (&server, &stop);
     let labelling = spawn_controller(
         "legacy token usage",

@@ -188,11 +188,12 @@ where
     serving.await
 }
 
-/// Binds a TCP listener. One on `::` also accepts IPv4, whatever the sysctl `bindv6only` says.
+/// Binds a socket, which refuses connections until [`listen`]. One on `::` also accepts IPv4, whatever the sysctl
+/// `bindv6only` says.
 ///
 /// # Errors
 /// The address is in use or is not local.
-pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+pub fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
@@ -202,5 +203,13 @@ pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     }
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
+    Ok(socket)
+}
+
+/// Opens the port of a bound socket.
+///
+/// # Errors
+/// Another socket listens on the address.
+pub fn listen(socket: TcpSocket) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }

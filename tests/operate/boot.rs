@@ -1,8 +1,9 @@
 //! Boots under awkward conditions: without a network or a server, with a wrong clock, and from a cloned disk.
 
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Stdio;
 use std::time::{Duration, SystemTime};
 
 use harness::machines::{IMAGE, Machine, Network};
@@ -211,4 +212,52 @@ fn wrong_clocks_harm_nothing_once_they_are_corrected() {
         .parse()
         .unwrap();
     assert!(last <= jiff::Timestamp::now(), "{status}");
+}
+
+#[test]
+fn the_api_port_opens_only_once_the_watch_cache_is_filled() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut server = network.machine("one", 0);
+    // Decoding the Gateway API's CRDs makes the fill last.
+    server.start(&["up", "--no-node", "--bind-address=0.0.0.0"]);
+    server.kill();
+    server.respawn();
+    while TcpStream::connect((server.address, 6443)).is_err() {
+        assert!(server.is_running());
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    // The server stays as it was when its port opened, until a request waits there.
+    server.signal(Signal::STOP);
+    let mut curl = server.command("curl");
+    curl.args(["-sk", "https://127.0.0.1:6443/readyz/informer-sync"]);
+    curl.args(["--cert", "pintle-data/pki/admin.crt"]);
+    curl.args(["--key", "pintle-data/pki/admin.key"]);
+    let curl = curl.stdout(Stdio::piped()).spawn().unwrap();
+    wait_until(|| {
+        let mut sockets = server.command("ss");
+        let waiting = sockets.args(["-Htn", "state", "established", "dst", "127.0.0.1:6443"]);
+        !waiting.output().unwrap().stdout.is_empty()
+    });
+    server.signal(Signal::CONT);
+    let response = curl.wait_with_output().unwrap().stdout;
+    assert_eq!(String::from_utf8(response).unwrap(), "ok");
+}
+
+#[test]
+fn a_machine_with_many_cores_gets_a_limited_number_of_threads() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let server = network.machine("one", 0);
+    let mut up = server.command(&server.program);
+    up.args(["up", "--no-node", "--disable=gateway-api"]);
+    let log = server.directory().join("log");
+    let mut up = harness::Process::start(up.env("TOKIO_WORKER_THREADS", "64"), log);
+    server.await_kubectl("get --raw /readyz", "ok");
+    let threads = fs::read_dir(format!("/proc/{}/task", up.pid().unwrap())).unwrap();
+    let threads = threads.count();
+    up.kill();
+    assert!((28..64).contains(&threads), "{threads}");
 }

@@ -59,6 +59,14 @@ impl WaitingRoom {
 }
 
 impl Server {
+    /// Completes once no request of a node has to wait for the start.
+    pub(crate) async fn can_serve_nodes(&self) {
+        self.cache.filled().await;
+        if let Some(synced) = self.shared.gate.pending_sync("pods") {
+            synced.await;
+        }
+    }
+
     /// Waits until a remote node's request can be authorized. If it had to wait, it keeps the returned turn until it
     /// has passed flow control.
     pub(super) async fn wait_for_start(

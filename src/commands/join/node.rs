@@ -7,7 +7,6 @@ use std::sync::Arc;
 use addons::address_agent::{OwnNode, Sources};
 use addons::annotations::NodeAnnotations;
 use addons::informer::Changes;
-use anyhow::Context;
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Api, Client};
@@ -17,6 +16,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use crate::host::runtime;
 use crate::host::{clock, memory};
 use crate::running::local_node::node::{self, KubeletTlsConfig, Role};
 use crate::running::local_node::node_config::NodeConfig;
@@ -35,12 +35,7 @@ use crate::state::settings::service_cidr::ServiceCidr;
 /// Runs until SIGTERM or SIGINT. The caller has locked the data directory.
 pub(super) fn run(up: &UpFlags, known: Known, out: &mut dyn Write) -> anyhow::Result<()> {
     let node_config = up.node.resolve(&up.data_dir)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        // The node's roles get the stack that they have on a server.
-        .thread_stack_size(apiserver::run::THREAD_STACK)
-        .enable_all()
-        .build()
-        .context("failed to start the async runtime")?;
+    let runtime = runtime::start("node", runtime::NODE_THREADS_MAX)?;
     crate::running::metrics::export_certificates(&up.data_dir);
     up.node.warn_unused(false);
     let signals = StopSignals::default();

@@ -1,8 +1,13 @@
 //! A server's async runtimes. Each has threads of its own, so that controllers that compute and a node that waits in the
 //! kernel cannot keep the API from responding.
 
-use anyhow::Context as _;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
+
+use crate::host::runtime::{NODE_THREADS_MAX, start};
+
+/// The watch cache and the scheduler are one task each, which could not keep more threads busy.
+const API_THREADS_MAX: usize = 16;
+const CONTROLLER_THREADS_MAX: usize = 8;
 
 /// They are shut down in the order of the fields.
 pub(super) struct Runtimes {
@@ -16,19 +21,10 @@ pub(super) struct Runtimes {
 
 impl Runtimes {
     pub(super) fn start() -> anyhow::Result<Self> {
-        let start = |name: &str| {
-            Builder::new_multi_thread()
-                .thread_name(name)
-                // An in-process request is handled on its caller's thread.
-                .thread_stack_size(apiserver::run::THREAD_STACK)
-                .enable_all()
-                .build()
-                .context("failed to start the async runtime")
-        };
         Ok(Self {
-            node: start("node")?,
-            controllers: start("controllers")?,
-            api: start("api")?,
+            node: start("node", NODE_THREADS_MAX)?,
+            controllers: start("controllers", CONTROLLER_THREADS_MAX)?,
+            api: start("api", API_THREADS_MAX)?,
         })
     }
 }

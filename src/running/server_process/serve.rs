@@ -76,6 +76,7 @@ impl UpFlags {
             flags.accepts_tunnels = true;
             flags.instance = instance::of_store(route.clone(), peer.is_some()).await;
             flags.reads_events_from_store = true;
+            flags.listens_once_cached = true;
             flags.revocations = Some(handles.revoked.clone());
             flags.node_feed = Some(Arc::new(node_feed::Served(handles.feed.clone())));
             handles.store.get_or_init(|| route.clone());

@@ -52,7 +52,9 @@ impl Mock {
         };
         std::fs::write(&settings.cert, result.cert.pem()).unwrap();
         std::fs::write(&settings.key, result.signing_key.serialize_pem()).unwrap();
-        let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
+        let listener = serve::bind(([127, 0, 0, 1], 0).into())
+            .and_then(serve::listen)
+            .unwrap();
         let port = listener.local_addr().unwrap().port();
         let (stop, stopped) = watch::channel(false);
         let tls = tls::Server::with_unverified_client_cert(&settings).unwrap();
