@@ -18,6 +18,16 @@ use crate::storage::{Store, StoreError, is_store_full};
 const KEY: &[u8] = b"compact_rev_key";
 /// How often the store's size is checked. A compaction for size keeps this much history.
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+/// An almost full store is compacted after this many checks, so that deleting objects soon helps.
+const CHECKS_WHEN_ALMOST_FULL: u32 = 4;
+/// From this share of its quota on, a store is reported as almost full.
+pub const ALMOST_FULL_PERCENT: i64 = 80;
+
+/// The size at which a store with this quota is almost full.
+#[must_use]
+pub fn almost_full(quota: i64) -> i64 {
+    quota / 100 * ALMOST_FULL_PERCENT
+}
 
 /// Compacts at least once in each interval, until `stop` turns true.
 pub async fn run(store: Store, interval: Duration, mut stop: watch::Receiver<bool>) {
@@ -52,6 +62,8 @@ struct Growth {
     smallest: Option<i64>,
     /// The store's revision at the last check.
     revision: i64,
+    /// The checks that have found it almost full, since it last was not.
+    checks_almost_full: u32,
 }
 
 impl Growth {
@@ -72,11 +84,24 @@ impl Growth {
         }
     }
 
-    /// Returns whether the store has used up half of the room that it had. A fixed threshold would leave a store with
+    /// Returns whether the store has used up half of the room that it had, or has been almost full for a while. A fixed threshold would leave a store with
     /// many live objects without any history. etcd before 3.6 reports no quota.
     fn record(&mut self, size: i64, quota: i64) -> bool {
         let smallest = self.smallest.unwrap_or(size).min(size);
-        let is_excessive = quota > 0 && size - smallest > (quota - size).max(0);
+        // History alone should not raise the warning, which asks the user to delete objects.
+        let warning = almost_full(quota);
+        let limit = if smallest < warning { warning } else { quota };
+        let has_grown = size - smallest > (limit - size).max(0);
+        self.checks_almost_full = if size < warning {
+            0
+        } else {
+            self.checks_almost_full + 1
+        };
+        let is_due = self.checks_almost_full > 0
+            && self
+                .checks_almost_full
+                .is_multiple_of(CHECKS_WHEN_ALMOST_FULL);
+        let is_excessive = quota > 0 && (has_grown || is_due);
         self.smallest = Some(if is_excessive { size } else { smallest });
         is_excessive
     }

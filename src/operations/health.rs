@@ -1,13 +1,14 @@
 //! A server's problems: what its monitor finds and `pintle status` lists.
 //!
 //! ```text
-//! disk, membership, backups ─▶ up::monitor ─▶ metrics, Events
-//!   │                               └─▶ record, in the store ─▶ `pintle status` on every server
-//!   └──────────────────────────────────────────────────────────▶ `pintle status` on this machine
+//! disk, quota, membership, backups ─▶ up::monitor ─▶ metrics, Events
+//!   │                                      └─▶ record, in the store ─▶ `pintle status` on every server
+//!   └─────────────────────────────────────────────────────────────────▶ `pintle status` on this machine
 //! ```
 
 pub(crate) mod disk;
 pub(crate) mod membership;
+pub(crate) mod quota;
 pub(crate) mod record;
 
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub(crate) enum Reason {
     BackupFailed,
     DiskFull,
     SplitMembership,
+    StoreAlmostFull,
 }
 
 /// The result of one check.
@@ -36,7 +38,12 @@ pub(crate) enum Condition {
 }
 
 impl Reason {
-    pub(crate) const ALL: [Self; 3] = [Self::BackupFailed, Self::DiskFull, Self::SplitMembership];
+    pub(crate) const ALL: [Self; 4] = [
+        Self::BackupFailed,
+        Self::DiskFull,
+        Self::SplitMembership,
+        Self::StoreAlmostFull,
+    ];
 
     /// Its name in Events, metrics and the store.
     pub(crate) fn as_str(self) -> &'static str {
@@ -44,6 +51,7 @@ impl Reason {
             Self::BackupFailed => "BackupFailed",
             Self::DiskFull => "DiskFull",
             Self::SplitMembership => "SplitMembership",
+            Self::StoreAlmostFull => "StoreAlmostFull",
         }
     }
 }

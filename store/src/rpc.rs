@@ -23,7 +23,6 @@ mod long;
 mod maintenance;
 mod membership;
 mod memory_budget;
-mod memory_limit;
 mod metadata;
 mod migration;
 mod others;

@@ -26,6 +26,40 @@ fn etcdctl(machine: &Machine, arguments: &[&str]) -> Result<String, String> {
     machine.try_pintle(&[&connection, arguments].concat())
 }
 
+fn quota(machine: &Machine) -> u64 {
+    let status = etcdctl(machine, &["endpoint", "status", "-w", "json"]).unwrap();
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+    status[0]["Status"]["dbSizeQuota"].as_u64().unwrap()
+}
+
+#[test]
+fn an_almost_full_store_is_reported_until_its_remedy_is_applied() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut server = network.machine("one", 0);
+    server.start(&[&UP[..], &["--etcd-arg=quota-backend-bytes=4000000"]].concat());
+    assert_eq!(quota(&server), 4_000_000);
+    await_problem(&server, "");
+    for number in 0..27 {
+        let key = format!("junk{number}");
+        etcdctl(&server, &["put", &key, &"x".repeat(120_000)]).unwrap();
+    }
+    await_problem(&server, "--etcd-arg quota-backend-bytes=8000000");
+    await_event(&server, "StoreAlmostFull");
+    server.kubectl("create configmap still-writable");
+
+    server.kill();
+    server.start(&[&UP[..], &["--etcd-arg", "quota-backend-bytes=8000000"]].concat());
+    await_problem(&server, "");
+
+    server.kill();
+    server.start(&UP);
+    let disk = rustix::fs::statvfs(server.directory()).unwrap();
+    let fitting = (osutil::memory::limit() / 2).min(disk.f_blocks * disk.f_frsize / 8);
+    assert_eq!(quota(&server), fitting.clamp(2 << 30, 8 << 30));
+}
+
 #[test]
 fn a_full_store_starts_behind_a_closed_webhook_and_recovers() {
     let Some(network) = Network::isolated() else {

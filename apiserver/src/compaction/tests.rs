@@ -13,10 +13,17 @@ fn compactions(quota: i64, sizes: &[i64]) -> Vec<i64> {
 
 #[test]
 fn history_may_take_half_of_the_room_beside_the_live_objects() {
-    assert_eq!(compactions(100, &[0, 49, 10, 50]), [0; 0]);
-    assert_eq!(compactions(100, &[60, 80, 81, 62, 81, 82]), [81, 82]);
+    assert_eq!(compactions(100, &[0, 39, 10, 40]), [0; 0]);
+    assert_eq!(compactions(100, &[60, 70, 71, 62, 71, 72]), [71, 72]);
+    assert_eq!(compactions(100, &[80, 90, 91]), [91]);
     assert_eq!(compactions(100, &[0, 90, 90, 91, 120, 120]), [90, 120]);
-    assert_eq!(compactions(0, &[0, 1000]), [0; 0]);
+    assert_eq!(compactions(0, &[0, 1000, 1000, 1000, 1000]), [0; 0]);
+}
+
+#[test]
+fn an_almost_full_store_that_does_not_grow_is_compacted_at_every_fourth_check() {
+    assert_eq!(compactions(100, &[85; 9]), [85, 85]);
+    assert_eq!(compactions(100, &[79; 9]), [0; 0]);
 }
 
 #[tokio::test]
@@ -40,6 +47,7 @@ async fn a_growing_store_is_compacted_before_its_interval() {
     let mut growth = Growth {
         smallest: Some(0),
         revision: last,
+        ..Growth::default()
     };
     let checking = growth.until_excessive(&store, Duration::from_millis(20));
     let revision = timeout(harness::DEADLINE, checking).await.unwrap();

@@ -18,13 +18,21 @@ spec:
             description: >-
               Server {{ $labels.server }} does not respond. Start it, or run `pintle server remove` and join another.
         - alert: PintleServerProblem
-          expr: pintle_server_problem{reason!="BackupFailed"} == 1
+          expr: pintle_server_problem{reason=~"DiskFull|SplitMembership"} == 1
           for: 2m
           labels: {severity: critical}
           annotations:
             summary: A server has a full disk or a split membership.
             description: >-
               Server {{ $labels.instance }} reports {{ $labels.reason }}. `pintle status` has the remedy.
+        - alert: PintleStoreAlmostFull
+          expr: pintle_server_problem{reason="StoreAlmostFull"} == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: The store has used over 80 % of its quota.
+            description: >-
+              Delete objects, or raise `--etcd-arg quota-backend-bytes` on {{ $labels.instance }} and the other servers.
         - alert: PintleBackupFailing
           expr: pintle_server_problem{reason="BackupFailed"} == 1
           for: 10m

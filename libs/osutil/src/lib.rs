@@ -2,6 +2,7 @@
 //!
 //! - [`disk`]: the free space that no import may take.
 //! - [`fs`]: private files and directories that survive a power cut.
+//! - [`memory`]: how much memory this process may use.
 //! - [`net`]: IPv6 forwarding that keeps the default route.
 //! - [`open_files`]: the limit on open files, and accepting connections when it is reached.
 //! - [`process`]: CPU, memory and file descriptor usage of the current process.
@@ -11,6 +12,7 @@
 pub mod address;
 pub mod disk;
 pub mod fs;
+pub mod memory;
 pub mod net;
 pub mod open_files;
 pub mod process;

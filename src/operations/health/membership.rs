@@ -9,6 +9,7 @@ use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use proto::etcdserverpb::{self as pb};
 
+use super::quota::Usage;
 use super::within;
 use crate::clients::store::store_at;
 
@@ -16,6 +17,7 @@ use crate::clients::store::store_at;
 pub(crate) struct View {
     pub(crate) member_id: u64,
     pub(crate) members: Vec<pb::Member>,
+    pub(crate) usage: Usage,
     cluster_id: u64,
     /// 0 if it knows none.
     leader: u64,
@@ -32,6 +34,10 @@ impl View {
         Ok(Self {
             member_id: header.member_id,
             members: list.members,
+            usage: Usage {
+                size: status.db_size_in_use,
+                quota: status.db_size_quota,
+            },
             cluster_id: header.cluster_id,
             leader: status.leader,
         })

@@ -73,7 +73,8 @@ impl Findings {
                 (Role::Leader | Role::Follower | Role::Candidate, _) => {
                     let is_own = self.own.as_ref().is_none_or(|own| *own == server.name);
                     let disk = disk.filter(|_| !(is_own && knows_own_disk));
-                    let reported = disk.into_iter().chain(recorded(Reason::BackupFailed));
+                    let others = [Reason::StoreAlmostFull, Reason::BackupFailed].map(recorded);
+                    let reported = disk.into_iter().chain(others.into_iter().flatten());
                     problems.extend(reported.map(|it| format!("server {name}: {it}")));
                 }
             }

@@ -1,4 +1,4 @@
-//! A server's monitor: checks its backups, disks and membership, and publishes its [problems](crate::operations::health) as
+//! A server's monitor: checks its backups, disks, quota and membership, and publishes its [problems](crate::operations::health) as
 //! metrics, Events and records in the store. A healthy server writes nothing.
 
 use std::collections::BTreeMap;
@@ -133,10 +133,12 @@ impl Monitor<'_> {
                 .borrow_and_update()
                 .clone()
                 .and(&volume_backup.borrow());
+            let usage = view.as_ref().map(|it| it.usage.condition());
             let conditions = [
                 (Reason::BackupFailed, backups),
                 (Reason::DiskFull, disks),
                 (Reason::SplitMembership, membership.clone()),
+                (Reason::StoreAlmostFull, usage.unwrap_or(Condition::Unknown)),
             ];
             for (reason, condition) in &conditions {
                 self.report(*reason, condition);

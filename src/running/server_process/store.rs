@@ -8,6 +8,7 @@ use futures::future::LocalBoxFuture;
 use tokio::sync::{oneshot, watch};
 use tonic::service::Routes;
 
+use super::quota;
 use crate::clients::store::store_status;
 use crate::running::up_flags::UpFlags;
 use crate::state::data_dir::copied;
@@ -122,6 +123,10 @@ impl UpFlags {
             format!("--data-dir={}", store.display()),
             // The v2 API costs nothing until it is used, and requires a client certificate like v3.
             "--enable-v2=true".to_owned(),
+            format!(
+                "--quota-backend-bytes={}",
+                quota::of_machine(&self.data_dir)
+            ),
             format!("--listen-client-urls={}", clients.join(",")),
             format!("--advertise-client-urls={advertised}"),
             format!("--listen-peer-urls={peer_url}"),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-use super::{memory_limit, status};
+use super::status;
 use crate::receive_budget::ReceiveBudget;
 
 /// Responses up to this size are not counted, so small requests never wait.
@@ -57,7 +57,7 @@ impl MemoryBudget {
 
     /// A quarter of this machine's memory, or of the limit of this process's cgroup if that is lower.
     pub fn of_machine(timeout: Duration) -> Self {
-        let limit = memory_limit::of_process();
+        let limit = osutil::memory::limit();
         Self {
             limit,
             ..Self::new(limit / 4, timeout)
@@ -89,7 +89,7 @@ impl MemoryBudget {
 
     /// Rejects a response if the kernel would kill the member for this many more bytes.
     fn check_fits(&self, bytes: u64) -> Result<(), Status> {
-        let free = self.limit.saturating_sub(memory_limit::used());
+        let free = self.limit.saturating_sub(osutil::memory::used());
         // The allocator rounds sizes up, by a quarter at most.
         let needed = bytes + bytes / 4;
         if needed <= free {

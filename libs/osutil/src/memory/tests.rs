@@ -1,6 +1,6 @@
 use super::*;
 
-fn limit(cgroups: &str, files: &[(&str, &str)]) -> Option<u64> {
+fn lowest(cgroups: &str, files: &[(&str, &str)]) -> Option<u64> {
     let mount = tempfile::tempdir().unwrap();
     for (path, text) in files {
         let path = mount.path().join(path);
@@ -17,9 +17,9 @@ fn the_lowest_ancestor_limits_a_v2_cgroup() {
         ("a/b/memory.max", "max"),
         ("a/b/c/memory.max", "700"),
     ];
-    assert_eq!(limit("0::/a/b/c\n", &files), Some(500));
-    assert_eq!(limit("0::/other\n", &files), None);
-    assert_eq!(limit("0::/\n", &[("memory.max", "300")]), Some(300));
+    assert_eq!(lowest("0::/a/b/c\n", &files), Some(500));
+    assert_eq!(lowest("0::/other\n", &files), None);
+    assert_eq!(lowest("0::/\n", &[("memory.max", "300")]), Some(300));
 }
 
 #[test]
@@ -29,11 +29,11 @@ fn a_v1_limit_is_found_on_the_host_and_in_a_container() {
         "memory/docker/1/memory.limit_in_bytes",
         "memory/memory.limit_in_bytes",
     ] {
-        assert_eq!(limit(cgroups, &[(file, "400")]), Some(400));
+        assert_eq!(lowest(cgroups, &[(file, "400")]), Some(400));
     }
 }
 
 #[test]
 fn this_process_is_within_its_limit() {
-    assert!((1..of_process()).contains(&used()));
+    assert!((1..limit()).contains(&used()));
 }

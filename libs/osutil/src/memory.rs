@@ -4,7 +4,8 @@ use std::fs::read_to_string;
 use std::path::Path;
 
 /// The machine's memory in bytes, or the lowest limit of this process's cgroup and its ancestors.
-pub(super) fn of_process() -> u64 {
+#[must_use]
+pub fn limit() -> u64 {
     let machine = rustix::system::sysinfo();
     // The integer widths depend on the platform.
     #[allow(clippy::useless_conversion, clippy::unnecessary_cast)]
@@ -15,7 +16,8 @@ pub(super) fn of_process() -> u64 {
 }
 
 /// The bytes of this process that the kernel cannot reclaim; 0 without `/proc`.
-pub(super) fn used() -> u64 {
+#[must_use]
+pub fn used() -> u64 {
     let status = read_to_string("/proc/self/status").unwrap_or_default();
     let line = status
         .lines()
