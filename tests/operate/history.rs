@@ -132,7 +132,8 @@ fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore
     assert!(!restored.contains("withdrawn"), "{restored}");
     assert!(
         restored.contains(&format!(
-            "`pintle up --data-dir pintle-data {}`",
+            "`pintle up --data-dir {} {}`",
+            one.data_dir().display(),
             up[1..].join(" ")
         )),
         "{restored}"
