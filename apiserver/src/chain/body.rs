@@ -15,8 +15,9 @@ use crate::serve::Body;
 /// The maximum size of a request body (Kubernetes' `MaxRequestBodyBytes`).
 pub const BYTES_MAX: usize = 3 * 1024 * 1024;
 
-/// How much of an unneeded request body is drained (as Go does), and for how long.
-const DRAINED_MAX: usize = 256 * 1024;
+/// How much of an unneeded request body is drained, and for how long. A client whose body has a valid size must get to
+/// read its refusal, which may tell it to retry.
+const DRAINED_MAX: usize = BYTES_MAX;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reads a request body to its end.
@@ -91,4 +92,12 @@ pub fn stream(stream: impl Stream<Item = Bytes> + Send + 'static) -> Body {
     use futures::StreamExt as _;
     let frames = stream.map(|chunk| Ok::<_, Infallible>(Frame::data(chunk)));
     StreamBody::new(frames).boxed_unsync()
+}
+
+#[tokio::test]
+async fn a_refused_body_of_any_valid_size_is_drained() {
+    let chunks = vec![Bytes::from(vec![0; 1024]); BYTES_MAX / 1024];
+    let mut body = stream(futures::stream::iter(chunks));
+    drain(&mut body).await;
+    assert!(body.frame().await.is_none());
 }
