@@ -5,100 +5,35 @@ import json
 import signal
 import time
 from collections.abc import Callable
-from functools import partial
 
 from charts import NAME, Chart
+from compare import WORKLOADS, compare
 from definitions import crds
 from full_size import full
-from planes import PROTOBUF, Plane, cpu_seconds
+from planes import Plane, cpu_seconds
 from replacement import replace
 from sizes import sizes
 from streams import streams
-from workloads import PODS, Results, deploy, in_parallel, print_ratios, report
-
-
-def delete_namespace(plane: Plane, name: str) -> None:
-    plane.request("DELETE", f"/api/v1/namespaces/{name}")
-    plane.wait(
-        "the deletion",
-        lambda: not plane.items(
-            f"/api/v1/namespaces?fieldSelector=metadata.name={name}"
-        ),
-        1,
-    )
-
-
-def lifecycle(
-    plane: Plane, nodes: int, pods: int, with_deletion: bool = True
-) -> Results:
-    plane.start_nodes(nodes, pods)
-    before = plane.cpu()
-    deploy(plane, "load", pods // 100, 100, False)
-    running = plane.cpu()
-    results = {
-        "run: CPU per pod, ms": (running - before) / pods * 1e3,
-        "run: peak RSS, MiB": plane.memory_mib(),
-    }
-    if with_deletion:
-        delete_namespace(plane, "load")
-        results["delete: CPU per pod, ms"] = (plane.cpu() - running) / pods * 1e3
-        results["delete: peak RSS, MiB"] = plane.memory_mib()
-    return results
-
-
-def requests(plane: Plane, count: int = 2000) -> Results:
-    def cost(calls: int, call: Callable[[int], object], workers: int = 16) -> float:
-        before = plane.cpu()
-        in_parallel(calls, call, workers)
-        time.sleep(0.5)
-        return (plane.cpu() - before) / calls * 1e6
-
-    charts = [Chart("load", f"d{number}") for number in range(100)]
-    patch = {"metadata": {"annotations": {"a": "b"}}}
-    return {
-        "create: CPU, µs": cost(
-            count,
-            lambda i: plane.request(
-                "POST", PODS, charts[i % 100].pod(f"p{i}", schedulerName="none")
-            ),
-        ),
-        "patch: CPU, µs": cost(
-            count, lambda i: plane.request("PATCH", f"{PODS}/p{i}", patch)
-        ),
-        "JSON list: CPU per pod, µs": cost(20, lambda _: plane.request("GET", PODS), 1)
-        / count,
-        "protobuf list: CPU per pod, µs": cost(
-            20, lambda _: plane.request("GET", PODS, None, PROTOBUF), 1
-        )
-        / count,
-        "create, each pod different: CPU, µs": cost(
-            count,
-            lambda i: plane.request(
-                "POST", PODS, charts[i % 100].pod(f"q{i}", schedulerName=f"none-{i}")
-            ),
-        ),
-    }
-
-
-def compare(pintle: str) -> None:
-    """Requests, and 3,000 pods on 100 nodes, beside Kubernetes"""
-
-    def measure(workload: Callable[[Plane], Results], is_real: bool) -> Results:
-        with Plane(pintle, is_real) as plane:
-            return workload(plane)
-
-    for workload in (requests, partial(lifecycle, nodes=100, pods=3000)):
-        print_ratios(
-            [(measure(workload, False), measure(workload, True)) for _ in range(3)]
-        )
+from workloads import (
+    PODS,
+    Results,
+    delete_namespace,
+    deploy,
+    in_parallel,
+    print_ratios,
+    report,
+)
 
 
 def growth(pintle: str) -> None:
     """Cost by the number of pods, with 30 on each node and all in one namespace"""
     for pods in (3000, 10_000, 30_000):
         with Plane(pintle, False) as plane:
-            for name, value in lifecycle(plane, pods // 30, pods, False).items():
-                report(f"{pods} pods, {name}", value)
+            plane.start_nodes(pods // 30)
+            before = plane.cpu()
+            deploy(plane, "load", pods // 100, 100, False)
+            report(f"{pods} pods: CPU per pod, ms", (plane.cpu() - before) / pods * 1e3)
+            report(f"{pods} pods: peak RSS, MiB", plane.memory_mib())
 
 
 def scheduler(pintle: str, count: int = 1000) -> None:
@@ -164,7 +99,7 @@ def scheduler(pintle: str, count: int = 1000) -> None:
             "profiles": [{"schedulerName": "measured"}],
         }
         (plane.directory / "scheduler.json").write_text(json.dumps(config))
-        plane.start_nodes(5000, 0, "--only-pods")
+        plane.start_nodes(5000, "--only-pods")
         print_ratios(
             [
                 (measure(pintle, "kube-scheduler"), measure("kube-scheduler"))
@@ -176,7 +111,7 @@ def scheduler(pintle: str, count: int = 1000) -> None:
 def churn(pintle: str) -> None:
     """Memory during an hour in which a namespace of 1,000 pods is created and deleted every 20 s"""
     with Plane(pintle, False) as plane:
-        plane.start_nodes(100, 1000)
+        plane.start_nodes(100)
         start = time.monotonic()
         while (elapsed := time.monotonic() - start) < 3600:
             plane.create_namespace("churn")
@@ -232,9 +167,12 @@ if __name__ == "__main__":
             command.add_argument(
                 "--nodes", type=positive, default=1000, help="default: 1000"
             )
+        if function in (compare, replace):
             command.add_argument(
                 "--rounds", type=positive, default=3, help="default: 3"
             )
+        if function is compare:
+            command.add_argument("--only", nargs="+", choices=WORKLOADS)
         if function is crds:
             command.add_argument(
                 "--changes", type=positive, default=5, help="per round; default: 5"

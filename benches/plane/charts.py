@@ -8,6 +8,13 @@ from typing import Any
 
 Object = dict[str, Any]
 NAME = "app.kubernetes.io/name"
+RESOURCES = {
+    "ConfigMap": ("v1", "configmaps"),
+    "Secret": ("v1", "secrets"),
+    "Service": ("v1", "services"),
+    "Deployment": ("apps/v1", "deployments"),
+    "NetworkPolicy": ("networking.k8s.io/v1", "networkpolicies"),
+}
 WORDS = """account audit backend batch billing broker buffer cache catalog client cluster config console database
     endpoint export feature gateway health index ingest journal leader ledger limit listen log metrics notify order
     pool profile queue region replica retry schema search session shard storage stream timeout token trace worker"""
@@ -121,14 +128,19 @@ class Chart:
 
     def pod(self, name: str, **spec: object) -> Object:
         return {
+            "apiVersion": "v1",
+            "kind": "Pod",
             "metadata": self.template["metadata"] | {"name": name},
             "spec": self.template["spec"] | spec,
         }
 
-    def located(self, api: str, plural: str, **fields: object) -> tuple[str, Object]:
-        metadata = {"name": self.app, "labels": self.labels}
-        return f"{api}/namespaces/{self.namespace}/{plural}", {
-            "metadata": metadata,
+    def located(self, kind: str, **fields: object) -> tuple[str, Object]:
+        version, plural = RESOURCES[kind]
+        root = "/apis" if "/" in version else "/api"
+        return f"{root}/{version}/namespaces/{self.namespace}/{plural}", {
+            "apiVersion": version,
+            "kind": kind,
+            "metadata": {"name": self.app, "labels": self.labels},
             **fields,
         }
 
@@ -137,17 +149,17 @@ class Chart:
         objects = []
         if self.has_config_map:
             data = {self.words(3, "."): self.value() for _ in range(20)}
-            objects.append(self.located("/api/v1", "configmaps", data=data))
+            objects.append(self.located("ConfigMap", data=data))
         if self.has_secret:
             objects.append(
-                self.located("/api/v1", "secrets", data={"key": self.digest()})
+                self.located("Secret", data={"key": self.digest()})
             )
         spec = {
             "replicas": replicas,
             "selector": self.selector,
             "template": self.template,
         }
-        return [*objects, self.located("/apis/apps/v1", "deployments", spec=spec)]
+        return [*objects, self.located("Deployment", spec=spec)]
 
     def network(self, client: str) -> list[tuple[str, Object]]:
         """The Service, and a policy that admits the application `client` and a scraper in another namespace."""
@@ -168,6 +180,6 @@ class Chart:
         ]
         policy = {"podSelector": self.selector, "ingress": rules}
         return [
-            self.located("/api/v1", "services", spec=service),
-            self.located("/apis/networking.k8s.io/v1", "networkpolicies", spec=policy),
+            self.located("Service", spec=service),
+            self.located("NetworkPolicy", spec=policy),
         ]

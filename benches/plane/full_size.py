@@ -156,7 +156,7 @@ def full(pintle: str, nodes: int, seconds: int, window: int) -> None:
         print("not measured: a real node, which needs root")
     with Plane(pintle, False) as plane:
         empty_mib = plane.memory_mib("VmRSS")
-        plane.start_nodes(nodes, 30 * nodes, *realistic_flags(pintle))
+        plane.start_nodes(nodes, *realistic_flags(pintle))
         node = RealNode(plane) if is_isolated else None
         try:
             measure_idle(plane, "without pods", nodes, empty_mib, seconds)

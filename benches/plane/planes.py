@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import os
 import re
 import socket
 import ssl
@@ -11,9 +12,9 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
 STRATEGIC = "application/strategic-merge-patch+json"
@@ -21,6 +22,12 @@ TABLE = f"{JSON};as=Table;v=v1;g=meta.k8s.io"
 # Enough for 8,192 nodes.
 CLUSTER_CIDR = "--cluster-cidr=10.128.0.0/11"
 MAX_IDLE_SECONDS = 10
+
+
+class Request(NamedTuple):
+    method: str
+    path: str
+    body: object = None
 
 
 def free_ports(count: int) -> list[int]:
@@ -77,9 +84,10 @@ class Plane:
         self.temporary.cleanup()
 
     def spawn(self, name: str, *command: str) -> int:
+        environment = os.environ | dict.fromkeys(["HOME", "TMPDIR"], self.temporary.name)
         with open(self.directory / f"{name}.log", "ab") as log:
             self.processes[name] = subprocess.Popen(
-                command, stdout=log, stderr=log, cwd=self.directory
+                command, stdout=log, stderr=log, cwd=self.directory, env=environment
             )
         return self.processes[name].pid
 
@@ -96,11 +104,13 @@ class Plane:
 
     def start_real(self) -> None:
         pki = self.directory / "pki"
+        # Without a version, kubeadm would ask the internet for one.
+        version = subprocess.check_output(["kubeadm", "version", "-o=short"], text=True)
         for phase in [
             "certs all --apiserver-cert-extra-sans=127.0.0.1",
             f"kubeconfig all --kubeconfig-dir={self.directory}",
         ]:
-            command = f"kubeadm init phase {phase} --cert-dir={pki} --kubernetes-version=v1.34.0"
+            command = f"kubeadm init phase {phase} --cert-dir={pki} --kubernetes-version={version}"
             subprocess.run(
                 [*command.split(), "--apiserver-advertise-address=192.0.2.1"],
                 check=True,
@@ -234,6 +244,14 @@ class Plane:
         response = self.open(method, path, body, accept)
         return sum(map(len, iter(lambda: response.read(1 << 20), b"")))
 
+    def send(
+        self, requests: Iterable[Request], media: str = PROTOBUF, workers: int = 1
+    ) -> None:
+        """Sends requests through client-go."""
+        lines = "".join(json.dumps(it._asdict()) for it in requests)
+        command = ["client", "send", str(self.kubeconfig), media, str(workers)]
+        subprocess.run(command, input=lines, text=True, check=True)
+
     def download(self, path: str, accept: str = JSON) -> None:
         """Reads a large response in another process, so that it delays none of this one's threads."""
         flags = "--silent --show-error --fail --http1.1 --noproxy * --cacert ca.pem --cert client.pem"
@@ -253,8 +271,8 @@ class Plane:
         account = f"/api/v1/namespaces/{name}/serviceaccounts/default"
         self.wait("a ServiceAccount", lambda: bool(self.request("GET", account)))
 
-    def start_nodes(self, count: int, pods: int, *more: str) -> None:
-        flags = f"hollow-nodes --count={count} --zones=3 --pods={max(110, 2 * pods // count)} --cpu=64"
+    def start_nodes(self, count: int, *more: str) -> None:
+        flags = f"hollow-nodes --count={count} --zones=3 --pods=110 --cpu=64"
         self.spawn(
             "nodes",
             self.pintle,
@@ -267,7 +285,9 @@ class Plane:
         self.wait(
             "the nodes' watches", lambda: "all nodes registered" in log.read_text()
         )
+        self.await_nodes(count)
 
+    def await_nodes(self, count: int) -> None:
         def is_ready(node: Any) -> bool:
             return "podCIDR" in node["spec"] and not node["spec"].get("taints")
 

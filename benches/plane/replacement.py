@@ -77,7 +77,7 @@ class Deletions:
             self.plane.request("DELETE", f"{PODS}/{name}")
         # Delayed statuses and the last batches belong to the cost.
         time.sleep(5)
-        await_replicas(self.plane, "load", REPLICAS)
+        await_replicas(self.plane, "load")
 
     def seconds_to_nodes(self, name: str, feed: Any) -> float:
         """From the request until 99 % of the nodes knew of the removal."""
@@ -90,7 +90,7 @@ def measure(pintle: str, nodes: int) -> Results:
     with Plane(pintle, False) as plane:
         time.sleep(5)
         empty = usage_during(plane, lambda: time.sleep(10))
-        plane.start_nodes(nodes, APPS * REPLICAS, *feed_flags(pintle))
+        plane.start_nodes(nodes, *feed_flags(pintle))
         deploy(plane, "load", APPS, REPLICAS, True)
         deletions = Deletions(plane)
         time.sleep(15)

@@ -1,11 +1,12 @@
 """What the benchmarks of the control plane share: workloads, and the output of figures."""
 
 import statistics
+import subprocess
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from charts import Chart
-from planes import Plane
+from planes import Plane, Request
 
 Results = dict[str, float]
 PODS = "/api/v1/namespaces/load/pods"
@@ -24,24 +25,28 @@ def deploy(
     plane: Plane, namespace: str, count: int, replicas: int, with_network: bool
 ) -> None:
     """Creates Deployments, each with a Service and a NetworkPolicy if `with_network`, and waits for their pods."""
+    objects = []
     for number in range(count):
         chart = Chart(namespace, f"d{number}")
         network = chart.network(f"d{(number + 1) % count}") if with_network else []
-        for path, body in network + chart.workload(replicas):
-            plane.request("POST", path, body)
-    await_replicas(plane, namespace, replicas)
+        objects += network + chart.workload(replicas)
+    plane.send(Request("POST", path, body) for path, body in objects)
+    await_replicas(plane, namespace)
 
 
-def await_replicas(plane: Plane, namespace: str, replicas: int) -> None:
-    deployments = f"/apis/apps/v1/namespaces/{namespace}/deployments"
+def await_replicas(plane: Plane, namespace: str) -> None:
+    subprocess.run(["client", "await", plane.kubeconfig, namespace], check=True)
 
-    def is_ready() -> bool:
-        return all(
-            it["status"].get("readyReplicas") == replicas
-            for it in plane.items(deployments)
-        )
 
-    plane.wait("the pods", is_ready, 0.5)
+def delete_namespace(plane: Plane, name: str) -> None:
+    plane.request("DELETE", f"/api/v1/namespaces/{name}")
+    plane.wait(
+        "the deletion",
+        lambda: not plane.items(
+            f"/api/v1/namespaces?fieldSelector=metadata.name={name}"
+        ),
+        1,
+    )
 
 
 def print_ratios(

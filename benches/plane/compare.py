@@ -1,0 +1,127 @@
+"""Pintle's control plane beside Kubernetes', both driven by client-go."""
+
+import json
+import sys
+import time
+from collections.abc import Callable, Iterable
+from functools import partial
+
+from charts import Chart
+from nodes import isolate
+from planes import JSON, PROTOBUF, Plane, Request
+from simulators import start_kubemark, start_kwok
+from workloads import PODS, Results, delete_namespace, deploy, print_ratios
+
+NODES, REPLICAS, DEPLOYMENTS = 100, 100, 30
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+
+
+def requests(plane: Plane, count: int = 2000) -> Results:
+    def cost(all_requests: Iterable[Request], media: str, workers: int = 16) -> float:
+        before = plane.cpu()
+        plane.send(all_requests, media, workers)
+        time.sleep(0.5)
+        return (plane.cpu() - before) / count * 1e6
+
+    def creates(prefix: str) -> list[Request]:
+        charts = [Chart("load", f"d{number}") for number in range(100)]
+        pods = (
+            charts[it % 100].pod(f"{prefix}{it}", schedulerName="none")
+            for it in range(count)
+        )
+        return [Request("POST", PODS, it) for it in pods]
+
+    patch = {"metadata": {"annotations": {"a": "b"}}}
+    patches = [Request("PATCH", f"{PODS}/p{it}", patch) for it in range(count)]
+    lists = [Request("GET", PODS)] * 10
+    return {
+        "create as protobuf: CPU, µs": cost(creates("p"), PROTOBUF),
+        "patch: CPU, µs": cost(patches, PROTOBUF),
+        "JSON list: CPU per pod, µs": cost(lists, JSON, 1) / len(lists),
+        "protobuf list: CPU per pod, µs": cost(lists, PROTOBUF, 1) / len(lists),
+        "create as JSON: CPU, µs": cost(creates("j"), JSON),
+    }
+
+
+def guard_pods(plane: Plane) -> None:
+    """Adds a webhook that changes new pods, and a policy that checks new and changed ones."""
+
+    def rules(*operations: str) -> list[object]:
+        pods = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}
+        return [pods | {"operations": operations}]
+
+    plane.spawn("webhook", "client", "webhook")
+    log = plane.directory / "webhook.log"
+    plane.wait("the webhook", lambda: "\n" in log.read_text())
+    webhook = {
+        "name": "injector.example.com",
+        "clientConfig": json.loads(log.read_text()),
+        "rules": rules("CREATE"),
+        "sideEffects": "None",
+        "admissionReviewVersions": ["v1"],
+    }
+    checks = [
+        "object.metadata.labels.injected == 'true'",
+        "object.spec.containers.all(c, 'memory' in c.resources.limits)",
+        "object.spec.containers.all(c, c.image.startsWith('registry.example/'))",
+    ]
+    policy = {
+        "matchConstraints": {"resourceRules": rules("CREATE", "UPDATE")},
+        "validations": [{"expression": it} for it in checks],
+    }
+    binding = {"policyName": "pods", "validationActions": ["Deny"]}
+    objects: dict[str, dict[str, object]] = {
+        "mutatingwebhookconfigurations": {"webhooks": [webhook]},
+        "validatingadmissionpolicies": {"spec": policy},
+        "validatingadmissionpolicybindings": {"spec": binding},
+    }
+    for plural, fields in objects.items():
+        body = {"metadata": {"name": "pods"}, **fields}
+        plane.request("POST", f"{ADMISSION}/{plural}", body)
+
+
+def lifecycle(
+    start_nodes: Callable[[Plane, int], None], is_guarded: bool, plane: Plane
+) -> Results:
+    if is_guarded:
+        guard_pods(plane)
+    start_nodes(plane, NODES)
+    pods, before = DEPLOYMENTS * REPLICAS, plane.cpu()
+    deploy(plane, "load", DEPLOYMENTS, REPLICAS, False)
+    running, memory = plane.cpu(), plane.memory_mib()
+    if is_guarded and plane.items(f"{PODS}?labelSelector=!injected"):
+        sys.exit("a pod has not passed the webhook")
+    before_deletion = plane.cpu()
+    delete_namespace(plane, "load")
+    return {
+        "run: CPU per pod, ms": (running - before) / pods * 1e3,
+        "run: peak RSS, MiB": memory,
+        "delete: CPU per pod, ms": (plane.cpu() - before_deletion) / pods * 1e3,
+        "delete: peak RSS, MiB": plane.memory_mib(),
+    }
+
+
+WORKLOADS: dict[str, Callable[[Plane], Results]] = {
+    "requests": requests,
+    "hollow": partial(lifecycle, Plane.start_nodes, False),
+    "kwok": partial(lifecycle, start_kwok, False),
+    "kwok-webhook": partial(lifecycle, start_kwok, True),
+    "kubemark": partial(lifecycle, start_kubemark, False),
+    "kubemark-webhook": partial(lifecycle, start_kubemark, True),
+}
+
+
+def compare(pintle: str, only: list[str] | None, rounds: int) -> None:
+    """Requests, and 3,000 pods on 100 nodes of each simulator, beside Kubernetes"""
+
+    def measure(name: str, is_real: bool) -> Results:
+        with Plane(pintle, is_real) as plane:
+            return WORKLOADS[name](plane)
+
+    is_isolated = isolate()
+    for name in only or WORKLOADS:
+        if name.startswith("kubemark") and not is_isolated:
+            print(f"{name}: not measured, since it needs root")
+            continue
+        print(name, flush=True)
+        print_ratios([(measure(name, False), measure(name, True)) for _ in range(rounds)])
