@@ -1,9 +1,12 @@
-//! jemalloc's built-in options (docs/adr/0016), given through its `malloc_conf` symbol.
+//! jemalloc's built-in options (docs/adr/0016), given through its `malloc_conf` symbol, and a control that has no wrapper.
 //!
 //! A symbol is part of the source, so it applies to every way of building. A variable in `.cargo/config.toml` would
 //! not: `cargo install --git` does not read that file.
 
-#![expect(unsafe_code, reason = "the symbol must have jemalloc's name")]
+#![expect(unsafe_code, reason = "the symbols must have jemalloc's names")]
+
+use std::ffi::{c_char, c_int, c_void};
+use std::ptr::null_mut;
 
 /// One arena for each CPU. Memory that has been free for a second is returned to the kernel. A large allocation gets no
 /// extra page for a random offset.
@@ -27,3 +30,24 @@ pub static MALLOC_CONF: &u8 = &OPTIONS[0];
 #[unsafe(export_name = "pintle_malloc_conf_anchor")]
 #[used]
 static ANCHOR: &&u8 = &MALLOC_CONF;
+
+unsafe extern "C" {
+    #[link_name = "_rjem_mallctl"]
+    fn mallctl(
+        name: *const c_char,
+        old: *mut c_void,
+        old_length: *mut usize,
+        new: *mut c_void,
+        new_length: usize,
+    ) -> c_int;
+}
+
+/// Empties the calling thread's cache of free memory, if it has one.
+///
+/// It is inlined, so that only a program that calls it has to link jemalloc.
+#[inline]
+pub fn flush_thread_cache() {
+    let name = c"thread.tcache.flush".as_ptr();
+    // SAFETY: this control reads and writes no value.
+    unsafe { mallctl(name, null_mut(), null_mut(), null_mut(), 0) };
+}

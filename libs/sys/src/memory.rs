@@ -1,6 +1,8 @@
 //! Releases the pages of the executable that only the start of a server has used (docs/adr/0025).
 
-#![expect(unsafe_code, reason = "madvise has no safe wrapper")]
+#![expect(unsafe_code, reason = "madvise and userfaultfd have no safe wrappers")]
+
+mod single_pages;
 
 use std::ffi::c_void;
 use std::ops::Range;
@@ -20,6 +22,8 @@ const FAULT_AROUND: usize = 64 << 10;
 pub fn release_executable() -> io::Result<()> {
     let own = release_executable as *const () as usize;
     for range in clean_mappings(&fs::read_to_string("/proc/self/smaps")?, own) {
+        // An older kernel or a container's seccomp filter refuses this, which only costs memory.
+        let _ = single_pages::map_singly(&range);
         // A fault maps a whole folio, of up to 2 MiB. Advice on a part of one splits it.
         for address in range.clone().step_by(FAULT_AROUND) {
             let page = ptr::without_provenance_mut::<c_void>(address);
@@ -107,16 +111,23 @@ mod tests {
         // Its middle shares no folio with anything that other tests use.
         static LARGE: [u8; 4 << 20] = [7; 4 << 20];
         let byte = black_box(&LARGE[LARGE.len() / 2]);
-        let is_mapped = || {
+        let is_mapped = |byte: &u8| {
             let page = ptr::from_ref(byte).addr() / rustix::param::page_size();
             let (pagemap, mut entry) = (fs::File::open("/proc/self/pagemap").unwrap(), [0; 8]);
             pagemap.read_exact_at(&mut entry, page as u64 * 8).unwrap();
             u64::from_ne_bytes(entry) >> 63 == 1
         };
         assert_eq!(*black_box(byte), 7);
-        assert!(is_mapped());
+        assert!(is_mapped(byte));
         release_executable().unwrap();
-        assert!(!is_mapped());
+        assert!(!is_mapped(byte));
         assert_eq!(*black_box(byte), 7);
+
+        let smaps = fs::read_to_string("/proc/self/smaps").unwrap();
+        let mappings = clean_mappings(&smaps, ptr::from_ref(byte).addr());
+        let neighbours = [-1, 1].map(|it| it * rustix::param::page_size().cast_signed());
+        let neighbours = neighbours.map(|it| &LARGE[(LARGE.len() / 2).wrapping_add_signed(it)]);
+        let is_supported = single_pages::map_singly(&mappings[0]).is_ok();
+        assert_eq!(neighbours.into_iter().any(is_mapped), !is_supported);
     }
 }
