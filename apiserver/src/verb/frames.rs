@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::watch::{Content, Framer, Kind};
 use crate::cache::encodings::{Encodings, Framing};
-use crate::cache::{Decompressor, Entry, Event, Object};
+use crate::cache::{Bucket, Decompressor, Entry, Event, Object};
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::fault::Result;
 use crate::registry::ServedResource;
@@ -217,5 +217,21 @@ impl Framer for Frames {
         };
         self.count.inc();
         Some(envelope::watch_frame(Kind::Added.name(), &sealed).into())
+    }
+
+    fn current_frame(&mut self, kind: Kind, event: &Event, bucket: &Bucket) -> Option<Bytes> {
+        let endpoint = &self.endpoint;
+        // No other kind keeps its protobuf, so their watchers need not take the bucket's lock.
+        if endpoint.folder != "pods" || !response::is_cached_protobuf(endpoint, self.accepted) {
+            return None;
+        }
+        let current = bucket.object(&event.object.key);
+        let current = current.filter(|it| it.revision() == event.revision)?;
+        let mut message = Vec::new();
+        current.write_protobuf(&mut Decompressor::default(), &mut message)?;
+        let sealed = envelope::join(&endpoint.api_version(), &endpoint.kind, &message);
+        let frame = envelope::watch_frame(kind.name(), &sealed);
+        self.count.inc();
+        Some(frame.into())
     }
 }

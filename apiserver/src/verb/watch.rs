@@ -28,7 +28,7 @@ use super::freshness;
 use super::list::{Selector, first_limit, later_pages, read_page};
 use super::options::{ListOptions, Version};
 use crate::cache::{
-    Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, FieldValue, Object,
+    Bucket, Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, FieldValue, Object,
 };
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
@@ -113,6 +113,11 @@ pub(crate) trait Framer: Send + 'static {
 
     /// Encodes an initial event from what is cached of its object. After `None`, [`Framer::frame`] is called instead.
     fn cached_frame(&mut self, _object: &Object, _: &mut Decompressor) -> Option<Bytes> {
+        None
+    }
+
+    /// Encodes an event from the protobuf that the bucket has of its object, as long as that is the current version.
+    fn current_frame(&mut self, _: Kind, _: &Event, _: &Bucket) -> Option<Bytes> {
         None
     }
 }

@@ -95,6 +95,27 @@ async fn pods_are_the_same_in_every_form() {
     assert!(brief.ok()["items"] == expected);
 }
 
+#[tokio::test]
+async fn a_watch_in_protobuf_gets_each_version_of_a_pod() {
+    let environment = Environment::new();
+    let server = environment.start_pintle(&FLAGS).await.unwrap();
+    let client = &server.client;
+    let list = client.get(PODS).await.ok();
+    let pod =
+        json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+    // The cache has the protobuf of only the second version.
+    let created = client.post(PODS, &pod).await.ok();
+    let mut labelled = created.clone();
+    labelled["metadata"]["labels"] = json!({"a": "b"});
+    let labelled = client.put(&format!("{PODS}/a"), &labelled).await.ok();
+
+    let version = list["metadata"]["resourceVersion"].as_str().unwrap();
+    let watch = format!("{PODS}?watch=1&timeoutSeconds=1&resourceVersion={version}");
+    let frames = [("ADDED", created), ("MODIFIED", labelled)]
+        .map(|(kind, pod)| api::wire::envelope::watch_frame(kind, &encoding::seal(&pod).unwrap()));
+    assert!(read(client, &watch, PROTOBUF).await == frames.concat());
+}
+
 /// A stored pod. Every hundredth lacks its defaults, as one of an earlier release may.
 fn stored_replica(number: usize) -> Vec<u8> {
     let pod = json!({

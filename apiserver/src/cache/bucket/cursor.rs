@@ -44,6 +44,10 @@ impl Cursor {
         }
     }
 
+    pub(crate) fn bucket(&self) -> &Bucket {
+        &self.bucket
+    }
+
     /// The number of events that the bucket had before this cursor's next one. Not for a narrowed cursor.
     pub(crate) fn position(&self) -> u64 {
         self.next

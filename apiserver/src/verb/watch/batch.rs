@@ -139,6 +139,9 @@ impl<F: Framer> Watch<F> {
         {
             return frame;
         }
+        if let Some(frame) = self.framer.current_frame(kind, event, self.cursor.bucket()) {
+            return frame;
+        }
         self.framer.frame(kind, &Content::Object(&event.object))
     }
 
