@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::admit::{Admission, refresh_for_access_check};
 use super::decode::{self, Expected};
-use super::sections::{self, Created, SpecFields};
+use super::sections::{Created, SpecFields};
 use super::{allocation, managed_fields, owner_references, store, strategy, unenforced};
 use crate::admission::Operation;
 use crate::authz::{Attributes, Decision};
@@ -17,7 +17,6 @@ use crate::chain;
 use crate::fault::{Result, Status};
 pub use crate::object::generate_name as generate;
 use crate::request_context::RequestContext;
-use crate::response;
 use crate::serve::Body;
 use crate::{kind, object};
 
@@ -47,7 +46,7 @@ struct Source<'a> {
     original: &'a (dyn Fn() -> Result<Value> + Sync),
     labels: Labels,
     /// The part of `managedFields` that the tree lacks.
-    spec_fields: Option<SpecFields>,
+    spec_fields: SpecFields,
 }
 
 /// Creates the object in a request body.
@@ -64,9 +63,6 @@ pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     };
     prepare_metadata(ctx, &mut object)?;
     let spec_fields = SpecFields::track(ctx, &mut object)?;
-    if spec_fields.is_none() {
-        object = managed_fields::written(ctx, None, object)?;
-    }
     let original = &|| with_managed_fields(ctx, decode_body()?);
     let source = Source {
         original,
@@ -111,12 +107,10 @@ pub async fn create_with_managed_fields(
     let source = Source {
         original,
         labels: Labels::Own,
-        spec_fields: None,
+        spec_fields: SpecFields::default(),
     };
-    match admit_and_store(cache, ctx, object.clone(), source).await? {
-        Created::Whole(object) => Ok(object),
-        Created::Encoded(version) => response::tree(&ctx.endpoint, &version.entry),
-    }
+    let created = admit_and_store(cache, ctx, object.clone(), source).await?;
+    created.into_tree(ctx)
 }
 
 async fn admit_and_store(
@@ -136,12 +130,9 @@ async fn admit_and_store(
         ));
     }
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
-    if let Some(fields) = source
+    source
         .spec_fields
-        .take_if(|_| !sections::is_allowed(ctx, &admission))
-    {
-        fields.insert(&mut object)?;
-    }
+        .show_if_read(ctx, &admission, &mut object)?;
     admission.mutate_new(&mut object, source.original).await?;
     let is_generated =
         object::name(&object).is_empty() && !object::text(&object, "generateName").is_empty();
@@ -241,13 +232,9 @@ async fn create_named(
             let why = "resourceVersion should not be set on objects to be created";
             return Err(Status::failure(Reason::Unknown, why));
         }
-        if let Some(fields) = &source.spec_fields {
-            return fields
-                .create(cache, ctx, &relative_key, object, source.original)
-                .await;
-        }
-        let created = store::create(cache, ctx, &relative_key, object).await?;
-        Ok(Created::Whole(created))
+        let fields = &source.spec_fields;
+        let creating = fields.create(cache, ctx, &relative_key, object, source.original);
+        creating.await
     }
     .await;
     if outcome.is_err() {

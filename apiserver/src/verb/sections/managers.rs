@@ -12,6 +12,7 @@ use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
+use crate::verb::admit::Admission;
 use crate::verb::{managed_fields, store};
 
 const ENTRIES: &str = "/metadata/managedFields";
@@ -60,8 +61,10 @@ fn is_same_manager(one: &Value, other: &Value) -> bool {
         .all(|name| one[name] == other[name])
 }
 
-/// The JSON of `f:spec` in the only entry of a new pod, whose tree has an empty object there.
-pub(in crate::verb) struct SpecFields(Box<RawValue>);
+/// The JSON of `f:spec` in the only entry of a new pod, whose tree has an empty object there. Other objects
+/// have all their fields in the tree.
+#[derive(Default)]
+pub(in crate::verb) struct SpecFields(Option<Box<RawValue>>);
 
 /// A new object, as it was stored.
 pub(in crate::verb) enum Created {
@@ -70,6 +73,13 @@ pub(in crate::verb) enum Created {
 }
 
 impl Created {
+    pub(in crate::verb) fn into_tree(self, ctx: &RequestContext) -> Result<Value> {
+        match self {
+            Self::Whole(object) => Ok(object),
+            Self::Encoded(version) => response::tree(&ctx.endpoint, &version.entry),
+        }
+    }
+
     pub(in crate::verb) fn respond(
         &self,
         cache: &Cache,
@@ -83,31 +93,41 @@ impl Created {
 }
 
 impl SpecFields {
-    /// Sets the other `managedFields` of a new pod. If the result is `None`, it has set nothing.
-    pub(in crate::verb) fn track(ctx: &RequestContext, object: &mut Value) -> Result<Option<Self>> {
-        if ctx.endpoint.folder != "pods" {
-            return Ok(None);
+    /// Sets the `managedFields` of a new object, except those that it returns.
+    pub(in crate::verb) fn track(ctx: &RequestContext, object: &mut Value) -> Result<Self> {
+        let text = match (&*ctx.endpoint.folder, ctx.shared.has_short_paths) {
+            ("pods", true) => managed_fields::with(ctx, None, |request| {
+                api::apply::create_with_encoded_spec(request, object)
+            })?,
+            ("pods", false) => {
+                super::count_fallback(ctx, "disabled");
+                None
+            }
+            _ => None,
+        };
+        if text.is_none() {
+            *object = managed_fields::written(ctx, None, object.take())?;
         }
-        if !ctx.shared.has_short_paths {
-            super::count_fallback(ctx, "disabled");
-            return Ok(None);
-        }
-        let text = managed_fields::with(ctx, None, |request| {
-            api::apply::create_with_encoded_spec(request, object)
-        })?;
         let raw = text.map(RawValue::from_string).transpose();
-        Ok(raw.map_err(Status::internal)?.map(Self))
+        raw.map(Self).map_err(Status::internal)
     }
 
-    /// Puts the fields into the tree.
-    pub(in crate::verb) fn insert(&self, pod: &mut Value) -> Result<()> {
-        if let Some(place) = pod.pointer_mut(SPEC_FIELDS) {
-            *place = api::wire::json::parse(self.0.get().as_bytes()).map_err(Status::internal)?;
+    /// Moves the fields into the tree if anything may read them, such as a webhook.
+    pub(in crate::verb) fn show_if_read(
+        &mut self,
+        ctx: &RequestContext,
+        admission: &Admission<'_>,
+        pod: &mut Value,
+    ) -> Result<()> {
+        if let Some(raw) = self.0.take_if(|_| !super::is_allowed(ctx, admission))
+            && let Some(place) = pod.pointer_mut(SPEC_FIELDS)
+        {
+            *place = api::wire::json::parse(raw.get().as_bytes()).map_err(Status::internal)?;
         }
         Ok(())
     }
 
-    /// Stores the pod. Debug builds take the `managedFields` to compare with from `original`.
+    /// Stores the object with these fields. Debug builds take the `managedFields` to compare with from `original`.
     pub(in crate::verb) async fn create(
         &self,
         cache: &Cache,
@@ -116,13 +136,17 @@ impl SpecFields {
         mut pod: Value,
         original: &(dyn Fn() -> Result<Value> + Sync),
     ) -> Result<Created> {
+        let Some(raw) = &self.0 else {
+            let creating = store::create(cache, ctx, relative_key, pod);
+            return creating.await.map(Created::Whole);
+        };
         // A retry has decoded the pod again, with all its fields.
         if let Some(place) = pod.pointer_mut(SPEC_FIELDS) {
             *place = Map::new().into();
         }
         let entry = Item {
             position: 0,
-            omitted: Omitted::All(&self.0).within("f:spec").within("fieldsV1"),
+            omitted: Omitted::All(raw).within("f:spec").within("fieldsV1"),
         };
         let omitted = Omitted::Items(vec![entry])
             .within("managedFields")
