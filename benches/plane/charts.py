@@ -151,9 +151,7 @@ class Chart:
             data = {self.words(3, "."): self.value() for _ in range(20)}
             objects.append(self.located("ConfigMap", data=data))
         if self.has_secret:
-            objects.append(
-                self.located("Secret", data={"key": self.digest()})
-            )
+            objects.append(self.located("Secret", data={"key": self.digest()}))
         spec = {
             "replicas": replicas,
             "selector": self.selector,

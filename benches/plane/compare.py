@@ -124,4 +124,6 @@ def compare(pintle: str, only: list[str] | None, rounds: int) -> None:
             print(f"{name}: not measured, since it needs root")
             continue
         print(name, flush=True)
-        print_ratios([(measure(name, False), measure(name, True)) for _ in range(rounds)])
+        print_ratios(
+            [(measure(name, False), measure(name, True)) for _ in range(rounds)]
+        )

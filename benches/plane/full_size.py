@@ -80,15 +80,13 @@ def measure_lists(plane: Plane, pods: int) -> None:
 
 def measure_idle(
     plane: Plane, name: str, nodes: int, empty_mib: float, seconds: int
-) -> None:
-    """The server's cost per node while nothing changes, and what the simulator takes beside it."""
+) -> float:
+    """Reports the cost per node while nothing changes, and what the simulator takes. Returns the server's cores."""
     simulator = plane.processes["nodes"].pid
     before, simulator_before = plane.cpu(), cpu_seconds(simulator)
     time.sleep(seconds)
-    report(
-        f"{name}: CPU per node, millicores",
-        (plane.cpu() - before) / seconds / nodes * 1e3,
-    )
+    cores = (plane.cpu() - before) / seconds
+    report(f"{name}: CPU per node, millicores", cores / nodes * 1e3)
     report(
         f"{name}: RSS per node, KiB",
         (plane.memory_mib("VmRSS") - empty_mib) / nodes * 1024,
@@ -99,11 +97,12 @@ def measure_idle(
         (cpu_seconds(simulator) - simulator_before) / seconds,
     )
     report(f"{name}: simulator's RSS, MiB", memory_mib(simulator, "VmRSS"))
+    return cores
 
 
-def fill(plane: Plane, apps: int) -> None:
+def fill(plane: Plane, apps: int, idle_cores: float) -> None:
     """Runs Deployments of 30 pods, 100 in each namespace."""
-    before = plane.cpu()
+    before, start = plane.cpu(), time.monotonic()
     for first in range(0, apps, 100):
         namespace = f"load-{first // 100}" if first else "load"
         if first:
@@ -113,7 +112,12 @@ def fill(plane: Plane, apps: int) -> None:
         pods = 30 * (first + count)
         report(f"RSS with {pods} pods, MiB", plane.memory_mib("VmRSS"))
         report(f"store with {pods} pods, MiB", plane.store_mib())
-    report("CPU per pod, ms", (plane.cpu() - before) / (30 * apps) * 1e3)
+    used, seconds = plane.cpu() - before, time.monotonic() - start
+    report("pods a second", 30 * apps / seconds)
+    report("CPU per pod, ms", used / (30 * apps) * 1e3)
+    # The nodes renew their Leases whether or not pods start.
+    added = used - idle_cores * seconds
+    report("CPU per pod beyond the idle cost, ms", added / (30 * apps) * 1e3)
 
 
 def measure_restart(plane: Plane) -> None:
@@ -159,8 +163,8 @@ def full(pintle: str, nodes: int, seconds: int, window: int) -> None:
         plane.start_nodes(nodes, *realistic_flags(pintle))
         node = RealNode(plane) if is_isolated else None
         try:
-            measure_idle(plane, "without pods", nodes, empty_mib, seconds)
-            fill(plane, nodes)
+            idle_cores = measure_idle(plane, "without pods", nodes, empty_mib, seconds)
+            fill(plane, nodes, idle_cores)
             measure_idle(plane, "with pods", nodes, empty_mib, seconds)
             measure_lists(plane, 30 * nodes)
             measure_latencies(plane, min(100, nodes), 10 * window)

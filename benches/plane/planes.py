@@ -84,7 +84,9 @@ class Plane:
         self.temporary.cleanup()
 
     def spawn(self, name: str, *command: str) -> int:
-        environment = os.environ | dict.fromkeys(["HOME", "TMPDIR"], self.temporary.name)
+        environment = os.environ | dict.fromkeys(
+            ["HOME", "TMPDIR"], self.temporary.name
+        )
         with open(self.directory / f"{name}.log", "ab") as log:
             self.processes[name] = subprocess.Popen(
                 command, stdout=log, stderr=log, cwd=self.directory, env=environment

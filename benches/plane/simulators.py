@@ -8,6 +8,10 @@ from planes import Plane, Request, free_ports
 
 CAPACITY = {"cpu": "64", "memory": "256Gi"}
 ZONE = "topology.kubernetes.io/zone"
+# A kubelet looks up its own name. kubemark also ignores TMPDIR, and leaves its files behind.
+KUBEMARK = (
+    'mount --bind hosts /etc/hosts && mount -t tmpfs none /tmp && exec kubemark "$@"'
+)
 # The stages that kwok's manual calls fast, as files of its Go module.
 KWOK_STAGES = [
     "node/fast/node-initialize",
@@ -54,11 +58,16 @@ def start_kwok(plane: Plane, count: int) -> None:
 def start_kubemark(plane: Plane, count: int) -> None:
     """The kubelets listen on every address, so this needs a network namespace."""
     capacity = ",".join(f"{name}={amount}" for name, amount in CAPACITY.items())
+    addresses = [f"192.0.2.{10 + number}" for number in range(count)]
+    hosts = (f"{it} kubemark-{number}\n" for number, it in enumerate(addresses))
+    (plane.directory / "hosts").write_text("".join(hosts))
+    batch = "".join(f"address replace {it}/24 dev eth0\n" for it in addresses)
+    subprocess.run(["ip", "-batch", "-"], input=batch, text=True, check=True)
     for number, port in enumerate(free_ports(count)):
         name = f"kubemark-{number}"
         plane.spawn(
             name,
-            "kubemark",
+            *["unshare", "--mount", "sh", "-c", KUBEMARK, "sh"],
             "--morph=kubelet",
             f"--name={name}",
             f"--kubeconfig={node_kubeconfig(plane, name)}",

@@ -15,7 +15,11 @@ def endpoint_slice(number: int) -> dict[str, object]:
             "addresses": [f"10.{128 + it}.{number // 250}.{1 + number % 250}"],
             "conditions": {"ready": True, "serving": True, "terminating": False},
             "nodeName": f"node-{(number * 7 + it) % 1000}",
-            "targetRef": {"kind": "Pod", "namespace": "load", "name": f"d{number}-{it}"},
+            "targetRef": {
+                "kind": "Pod",
+                "namespace": "load",
+                "name": f"d{number}-{it}",
+            },
         }
         for it in range(ENDPOINTS)
     ]
@@ -55,7 +59,9 @@ def measure(pintle: str) -> Results:
 def streams(pintle: str, released: str | None) -> None:
     """1,000 clients stream a list of 2,000 EndpointSlices as protobuf"""
     if released:
-        print_ratios([(measure(pintle), measure(released)) for _ in range(3)], "released")
+        print_ratios(
+            [(measure(pintle), measure(released)) for _ in range(3)], "released"
+        )
         return
     for name, value in measure(pintle).items():
         report(name, value)

@@ -22,8 +22,7 @@ use anyhow::{Context, ensure};
 /// Results of earlier runs, which a whole table is compared with.
 const RESULTS: &str = "benches/results";
 
-/// The conda-forge package with Kubernetes' control plane and kubeadm.
-const KUBERNETES_PACKAGE: &str = "kubernetes-server=1.34.3";
+/// The conda-forge package with Kubernetes' kubelet.
 const KUBELET_PACKAGE: &str = "kubernetes-node=1.34.3";
 
 /// Builds what is measured, then runs the table; `arguments` go to the load generator.
@@ -129,13 +128,13 @@ fn node(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
 }
 
 fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
-    let mut path = crate::peers::directory(workspace)?.into_os_string();
+    let is_one_of = |names: &[&str]| arguments.first().is_some_and(|it| names.contains(&&**it));
+    let with_kubernetes = is_one_of(&["compare", "scheduler", "sizes"]);
+    let mut path = crate::peers::plane(workspace, with_kubernetes)?.into_os_string();
     path.push(":");
-    path.push(crate::conda::path_with(
-        workspace,
-        KUBERNETES_PACKAGE,
-        "kube-scheduler",
-    )?);
+    path.push(crate::peers::directory(workspace)?);
+    path.push(":");
+    path.push(std::env::var_os("PATH").unwrap_or_default());
     let mut command = Command::new("python3");
     command
         .arg("-B")
@@ -143,10 +142,7 @@ fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
         .arg(measured_binary(workspace)?)
         .args(arguments)
         .env("PATH", path);
-    let compares_releases = arguments
-        .first()
-        .is_some_and(|it| it == "replace" || it == "streams");
-    if compares_releases && !has_flag(arguments, "--released") {
+    if is_one_of(&["replace", "streams"]) && !has_flag(arguments, "--released") {
         let [.., last] = &crate::releases::RELEASES;
         let released = last.binary(workspace, crate::releases::Build::Optimized)?;
         command.arg("--released").arg(released);

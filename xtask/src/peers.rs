@@ -56,6 +56,21 @@ pub(crate) const E2E: [(&str, &str); 7] = [
     ("./hostpathplugin", "hostpathplugin"),
 ];
 
+/// The control plane that benchmarks compare ours with, and the simulators of its nodes.
+const MEASURED: [(&str, &str); 6] = [
+    ("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver"),
+    (
+        "k8s.io/kubernetes/cmd/kube-controller-manager",
+        "kube-controller-manager",
+    ),
+    ("k8s.io/kubernetes/cmd/kube-scheduler", "kube-scheduler"),
+    ("k8s.io/kubernetes/cmd/kubeadm", "kubeadm"),
+    ("k8s.io/kubernetes/cmd/kubemark", "kubemark"),
+    ("sigs.k8s.io/kwok/cmd/kwok", "kwok"),
+];
+/// As in `benches/plane/upstream/go.mod`.
+const MEASURED_VERSION: &str = "v1.37.4";
+
 /// Without optimization, the e2e suite is built in half the time.
 const E2E_GCFLAGS: &str = "-gcflags=all=-N -l -dwarf=false";
 
@@ -151,6 +166,22 @@ pub(crate) fn gateway(workspace: &Path) -> anyhow::Result<PathBuf> {
         &programs,
         &UNMEASURED,
     )?;
+    Ok(out.join("bin"))
+}
+
+/// Builds what `bench plane` runs, optimized, and returns its directory. Kubernetes takes about 20 minutes of CPU time.
+pub(crate) fn plane(workspace: &Path, with_kubernetes: bool) -> anyhow::Result<PathBuf> {
+    let (modules, out) = (
+        workspace.join("benches/plane"),
+        workspace.join("target/peers/measured"),
+    );
+    let client = [(".", "client")];
+    build(&modules.join("client"), &out, &client, &UNMEASURED)?;
+    if with_kubernetes {
+        let version = VERSION_LDFLAGS.replace("v1.37.2", MEASURED_VERSION);
+        let flags = ["-gcflags=all=-dwarf=false", &version];
+        build(&modules.join("upstream"), &out, &MEASURED, &flags)?;
+    }
     Ok(out.join("bin"))
 }
 
