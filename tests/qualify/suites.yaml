@@ -44,6 +44,12 @@ setups:
       dpkg-deb --extract "$OUT"/pintle_*.deb "$OUT/root"
     exports:
       PINTLE_TEST_PINTLE: root/usr/bin/pintle
+  debug-assertions:
+    needs: [cc, make]
+    sources: []
+    run: CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS=true cargo build --release -p pintle --target-dir "$OUT"
+    exports:
+      PINTLE_TEST_PINTLE: release/pintle
 
 suites:
   - name: audit
@@ -131,7 +137,7 @@ suites:
     setup: package
     sources: [tasks, cluster, conformance]
     shards:
-      - {minutes: 10, run: cargo xtask conformance --suite netpol}
+      - {minutes: 5, run: cargo xtask conformance --suite netpol}
 
   - name: conformance-network
     needs: [root, go]
@@ -192,7 +198,7 @@ suites:
     setup: package
     sources: [tasks, cluster, conformance, tests/peers/gateway]
     shards:
-      - {minutes: 6, run: cargo xtask conformance --suite gateway}
+      - {minutes: 3, run: cargo xtask conformance --suite gateway}
 
   - name: conformance-example
     needs: [root, go]
@@ -217,10 +223,10 @@ suites:
     sources: [tasks, harness, drills, tests/peers/kube-apiserver, xtask/src/images*]
     shards:
       - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: keys:: problems:: servers:: systemd:: upgrade::'}
-      - {name: networks, minutes: 13, run: 'cargo xtask test drills coredns:: doctor:: network:: networks::'}
+      - {name: networks, minutes: 11, run: 'cargo xtask test drills coredns:: doctor:: network:: networks::'}
       - {name: floating, minutes: 4, run: 'cargo xtask test drills floating::'}
       - {name: nodes, minutes: 4, run: 'cargo xtask test drills kubelet_settings:: pressure::'}
-      - {name: local-clusters, minutes: 10, run: 'cargo xtask test drills local_clusters:: pages::'}
+      - {name: local-clusters, minutes: 12, run: 'cargo xtask test drills local_clusters:: pages::'}
       - {name: applications, minutes: 8, run: 'cargo xtask test drills alerts:: cka:: postgres::'}
       - {name: store, minutes: 3, run: 'cargo xtask test drills store_set::'}
       - {name: backup-cost, minutes: 3, run: 'cargo xtask test drills backup_cost::'}
@@ -278,14 +284,24 @@ suites:
       - {name: pods, minutes: 6, run: cargo xtask test clusterdiff environment init lifecycle probes storage-limits termination volumes}
       - {name: cluster, minutes: 4, run: cargo xtask test clusterdiff disruption-budget garbage-collection node-faults scheduling taints volume-binding}
       - {name: streams, minutes: 6, run: cargo xtask test clusterdiff streams}
-      - {name: random, minutes: 5, run: cargo xtask test clusterdiff random}
+      - {name: random, minutes: 2, run: cargo xtask test clusterdiff random}
 
   - name: apidiff
     needs: [go]
     setup: package
     sources: [tasks, harness, tests/apidiff, tests/kube/writes, libs/api/tests, tests/peers/kube-apiserver]
     shards:
-      - {minutes: 8, run: cargo xtask test apidiff --seeds=10}
+      - {name: default, minutes: 5, run: cargo xtask test apidiff --seeds=10}
+      - {name: no-short-paths, minutes: 2, run: PINTLE_TEST_SHORT_PATHS=false cargo xtask test apidiff --seeds=3}
+
+  # The API server repeats each short path the long way, and panics if the results differ (docs/adr/0039).
+  - name: self-checks
+    needs: [root, go]
+    setup: debug-assertions
+    sources: [tasks, cluster, conformance, harness, tests/apidiff, tests/kube/writes, libs/api/tests, tests/peers/kube-apiserver]
+    shards:
+      - {name: conformance, minutes: 9, run: 'cargo xtask conformance --focus "sig-(api-machinery|apps|node)" --skip "\[(Serial|Disruptive|Slow)\]"'}
+      - {name: apidiff, minutes: 3, run: cargo xtask test apidiff --seeds=3}
 
   - name: apiextensions
     needs: [root, go]

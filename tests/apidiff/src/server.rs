@@ -52,8 +52,12 @@ impl Server {
         let client = Client::new(port, &pki.ca.cert_pem)?;
         ensure!(binary.is_file(), "failed to find {}", binary.display());
         let mut command = Command::new(std::path::absolute(binary)?);
+        if binary.ends_with("pintle") {
+            command
+                .arg("kube-apiserver")
+                .args(harness::short_paths_flag());
+        }
         command
-            .args(binary.ends_with("pintle").then_some("kube-apiserver"))
             .args(FLAGS)
             .arg(format!("--secure-port={port}"))
             .arg(format!("--etcd-servers={}", etcd.client_url()))

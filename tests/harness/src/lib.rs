@@ -103,6 +103,13 @@ pub fn binary(name: &str) -> Result<PathBuf, Error> {
     })
 }
 
+/// The API server's flag for `PINTLE_TEST_SHORT_PATHS`, if that is set.
+#[must_use]
+pub fn short_paths_flag() -> Option<String> {
+    let value = std::env::var("PINTLE_TEST_SHORT_PATHS").ok()?;
+    Some(format!("--short-paths={value}"))
+}
+
 /// A command that starts the container runtime. `PINTLE_TEST_PINTLE_RUNTIME` may name a `pintle`, which has it as a role.
 ///
 /// # Errors

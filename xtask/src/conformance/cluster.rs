@@ -105,6 +105,9 @@ impl Cluster {
         let hosts = format!("--registry-config-dir={}", hosts.display());
         let mut flags: Vec<&str> = topology.flags(suite);
         flags.extend(["--subnet", SUBNET, "--", hosts.as_str()]);
+        let short_paths = std::env::var("PINTLE_TEST_SHORT_PATHS")
+            .map(|it| format!("--kube-apiserver-arg=short-paths={it}"));
+        flags.extend(short_paths.as_deref());
         match suite {
             Some(Suite::Network) => flags.extend([
                 match topology.family(suite) {

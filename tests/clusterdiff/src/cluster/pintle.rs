@@ -19,14 +19,16 @@ pub(super) async fn start(cluster: &mut Cluster) -> anyhow::Result<()> {
     let node = format!(
         "{data} --node-ip={NODE} --pod-manifest-path={MANIFESTS} --kubelet-arg=resolv-conf=$DIR/resolv.conf"
     );
+    let mut up = UP.to_owned();
+    up.extend(harness::short_paths_flag().map(|it| format!(" --kube-apiserver-arg={it}")));
     let mut endpoint = "";
     if cluster.layout == Layout::Single {
         cluster.api = (NODE, cluster.directory.join(NODE_DATA).join("pki"));
-        let up = cluster.command(NODE, &pintle, &format!("{UP} {node}"));
+        let up = cluster.command(NODE, &pintle, &format!("{up} {node}"));
         cluster.spawn(Component::ControlPlane, "up", up).await?;
     } else {
         let arguments =
-            format!("{UP} --no-node --data-dir=server --bind-address=0.0.0.0 --tls-san={SERVER}");
+            format!("{up} --no-node --data-dir=server --bind-address=0.0.0.0 --tls-san={SERVER}");
         cluster
             .spawn(
                 Component::ControlPlane,
