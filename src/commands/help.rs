@@ -109,7 +109,7 @@ sudo pintle snapshot restore-volume default/data-db-0 --replace",
     ),
     (
         "upgrade",
-        "sudo pintle upgrade ./pintle        # servers first, one at a time
+        "sudo ./pintle upgrade ./pintle      # servers first, one at a time
 sudo pintle upgrade --rollback
 sudo pintle upgrade --finalize      # when all machines run it",
     ),
