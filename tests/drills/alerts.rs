@@ -1,5 +1,5 @@
-//! The manual's alert rules in a real Prometheus, which must be on `PATH`: none is active on a healthy cluster, and each
-//! fault raises its own.
+//! The manual's alert rules and dashboard in a real Prometheus, which must be on `PATH`: no alert is active on a healthy
+//! cluster, each fault raises its own, and each panel has data.
 
 use std::fs;
 
@@ -8,23 +8,41 @@ use harness::{DEADLINE, eventually};
 use serde_json::{Value, json};
 
 const RULES: &str = include_str!("../../docs/examples/monitoring/alerts.yaml");
+const DASHBOARD: &str = include_str!("../../docs/examples/monitoring/dashboard.json");
 const NO_GATEWAY: &str = "--disable=gateway-api";
+/// What kube-prometheus-stack scrapes: the job, the port and the path.
+const TARGETS: [(&str, u16, &str); 3] = [
+    ("apiserver", 6443, "/metrics"),
+    ("kubelet", 10250, "/metrics"),
+    ("cadvisor", 10250, "/metrics/cadvisor"),
+];
+/// What `targets.yaml` adds for a server.
+const COMPONENTS: [&str; 3] = ["etcd", "kube-scheduler", "kube-controller-manager"];
 
-/// Scrapes a server's API server and kubelet, with rules that fire at once.
+/// Scrapes a server, with rules that fire at once.
 fn prometheus(network: &Network, server: &Machine) -> Machine {
     let mut rules = serde_norway::from_str::<Value>(RULES).unwrap()["spec"].take();
     for rule in rules["groups"][0]["rules"].as_array_mut().unwrap() {
         rule["for"] = "0s".into();
     }
     let pki = server.data_dir().join("pki");
-    let targets = [6443, 10250].map(|port| format!("{}:{port}", server.address));
+    let job = |(name, port, path): (&str, u16, &str)| {
+        json!({
+            "job_name": name, "scheme": "https", "metrics_path": path,
+            "static_configs": [{"targets": [format!("{}:{port}", server.address)]}],
+            "tls_config": {"ca_file": pki.join("ca.crt"), "cert_file": pki.join("admin.crt"), "key_file": pki.join("admin.key")},
+        })
+    };
+    let mut jobs = Vec::from(TARGETS.map(job));
+    for component in COMPONENTS {
+        let mut job = job((component, 6443, "/metrics"));
+        job["params"] = json!({"component": [component]});
+        jobs.push(job);
+    }
     let config = json!({
         "global": {"scrape_interval": "3s", "evaluation_interval": "1s"},
         "rule_files": ["rules.json"],
-        "scrape_configs": [{
-            "job_name": "pintle", "scheme": "https", "static_configs": [{"targets": targets}],
-            "tls_config": {"ca_file": pki.join("ca.crt"), "cert_file": pki.join("admin.crt"), "key_file": pki.join("admin.key")},
-        }],
+        "scrape_configs": jobs,
     });
     let mut machine = network.machine("prometheus", 0);
     fs::write(machine.directory().join("rules.json"), rules.to_string()).unwrap();
@@ -38,28 +56,42 @@ fn prometheus(network: &Network, server: &Machine) -> Machine {
     machine
 }
 
-/// Waits until both targets are up and exactly these alerts fire, each once.
+fn query(prometheus: &Machine, query: &str) -> Vec<Value> {
+    let mut curl = prometheus.command("curl");
+    curl.args(["-s", "127.0.0.1:9090/api/v1/query", "--data-urlencode"]);
+    let output = harness::output(curl.arg(format!("query={query}")), DEADLINE).unwrap();
+    let mut response: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+    serde_json::from_value(response["data"]["result"].take()).unwrap_or_default()
+}
+
+#[track_caller]
+fn await_dashboard(prometheus: &Machine) {
+    let dashboard: Value = serde_json::from_str(DASHBOARD).unwrap();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let targets = panels.filter_map(|it| it["targets"].as_array()).flatten();
+    let expression = |it: &Value| {
+        it["expr"]
+            .as_str()
+            .unwrap()
+            .replace("$__rate_interval", "1m")
+    };
+    let mut empty: Vec<String> = targets.map(expression).collect();
+    assert!(!empty.is_empty());
+    let has_data = eventually(DEADLINE, || {
+        empty.retain(|it| query(prometheus, it).is_empty());
+        empty.is_empty()
+    });
+    assert!(has_data, "no data for {empty:#?}");
+}
+
+/// Waits until all targets are up and exactly these alerts fire, each once.
 #[track_caller]
 fn await_alerts(prometheus: &Machine, expected: &[&str]) {
-    let query = |query: &str| {
-        let mut curl = prometheus.command("curl");
-        curl.args([
-            "-s",
-            "127.0.0.1:9090/api/v1/query",
-            "--data-urlencode",
-            &format!("query={query}"),
-        ]);
-        let response: Value =
-            serde_json::from_slice(&harness::output(&mut curl, DEADLINE).unwrap().stdout)
-                .unwrap_or_default();
-        response["data"]["result"]
-            .as_array()
-            .cloned()
-            .unwrap_or_default()
-    };
+    let query = |text| query(prometheus, text);
     let mut names = Vec::new();
     let is_met = eventually(DEADLINE, || {
-        let is_scraped = query("up == 1 and up offset 3s == 1").len() == 2;
+        let is_scraped =
+            query("up == 1 and up offset 3s == 1").len() == TARGETS.len() + COMPONENTS.len();
         let name = |it: &Value| {
             it["metric"]["alertname"]
                 .as_str()
@@ -100,6 +132,7 @@ fn each_fault_raises_its_alert_until_it_is_repaired() {
     one.kubectl("wait --for=condition=Ready pod/db --timeout=100s");
     let prometheus = prometheus(&network, &one);
     await_alerts(&prometheus, &[]);
+    await_dashboard(&prometheus);
 
     let (snapshots, away) = (
         one.data_dir().join("snapshots"),

@@ -9,6 +9,7 @@ use harness::{Registry, image, netns, page, script};
 use crate::laptop::Laptop;
 
 const WORKSPACE: &str = env!("CARGO_MANIFEST_DIR");
+const EXAMPLE: &str = "docs/examples/etcd.yaml";
 /// Runs its argument in the directory and with the variables that the last command has left.
 const SESSION: &str = r#"exec 2>&1
 [ ! -e ~/.session ] || . ~/.session
@@ -35,6 +36,7 @@ pages! {
     local_clusters: "docs/start/local-clusters.md",
     own_images: "docs/start/own-images.md",
     cluster_file: "docs/start/cluster-file.md",
+    tour: "docs/start/tour.md",
 }
 
 #[test]
@@ -57,6 +59,10 @@ fn follow(path: &str) {
     let user = laptop.user();
     let _registry = serve_stand_ins(laptop.home());
     let read = |path| fs::read_to_string(Path::new(WORKSPACE).join(path)).unwrap();
+    // The tour is read in a checkout.
+    let example = laptop.home().join(EXAMPLE);
+    fs::create_dir_all(example.parent().unwrap()).unwrap();
+    fs::write(example, read(EXAMPLE)).unwrap();
     let transcript = page::transcript(&read(path), &read("tests/qualify/suites.yaml"));
     let transcript = transcript.unwrap_or_else(|error| panic!("{path}: {error}"));
     let shell = |command: &str| {

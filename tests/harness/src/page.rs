@@ -5,7 +5,7 @@
 //! | `console` | commands after `$ `, each with its output |
 //! | `sh` | commands, whose output is not compared |
 //! | `yaml` that begins with `# NAME.yaml` | a file for later commands |
-//! | other `yaml`, `json`, `toml`, `text` | nothing |
+//! | other `yaml`, `json`, `mermaid`, `toml`, `text` | nothing |
 //! | any after `<!-- suite: NAME -->` | commands that this suite of tests/qualify/suites.yaml runs instead |
 //!
 //! A command goes on after a trailing backslash, and to the end of a here-document `<<EOF`. In output, a line `...` stands for any
@@ -91,7 +91,7 @@ fn steps(language: &str, block: &[&str]) -> Result<Vec<String>, Error> {
                 .and_then(|line| line.strip_prefix("# ")?.strip_suffix(".yaml"));
             script.extend(stem.map(|stem| file(&format!("{stem}.yaml"), block)));
         }
-        "json" | "text" | "toml" => {}
+        "json" | "mermaid" | "text" | "toml" => {}
         _ => return Err(Error::Language(language.to_owned())),
     }
     Ok(script)
