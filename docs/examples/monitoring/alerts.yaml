@@ -42,7 +42,7 @@ spec:
             description: >-
               Server {{ $labels.instance }} fails to take, upload or prune snapshots. `pintle status` has the cause.
         - alert: PintleStoreBackupFailing
-          expr: increase(pintle_snapshot_failures_total[15m]) > 0 and on (instance) etcd_server_has_leader
+          expr: increase(pintle_snapshot_failures_total[15m]) > 0 and on (job, instance) etcd_server_has_leader
           for: 20m
           labels: {severity: warning}
           annotations:
