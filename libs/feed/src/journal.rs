@@ -7,6 +7,7 @@ use prost::Message as _;
 
 use crate::kind::Kind;
 use crate::position::{Position, shard_of};
+use crate::urgency::Urgency;
 use crate::wire::{self, Batch, Change, Content, Objects};
 
 /// The size of the batches that are kept: minutes of a busy cluster. A node that is further behind catches up by shards.
@@ -19,8 +20,8 @@ pub(crate) struct Journal {
     position: Position,
     /// The changes for the next batch; `None` is a deletion.
     pending: BTreeMap<String, Option<String>>,
-    /// Whether one of them is a new Service or a change of a Namespace.
-    is_urgent: bool,
+    /// The highest of the changes since the last round began.
+    pub(crate) urgency: Urgency,
     slice_revision: u64,
     /// The kinds that have been listed at least once.
     listed: BTreeSet<Kind>,
@@ -70,6 +71,7 @@ impl Journal {
         self.listed.insert(kind);
         self.reach(kind, resource_version);
         // Even an empty batch wakes the nodes that have waited for the list.
+        self.urgency = self.urgency.max(Urgency::Normal);
         self.append_batch();
     }
 
@@ -91,8 +93,8 @@ impl Journal {
             // No node has been served yet, so none needs a delta.
             self.store(&key, json);
         } else {
-            self.is_urgent |=
-                kind == Kind::Namespace || (kind == Kind::Service && published.is_none());
+            let urgency = Urgency::of(kind, published.map(String::as_str), json.as_deref());
+            self.urgency = self.urgency.max(urgency);
             self.pending.insert(key, json);
         }
     }
@@ -107,12 +109,6 @@ impl Journal {
     /// Whether a node whose next batch is `cursor` lacks something.
     pub(crate) fn has_changed_since(&self, cursor: usize) -> bool {
         cursor != self.end || !self.pending.is_empty()
-    }
-
-    /// Whether, since the last call, there was a change that a pod may need at its start: its environment names the
-    /// Services that the node knows by then.
-    pub(crate) fn take_urgent(&mut self) -> bool {
-        std::mem::take(&mut self.is_urgent)
     }
 
     /// Makes a batch of the pending changes, and returns the number of the next one.

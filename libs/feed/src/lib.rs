@@ -18,6 +18,7 @@ mod replica;
 mod subscription;
 #[cfg(test)]
 mod tests;
+mod urgency;
 mod wire;
 
 pub use kind::Kind;

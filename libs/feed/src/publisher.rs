@@ -28,10 +28,14 @@ use crate::journal::Journal;
 use crate::kind::Kind;
 use crate::position::{InvalidPosition, Position};
 use crate::projection::project;
+use crate::urgency::Urgency;
 
 const TICK_PER_NODE: Duration = Duration::from_millis(2);
 /// Leaves half a second of the two within which an endpoint's removal should reach the nodes.
 const MAX_TICK: Duration = Duration::from_millis(1500);
+/// For changes of low urgency. With thousands of nodes, a round for each tick takes a fifth of the server's CPU time.
+const SLOW_TICK_PER_NODE: Duration = Duration::from_micros(600);
+const MAX_SLOW_TICK: Duration = Duration::from_secs(3);
 /// A round takes several times what its writes need, so that requests are served meanwhile.
 const ROUND_PER_NODE: Duration = Duration::from_micros(200);
 const GROUPS: u32 = 32;
@@ -118,7 +122,7 @@ impl Publisher {
             while !self.journal.lock().has_changed_since(sent) {
                 self.changed.notified().await;
             }
-            self.journal.lock().take_urgent();
+            self.journal.lock().urgency = Urgency::Low;
             let start = Instant::now();
             let nodes = self.subscribers();
             let spacing = MAX_TICK.min(ROUND_PER_NODE * nodes) / GROUPS;
@@ -127,14 +131,23 @@ impl Publisher {
                 let end = self.journal.lock().flush();
                 group.send_if_modified(|known| std::mem::replace(known, end) != end);
             }
-            let next_tick = start + MAX_TICK.min(TICK_PER_NODE * nodes);
-            _ = timeout_at(next_tick, self.urgent_change()).await;
+            self.next_tick(start, nodes).await;
         }
     }
 
-    async fn urgent_change(&self) {
-        while !self.journal.lock().take_urgent() {
-            self.changed.notified().await;
+    /// Waits for the tick after the round that began at `start`. More urgent changes bring it forward.
+    async fn next_tick(&self, start: Instant, nodes: u32) {
+        let tick = MAX_TICK.min(TICK_PER_NODE * nodes);
+        loop {
+            let due = match self.journal.lock().urgency {
+                Urgency::Low => start + (SLOW_TICK_PER_NODE * nodes).clamp(tick, MAX_SLOW_TICK),
+                Urgency::Normal => start + tick,
+                Urgency::High => start,
+            };
+            if due <= Instant::now() {
+                return;
+            }
+            _ = timeout_at(due, self.changed.notified()).await;
         }
     }
 

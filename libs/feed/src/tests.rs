@@ -165,6 +165,28 @@ async fn thousands_of_nodes_get_each_change_in_time_with_few_messages() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn among_thousands_of_nodes_an_added_endpoint_waits_longer_than_a_removed_one() {
+    let publisher = server(&[]);
+    let mut node = Node::synced(&publisher, Mode::Verify);
+    let _others: Vec<_> = (0..5000)
+        .map(|_| publisher.subscribe(&HeaderMap::new()))
+        .collect();
+    sleep(2 * DELIVERY_TIME).await;
+    node.receive();
+    let mut changes_after = async |object, millis| {
+        put(&publisher, Kind::EndpointSlice, &object);
+        sleep(Duration::from_millis(millis)).await;
+        let updates = node.receive().updates;
+        updates.iter().map(|it| it.changes.len()).sum::<usize>()
+    };
+    // The rounds begin after 0, 3 and 4.5 s, and this node is the first in each.
+    assert_eq!(changes_after(slice(0, 1), 1100).await, 1);
+    assert_eq!(changes_after(slice(1, 1), 1500).await, 0);
+    assert_eq!(changes_after(slice(2, 1), 1500).await, 2);
+    assert_eq!(changes_after(slice(0, 2), 500).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_new_service_does_not_wait_for_the_tick() {
     let publisher = server(&[slice(0, 1)]);
     let mut node = Node::synced(&publisher, Mode::Verify);
