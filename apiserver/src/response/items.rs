@@ -70,6 +70,15 @@ impl Items {
         (list, "items")
     }
 
+    /// What stands between two items in JSON. A line break saves Pintle's informers a scan for the end of each.
+    pub(super) fn separator(&self) -> &'static [u8] {
+        if self.skips_managed_fields {
+            b",\n"
+        } else {
+            b","
+        }
+    }
+
     /// Appends an item's JSON if it can be assembled from cached bytes, without decoding the object.
     pub(super) fn copy_json(
         &self,

@@ -313,7 +313,7 @@ impl Chunks {
             match self.format {
                 Format::Json => {
                     if at > 0 || !self.is_first_page {
-                        out.push(b',');
+                        out.extend_from_slice(self.items.separator());
                     }
                     if self.items.copy_json(object, decompressor, out).is_none() {
                         let item = self.items.item(&object.entry(decompressor))?;

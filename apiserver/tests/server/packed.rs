@@ -4,7 +4,7 @@ use apiserver::storage::encoding;
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::support::{Client, Environment, Response};
+use crate::support::{Client, Environment};
 
 const FLAGS: [&str; 2] = [
     "--authorization-mode=AlwaysAllow",
@@ -83,7 +83,8 @@ async fn pods_are_the_same_in_every_form() {
     assert!(recent == packed);
 
     let request = second.client.request(Method::GET, PODS);
-    let brief = Response::of(request.header("pintle-skips-managed-fields", "true")).await;
+    let brief = request.header("pintle-skips-managed-fields", "true").send();
+    let brief = brief.await.unwrap().text().await.unwrap();
     let mut expected = packed;
     for number in 0..2 {
         assert!(
@@ -92,7 +93,8 @@ async fn pods_are_the_same_in_every_form() {
                 .is_array()
         );
     }
-    assert!(brief.ok()["items"] == expected);
+    assert!(serde_json::from_str::<Value>(&brief).unwrap()["items"] == expected);
+    assert_eq!(brief.lines().count(), expected.as_array().unwrap().len());
 }
 
 #[tokio::test]

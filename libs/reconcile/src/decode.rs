@@ -54,8 +54,10 @@ pub fn object<K: DeserializeOwned>(text: &str) -> Result<K, Error> {
 /// As [`object`].
 pub fn without_managed_fields<K: DeserializeOwned>(text: &str) -> Result<K, Error> {
     match span::find(text.as_bytes(), &["metadata", "managedFields"]) {
-        Some(span) => object(&[&text[..span.start], "null", &text[span.end..]].concat()),
-        None => object(text),
+        Some(span) if &text[span.clone()] != "null" => {
+            object(&[&text[..span.start], "null", &text[span.end..]].concat())
+        }
+        _ => object(text),
     }
 }
 

@@ -6,6 +6,7 @@
 //!   └───────── Failed, after a backoff ┘
 //! ```
 
+use std::borrow::Cow;
 use std::convert::Infallible;
 
 use containment::Unit;
@@ -27,7 +28,7 @@ use crate::{Error, decode};
 
 /// The type of the events that carry resume tokens.
 const RESUME_EVENT: &str = "RESUME";
-/// Lets Pintle's API server leave `metadata.managedFields` out of a list.
+/// Lets Pintle's API server leave `metadata.managedFields` out of a list, and break the line after each item.
 const SKIPS_MANAGED_FIELDS: &str = "pintle-skips-managed-fields";
 
 /// Receives what a [`Source`] has read.
@@ -208,9 +209,11 @@ impl Source {
     }
 
     fn report_page(&mut self, text: &str, sink: &mut dyn Sink) -> Result<(), Error> {
-        let page: decode::Page<'_> = serde_json::from_str(text).map_err(malformed)?;
-        for item in page.items.unwrap_or_default() {
-            self.apply(item.get(), sink)?;
+        let (ends, inner) = split_page(text);
+        let page: decode::Page<'_> = serde_json::from_str(&ends).map_err(malformed)?;
+        let mut outer = page.items.iter().flatten().map(|item| item.get());
+        for item in outer.next().into_iter().chain(inner).chain(outer) {
+            self.apply(item, sink)?;
         }
         self.state = match page.metadata.continue_.filter(|next| !next.is_empty()) {
             Some(token) => State::List(Some(token)),
@@ -317,6 +320,20 @@ fn is_interruption(error: &Error) -> bool {
     matches!(error, Error::Call(_)) && matches!(error.code(), None | Some(429 | 502..=504))
 }
 
+/// Takes out the items that have a line to themselves, and so need no scan for their ends. From Pintle's API server,
+/// those are all but the first and the last. Returns the rest of the page, and those items.
+fn split_page(text: &str) -> (Cow<'_, str>, Vec<&str>) {
+    let lines: Vec<&str> = text.split('\n').filter(|it| !it.is_empty()).collect();
+    let item = |line: &&'_ str| line.starts_with('{') && line.ends_with("},");
+    match lines.as_slice() {
+        [first, inner @ .., last] if item(first) && inner.iter().all(item) => {
+            let inner = inner.iter().map(|line| line.trim_end_matches(','));
+            ([*first, *last].concat().into(), inner.collect())
+        }
+        _ => (text.into(), Vec::new()),
+    }
+}
+
 /// Splits a line of a watch into the event's type and object.
 fn split_frame(line: &str) -> Result<(&str, &str), Error> {
     #[derive(Deserialize)]
@@ -340,4 +357,26 @@ fn split_frame(line: &str) -> Result<(&str, &str), Error> {
 
 fn malformed(error: serde_json::Error) -> Error {
     Error::Malformed(format!("malformed response: {:.200}", error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn only_items_on_lines_of_their_own_are_taken_out_of_a_page() {
+        let items = [1, 2, 3, 4].map(|it| json!({"a": [{"b": "},\n{"}, {"c": it}]}));
+        let texts = items.each_ref().map(Value::to_string);
+        let by_line = format!("{{\"items\":[{}]}}\n", texts.join(",\n"));
+        let (ends, inner) = split_page(&by_line);
+        assert_eq!(ends, json!({"items": [items[0], items[3]]}).to_string());
+        assert_eq!(inner, texts[1..3]);
+
+        let page = json!({"items": items});
+        for whole in [format!("{page}\n"), format!("{page:#}\n")] {
+            assert_eq!(split_page(&whole), (whole.as_str().into(), Vec::new()));
+        }
+    }
 }
