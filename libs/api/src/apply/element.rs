@@ -86,7 +86,7 @@ impl PathElement {
         match self {
             Self::Field(name) => ["f:", name].concat(),
             Self::Key(fields) => {
-                let mut out = String::from("k:{");
+                let mut out = String::with_capacity(64) + "k:{";
                 for (at, (name, value)) in fields.iter().enumerate() {
                     if at > 0 {
                         out.push(',');

@@ -59,8 +59,10 @@ fn mentions_gated_name(value: &Value) -> bool {
     });
     match value {
         Value::Array(items) => items.iter().any(mentions_gated_name),
+        // Nearly every pod has ports, whose `protocol` is not the gated one.
         Value::Object(fields) => fields
             .iter()
+            .filter(|(name, _)| *name != "ports")
             .any(|(name, value)| NAMES.contains(&name.as_str()) || mentions_gated_name(value)),
         _ => false,
     }
