@@ -13,33 +13,39 @@ from simulators import start_kubemark, start_kwok
 from workloads import PODS, Results, delete_namespace, deploy, print_ratios
 
 NODES, REPLICAS, DEPLOYMENTS = 100, 100, 30
+# With more pods, the kubelets saturate two cores by themselves.
+KUBEMARK_DEPLOYMENTS = 10
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 
 
-def requests(plane: Plane, count: int = 2000) -> Results:
+def requests(plane: Plane, count: int = 4000) -> Results:
     def cost(all_requests: Iterable[Request], media: str, workers: int = 16) -> float:
         before = plane.cpu()
         plane.send(all_requests, media, workers)
         time.sleep(0.5)
-        return (plane.cpu() - before) / count * 1e6
+        return (plane.cpu() - before) * 1e6
 
-    def creates(prefix: str) -> list[Request]:
-        charts = [Chart("load", f"d{number}") for number in range(100)]
-        pods = (
-            charts[it % 100].pod(f"{prefix}{it}", schedulerName="none")
-            for it in range(count)
-        )
-        return [Request("POST", PODS, it) for it in pods]
-
+    charts = [Chart("load", f"d{number}") for number in range(100)]
+    creates = [
+        Request("POST", PODS, charts[it % 100].pod(f"p{it}", schedulerName="none"))
+        for it in range(count)
+    ]
+    # Kubernetes' first creates cost more than later ones, so the encodings take turns.
+    turns = [JSON, PROTOBUF, PROTOBUF, JSON, PROTOBUF, JSON, JSON, PROTOBUF]
+    created, size = {JSON: 0.0, PROTOBUF: 0.0}, count // len(turns)
+    for turn, media in enumerate(turns):
+        created[media] += cost(creates[turn * size :][:size], media)
+    half = count // 2
     patch = {"metadata": {"annotations": {"a": "b"}}}
-    patches = [Request("PATCH", f"{PODS}/p{it}", patch) for it in range(count)]
-    lists = [Request("GET", PODS)] * 10
+    patches = [Request("PATCH", f"{PODS}/p{it}", patch) for it in range(half)]
+    lists = [Request("GET", PODS)] * 5
+    listed = count * len(lists)
     return {
-        "create as protobuf: CPU, µs": cost(creates("p"), PROTOBUF),
-        "patch: CPU, µs": cost(patches, PROTOBUF),
-        "JSON list: CPU per pod, µs": cost(lists, JSON, 1) / len(lists),
-        "protobuf list: CPU per pod, µs": cost(lists, PROTOBUF, 1) / len(lists),
-        "create as JSON: CPU, µs": cost(creates("j"), JSON),
+        "create as protobuf: CPU, µs": created[PROTOBUF] / half,
+        "create as JSON: CPU, µs": created[JSON] / half,
+        "patch: CPU, µs": cost(patches, PROTOBUF) / half,
+        "JSON list: CPU per pod, µs": cost(lists, JSON, 1) / listed,
+        "protobuf list: CPU per pod, µs": cost(lists, PROTOBUF, 1) / listed,
     }
 
 
@@ -81,13 +87,16 @@ def guard_pods(plane: Plane) -> None:
 
 
 def lifecycle(
-    start_nodes: Callable[[Plane, int], None], is_guarded: bool, plane: Plane
+    start_nodes: Callable[[Plane, int], None],
+    deployments: int,
+    is_guarded: bool,
+    plane: Plane,
 ) -> Results:
     if is_guarded:
         guard_pods(plane)
     start_nodes(plane, NODES)
-    pods, before = DEPLOYMENTS * REPLICAS, plane.cpu()
-    deploy(plane, "load", DEPLOYMENTS, REPLICAS, False)
+    pods, before = deployments * REPLICAS, plane.cpu()
+    deploy(plane, "load", deployments, REPLICAS, False)
     running, memory = plane.cpu(), plane.memory_mib()
     if is_guarded and plane.items(f"{PODS}?labelSelector=!injected"):
         sys.exit("a pod has not passed the webhook")
@@ -103,16 +112,16 @@ def lifecycle(
 
 WORKLOADS: dict[str, Callable[[Plane], Results]] = {
     "requests": requests,
-    "hollow": partial(lifecycle, Plane.start_nodes, False),
-    "kwok": partial(lifecycle, start_kwok, False),
-    "kwok-webhook": partial(lifecycle, start_kwok, True),
-    "kubemark": partial(lifecycle, start_kubemark, False),
-    "kubemark-webhook": partial(lifecycle, start_kubemark, True),
+    "hollow": partial(lifecycle, Plane.start_nodes, DEPLOYMENTS, False),
+    "kwok": partial(lifecycle, start_kwok, DEPLOYMENTS, False),
+    "kwok-webhook": partial(lifecycle, start_kwok, DEPLOYMENTS, True),
+    "kubemark": partial(lifecycle, start_kubemark, KUBEMARK_DEPLOYMENTS, False),
+    "kubemark-webhook": partial(lifecycle, start_kubemark, KUBEMARK_DEPLOYMENTS, True),
 }
 
 
 def compare(pintle: str, only: list[str] | None, rounds: int) -> None:
-    """Requests, and 3,000 pods on 100 nodes of each simulator, beside Kubernetes"""
+    """Requests, and pods on 100 nodes of each simulator, beside Kubernetes"""
 
     def measure(name: str, is_real: bool) -> Results:
         with Plane(pintle, is_real) as plane:
