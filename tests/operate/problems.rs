@@ -49,6 +49,11 @@ fn an_almost_full_store_is_reported_until_its_remedy_is_applied() {
     await_event(&server, "StoreAlmostFull");
     server.kubectl("create configmap still-writable");
 
+    // This store cannot record its problem, and twice its quota would not do.
+    server.kill();
+    server.start(&[&UP[..], &["--etcd-arg=quota-backend-bytes=750000"]].concat());
+    await_problem(&server, "--etcd-arg quota-backend-bytes=6000000");
+
     server.kill();
     server.start(&[&UP[..], &["--etcd-arg", "quota-backend-bytes=8000000"]].concat());
     await_problem(&server, "");

@@ -18,11 +18,14 @@ impl Usage {
         if quota <= 0 || size < almost_full(quota) {
             return Condition::Healthy;
         }
+        let mut enough = quota;
+        while almost_full(enough) <= size && enough < i64::MAX {
+            enough = enough.saturating_mul(2);
+        }
         Condition::Failing(format!(
             "the store has used over {ALMOST_FULL_PERCENT} % of its quota of {}, and rejects the writes that do not fit: \
-             delete objects and wait two minutes, or restart each server with --etcd-arg quota-backend-bytes={}",
+             delete objects and wait two minutes, or restart each server with --etcd-arg quota-backend-bytes={enough}",
             indicatif::HumanBytes(quota.unsigned_abs()),
-            quota.saturating_mul(2)
         ))
     }
 }

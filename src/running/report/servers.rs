@@ -2,9 +2,9 @@
 
 use crate::clients::store::store_at;
 use crate::operations::admin::Admin;
-use crate::operations::health::Reason;
 use crate::operations::health::membership::View;
 use crate::operations::health::record::{self, Records};
+use crate::operations::health::{Condition, Reason};
 use crate::operations::members::{Role, ServerState};
 use crate::state::data_dir::HERE;
 use crate::state::data_dir::membership::Membership;
@@ -29,9 +29,13 @@ impl Findings {
             .flatten()
             .map(|url| store_at(data_dir, &[url]));
         for route in [admin.store()].into_iter().chain(others).flatten() {
-            if let Ok((view, records)) =
+            if let Ok((view, mut records)) =
                 tokio::try_join!(View::read(route.clone()), record::read(route))
             {
+                // A store that is full cannot record that it is.
+                if let Condition::Failing(message) = view.usage.condition() {
+                    records.insert((view.member_id, Reason::StoreAlmostFull), message);
+                }
                 let splits = view.problems(data_dir).await;
                 return Self {
                     own,
