@@ -82,6 +82,11 @@ fn a_full_store_starts_behind_a_closed_webhook_and_recovers() {
     );
     server.apply(CLOSED_WEBHOOK);
     server.kubectl("delete clusterrole system:node-dns system:heapster");
+    server.await_kubectl(
+        "get serviceaccount default -o name",
+        "serviceaccount/default",
+    );
+    server.kubectl(r#"run bound --image=none --overrides={"spec":{"nodeName":"two"}}"#);
     let (mut count, mut size) = (0, 120_000);
     while size > 1000 {
         count += 1;
@@ -95,6 +100,9 @@ fn a_full_store_starts_behind_a_closed_webhook_and_recovers() {
         }
     }
     await_problem(&server, "NOSPACE");
+    assert!(server.try_kubectl("delete pod bound").is_err());
+    server.kubectl("delete pod bound --force");
+    assert!(server.try_kubectl("get pod bound").is_err());
 
     let kubeconfig = server.data_dir().join("admin.kubeconfig");
     let kubeconfig_written = || kubeconfig.metadata().unwrap().modified().unwrap();

@@ -20,6 +20,7 @@ use crate::cache::{Cache, Decompressor, Object};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::serve::Body;
+use crate::storage::is_store_full;
 use crate::{kind, object, response};
 
 /// The object to delete.
@@ -291,7 +292,15 @@ async fn write_step(
             Ok(change)
         }
         .await;
-        if let Some(written) = attempts.commit(change).await? {
+        let written = match attempts.commit(change).await {
+            // A full store takes no mark, and deleting is how room is made.
+            Err(status) if is_marked_only && is_store_full(&status.message) => {
+                is_marked_only = false;
+                attempts.commit(Ok(Change::Delete)).await?
+            }
+            outcome => outcome?,
+        };
+        if let Some(written) = written {
             return Ok((written, is_marked_only));
         }
     }

@@ -24,7 +24,8 @@ impl Usage {
         }
         Condition::Failing(format!(
             "the store has used over {ALMOST_FULL_PERCENT} % of its quota of {}, and rejects the writes that do not fit: \
-             delete objects and wait two minutes, or restart each server with --etcd-arg quota-backend-bytes={enough}",
+             restart each server with --etcd-arg quota-backend-bytes={enough}, or delete objects and wait two minutes \
+             (a full store deletes pods only with --force)",
             indicatif::HumanBytes(quota.unsigned_abs()),
         ))
     }

@@ -7,6 +7,7 @@ use crate::cache::Cache;
 use crate::fault::Result;
 use crate::request_context::RequestContext;
 use crate::response;
+use crate::storage::is_store_full;
 use crate::verb::admit::Admission;
 use crate::verb::deletion::{Options, Step};
 use crate::verb::sections::{Attempt, Version, outlines};
@@ -48,8 +49,10 @@ pub(super) async fn delete_pod(
     let Some(encoded) = attempt.edit(outlines::POD, mark) else {
         return Ok(Progress::None);
     };
-    let Some(mut version) = attempt.commit(encoded).await? else {
-        return Ok(Progress::None);
+    let mut version = match attempt.commit(encoded).await {
+        Ok(Some(version)) => version,
+        Err(status) if !is_store_full(&status.message) => return Err(status),
+        Ok(None) | Err(_) => return Ok(Progress::None),
     };
     if is_final && !attempt.delete(&mut version).await? {
         return response::tree(&ctx.endpoint, &version.entry).map(Progress::Marked);
