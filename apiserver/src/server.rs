@@ -14,6 +14,7 @@ mod node_feed;
 mod node_stream;
 mod node_tunnel;
 mod own;
+mod pacing;
 mod panics;
 mod presentation;
 mod provision;
@@ -97,6 +98,7 @@ pub struct Server {
     pub(crate) filters: Filters,
     node_streams: node_stream::NodeStreams,
     waiting_room: starting::WaitingRoom,
+    pacer: pacing::Pacer,
     stop: watch::Receiver<bool>,
 }
 
@@ -128,6 +130,7 @@ impl Server {
             filters: Filters::default(),
             node_streams: node_stream::NodeStreams::default(),
             waiting_room: starting::WaitingRoom::default(),
+            pacer: pacing::Pacer::default(),
             stop,
         }
     }
@@ -203,6 +206,7 @@ impl Server {
         let presentation =
             Presentation::of(&parts, &query, &info, matches!(request_timeout, Ok(None)));
         bundle::hide_query(&mut parts.uri);
+        let is_own = parts.extensions.get::<Own>().is_some();
         let (audit_id, record) = self.begin_audit(&mut parts, &info);
         let outcome = {
             let filtered =
@@ -230,6 +234,9 @@ impl Server {
         // Otherwise a client that is still sending gets a reset before it reads the response.
         body::drain(&mut body).await;
         let mut response = line.contain(presentation.apply(outcome));
+        if !is_own {
+            response = self.pacer.apply(response);
+        }
         if let Some(record) = record {
             response = Box::pin(record.respond(response)).await;
         }
