@@ -42,8 +42,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-pub(crate) use bucket::FieldValue;
 pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, MAX_BATCH_BYTES, Snapshot};
+pub(crate) use bucket::{FieldValue, has_prefix};
 pub(crate) use consistent::{Consistent, Wait};
 pub(crate) use delta::Decompressor;
 pub use entry::{Entry, set_revision};

@@ -188,7 +188,7 @@ pub(crate) fn cached_protobuf(
     encodings
         .get_or_encode(
             &endpoint.folder,
-            entry.bare.as_ref().ok(),
+            entry.bare.as_ref().ok().as_slice(),
             Framing::Envelope,
             encode,
         )

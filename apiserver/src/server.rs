@@ -240,7 +240,7 @@ impl Server {
         if let Some(record) = record {
             response = Box::pin(record.respond(response)).await;
         }
-        let mut response = delivery.apply(response).await;
+        let mut response = delivery.apply(response, &self.shared.lists).await;
         let headers = response.headers_mut();
         for warning in chain::warnings::limited(warnings) {
             if let Ok(value) = HeaderValue::from_str(&chain::warning(&warning)) {

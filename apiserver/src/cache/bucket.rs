@@ -32,6 +32,7 @@ use routes::Routes;
 use shared_frames::SharedFrames;
 use snapshot::Objects;
 pub use snapshot::Snapshot;
+pub(crate) use snapshot::has_prefix;
 use unpacked::Unpacked;
 
 /// Events this young are kept, for watches that resume (Kubernetes' `eventFreshDuration`).

@@ -18,10 +18,26 @@ pub(crate) enum Framing {
     Item,
     /// A whole object in its envelope.
     Envelope,
+    /// The frames of consecutive initial events of a watch.
+    InitialEvents,
 }
 
-/// The key is the address of the object's JSON. The value holds that JSON, so the address is not reused.
-type Generation = HashMap<(usize, Framing), (Bytes, Bytes)>;
+/// The key is the sum of the addresses of the objects' JSON.
+type Generation = HashMap<(usize, Framing), Encoded>;
+
+#[derive(Debug)]
+struct Encoded {
+    /// The objects' JSON. Holding it keeps the addresses from being reused.
+    sources: Box<[Bytes]>,
+    bytes: Bytes,
+}
+
+impl Encoded {
+    fn is_of(&self, sources: &[&Bytes]) -> bool {
+        let own = self.sources.iter().map(|it| it.as_ptr());
+        own.eq(sources.iter().map(|it| it.as_ptr()))
+    }
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Encodings(Mutex<State>);
@@ -36,39 +52,45 @@ struct State {
 }
 
 impl Encodings {
-    /// Returns the encoding of the object with this cached JSON. It must be served in the version that it is cached in.
+    /// Returns the encoding of the objects with this cached JSON. They must be served in the version that they are
+    /// cached in. Without `sources`, the encoding is not kept.
     pub(crate) fn get_or_encode<E>(
         &self,
         resource_prefix: &str,
-        json: Option<&Bytes>,
+        sources: &[&Bytes],
         framing: Framing,
         encode: impl FnOnce() -> Result<Vec<u8>, E>,
     ) -> Result<Bytes, E> {
         // An Event from the store has its own address in each request, so no other would find it.
-        let Some(json) = json.filter(|_| resource_prefix != EVENTS) else {
+        if sources.is_empty() || resource_prefix == EVENTS {
             return encode().map(Bytes::from);
-        };
-        let key = (json.as_ptr().addr(), framing);
+        }
+        let addresses = sources.iter().map(|it| it.as_ptr().addr());
+        let key = (addresses.fold(0, usize::wrapping_add), framing);
         let old = {
             let mut state = self.0.lock();
-            if let Some((_, encoded)) = state.new.get(&key) {
-                return Ok(encoded.clone());
+            if let Some(encoded) = state.new.get(&key).filter(|it| it.is_of(sources)) {
+                return Ok(encoded.bytes.clone());
             }
-            state.old.remove(&key)
+            state.old.remove(&key).filter(|it| it.is_of(sources))
         };
         let encoded = match old {
-            Some((_, encoded)) => encoded,
-            None => encode()?.into_boxed_slice().into(),
+            Some(encoded) => encoded,
+            None => Encoded {
+                bytes: encode()?.into_boxed_slice().into(),
+                sources: sources.iter().copied().cloned().collect(),
+            },
         };
+        let bytes = encoded.bytes.clone();
         let mut state = self.0.lock();
         let age = state.since.get_or_insert_with(Instant::now).elapsed();
         if state.bytes > GENERATION_BYTES || age > GENERATION_AGE {
             state.old = std::mem::take(&mut state.new);
             (state.bytes, state.since) = (0, None);
         }
-        state.bytes += json.len() + encoded.len();
-        state.new.insert(key, (json.clone(), encoded.clone()));
-        Ok(encoded)
+        state.bytes += sources.iter().map(|it| it.len()).sum::<usize>() + bytes.len();
+        state.new.insert(key, encoded);
+        Ok(bytes)
     }
 }
 
@@ -85,9 +107,24 @@ mod tests {
         let encodings = Encodings::default();
         let json = Bytes::from_static(b"{}");
         let encode = || Ok::<_, ()>(b"a".to_vec());
-        let encoded = encodings.get_or_encode(EVENTS, Some(&json), Framing::Item, encode);
+        let encoded = encodings.get_or_encode(EVENTS, &[&json], Framing::Item, encode);
         assert_eq!(encoded.unwrap(), "a");
         assert!(encodings.0.lock().new.is_empty());
+    }
+
+    #[test]
+    fn objects_whose_addresses_have_the_same_sum_do_not_share_an_encoding() {
+        let encodings = Encodings::default();
+        let all = Bytes::from_static(b"abcd");
+        let [a, b, c, d] = [0, 1, 2, 3].map(|it| all.slice(it..=it));
+        let get = |sources: &[&Bytes], fresh: &str| {
+            let encode = || Ok::<_, ()>(fresh.into());
+            let encoded = encodings.get_or_encode("x", sources, Framing::InitialEvents, encode);
+            encoded.unwrap()
+        };
+        assert_eq!(get(&[&a, &d], "ad"), "ad");
+        assert_eq!(get(&[&a, &d], "again"), "ad");
+        assert_eq!(get(&[&b, &c], "bc"), "bc");
     }
 
     #[test]
@@ -96,10 +133,9 @@ mod tests {
         let entry = |revision| Entry::new("a/b", revision, Ok(json!({"metadata": {}})), &shape);
         let encodings = Encodings::default();
         let get = |entry: &Entry, framing, fresh: &[u8]| {
-            let encoded =
-                encodings.get_or_encode("configmaps", entry.bare.as_ref().ok(), framing, || {
-                    Ok::<_, ()>(fresh.to_vec())
-                });
+            let sources = [entry.bare.as_ref().unwrap()];
+            let encode = || Ok::<_, ()>(fresh.to_vec());
+            let encoded = encodings.get_or_encode("configmaps", &sources, framing, encode);
             encoded.unwrap()
         };
         let first = entry(1);

@@ -107,6 +107,14 @@ impl Object {
         }
     }
 
+    /// See [`Entry::size`].
+    pub(crate) fn size(&self) -> usize {
+        match self.view() {
+            View::Entry(entry) => entry.size(),
+            View::Packed(packed) => packed.json.len,
+        }
+    }
+
     /// See [`Entry::key`].
     pub(crate) fn key(&self) -> &str {
         match self.view() {

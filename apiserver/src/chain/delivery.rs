@@ -6,6 +6,7 @@ mod websocket;
 use http::Response;
 use http::request::Parts;
 
+use super::budget::Budget;
 use super::info::Info;
 use crate::serve::Body;
 
@@ -29,10 +30,10 @@ impl Delivery {
         }
     }
 
-    pub(crate) async fn apply(self, response: Response<Body>) -> Response<Body> {
+    pub(crate) async fn apply(self, response: Response<Body>, budget: &Budget) -> Response<Body> {
         match self {
             Self::Plain => response,
-            Self::Gzip => gzip::compress(response).await,
+            Self::Gzip => gzip::compress(response, budget).await,
             Self::WebSocket(upgrade) => upgrade.accept(response),
         }
     }

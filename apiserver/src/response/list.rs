@@ -28,8 +28,8 @@ use crate::request_context::RequestContext;
 use crate::serve::{Body, Truncation};
 use crate::storage::encoding::protobuf_type;
 
-/// The approximate size of a chunk of the response.
-const CHUNK_BYTES: usize = 256 * 1024;
+/// The approximate size of a chunk of the response. A client that stops reading holds about two.
+const CHUNK_BYTES: usize = 64 * 1024;
 /// The number of the field `items` in the protobuf of a list.
 const ITEMS_FIELD: u8 = 2;
 
@@ -360,7 +360,7 @@ impl Chunks {
         match &self.encodings {
             Some(cached) => cached.get_or_encode(
                 &self.items.endpoint.folder,
-                object.identity(),
+                object.identity().as_slice(),
                 Framing::Item,
                 encode,
             ),

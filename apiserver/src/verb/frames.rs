@@ -138,6 +138,17 @@ impl Frames {
         Some(out)
     }
 
+    /// Returns an object in its protobuf envelope.
+    fn sealed(&self, object: &Object, decompressor: &mut Decompressor) -> Option<Vec<u8>> {
+        let endpoint = &self.endpoint;
+        let mut message = Vec::new();
+        if object.write_protobuf(decompressor, &mut message).is_some() {
+            let version = endpoint.api_version();
+            return Some(envelope::join(&version, &endpoint.kind, &message));
+        }
+        seal(&response::tree(endpoint, &object.entry(decompressor)).ok()?).ok()
+    }
+
     fn encode(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
         let accepted = self.accepted;
         if let Content::Object(entry) = content
@@ -195,28 +206,33 @@ impl Framer for Frames {
         Some(frame)
     }
 
-    fn cached_frame(&mut self, object: &Object, decompressor: &mut Decompressor) -> Option<Bytes> {
+    fn initial_frames(&mut self, objects: &[Object]) -> Option<Bytes> {
         let endpoint = &self.endpoint;
-        if !response::is_cached_protobuf(endpoint, self.accepted) || object.as_plain().is_some() {
+        if !response::is_cached_protobuf(endpoint, self.accepted) {
             return None;
         }
-        let mut message = Vec::new();
-        let sealed = if object.write_protobuf(decompressor, &mut message).is_some() {
-            envelope::join(&endpoint.api_version(), &endpoint.kind, &message).into()
-        } else {
-            // Each unpacked copy has another address, under which no other client would find its encoding.
-            let (folder, identity) = (&endpoint.folder, object.identity());
-            let encode = || {
-                let tree = response::tree(endpoint, &object.entry(decompressor));
-                seal(&tree.map_err(drop)?).map_err(drop)
-            };
-            let encodings = &self.encodings;
-            encodings
-                .get_or_encode(folder, identity, Framing::Envelope, encode)
-                .ok()?
+        let encode = || {
+            let (mut frames, mut decompressor) = (Vec::new(), Decompressor::default());
+            for object in objects {
+                let sealed = self.sealed(object, &mut decompressor).ok_or(())?;
+                frames.extend_from_slice(&envelope::watch_frame(Kind::Added.name(), &sealed));
+            }
+            Ok::<_, ()>(frames)
         };
-        self.count.inc();
-        Some(envelope::watch_frame(Kind::Added.name(), &sealed).into())
+        // Pods keep their protobuf, and are so many that they would push everything else out.
+        let sources = match objects.iter().any(|it| it.protobuf_len().is_some()) {
+            true => Vec::new(),
+            false => objects
+                .iter()
+                .map(Object::identity)
+                .collect::<Option<_>>()?,
+        };
+        let frames = self
+            .encodings
+            .get_or_encode(&endpoint.folder, &sources, Framing::InitialEvents, encode)
+            .ok()?;
+        self.count.inc_by(objects.len() as u64);
+        Some(frames)
     }
 
     fn current_frame(&mut self, kind: Kind, event: &Event, bucket: &Bucket) -> Option<Bytes> {

@@ -17,13 +17,20 @@ pub(super) use self::past::{first_limit, later_pages};
 use self::token::Token;
 use super::options::{ListOptions, Version};
 use super::{convert, freshness};
-use crate::cache::{Cache, Entry, FieldValue, Object, Snapshot, View};
+use crate::cache::{Cache, Entry, FieldValue, Object, Snapshot, View, has_prefix};
+use crate::chain::budget::Held;
 use crate::custom::Converter;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 pub use crate::response::Listed;
 use crate::response::{self, Page, Remainder};
 use crate::serve::Body;
+
+const CONTROL_PLANE: [&str; 3] = [
+    "system:apiserver",
+    "system:kube-controller-manager",
+    "system:kube-scheduler",
+];
 
 /// The namespace, label selector and field selector of a list or watch.
 #[derive(Debug)]
@@ -124,7 +131,7 @@ impl Selector {
     /// Returns whether an object's namespace and name allow it to match.
     pub(super) fn matches_key(&self, entry: &Entry) -> bool {
         let name = self.fields.exact("metadata.name");
-        entry.key.starts_with(&self.prefix) && name.is_none_or(|name| name == entry.name())
+        has_prefix(&entry.key, &self.prefix) && name.is_none_or(|name| name == entry.name())
     }
 
     /// Returns whether an object matches. One that cannot be decoded does, unless its name rules it out: the client
@@ -134,7 +141,7 @@ impl Selector {
         if entry.bare.is_err() {
             return self.matches_key(entry);
         }
-        entry.key.starts_with(&self.prefix)
+        has_prefix(&entry.key, &self.prefix)
             && self.labels.matches(|key| entry.label(key))
             && self.fields.matches(&entry.fields)
     }
@@ -145,7 +152,7 @@ impl Selector {
             View::Entry(entry) => return self.matches(entry),
             View::Packed(packed) => packed,
         };
-        object.key().starts_with(&self.prefix)
+        has_prefix(object.key(), &self.prefix)
             && self.labels.matches(|key| packed.label(key))
             && (self.fields.is_empty() || self.fields.matches(&Vec::from_iter(packed.fields())))
     }
@@ -255,12 +262,29 @@ pub(crate) async fn respond(cache: &Arc<Cache>, ctx: &RequestContext) -> Result<
     if joins_pages {
         options.limit = first_limit(cache, ctx);
     }
-    let page = read_page(cache, ctx, &options, &selector).await?;
+    let mut page = read_page(cache, ctx, &options, &selector).await?;
     super::corrupt::check(cache, ctx, &page.items)?;
+    if page.held.is_none() {
+        page.items.shrink_to_fit();
+        page.held = Some(reserve(ctx, page.items.len())?);
+    }
     if joins_pages && !page.next.is_empty() {
         return Box::pin(respond_with_all(cache, ctx, &selector, page)).await;
     }
     response::page(ctx, page)
+}
+
+/// Reserves the memory of the pointers to cached objects, which a response holds until its client has read it.
+///
+/// # Errors
+/// The budget of lists is exhausted (429).
+pub(super) fn reserve(ctx: &RequestContext, objects: usize) -> Result<Held> {
+    let mut held = ctx.shared.lists.held_by(&ctx.user.name);
+    // Other clients' lists must not keep the control plane from starting.
+    if !CONTROL_PLANE.contains(&ctx.user.name.as_str()) {
+        held.grow(objects * size_of::<Object>())?;
+    }
+    Ok(held)
 }
 
 /// Sends `first` and all later pages as one list. Those are read twice, so that only one is in memory at a time: the

@@ -25,11 +25,9 @@ use self::pacing::{Pace, Pacer};
 use self::resume::Resumable;
 use super::convert::{self, EventConverter};
 use super::freshness;
-use super::list::{Selector, first_limit, later_pages, read_page};
+use super::list::{Selector, first_limit, later_pages, read_page, reserve};
 use super::options::{ListOptions, Version};
-use crate::cache::{
-    Bucket, Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, FieldValue, Object,
-};
+use crate::cache::{Bucket, Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
@@ -111,8 +109,9 @@ pub(crate) trait Framer: Send + 'static {
         None
     }
 
-    /// Encodes an initial event from what is cached of its object. After `None`, [`Framer::frame`] is called instead.
-    fn cached_frame(&mut self, _object: &Object, _: &mut Decompressor) -> Option<Bytes> {
+    /// Returns the initial events of consecutive objects, which watchers share. After `None`, [`Framer::frame`] is
+    /// called for each instead.
+    fn initial_frames(&mut self, _objects: &[Object]) -> Option<Bytes> {
         None
     }
 
@@ -212,8 +211,12 @@ pub(crate) async fn watch<F: Framer>(
             let matching = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
             initial.extend(Box::pin(matching).await?.into_iter().map(Object::Plain));
         } else {
-            initial.extend(all.filter(|it| selector.matches_object(it)).cloned());
+            let is_everything = selector.is_everything();
+            let matching = all.filter(|it| is_everything || selector.matches_object(it));
+            initial.extend(matching.cloned());
         }
+        initial.shrink_to_fit();
+        held = Some(reserve(ctx, initial.len())?);
         initial_end = has_initial_end.then_some(snapshot.revision);
         bucket.follow_on(&snapshot)
     } else {

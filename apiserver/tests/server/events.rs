@@ -197,7 +197,7 @@ async fn an_embedded_server_caches_events() {
     let value = encoding::seal(&event("a", "Usual")).unwrap();
     put(&store, "a", value).await;
     environment
-        .with_embedded(|ready| {
+        .with_embedded(async |ready| {
             let bucket = ready.server.cache.bucket("events");
             assert!(bucket.get("kube-public/a").is_some());
         })

@@ -26,6 +26,7 @@ mod fan_out;
 mod flow_control;
 mod health;
 mod lagging_cache;
+mod large_lists;
 mod negotiation;
 mod packed;
 mod policy;

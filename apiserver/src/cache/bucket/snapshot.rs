@@ -96,7 +96,7 @@ impl Snapshot {
         let first = if start > prefix { start } else { prefix };
         self.objects
             .range::<str, _>((Bound::Included(first), Bound::Unbounded))
-            .take_while(move |(key, _)| key.starts_with(prefix))
+            .take_while(move |(key, _)| has_prefix(key, prefix))
             .map(|(_, object)| object)
     }
 
@@ -127,4 +127,10 @@ impl Snapshot {
         let unpacked = self.unpacked.get_or_init(Arc::default);
         &unpacked[unpacked.push(object.entry(decompressor))]
     }
+}
+
+/// As `starts_with`. With AVX-512, glibc takes forty times as long to compare with an empty string, whose address is
+/// not mapped, and the prefix of every request for all namespaces is one.
+pub(crate) fn has_prefix(key: &str, prefix: &str) -> bool {
+    prefix.is_empty() || key.starts_with(prefix)
 }

@@ -1,6 +1,6 @@
 //! Turns a watch's next objects or events into frames.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -16,18 +16,24 @@ const BATCH: usize = 64;
 const COALESCED_BATCHES: usize = 8;
 /// An event keeps its frames once it has had this many receivers. For fewer, that would only cost memory.
 const SHARED_FROM: u32 = 16;
+/// A run of initial events ends at this many bytes of JSON, or on average after this many objects.
+const RUN_BYTES: usize = 128 << 10;
+const RUN_OBJECTS: i64 = 128;
 
 impl<F: Framer> Watch<F> {
     /// Queues the next of the objects that the watch begins with.
     pub(super) fn queue_initial(&mut self) {
-        let mut bytes = 0;
-        let mut decompressor = Decompressor::default();
-        while bytes < MAX_BATCH_BYTES
-            && let Some(object) = self.initial.pop_front()
-        {
-            let frame = self.initial_frame(&object, &mut decompressor);
-            bytes += frame.len();
-            self.outbox.push(frame);
+        let count = run_length(&self.initial);
+        let run: Vec<_> = self.initial.drain(..count).collect();
+        if let Some(frames) = self.framer.initial_frames(&run) {
+            self.outbox.push(frames);
+        } else {
+            let mut decompressor = Decompressor::default();
+            for object in run {
+                let entry = object.entry(&mut decompressor);
+                let content = Content::Object(&entry);
+                self.outbox.push(self.framer.frame(Kind::Added, &content));
+            }
         }
         if !self.initial.is_empty() {
             return;
@@ -144,12 +150,15 @@ impl<F: Framer> Watch<F> {
         }
         self.framer.frame(kind, &Content::Object(&event.object))
     }
+}
 
-    fn initial_frame(&mut self, object: &Object, decompressor: &mut Decompressor) -> Bytes {
-        if let Some(frame) = self.framer.cached_frame(object, decompressor) {
-            return frame;
-        }
-        self.framer
-            .frame(Kind::Added, &Content::Object(&object.entry(decompressor)))
-    }
+/// The number of objects whose initial events are encoded together. Their revisions decide where a run ends, so
+/// watchers that begin before and after a change still share all runs but those around it.
+fn run_length(objects: &VecDeque<Object>) -> usize {
+    let mut bytes = 0;
+    let last = objects.iter().position(|object| {
+        bytes += object.size();
+        bytes >= RUN_BYTES || object.revision() % RUN_OBJECTS == 0
+    });
+    last.map_or(objects.len(), |last| last + 1)
 }

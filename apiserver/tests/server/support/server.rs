@@ -104,10 +104,10 @@ impl Environment {
     }
 
     /// Calls `inspect` with a server that has the library's default options.
-    pub(crate) async fn with_embedded(&self, inspect: impl FnOnce(run::Ready)) {
+    pub(crate) async fn with_embedded(&self, inspect: impl AsyncFnOnce(run::Ready)) {
         let options = parse(self.arguments(&[])).unwrap();
         let (_process, ready) = start_thread(options).await.unwrap();
-        inspect(ready);
+        inspect(ready).await;
     }
 
     async fn start_program(
