@@ -1,8 +1,9 @@
 //! Lets large responses take turns, so that they delay no small request.
 //!
 //! A response is encoded and compressed as its client reads it, after the request has given up its seat. Thousands of
-//! them would all be runnable, and each step of a node's Lease renewal would wait for a chunk of each. So after a large
-//! chunk, a response waits in a queue that lets only a few into the runtime's.
+//! them would all be runnable, and each step of a node's Lease renewal would wait for a chunk of each. So after its
+//! first large chunk, and then after each [`TURN_BYTES`], a response waits in a queue that lets only a few into the
+//! runtime's.
 
 use std::num::NonZero;
 use std::sync::Arc;
@@ -17,6 +18,9 @@ use crate::serve::Body;
 
 /// The events of an ordinary watch are smaller, and never wait.
 const LARGE_BYTES: usize = 32 << 10;
+/// What a response may send in one turn. On a server with 5,000 nodes a turn takes milliseconds to come, so this also
+/// limits the throughput of all lists together.
+const TURN_BYTES: usize = 1 << 20;
 
 #[derive(Clone)]
 pub(super) struct Pacer(Arc<Semaphore>);
@@ -34,15 +38,18 @@ impl Pacer {
             return response;
         }
         response.map(|body| {
-            let start = (self.clone(), body, false);
-            let frames = stream::unfold(start, |(pacer, mut body, must_wait)| async move {
-                if must_wait {
+            let start = (self.clone(), body, LARGE_BYTES);
+            let frames = stream::unfold(start, |(pacer, mut body, mut allowed)| async move {
+                if allowed == 0 {
                     pacer.turn().await;
+                    allowed = TURN_BYTES;
                 }
                 let frame = body.frame().await?;
                 let data = frame.as_ref().ok().and_then(|it| it.data_ref());
-                let is_large = data.is_some_and(|it| it.len() >= LARGE_BYTES);
-                Some((frame, (pacer, body, is_large)))
+                if let Some(large) = data.filter(|it| it.len() >= LARGE_BYTES) {
+                    allowed = allowed.saturating_sub(large.len());
+                }
+                Some((frame, (pacer, body, allowed)))
             });
             Body::new(StreamBody::new(frames))
         })
@@ -106,8 +113,18 @@ mod tests {
 
     #[tokio::test]
     async fn only_large_chunks_take_turns() {
-        assert!((1..=20).contains(&chunks_in_ten_steps(LARGE_BYTES).await));
+        assert!((1..=20).contains(&chunks_in_ten_steps(TURN_BYTES).await));
         assert!(chunks_in_ten_steps(100).await > 500);
+    }
+
+    #[tokio::test]
+    async fn a_turn_lasts_for_several_chunks() {
+        let mut body = endless(&Pacer::default(), 64 << 10);
+        for expected in [1, 16, 16] {
+            assert!(body.frame().await.is_some());
+            let without_waiting = std::iter::from_fn(|| body.frame().now_or_never());
+            assert_eq!(1 + without_waiting.count(), expected);
+        }
     }
 
     #[tokio::test]
