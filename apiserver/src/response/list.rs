@@ -28,7 +28,7 @@ use crate::request_context::RequestContext;
 use crate::serve::{Body, Truncation};
 use crate::storage::encoding::protobuf_type;
 
-/// The approximate size of a chunk of the response. A client that stops reading holds about two.
+/// The approximate size of a chunk of the response.
 const CHUNK_BYTES: usize = 64 * 1024;
 /// The number of the field `items` in the protobuf of a list.
 const ITEMS_FIELD: u8 = 2;
