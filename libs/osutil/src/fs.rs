@@ -7,6 +7,7 @@ use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Read, Write as _};
 use std::os::unix::fs::{
     DirBuilderExt as _, FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _,
+    PermissionsExt as _,
 };
 use std::path::Path;
 
@@ -151,11 +152,29 @@ pub fn missing_ancestors(path: &Path) -> Vec<&Path> {
     path.ancestors().take_while(is_missing).collect()
 }
 
-/// Creates or replaces a file with mode 0600, atomically and durably, by way of `<path>.new`.
+/// Whether a write must survive a power cut.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Durability {
+    /// It is on the disk when the call returns.
+    Synced,
+    /// For a file that means nothing after a reboot, or is written again.
+    Cached,
+}
+
+/// As [`replace`], with mode 0600 and durably.
+///
+/// # Errors
+/// As [`replace`].
+pub fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
+    replace(path, content, 0o600, Durability::Synced)
+}
+
+/// Creates or replaces a file atomically, by way of `<path>.new`. That name is fixed, so that crashes do not pile up
+/// temporary files; a path must therefore have one writer at a time. The umask does not apply to `mode`.
 ///
 /// # Errors
 /// It cannot be written; the old content stays then.
-pub fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
+pub fn replace(path: &Path, content: &[u8], mode: u32, durability: Durability) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".new");
     // A leftover of a crash may have a wider mode than a new file.
@@ -164,9 +183,15 @@ pub fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
         _ => {}
     }
     let mut options = File::options();
-    options.write(true).create_new(true).mode(0o600);
+    options.write(true).create_new(true).mode(mode);
     let mut file = options.open(&temporary)?;
+    if file.metadata()?.mode() & mode != mode {
+        file.set_permissions(fs::Permissions::from_mode(mode))?;
+    }
     file.write_all(content)?;
+    if durability == Durability::Cached {
+        return fs::rename(&temporary, path);
+    }
     file.sync_all()?;
     fs::rename(&temporary, path)?;
     sync_name(path)
