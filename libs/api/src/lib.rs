@@ -42,10 +42,8 @@ pub mod outline;
 pub mod pem;
 pub mod quantity;
 pub mod regexp;
-pub mod release;
 pub mod schema;
 pub mod status;
 pub mod sysctls;
 mod unstructured;
-
-// Aliases of released names, outside the layers.
+pub mod version;

@@ -1,6 +1,6 @@
 //! The body of `/metrics`: the metrics that this process's components have registered, and those of the process.
 
-use api::release::VERSION;
+use api::version::{GIT_VERSION, MAJOR, MINOR};
 use osutil::process::{self, Stat};
 use telemetry::scrape::{Kind, Text};
 
@@ -57,8 +57,7 @@ fn add_process_metrics(text: &mut Text) {
 
 /// Adds `kubernetes_build_info`, with the values of the API server's `/version`.
 fn add_build_info(text: &mut Text) {
-    let mut numbers = VERSION.trim_start_matches('v').split('.');
-    let [major, minor] = [(); 2].map(|()| numbers.next().unwrap_or_default());
+    let (major, minor) = (MAJOR.to_string(), MINOR.to_string());
     let arch = gocompat::runtime::arch();
     let platform = format!("linux/{arch}");
     let labels = [
@@ -66,10 +65,10 @@ fn add_build_info(text: &mut Text) {
         ("compiler", "rustc"),
         ("git_commit", ""),
         ("git_tree_state", "clean"),
-        ("git_version", VERSION),
+        ("git_version", GIT_VERSION),
         ("go_version", ""),
-        ("major", major),
-        ("minor", minor),
+        ("major", &major),
+        ("minor", &minor),
         ("platform", &platform),
     ];
     let help = "Build and version information, as labels.";
