@@ -1,4 +1,4 @@
-//! Rate-limited warnings and backoff for loops that retry.
+//! Rate-limited warnings, backoff and rate limits for loops that retry.
 //!
 //! A loop that keeps failing must be visible at the default log level without flooding it. [`FailureLog`] logs
 //! "failed to ACTION" with the object and the cause at WARN, once a minute for each action and object, and at
@@ -7,6 +7,7 @@
 mod backoff;
 #[cfg(test)]
 mod tests;
+mod token_bucket;
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 pub use backoff::Backoff;
+pub use token_bucket::TokenBucket;
 
 /// The shortest time between two warnings about the same action and object.
 const INTERVAL: Duration = Duration::from_secs(60);
