@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::time::Duration;
 
+use failures::TokenBucket;
 use tokio::time::Instant;
 
 /// The backoff after the first failure.
@@ -19,10 +20,9 @@ pub const LONGEST: Duration = Duration::from_secs(1000);
 /// A rate limiter with exponential backoff per key.
 #[derive(Debug)]
 pub struct Limiter<K> {
-    base: Duration,
     longest: Duration,
     failures: HashMap<K, u32>,
-    bucket: Bucket,
+    bucket: TokenBucket,
 }
 
 impl<K: Eq + Hash> Limiter<K> {
@@ -30,15 +30,9 @@ impl<K: Eq + Hash> Limiter<K> {
     #[must_use]
     pub fn new(longest: Duration, now: Instant) -> Self {
         Self {
-            base: BASE,
             longest,
             failures: HashMap::new(),
-            bucket: Bucket {
-                rate: 10.0,
-                burst: 100.0,
-                tokens: 100.0,
-                last: now,
-            },
+            bucket: TokenBucket::new(10.0, 100.0, now.into_std()),
         }
     }
 
@@ -47,33 +41,12 @@ impl<K: Eq + Hash> Limiter<K> {
         let failures = self.failures.entry(key).or_insert(0);
         let factor = 1u32.checked_shl(*failures).unwrap_or(u32::MAX);
         *failures = failures.saturating_add(1);
-        let backoff = self.base.saturating_mul(factor).min(self.longest);
-        backoff.max(self.bucket.take(now))
+        let backoff = BASE.saturating_mul(factor).min(self.longest);
+        backoff.max(self.bucket.reserve(1.0, now.into_std()))
     }
 
     /// Resets the backoff of a key after a success.
     pub fn forget(&mut self, key: &K) {
         self.failures.remove(key);
-    }
-}
-
-/// A token bucket; taking a token that is not available yet returns the time to wait for it.
-#[derive(Debug)]
-struct Bucket {
-    rate: f64,
-    burst: f64,
-    tokens: f64,
-    last: Instant,
-}
-
-impl Bucket {
-    fn take(&mut self, now: Instant) -> Duration {
-        let passed = now.saturating_duration_since(self.last).as_secs_f64();
-        self.last = self.last.max(now);
-        self.tokens = (self.tokens + passed * self.rate).min(self.burst) - 1.0;
-        if self.tokens >= 0.0 {
-            return Duration::ZERO;
-        }
-        Duration::from_secs_f64(-self.tokens / self.rate)
     }
 }

@@ -136,12 +136,13 @@ impl<'a> Monitor<'a> {
             }
         }
         let now = Timestamp::now();
-        let any_ready = self.zones.update(&counts, &self.settings.rates, now);
+        let instant = tokio::time::Instant::now().into_std();
+        let any_ready = self.zones.update(&counts, &self.settings.rates, instant);
         for node in lost {
             // A node that is already tainted has its taint swapped at once; the others are rate-limited.
             let is_next = any_ready
                 && nodes::ready(&node).is_some()
-                && (taints::has_no_execute(&node) || self.zones.take(&zones::of(&node), now));
+                && (taints::has_no_execute(&node) || self.zones.take(&zones::of(&node), instant));
             let change = |node: &Node| match any_ready {
                 false => taints::without_no_execute(node),
                 true if is_next => taints::with_no_execute(node, now),

@@ -5,8 +5,9 @@
 mod tests;
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
-use jiff::Timestamp;
+use failures::TokenBucket;
 use k8s_openapi::api::core::v1::Node;
 use kube::ResourceExt;
 
@@ -84,14 +85,7 @@ pub fn of(node: &Node) -> String {
 /// The eviction token bucket of each zone.
 #[derive(Debug, Default)]
 pub struct Zones {
-    all: BTreeMap<String, Bucket>,
-}
-
-#[derive(Debug)]
-struct Bucket {
-    rate: f64,
-    tokens: f64,
-    last: Timestamp,
+    all: BTreeMap<String, TokenBucket>,
 }
 
 impl Zones {
@@ -101,7 +95,7 @@ impl Zones {
         &mut self,
         counts: &BTreeMap<String, Count>,
         rates: &Rates,
-        now: Timestamp,
+        now: Instant,
     ) -> bool {
         self.all.retain(|zone, _| counts.contains_key(zone));
         let state = |count: &Count| count.state(rates.threshold);
@@ -114,36 +108,18 @@ impl Zones {
                 State::Partial if count.ready + count.not_ready > rates.large => rates.reduced,
                 State::Partial => 0.0,
             };
-            let new = || Bucket {
-                rate,
-                tokens: 1.0,
-                last: now,
-            };
+            let new = || TokenBucket::new(rate, 1.0, now);
             let bucket = self.all.entry(zone.clone()).or_insert_with(new);
-            bucket.refill(now);
-            bucket.rate = rate;
+            bucket.set_rate(rate, now);
         }
         any_ready
     }
 
     /// Takes a token for evicting one node of a zone, if one is available.
-    pub fn take(&mut self, zone: &str, now: Timestamp) -> bool {
-        let Some(bucket) = self.all.get_mut(zone) else {
-            return false;
-        };
-        bucket.refill(now);
-        if bucket.rate <= 0.0 || bucket.tokens < 1.0 {
-            return false;
-        }
-        bucket.tokens -= 1.0;
-        true
-    }
-}
-
-impl Bucket {
-    fn refill(&mut self, now: Timestamp) {
-        let passed = self.last.duration_until(now).as_secs_f64().max(0.0);
-        self.last = now;
-        self.tokens = (self.tokens + passed * self.rate).min(1.0);
+    pub fn take(&mut self, zone: &str, now: Instant) -> bool {
+        // A stopped zone keeps its token for later.
+        self.all
+            .get_mut(zone)
+            .is_some_and(|bucket| bucket.rate() > 0.0 && bucket.try_take(now))
     }
 }

@@ -8,8 +8,10 @@ mod tests;
 use std::hash::{BuildHasher as _, RandomState};
 use std::num::NonZeroUsize;
 
+use failures::TokenBucket;
 use jiff::{SignedDuration, Timestamp};
 use lru::LruCache;
+use tokio::time::Instant;
 
 use super::Event;
 
@@ -62,12 +64,6 @@ struct Keys {
     identical: Digest,
 }
 
-#[derive(Debug)]
-struct TokenBucket {
-    tokens: f64,
-    updated: Timestamp,
-}
-
 /// The distinct messages of similar events.
 #[derive(Debug)]
 struct Group {
@@ -97,7 +93,7 @@ impl Correlator {
     pub(super) fn correlate(&mut self, mut event: Event, now: Timestamp) -> Option<Correlated> {
         let keys = self.keys(&event);
         let mut key = keys.identical;
-        let is_allowed = self.take_token(keys.object, now);
+        let is_allowed = self.take_token(keys.object);
         if self.policy == Policy::Deduplicate && !is_allowed {
             return None;
         }
@@ -170,18 +166,9 @@ impl Correlator {
         group.messages.len() >= AGGREGATE_AT
     }
 
-    fn take_token(&mut self, object: Digest, now: Timestamp) -> bool {
-        let bucket = self.buckets.get_or_insert_mut(object, || TokenBucket {
-            tokens: BURST,
-            updated: now,
-        });
-        let elapsed = now.duration_since(bucket.updated).as_secs_f64().max(0.0);
-        bucket.updated = now;
-        bucket.tokens = (bucket.tokens + elapsed / REFILL_SECONDS).min(BURST);
-        if bucket.tokens < 1.0 {
-            return false;
-        }
-        bucket.tokens -= 1.0;
-        true
+    fn take_token(&mut self, object: Digest) -> bool {
+        let now = Instant::now().into_std();
+        let full = || TokenBucket::new(1.0 / REFILL_SECONDS, BURST, now);
+        self.buckets.get_or_insert_mut(object, full).try_take(now)
     }
 }

@@ -1,4 +1,4 @@
-use jiff::SignedDuration;
+use std::time::Duration;
 
 use super::*;
 
@@ -12,8 +12,8 @@ fn counts(all: &[(&str, usize, usize)]) -> BTreeMap<String, Count> {
 
 #[test]
 fn evictions_are_rate_limited() {
-    let (mut zones, rates, start) = (Zones::default(), Rates::default(), Timestamp::UNIX_EPOCH);
-    let at = |seconds| start + SignedDuration::from_secs(seconds);
+    let (mut zones, rates, start) = (Zones::default(), Rates::default(), Instant::now());
+    let at = |seconds| start + Duration::from_secs(seconds);
     assert!(zones.update(&counts(&[("a", 3, 2)]), &rates, start));
     assert!(zones.take("a", start));
     assert!(!zones.take("a", at(9)));
@@ -23,7 +23,7 @@ fn evictions_are_rate_limited() {
 
 #[test]
 fn evictions_stop_where_most_nodes_are_unreachable() {
-    let (rates, now) = (Rates::default(), Timestamp::UNIX_EPOCH);
+    let (rates, now) = (Rates::default(), Instant::now());
     for (all, zone, any_ready, may) in [
         (counts(&[("a", 1, 2)]), "a", true, true),
         (counts(&[("a", 2, 3)]), "a", true, false),

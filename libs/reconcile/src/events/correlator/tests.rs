@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use super::*;
 use crate::events::EventType;
 use crate::events::tests::pod;
@@ -42,13 +44,14 @@ fn similar_events_are_aggregated_by_policy() {
     assert_eq!((all[11].event.message.as_str(), all[11].count), ("11", 1));
 }
 
-#[test]
-fn each_object_is_rate_limited() {
+#[tokio::test(start_paused = true)]
+async fn each_object_is_rate_limited() {
     for (policy, count) in [(Policy::Deduplicate, 26), (Policy::Aggregate, 41)] {
         let mut correlator = Correlator::new(policy);
         let written = (0..40).filter_map(|_| correlator.correlate(event("web", "x"), at(1)));
         assert_eq!(written.count(), 25);
         assert!(correlator.correlate(event("db", "x"), at(1)).is_some());
+        tokio::time::advance(Duration::from_secs(301)).await;
         let refilled = correlator.correlate(event("web", "x"), at(302)).unwrap();
         assert_eq!(refilled.count, count);
     }
