@@ -2,7 +2,7 @@
 
 use api::discovery::{self, Aggregated};
 use api::openapi::PROTOBUF;
-use api::release;
+use api::version::{GIT_VERSION, MAJOR, MINOR};
 use bytes::Bytes;
 use http::header::{ACCEPT, CACHE_CONTROL, ETAG, IF_NONE_MATCH};
 use http::request::Parts;
@@ -233,13 +233,13 @@ fn address(parts: &Parts) -> String {
 #[must_use]
 pub fn version() -> Value {
     json!({
-        "major": "1",
-        "minor": release::minor().to_string(),
-        "emulationMajor": "1",
-        "emulationMinor": release::minor().to_string(),
-        "minCompatibilityMajor": "1",
-        "minCompatibilityMinor": (release::minor() - 1).to_string(),
-        "gitVersion": release::VERSION,
+        "major": MAJOR.to_string(),
+        "minor": MINOR.to_string(),
+        "emulationMajor": MAJOR.to_string(),
+        "emulationMinor": MINOR.to_string(),
+        "minCompatibilityMajor": MAJOR.to_string(),
+        "minCompatibilityMinor": (MINOR - 1).to_string(),
+        "gitVersion": GIT_VERSION,
         "gitCommit": "",
         "gitTreeState": "clean",
         "buildDate": "1970-01-01T00:00:00Z",

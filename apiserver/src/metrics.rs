@@ -10,7 +10,6 @@ mod request;
 
 use std::sync::Arc;
 
-use api::release::VERSION;
 use prometheus::core::Collector;
 use prometheus::{IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder};
 use telemetry::health::HealthMetrics;
@@ -171,7 +170,7 @@ fn build(register: &Register) -> prometheus::Result<()> {
         text("compiler"),
         text("gitCommit"),
         text("gitTreeState"),
-        VERSION.to_owned(),
+        text("gitVersion"),
         text("goVersion"),
         text("major"),
         text("minor"),

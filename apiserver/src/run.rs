@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::release::VERSION;
+use api::version::GIT_VERSION;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
@@ -62,7 +62,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if let Some(wanted) = &options.flags.version
         && wanted != "false"
     {
-        let _ = writeln!(std::io::stdout(), "Kubernetes {VERSION}");
+        let _ = writeln!(std::io::stdout(), "Kubernetes {GIT_VERSION}");
         return ExitCode::SUCCESS;
     }
     // The caller has no access to this server's cache.

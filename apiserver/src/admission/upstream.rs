@@ -32,7 +32,7 @@ fn pod_security_matches_kubernetes() {
         ] {
             // A result holds from its minor version until the next result's.
             let results = case["results"][name].as_array().unwrap();
-            for minor in 0..=37 {
+            for minor in 0..=u64::from(api::version::MINOR) {
                 let version = Version(Some(minor));
                 let result = results.iter().rfind(|it| it[0].as_u64() <= Some(minor));
                 let broken = violations(Rules { level, version }, Pod::of(&case["pod"]));

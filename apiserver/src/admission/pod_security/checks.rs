@@ -8,8 +8,8 @@ use super::policy::{Level, Rules};
 use super::{baseline, restricted};
 use crate::admission::unstructured;
 
-/// The newest minor version that changed the checks.
-const NEWEST: u64 = 37;
+/// The newest minor version that the checks were compared with. `latest` and all later versions mean this one.
+pub(super) const NEWEST: u64 = 37;
 
 /// A failed Pod Security check.
 #[derive(Clone, Debug, PartialEq, Eq)]

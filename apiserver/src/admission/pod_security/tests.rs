@@ -166,7 +166,19 @@ fn older_versions_have_fewer_rules() {
     let root = "runAsNonRoot != true (pod or container \"c\" must set \
                 securityContext.runAsNonRoot=true)";
     assert_eq!(at(Level::Restricted, 7), format!("{annotation}, {root}"));
-    assert_eq!(at(Level::Restricted, 99), at(Level::Restricted, 37));
+    assert_eq!(
+        at(Level::Restricted, 99),
+        at(Level::Restricted, checks::NEWEST)
+    );
+}
+
+#[test]
+fn checks_are_those_of_the_served_version() {
+    assert_eq!(
+        checks::NEWEST,
+        u64::from(api::version::MINOR),
+        "add the checks that this Kubernetes version has changed, then raise NEWEST"
+    );
 }
 
 #[test]
