@@ -3,6 +3,8 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use failures::Backoff;
+
 /// The delay after the first failure; it doubles with each further one.
 const FIRST_DELAY: Duration = Duration::from_millis(100);
 const MAX_DELAY: Duration = Duration::from_secs(5);
@@ -15,11 +17,16 @@ pub(crate) struct Retry {
     /// Completes "failed to …".
     task: &'static str,
     failures: u32,
+    backoff: Backoff,
 }
 
 impl Retry {
     pub(crate) fn new(task: &'static str) -> Self {
-        Self { task, failures: 0 }
+        Self {
+            task,
+            failures: 0,
+            backoff: Backoff::new(FIRST_DELAY, MAX_DELAY),
+        }
     }
 
     /// Whether the task keeps failing.
@@ -30,11 +37,11 @@ impl Retry {
     /// Resets the backoff.
     pub(crate) fn succeeded(&mut self) {
         self.failures = 0;
+        self.backoff.reset();
     }
 
     /// Logs a failure, at WARN if it is persistent, and returns the delay before the next attempt.
     pub(crate) fn failed(&mut self, error: &dyn Display) -> Duration {
-        let factor = 2_u32.saturating_pow(self.failures);
         self.failures = self.failures.saturating_add(1);
         let (task, attempts) = (self.task, self.failures);
         if self.is_persistent() {
@@ -42,6 +49,6 @@ impl Retry {
         } else {
             tracing::debug!(%error, attempts, "failed to {task}");
         }
-        FIRST_DELAY.saturating_mul(factor).min(MAX_DELAY)
+        self.backoff.next_delay()
     }
 }

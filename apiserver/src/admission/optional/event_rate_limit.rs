@@ -3,6 +3,7 @@
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Instant;
 
+use failures::TokenBucket;
 use lru::LruCache;
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -20,7 +21,7 @@ const DEFAULT_BUCKETS: NonZeroUsize = NonZeroUsize::new(4096).expect("it is not 
 
 /// Each limit, with its buckets by key.
 #[derive(Debug, Default)]
-pub(in crate::admission) struct EventRateLimit(Vec<(Limit, Mutex<LruCache<String, Bucket>>)>);
+pub(in crate::admission) struct EventRateLimit(Vec<(Limit, Mutex<LruCache<String, TokenBucket>>)>);
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -45,12 +46,6 @@ enum Scope {
     Namespace,
     User,
     SourceAndObject,
-}
-
-#[derive(Debug)]
-struct Bucket {
-    tokens: f64,
-    at: Instant,
 }
 
 impl EventRateLimit {
@@ -94,21 +89,10 @@ impl Plugin for EventRateLimit {
             let key = limit.r#type.key(request, event);
             let (rate, burst) = (f64::from(limit.qps.get()), f64::from(limit.burst.get()));
             let mut buckets = buckets.lock();
-            let bucket = buckets.get_or_insert_mut(key.clone(), || Bucket {
-                tokens: burst,
-                at: now,
-            });
-            bucket.tokens =
-                burst.min(bucket.tokens + rate * now.duration_since(bucket.at).as_secs_f64());
-            bucket.at = bucket.at.max(now);
-            if bucket.tokens < 1.0 {
-                return Some(format!(
-                    "limit reached on type {:?} for key {key}",
-                    limit.r#type
-                ));
-            }
-            bucket.tokens -= 1.0;
-            None
+            let bucket =
+                buckets.get_or_insert_mut(key.clone(), || TokenBucket::new(rate, burst, now));
+            let is_exceeded = !bucket.try_take(now);
+            is_exceeded.then(|| format!("limit reached on type {:?} for key {key}", limit.r#type))
         });
         match api::status::aggregate(exceeded) {
             None => Ok(()),
