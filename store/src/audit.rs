@@ -17,11 +17,11 @@ use std::time::Duration;
 
 use failures::FailureLog;
 use jiff::Timestamp;
+use osutil::log_file::LogFile;
 use parking_lot::{Condvar, Mutex};
 use prometheus::IntCounter;
 
 use crate::config::Rotation;
-use crate::logging::Rotating;
 
 /// How long lines gather before they are written.
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
@@ -34,7 +34,7 @@ const BUFFER_BYTES_MAX: usize = 32 << 20;
 pub struct Log {
     buffer: Mutex<Vec<u8>>,
     has_lines: Condvar,
-    file: Mutex<Rotating>,
+    file: Mutex<LogFile>,
     path: PathBuf,
     lost: IntCounter,
     failures: FailureLog,
@@ -50,7 +50,7 @@ impl Log {
                 Vec::new()
             }),
             has_lines: Condvar::new(),
-            file: Mutex::new(Rotating::open(path, rotation, 0o600)?),
+            file: Mutex::new(LogFile::open(path, rotation.into(), 0o600)?),
             path: path.to_owned(),
             lost,
             failures: FailureLog::default(),
@@ -86,7 +86,7 @@ impl Log {
         }
         // The store may share the disk.
         let room = osutil::fs::check_room(osutil::fs::parent(&self.path), lines.len() as u64);
-        if let Err(error) = room.and_then(|()| file.write(&lines)) {
+        if let Err(error) = room.and_then(|()| file.append(&lines)) {
             let count = lines.iter().filter(|byte| **byte == b'\n').count();
             self.lost.inc_by(count as u64);
             self.failures

@@ -17,11 +17,9 @@
 
 mod journal;
 mod line;
-mod rotate;
 mod sink;
 
 pub use line::Json;
-pub(crate) use rotate::Rotating;
 
 use crate::config::{LogConfig, LogFormat, LogLevel};
 use sink::Sink;

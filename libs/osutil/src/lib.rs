@@ -2,6 +2,7 @@
 //!
 //! - [`disk`]: the free space that no import may take.
 //! - [`fs`]: private files and directories that survive a power cut.
+//! - [`log_file`]: a log file that is rotated by size.
 //! - [`memory`]: how much memory this process may use.
 //! - [`net`]: IPv6 forwarding that keeps the default route.
 //! - [`open_files`]: the limit on open files, and accepting connections when it is reached.
@@ -12,6 +13,7 @@
 pub mod address;
 pub mod disk;
 pub mod fs;
+pub mod log_file;
 pub mod memory;
 pub mod net;
 pub mod open_files;

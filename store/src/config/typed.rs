@@ -302,8 +302,7 @@ impl Config {
             }
             configured.max(PEER_TIMEOUT_MIN)
         };
-        let audit_rotation = Rotation::parse(settings.text("audit-log-rotation-config-json"));
-        let audit_rotation = audit_rotation.map_err(Error::Invalid)?;
+        let audit_rotation = Rotation::parse(settings.text("audit-log-rotation-config-json"))?;
         Ok(Self {
             schedule: super::schedule::of(&settings, &data_dir)?,
             audit_log: Some(settings.text("audit-log-path"))

@@ -72,7 +72,7 @@ fn rotation(settings: &Settings, outputs: &[String]) -> Result<Rotation, Error> 
         return Err(Error::Invalid(why.into()));
     }
     let text = settings.text("log-rotation-config-json");
-    Rotation::parse(text).map_err(Error::Invalid)
+    Rotation::parse(text)
 }
 
 /// Validates everything but logging, in etcd's order.

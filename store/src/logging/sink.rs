@@ -2,8 +2,8 @@
 
 use super::Error;
 use super::journal::{Journal, SOCKET};
-use super::rotate::Rotating;
 use crate::config::{JOURNAL, LogLevel, Rotation};
+use osutil::log_file::LogFile;
 use parking_lot::Mutex;
 use std::fs::File;
 use std::io::Write as _;
@@ -16,7 +16,7 @@ pub(super) enum Sink {
     /// Appended to, one line at a time.
     File(Mutex<File>),
     /// A file that is rotated by size.
-    Rotating(Mutex<Rotating>),
+    Rotating(Mutex<LogFile>),
     Journal(Journal),
 }
 
@@ -30,7 +30,7 @@ impl Sink {
                 out.write_all(line).and_then(|()| out.flush())
             }
             Sink::File(file) => file.lock().write_all(line),
-            Sink::Rotating(file) => file.lock().write(line),
+            Sink::Rotating(file) => file.lock().append(line),
             Sink::Journal(journal) => {
                 journal.write(level, caller, line);
                 Ok(())
@@ -64,7 +64,7 @@ fn open(name: &str, rotation: Option<Rotation>) -> Result<Sink, Error> {
         path => {
             let path = path.strip_prefix("file://").unwrap_or(path);
             let opened = match rotation {
-                Some(rotation) => Rotating::open(Path::new(path), rotation, 0o666)
+                Some(rotation) => LogFile::open(Path::new(path), rotation.into(), 0o666)
                     .map(|file| Sink::Rotating(Mutex::new(file))),
                 None => File::options()
                     .create(true)
