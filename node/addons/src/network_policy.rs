@@ -17,7 +17,6 @@ mod connection;
 mod distributor;
 mod gate;
 mod gateways;
-mod grace;
 mod group;
 mod index;
 mod kernel;
@@ -27,7 +26,6 @@ mod ruleset;
 pub mod sandboxes;
 mod selection;
 mod senders;
-mod source;
 mod subscription;
 mod table;
 #[cfg(test)]
@@ -54,20 +52,18 @@ use crate::blocking;
 use crate::informer::{Changes, Informer};
 use crate::switches::Switches;
 use crate::warnings::Warnings;
-pub use connection::STREAM_PATH;
 pub use connection::{Connection, POLICIES_PATH};
 pub use distributor::Distributor;
-use gate::{Gate, Listed, Waiter};
+use gate::{Gate, Waiter};
 use gateways::Gateways;
-use grace::Grace;
 use kernel::Kernel;
-pub use kernel::cleanup;
+pub use kernel::{Gap, cleanup};
 use model::{Labels, PodInfo};
+use received::Received;
 use ruleset::{Cluster, Isolation, Ruleset, SYSTEM_NAMESPACE};
 use sandboxes::{LastSandboxes, RunningPods, Runtime, Sandbox};
-use selection::Selections;
-use source::{Policies, PolicyMap, Source, View};
-pub use subscription::Subscription;
+use selection::{PolicyMap, Selections};
+use subscription::Subscription;
 
 /// The Node annotation that says, as a JSON string, why the node cannot enforce policies completely.
 pub const PROBLEM_ANNOTATION: &str = "pintle.io/network-policy-problem";
@@ -87,6 +83,17 @@ pub struct Enforcer {
     gate: Mutex<Gate>,
 }
 
+/// Why a new pod cannot start yet. The text becomes its Event.
+#[derive(Debug, thiserror::Error)]
+pub enum Unprotected {
+    /// The server has not named the pod, or its rules were not applied.
+    #[error("failed to apply NetworkPolicies in time: see the node's log")]
+    Timeout,
+    /// The pod is isolated, and the node cannot enforce that.
+    #[error(transparent)]
+    Gap(#[from] Gap),
+}
+
 /// The informers that run while any policy exists and the add-on is enabled.
 struct Details {
     pods: Informer<PodInfo>,
@@ -103,8 +110,6 @@ struct Details {
 struct Desired {
     ruleset: Ruleset,
     policies: PolicyMap,
-    /// Whether the first address groups have arrived.
-    has_groups: bool,
     sandboxes: Vec<Sandbox>,
     /// Whether the runtime has not responded, so that the ports of new pods are unknown.
     lacks_sandboxes: bool,
@@ -149,8 +154,13 @@ impl Enforcer {
     /// Returns when the rules cover a new pod with these addresses.
     ///
     /// # Errors
-    /// The message for the pod's Event.
-    pub async fn protect(&self, client: &Client, pod: &Pod, ips: &[String]) -> Result<(), String> {
+    /// If they do not in time, or cannot.
+    pub async fn protect(
+        &self,
+        client: &Client,
+        pod: &Pod,
+        ips: &[String],
+    ) -> Result<(), Unprotected> {
         let mut info = PodInfo::of(pod.clone());
         info.ips = ips.iter().filter_map(|ip| ip.parse().ok()).collect();
         let info = Arc::new(info);
@@ -159,27 +169,24 @@ impl Enforcer {
                 None
             } else {
                 // After a failure, the node's policies are the best that is known.
-                let listed = list_policies(client, &info.namespace).await;
+                let listed = has_policies(client, &info.namespace).await;
                 Some(listed.unwrap_or_default())
             };
             let covered = self.gate.lock().enter(info.clone(), listed);
             self.changes.notify();
-            let Ok(outcome) = timeout(GATE_TIMEOUT, covered).await else {
-                return Err(
-                    "failed to apply NetworkPolicies in time: see the node's log".to_owned(),
-                );
-            };
-            if let Ok(outcome) = outcome {
-                return outcome.map_err(|gap| gap.to_string());
+            match timeout(GATE_TIMEOUT, covered).await {
+                Ok(Ok(outcome)) => return Ok(outcome?),
+                // The gate wants the pod to come again with a list.
+                Ok(Err(_)) => {}
+                Err(_) => return Err(Unprotected::Timeout),
             }
         }
     }
 
     async fn enforce(&self, client: Client) -> Result<(), Error> {
         let switches = Switches::watch(&self.changes, &client);
-        let mut source = None;
+        let mut subscription = None;
         let mut details = None;
-        let mut grace = Grace::default();
         let failures = FailureLog::default();
         let mut warnings = Warnings::new(&client, "network-policy");
         let mut kernel = loop {
@@ -190,27 +197,20 @@ impl Enforcer {
             tokio::time::sleep(CHECK_INTERVAL).await;
         };
         loop {
-            let view = self.view(&switches, &mut source, &client).await;
-            let due = self
-                .gate
-                .lock()
-                .take_due(view.as_ref().map(|it| &it.policies));
+            let received = self.received(&switches, &mut subscription, &client).await;
+            // Before the rules are computed, so that they cover every pod that is due.
+            let due = self.gate.lock().take_due(received.as_ref());
             let was_isolating = !kernel.isolation.is_empty();
-            let desired =
-                if let Some(view) = view.filter(|it| was_isolating || it.policies.may_exist()) {
-                    let details = details.get_or_insert_with(|| self.start_details(&client));
-                    self.compute(view, details, &kernel.isolation, &failures)
-                        .await
-                } else {
-                    details = None;
-                    self.gate.lock().prune(|_| false);
-                    Desired::default()
-                };
-            if let Some(remaining) = grace.remaining(&desired.ruleset.missing, desired.has_groups) {
-                self.gate.lock().waiting.extend(due);
-                self.changes.wait(Some(remaining)).await;
-                continue;
-            }
+            let desired = if let Some(received) = received.filter(|it| was_isolating || !it.is_idle)
+            {
+                let details = details.get_or_insert_with(|| self.start_details(&client));
+                self.compute(received, details, &kernel.isolation, &failures)
+                    .await
+            } else {
+                details = None;
+                self.gate.lock().prune(|_| false);
+                Desired::default()
+            };
             let checks_senders = desired.ruleset.checks_senders;
             if checks_senders {
                 let forgers = blocking(bridge::forgers).await;
@@ -234,21 +234,21 @@ impl Enforcer {
     }
 
     /// Waits until the policies are known. Returns `None` while the add-on is disabled.
-    async fn view(
+    async fn received(
         &self,
         switches: &Switches,
-        source: &mut Option<Source>,
+        subscription: &mut Option<Subscription>,
         client: &Client,
-    ) -> Option<View> {
+    ) -> Option<Received> {
         let kubelet = self.kubelet.as_ref().unwrap_or(client);
         while switches.is_enabled("network-policy").await {
-            let start = || Source::start(&self.node, kubelet, client, &self.changes);
-            if let Some(view) = source.get_or_insert_with(start).view() {
-                return Some(view);
+            let start = || Subscription::start(&self.node, kubelet.clone(), self.changes.clone());
+            if let Some(received) = subscription.get_or_insert_with(start).received() {
+                return Some(received);
             }
             self.changes.wait(None).await;
         }
-        *source = None;
+        *subscription = None;
         None
     }
 
@@ -270,7 +270,7 @@ impl Enforcer {
 
     async fn compute(
         &self,
-        view: View,
+        received: Received,
         details: &mut Details,
         before: &Isolation,
         failures: &FailureLog,
@@ -278,20 +278,18 @@ impl Enforcer {
         details.pods.synced().await;
         details.namespaces.synced().await;
         let sandboxes = self.list_sandboxes(failures).await;
-        // After the view: in the order opposite to that in which a namespace's deletion removes them.
+        // After the policies: in the order opposite to that in which a namespace's deletion removes them.
         let mut pods = self.known_pods(details);
         if let Some(sandboxes) = &sandboxes {
             pods = details.running.merge(pods, sandboxes);
         }
         details
             .selections
-            .watch_for(&pods, &view.policies, &details.client, &self.changes);
-        let settled = details.settled_addresses(&pods, &view.policies);
-        let may_exist = view.policies.may_exist();
-        let policies = details.selections.select(&mut pods, view.policies);
+            .watch_for(&pods, &received, &details.client, &self.changes);
+        let settled = details.settled_addresses(&pods, &received);
+        let policies = details.selections.select(&mut pods, &received);
         let namespaces = details.namespaces_of(&pods);
-        let has_groups = view.groups.is_some();
-        let cluster = Cluster::new(pods, namespaces, view.groups.unwrap_or_default(), self.dns);
+        let cluster = Cluster::new(pods, namespaces, received.groups, self.dns);
         let listed = Vec::from_iter(policies.clone());
         let mut ruleset = blocking(move || cluster.ruleset(&listed)).await;
         let (is_admitted, client) = (ruleset.admits_gateway(), &details.client);
@@ -311,12 +309,11 @@ impl Enforcer {
         ruleset.ports = details
             .last_sandboxes
             .ports(&ruleset.isolation(), running, is_exempt);
-        ruleset.checks_senders = may_exist || !ruleset.is_empty();
+        ruleset.checks_senders = !received.is_idle || !ruleset.is_empty();
         ruleset.is_bridge_unfiltered = !bridge::is_filtered();
         Desired {
             ruleset,
             policies,
-            has_groups,
             lacks_sandboxes: sandboxes.is_none(),
             sandboxes: sandboxes.unwrap_or_default(),
         }
@@ -327,12 +324,8 @@ impl Enforcer {
         let Some(runtime) = &self.runtime else {
             return Some(Vec::new());
         };
-        let action = "list the pod sandboxes of";
         let listed = runtime.sandboxes().await;
-        match &listed {
-            Ok(_) => failures.clear(action, &self.node),
-            Err(error) => failures.transient(action, &self.node, error),
-        }
+        failures.track("list the pod sandboxes of", &self.node, &listed);
         listed.ok()
     }
 
@@ -381,14 +374,14 @@ impl Enforcer {
 
 impl Details {
     /// The addresses of the pods that have an object, and whose policies are current.
-    fn settled_addresses(&self, pods: &[Arc<PodInfo>], policies: &Policies) -> BTreeSet<IpAddr> {
+    fn settled_addresses(&self, pods: &[Arc<PodInfo>], received: &Received) -> BTreeSet<IpAddr> {
         let has_object = |pod: &PodInfo| {
             self.pods
                 .get(&pod.key())
                 .is_some_and(|it| it.uid == pod.uid)
         };
         pods.iter()
-            .filter(|it| policies.are_current_for(it) && has_object(it))
+            .filter(|it| received.is_current_for(it) && has_object(it))
             .flat_map(|it| it.ips.clone())
             .collect()
     }
@@ -410,20 +403,16 @@ impl Controller for Enforcer {
         "network-policy"
     }
 
-    /// `client` must be allowed to list and watch NetworkPolicies, Namespaces and the ConfigMap of [`crate::switches`],
-    /// and all Pods if the server has no [`Distributor`].
+    /// `client` must be allowed to list and watch NetworkPolicies, Namespaces and the ConfigMap of [`crate::switches`].
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         until(&stop, self.enforce(client)).await
     }
 }
 
-async fn list_policies(client: &Client, namespace: &str) -> Result<Listed, Error> {
+async fn has_policies(client: &Client, namespace: &str) -> Result<bool, Error> {
     let api: Api<NetworkPolicy> = Api::namespaced(client.clone(), namespace);
     let list = call::within(GATE_TIMEOUT, api.list_metadata(&ListParams::default())).await?;
-    let listed = list.iter().map(|it| &it.metadata);
-    Ok(listed
-        .map(|it| (Key::of(it), it.generation.unwrap_or_default()))
-        .collect())
+    Ok(!list.items.is_empty())
 }
 
 fn labels_of(namespaces: &Informer<Labels>, name: &str) -> Option<Arc<Labels>> {

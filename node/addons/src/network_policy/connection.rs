@@ -1,53 +1,39 @@
-//! A node's requests for one of the distributor's streams, with backoff.
+//! A node's requests for the distributor's stream, with backoff.
 
 use std::time::Duration;
 
 use futures::AsyncBufRead;
 use kube::Client;
 use reconcile::client::REQUEST_TIMEOUT;
-use reconcile::{Error, FailureLog, call};
+use reconcile::{Backoff, Error, FailureLog, call};
 use tokio::time::{Instant, sleep};
 
-/// The collection whose watch is a node's stream of address groups.
-pub const STREAM_PATH: &str = "/apis/internal.pintle.io/v1/policypeers";
 /// The collection whose watch is a node's stream of policies and address groups.
 pub const POLICIES_PATH: &str = "/apis/internal.pintle.io/v1/nodepolicies";
 const MIN_BACKOFF: Duration = Duration::from_millis(200);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
-/// A node works as well without the stream of policies, so it seldom asks a server again that has none.
-const MAX_POLICIES_BACKOFF: Duration = Duration::from_secs(300);
 const ACTION: &str = "open the NetworkPolicy stream of";
 
 /// Opens a node's stream again and again.
 pub struct Connection {
     client: Client,
     node: String,
-    collection: &'static str,
-    backoff: Duration,
-    max_backoff_if_refused: Duration,
+    backoff: Backoff,
+    has_tried: bool,
     opened: Option<Instant>,
     was_refused: bool,
     failures: FailureLog,
 }
 
 impl Connection {
-    /// For the stream of policies and address groups. `client` has the node's identity.
+    /// `client` has the node's identity.
     #[must_use]
-    pub fn for_policies(node: &str, client: Client) -> Self {
-        Self {
-            collection: POLICIES_PATH,
-            max_backoff_if_refused: MAX_POLICIES_BACKOFF,
-            ..Self::for_groups(node, client)
-        }
-    }
-
-    pub(super) fn for_groups(node: &str, client: Client) -> Self {
+    pub fn new(node: &str, client: Client) -> Self {
         Self {
             client,
             node: node.to_owned(),
-            collection: STREAM_PATH,
-            backoff: Duration::ZERO,
-            max_backoff_if_refused: MAX_BACKOFF,
+            backoff: Backoff::new(MIN_BACKOFF, MAX_BACKOFF),
+            has_tried: false,
             opened: None,
             was_refused: false,
             failures: FailureLog::default(),
@@ -64,22 +50,15 @@ impl Connection {
             .take()
             .is_some_and(|it| it.elapsed() > MAX_BACKOFF)
         {
-            self.backoff = MIN_BACKOFF;
+            self.backoff.reset();
         }
         loop {
             let was_refused = std::mem::take(&mut self.was_refused);
-            let limit = if was_refused {
-                self.max_backoff_if_refused
-            } else {
-                MAX_BACKOFF
-            };
-            sleep(
-                self.backoff
-                    .min(limit)
-                    .mul_f64(rand::random_range(0.5..1.0)),
-            )
-            .await;
-            self.backoff = (self.backoff * 2).clamp(MIN_BACKOFF, limit);
+            if std::mem::replace(&mut self.has_tried, true) {
+                // All nodes lose their streams when a server stops, and must not return together.
+                let jitter = rand::random_range(0.5..1.0);
+                sleep(self.backoff.next_delay().mul_f64(jitter)).await;
+            }
             match call::within(REQUEST_TIMEOUT, self.request()).await {
                 Ok(lines) => {
                     self.failures.clear(ACTION, &self.node);
@@ -100,8 +79,8 @@ impl Connection {
 
     async fn request(&self) -> Result<impl AsyncBufRead + use<>, Error> {
         let path = format!(
-            "{}?watch=true&fieldSelector=metadata.name%3D{}",
-            self.collection, self.node
+            "{POLICIES_PATH}?watch=true&fieldSelector=metadata.name%3D{}",
+            self.node
         );
         let request = http::Request::get(&path).body(Vec::new());
         let request = request.map_err(|source| Error::Request { path, source })?;

@@ -26,11 +26,10 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::group::Message;
-use super::index::Content;
 use super::model::{PodInfo, SlimPod};
 use crate::blocking;
 use policies::{NewestVersion, PolicyWatch};
-use state::{Input, State, Stream, Streams};
+use state::{Input, State, Streams};
 
 /// A node that is more batches behind loses its stream, and starts a new one.
 const MAX_BACKLOG: usize = 1024;
@@ -46,19 +45,14 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 const STREAM_SECONDS: std::ops::Range<u64> = 300..600;
 
 /// Sends each node the policies of its pods, and the addresses that they refer to.
-#[derive(Default)]
 pub struct Distributor {
     new_streams: Mutex<Streams>,
     changed: Notify,
-    newest_version: Option<Box<NewestVersion>>,
+    newest_version: Box<NewestVersion>,
 }
 
-// It was released with this auto trait, which `newest_version` takes away.
-impl std::panic::UnwindSafe for Distributor {}
-
 impl Distributor {
-    /// A distributor for [`Self::stream_policies`]. `read` is a consistent read of the highest resource version among
-    /// the stored NetworkPolicies.
+    /// `read` is a consistent read of the highest resource version among the stored NetworkPolicies.
     #[must_use]
     pub fn with_newest_version<F, E>(read: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
@@ -66,26 +60,16 @@ impl Distributor {
         E: std::error::Error + Send + Sync + 'static,
     {
         Self {
-            newest_version: Some(Box::new(move || read().map(|it| Ok(it?)).boxed())),
-            ..Self::default()
+            new_streams: Mutex::default(),
+            changed: Notify::new(),
+            newest_version: Box::new(move || read().map(|it| Ok(it?)).boxed()),
         }
     }
 
-    /// The lines with a node's address groups. This ends its previous stream.
-    pub fn stream(&self, node: &str) -> BoxStream<'static, Bytes> {
-        self.open(node, Content::Groups)
-    }
-
-    /// As [`Self::stream`], with the policies of the node's pods.
+    /// The lines with the policies of a node's pods, and their address groups. This ends its previous stream.
     pub fn stream_policies(&self, node: &str) -> BoxStream<'static, Bytes> {
-        self.open(node, Content::PoliciesAndGroups)
-    }
-
-    fn open(&self, node: &str, content: Content) -> BoxStream<'static, Bytes> {
         let (sender, mut receiver) = mpsc::channel(MAX_BACKLOG);
-        self.new_streams
-            .lock()
-            .insert(node.into(), Stream { content, sender });
+        self.new_streams.lock().insert(node.into(), sender);
         self.changed.notify_one();
         stream::poll_fn(move |context| receiver.poll_recv(context))
             .flat_map(stream::iter)
@@ -98,7 +82,7 @@ impl Distributor {
     }
 
     /// Runs for as long as it is polled.
-    pub(super) async fn serve(&self, client: &Client) -> Result<(), Error> {
+    async fn serve(&self, client: &Client) -> Result<(), Error> {
         loop {
             while self.new_streams.lock().is_empty() {
                 self.changed.notified().await;
@@ -119,22 +103,22 @@ impl Distributor {
         }
     }
 
-    /// Tells nodes that there is no policy. Returns their streams when there is one, or a node asks for groups.
+    /// Tells nodes that there is no policy. Returns their streams when there is one.
     async fn idle(&self, policies: &PolicyWatch) -> Streams {
         let mut streams = Streams::new();
         let mut sweep_at = Instant::now();
         loop {
             if Instant::now() >= sweep_at {
-                streams.retain(|_, it| !it.sender.is_closed());
+                streams.retain(|_, it| !it.is_closed());
                 sweep_at = Instant::now() + SWEEP_INTERVAL;
             }
             let mut new = std::mem::take(&mut *self.new_streams.lock());
-            policies.catch_up(self.newest_version.as_deref()).await;
-            if !policies.is_empty() || new.values().any(|it| it.content == Content::Groups) {
+            policies.catch_up(&*self.newest_version).await;
+            if !policies.is_empty() {
                 streams.extend(new);
                 return streams;
             }
-            new.retain(|_, it| it.sender.try_send(vec![Message::Idle.encode()]).is_ok());
+            new.retain(|_, it| it.try_send(vec![Message::Idle.encode()]).is_ok());
             streams.extend(new);
             self.changed.notified().await;
         }
@@ -186,7 +170,7 @@ impl Distributor {
                 .waiting
                 .extend(std::mem::take(&mut *self.new_streams.lock()));
             if Instant::now() >= sweep_at {
-                if !state.is_needed(!policies.is_empty()) {
+                if policies.is_empty() || !state.has_streams() {
                     return;
                 }
                 state.sweep();
@@ -218,7 +202,7 @@ impl Distributor {
         if !state.has_undecided() {
             return state;
         }
-        policies.catch_up(self.newest_version.as_deref()).await;
+        policies.catch_up(&*self.newest_version).await;
         let changes = policies.take_changes();
         let flushing = blocking(move || {
             state.set_policies(changes);

@@ -1,7 +1,7 @@
 //! The gate at which new pods wait until the node has all policies that were created before them.
 //!
-//! A server names a pod only when it has those policies. Where it names none, the pod brings a list of its namespace's
-//! policies, which is empty unless the server is an older one or the cluster's first policy is new.
+//! A server names a pod only when it has those policies. An idle server names none, and its word that there is no policy
+//! may be out of date. The pod then lists its namespace's policies, and waits for its name if there are any.
 
 #[cfg(test)]
 mod tests;
@@ -10,19 +10,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use reconcile::informer::Key;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::kernel::Gap;
 use super::model::PodInfo;
-use super::source::Policies;
+use super::received::Received;
 
 /// How long a pod that the kubelet has announced counts without being in the informer.
 const ANNOUNCED_FOR: Duration = Duration::from_secs(300);
-
-/// The policies of a namespace, with the generation that the rules must have reached.
-pub(super) type Listed = Vec<(Key, i64)>;
 
 #[derive(Default)]
 pub(super) struct Gate {
@@ -34,7 +30,8 @@ pub(super) struct Gate {
 }
 
 pub(super) struct Waiter {
-    listed: Option<Listed>,
+    /// Whether its namespace has policies; `None` without a list.
+    has_policies: Option<bool>,
     pub(super) pod: Arc<PodInfo>,
     pub(super) done: oneshot::Sender<Result<(), Gap>>,
 }
@@ -44,7 +41,7 @@ impl Gate {
     pub(super) fn enter(
         &mut self,
         pod: Arc<PodInfo>,
-        listed: Option<Listed>,
+        has_policies: Option<bool>,
     ) -> oneshot::Receiver<Result<(), Gap>> {
         let is_reused = |old: &PodInfo| old.ips.iter().any(|ip| pod.ips.contains(ip));
         self.announced.retain(|_, (_, old)| !is_reused(old));
@@ -52,21 +49,23 @@ impl Gate {
             .insert(pod.uid.clone(), (Instant::now(), pod.clone()));
         self.waiting.retain(|it| !it.done.is_closed());
         let (done, covered) = oneshot::channel();
-        self.waiting.push(Waiter { listed, pod, done });
+        self.waiting.push(Waiter {
+            has_policies,
+            pod,
+            done,
+        });
         covered
     }
 
-    /// Takes the waiting pods whose policies are all among `policies`, which is `None` if the add-on is disabled.
-    pub(super) fn take_due(&mut self, policies: Option<&Policies>) -> Vec<Waiter> {
-        self.waives_list = !matches!(policies, Some(Policies::All(_)));
+    /// Takes the waiting pods whose policies are all in `received`, which is `None` if the add-on is disabled.
+    pub(super) fn take_due(&mut self, received: Option<&Received>) -> Vec<Waiter> {
+        self.waives_list = received.is_none_or(|it| !it.is_idle);
         self.waiting
-            .retain(|it| self.waives_list || it.listed.is_some());
-        let is_due = |waiter: &mut Waiter| match policies {
+            .retain(|it| self.waives_list || it.has_policies.is_some());
+        let is_due = |waiter: &mut Waiter| match received {
             None => true,
-            Some(Policies::Assigned(assignments)) => assignments.of(&waiter.pod).is_some(),
-            Some(Policies::All(all)) => waiter.listed.iter().flatten().all(|(key, generation)| {
-                all.get(key).is_some_and(|it| it.generation >= *generation)
-            }),
+            Some(received) if received.is_idle => waiter.has_policies == Some(false),
+            Some(received) => received.assignments.of(&waiter.pod).is_some(),
         };
         self.waiting.extract_if(.., is_due).collect()
     }

@@ -4,10 +4,6 @@
 //! {"set":["shop/9f…",[["10.244.1.2",0]]]}     all members of a group that the node needs
 //! "synced"                                    the initial groups are complete
 //! {"add":["shop/9f…",[["10.244.2.7",0]]]}     and "remove", "drop", "refuse"
-//! ```
-//! The stream of policies has these lines too:
-//!
-//! ```text
 //! "idle"                                      there is no policy; the initial state follows when there is one
 //! {"policy":{"metadata":{},"spec":{}}}        a policy, which takes effect with the next "assign"
 //! {"assign":["shop",{"db-0":{"uid":"u","labels":73…,"policies":["db"]},"db-1":null}]}

@@ -32,22 +32,9 @@ type Needs = HashMap<Box<str>, Result<(), Limit>>;
 pub(super) struct Index {
     namespaces: HashMap<String, Namespace>,
     groups: LiveGroups,
-    subscribers: HashMap<Node, Subscriber>,
+    /// What each node has got, by namespace.
+    subscribers: HashMap<Node, HashMap<String, Sent>>,
     pending: Pending,
-}
-
-/// What a node's stream carries.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Content {
-    /// The node watches all policies itself.
-    Groups,
-    PoliciesAndGroups,
-}
-
-struct Subscriber {
-    content: Content,
-    /// By namespace.
-    sent: HashMap<String, Sent>,
 }
 
 #[derive(Default)]
@@ -58,11 +45,9 @@ struct Sent {
 
 impl Index {
     /// Starts a node's stream from the beginning.
-    pub(super) fn subscribe(&mut self, node: &Node, content: Content) {
+    pub(super) fn subscribe(&mut self, node: &Node) {
         self.unsubscribe(node);
-        let sent = HashMap::new();
-        self.subscribers
-            .insert(node.clone(), Subscriber { content, sent });
+        self.subscribers.insert(node.clone(), HashMap::new());
         let used = self
             .namespaces
             .iter()
@@ -74,8 +59,8 @@ impl Index {
     }
 
     pub(super) fn unsubscribe(&mut self, node: &str) {
-        if let Some(subscriber) = self.subscribers.remove(node) {
-            for id in subscriber.sent.values().flat_map(|it| it.needs.keys()) {
+        if let Some(sent) = self.subscribers.remove(node) {
+            for id in sent.values().flat_map(|it| it.needs.keys()) {
                 self.groups.release(node, id);
             }
         }
@@ -159,10 +144,10 @@ impl Index {
 
     /// Sends a node the difference between what it has for a namespace and what it needs.
     fn refresh(&mut self, node: &Node, namespace: &str) {
-        let Some(mut subscriber) = self.subscribers.remove(node) else {
+        let Some(mut sent) = self.subscribers.remove(node) else {
             return;
         };
-        let old = subscriber.sent.remove(namespace).unwrap_or_default();
+        let old = sent.remove(namespace).unwrap_or_default();
         let placed = self
             .namespaces
             .get(namespace)
@@ -178,19 +163,15 @@ impl Index {
                 }
             }
         }
-        if subscriber.content == Content::PoliciesAndGroups {
-            self.send_policies(node, namespace, &old.placed, &placed);
-        }
+        self.send_policies(node, namespace, &old.placed, &placed);
         for id in old.needs.into_keys().filter(|it| !needs.contains_key(it)) {
             self.groups.release(node, &id);
             self.pending.send(node, Message::Drop(id.into()).encode());
         }
         if !placed.pods.is_empty() {
-            subscriber
-                .sent
-                .insert(namespace.to_owned(), Sent { placed, needs });
+            sent.insert(namespace.to_owned(), Sent { placed, needs });
         }
-        self.subscribers.insert(node.clone(), subscriber);
+        self.subscribers.insert(node.clone(), sent);
     }
 
     fn send_policies(&mut self, node: &Node, namespace: &str, old: &Placed, new: &Placed) {

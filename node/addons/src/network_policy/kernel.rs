@@ -16,13 +16,15 @@ const BRIDGE_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Why the node cannot enforce policies completely.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Gap {
+pub enum Gap {
+    /// Bridged packets miss the IP tables.
     #[error(
         "NetworkPolicies do not see the traffic between the node's pods, so isolated pods do not start, and running \
          ones are cut off from the node's other pods: run `modprobe br_netfilter`, and leave \
          net.bridge.bridge-nf-call-iptables and -ip6tables at 1, or give up policies with --disable network-policy"
     )]
     BridgeNetfilter,
+    /// The kernel has refused the bridge tables.
     #[error(
         "the node cannot check its pods' source addresses, so pods that a NetworkPolicy isolates do not start: use a \
          kernel with nftables' bridge family, or give up policies with --disable network-policy"

@@ -156,7 +156,6 @@ impl PodInfo {
 #[derive(Debug, PartialEq)]
 pub(super) struct Policy {
     pub(super) uid: Option<String>,
-    pub(super) generation: i64,
     pub(super) pods: Selector,
     /// `None` if the policy does not isolate this direction.
     pub(super) ingress: Option<Vec<PolicyRule>>,
@@ -237,7 +236,6 @@ impl Policy {
         Self {
             line: format!("{line}\n").into(),
             uid: policy.metadata.uid,
-            generation: policy.metadata.generation.unwrap_or_default(),
             pods: selector(&spec.pod_selector.unwrap_or_default()),
             ingress: has("Ingress").then(|| ingress.map(|it| rule(it.from, it.ports)).collect()),
             egress: has("Egress").then(|| egress.map(|it| rule(it.to, it.ports)).collect()),

@@ -8,7 +8,7 @@ use kube::ResourceExt as _;
 
 use super::assignment::Assignments;
 use super::group::{Groups, Message};
-use super::model::Policy;
+use super::model::{PodInfo, Policy};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Received {
@@ -16,6 +16,13 @@ pub(super) struct Received {
     pub(super) is_idle: bool,
     pub(super) assignments: Assignments,
     pub(super) groups: Groups,
+}
+
+impl Received {
+    /// Whether it may end a pod's isolation. A server that lags assigns the policies of the pod's former labels.
+    pub(super) fn is_current_for(&self, pod: &PodInfo) -> bool {
+        self.is_idle || self.assignments.is_current(pod)
+    }
 }
 
 /// Reads one stream.

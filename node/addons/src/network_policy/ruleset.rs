@@ -26,8 +26,6 @@ pub(super) struct Ruleset {
     pub(super) egress: Vec<Resolved>,
     /// The policies that allow nothing, because of a limit.
     pub(super) refused: Vec<(Key, Limit)>,
-    /// The IDs of the address groups that have not arrived. They count as empty.
-    pub(super) missing: BTreeSet<String>,
     /// `None` if no sandbox is known.
     pub(super) ports: Option<BridgePorts>,
     /// Whether a pod of any node may be isolated, so that [`super::senders`] applies.
@@ -281,14 +279,8 @@ impl Cluster {
                 rules.as_deref().map(resolve).transpose()
             };
             let ingress = self
-                .missing_groups(key, policy, &mut group_budget)
-                .and_then(|missing| {
-                    // The server sends none for deleted pods, so nothing waits for them.
-                    if selected.iter().any(|it| !it.is_deleted) {
-                        ruleset.missing.extend(missing);
-                    }
-                    resolve(&policy.ingress, true)
-                });
+                .check_groups(key, policy, &mut group_budget)
+                .and_then(|()| resolve(&policy.ingress, true));
             match ingress.and_then(|it| Ok((it, resolve(&policy.egress, false)?))) {
                 Ok((ingress, egress)) => {
                     ruleset.ingress.extend(ingress);
@@ -315,24 +307,16 @@ impl Cluster {
         ruleset.egress.extend(closed_egress);
     }
 
-    /// Fails if the server has refused one of the policy's groups.
-    fn missing_groups(
-        &self,
-        key: &Key,
-        policy: &Policy,
-        budget: &mut Budget,
-    ) -> Result<Vec<String>, Limit> {
-        let mut missing = Vec::new();
+    /// Fails if the server has refused one of the policy's groups. One that it has not sent, as for a deleted pod,
+    /// counts as empty.
+    fn check_groups(&self, key: &Key, policy: &Policy, budget: &mut Budget) -> Result<(), Limit> {
         for spec in GroupSpec::of_policy(policy) {
             budget.spend(Limit::Groups, 1)?;
-            let id = spec.id(&key.namespace);
-            match self.groups.0.get(&id) {
-                Some(Ok(_)) => {}
-                Some(Err(limit)) => return Err(*limit),
-                None => missing.push(id),
+            if let Some(Err(limit)) = self.groups.0.get(&spec.id(&key.namespace)) {
+                return Err(*limit);
             }
         }
-        Ok(missing)
+        Ok(())
     }
 
     /// The members of a group on other nodes. It may still have an address that a new pod of this node has taken over.

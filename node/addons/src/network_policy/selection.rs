@@ -17,8 +17,10 @@ use kube::{Api, Client};
 use reconcile::informer::{self, Key};
 
 use super::model::{PodInfo, Policy, SelectedBy};
-use super::source::{Policies, PolicyMap};
+use super::received::Received;
 use crate::informer::{Changes, Informer};
+
+pub(super) type PolicyMap = BTreeMap<Key, Arc<Policy>>;
 
 #[derive(Default)]
 pub(super) struct Selections {
@@ -33,12 +35,11 @@ impl Selections {
     pub(super) fn watch_for(
         &mut self,
         pods: &[Arc<PodInfo>],
-        policies: &Policies,
+        received: &Received,
         client: &Client,
         changes: &Changes,
     ) {
-        let is_assigned = matches!(policies, Policies::Assigned(_));
-        let deleted = || pods.iter().filter(|it| it.is_deleted && is_assigned);
+        let deleted = || pods.iter().filter(|it| it.is_deleted && !received.is_idle);
         self.watched
             .retain(|namespace, _| deleted().any(|it| it.namespace == *namespace));
         for pod in deleted() {
@@ -52,13 +53,13 @@ impl Selections {
     }
 
     /// Sets [`PodInfo::selected_by`], and returns the policies that may select any of the pods.
-    pub(super) fn select(&mut self, pods: &mut [Arc<PodInfo>], policies: Policies) -> PolicyMap {
+    pub(super) fn select(&mut self, pods: &mut [Arc<PodInfo>], received: &Received) -> PolicyMap {
         let mut last = std::mem::take(&mut self.last);
-        let assignments = match policies {
-            Policies::All(all) => return all,
-            Policies::Assigned(assignments) => assignments,
-        };
         let mut found = PolicyMap::new();
+        if received.is_idle {
+            return found;
+        }
+        let assignments = &received.assignments;
         for pod in pods {
             let watched = self.watched.get(&pod.namespace);
             if pod.is_deleted && watched.is_some_and(|it| it.is_synced()) {

@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use serde_json::{Value, json};
 
 use super::budget::Limit;
-use super::group::{Groups, Message};
+use super::group::{GroupSpec, Groups, Message};
 use super::model::Policy;
 use super::ruleset::Allowed;
 use super::*;
@@ -62,15 +62,17 @@ fn resolve_all(policies: Vec<(&str, String, Value)>) -> Ruleset {
     for pod in &pods {
         index.set_pod(&pod.key(), Some(PodInfo::clone(pod)));
     }
-    index.subscribe(&"here".into(), index::Content::Groups);
+    index.subscribe(&"here".into());
     let mut groups = Groups::default();
     for line in &index.take_lines()["here"] {
         groups.apply(serde_json::from_slice(line).unwrap());
     }
     pods.retain(|it| it.node == "here");
-    let ruleset = Cluster::new(pods, namespaces, groups, DNS).ruleset(&policies);
-    assert!(ruleset.missing.is_empty());
-    ruleset
+    Cluster::new(pods, namespaces, groups, DNS).ruleset(&policies)
+}
+
+fn first_group(policy: &Policy) -> String {
+    GroupSpec::of_policy(policy).next().unwrap().id("shop")
 }
 
 fn egress(rule: Value) -> Allowed {
@@ -283,17 +285,17 @@ fn a_missing_group_and_a_reused_local_address_allow_nothing() {
     let policy = serde_json::from_value(json!({"spec": ingress([rule].into_iter())}));
     let db = pod("shop", "db", "here", "10.0.0.2", 5432);
     let policies = [(db.key(), Arc::new(Policy::of(policy.unwrap())))];
-    let resolve = |groups| {
+    let assert_closed = |groups| {
         let ruleset =
             Cluster::new(vec![db.clone()], BTreeMap::new(), groups, DNS).ruleset(&policies);
         assert_eq!(ruleset.ingress[0].isolated, [db.ips[0]].into());
         assert_eq!(ruleset.ingress[0].allowed[0].peers, Some(Vec::new()));
-        ruleset.missing
     };
     let mut groups = Groups::default();
-    let id = resolve(groups.clone()).pop_first().unwrap();
+    assert_closed(groups.clone());
+    let id = first_group(&policies[0].1);
     groups.apply(Message::Set(id, vec![(db.ips[0], 0)]));
-    assert!(resolve(groups).is_empty());
+    assert_closed(groups);
 }
 
 #[test]
@@ -307,15 +309,6 @@ fn peers_times_named_ports_are_limited() {
     assert_eq!(ruleset.refused[0].1, Limit::Groups);
 }
 
-#[tokio::test(start_paused = true)]
-async fn missing_groups_delay_the_rules_only_once() {
-    let (mut grace, missing) = (Grace::default(), |id: &str| [id.to_owned()].into());
-    tokio::time::sleep(grace.remaining(&missing("a"), true).unwrap()).await;
-    assert_eq!(grace.remaining(&missing("b"), true), None);
-    assert_eq!(grace.remaining(&missing("b"), true), None);
-    assert!(grace.remaining(&missing("c"), true).is_some());
-}
-
 #[test]
 fn scattered_peers_are_charged_up_to_a_cap() {
     let rules = (1..=32)
@@ -326,7 +319,7 @@ fn scattered_peers_are_charged_up_to_a_cap() {
     let resolve =
         |groups| Cluster::new(vec![db.clone()], BTreeMap::new(), groups, DNS).ruleset(&policies);
     let mut groups = Groups::default();
-    let id = resolve(groups.clone()).missing.pop_first().unwrap();
+    let id = first_group(&policies[0].1);
     // These times the rules are more than the limit of address ranges.
     let members = (0..8000).map(|it| (IpAddr::V4(Ipv4Addr::from_bits(2 * it)), 0));
     groups.apply(Message::Set(id, members.collect()));

@@ -87,8 +87,8 @@ impl PolicyWatch {
         changes
     }
 
-    /// Waits until the watch has every policy that was written before this call; without `newest`, for a list.
-    pub(super) async fn catch_up(&self, newest: Option<&NewestVersion>) {
+    /// Waits until the watch has every policy that was written before this call.
+    pub(super) async fn catch_up(&self, newest: &NewestVersion) {
         let mut failures = None;
         while let Err(error) = self.try_catch_up(newest).await {
             failures.get_or_insert_with(FailureLog::default).transient(
@@ -100,11 +100,8 @@ impl PolicyWatch {
         }
     }
 
-    async fn try_catch_up(&self, newest: Option<&NewestVersion>) -> anyhow::Result<()> {
-        let target = match newest {
-            Some(read) => read().await?,
-            None => 0,
-        };
+    async fn try_catch_up(&self, newest: &NewestVersion) -> anyhow::Result<()> {
+        let target = newest().await?;
         let mut watched = self.0.subscribe();
         timeout(
             CATCH_UP_TIMEOUT,

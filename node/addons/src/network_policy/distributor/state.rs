@@ -8,16 +8,11 @@ use reconcile::informer::{Change, Key};
 use tokio::sync::mpsc;
 
 use super::policies::PolicyChanges;
-use crate::network_policy::index::{Content, Index};
+use crate::network_policy::index::Index;
 use crate::network_policy::model::{Labels, PodInfo};
 
 /// By the name of their node.
-pub(super) type Streams = HashMap<Arc<str>, Stream>;
-
-pub(super) struct Stream {
-    pub(super) content: Content,
-    pub(super) sender: mpsc::Sender<Vec<Bytes>>,
-}
+pub(super) type Streams = HashMap<Arc<str>, mpsc::Sender<Vec<Bytes>>>;
 
 pub(super) enum Input {
     Namespace(Change<Labels>),
@@ -77,7 +72,7 @@ impl State {
     pub(super) fn flush(&mut self) {
         if self.is_synced() {
             for (node, stream) in std::mem::take(&mut self.waiting) {
-                self.index.subscribe(&node, stream.content);
+                self.index.subscribe(&node);
                 self.streams.insert(node, stream);
             }
         }
@@ -87,7 +82,7 @@ impl State {
             if self
                 .streams
                 .get(&node)
-                .is_none_or(|it| it.sender.try_send(lines).is_err())
+                .is_none_or(|it| it.try_send(lines).is_err())
             {
                 self.streams.remove(&node);
                 self.index.unsubscribe(&node);
@@ -95,16 +90,14 @@ impl State {
         }
     }
 
-    /// Whether any stream needs the index.
-    pub(super) fn is_needed(&self, has_policies: bool) -> bool {
-        let mut all = self.streams.values().chain(self.waiting.values());
-        all.any(|it| has_policies || it.content == Content::Groups)
+    pub(super) fn has_streams(&self) -> bool {
+        !self.streams.is_empty() || !self.waiting.is_empty()
     }
 
     /// Removes the closed streams.
     pub(super) fn sweep(&mut self) {
-        self.waiting.retain(|_, it| !it.sender.is_closed());
-        for (node, _) in self.streams.extract_if(|_, it| it.sender.is_closed()) {
+        self.waiting.retain(|_, it| !it.is_closed());
+        for (node, _) in self.streams.extract_if(|_, it| it.is_closed()) {
             self.index.unsubscribe(&node);
         }
     }

@@ -87,7 +87,7 @@ fn an_assignment_is_current_only_for_the_labels_that_the_server_has_seen() {
         ..PodInfo::default()
     };
     let mut index = Index::default();
-    index.subscribe(&Arc::from("here"), Content::PoliciesAndGroups);
+    index.subscribe(&Arc::from("here"));
     let mut reader = Reader::default();
     let mut state = None;
     for (seen, other) in [("open", "closed"), ("closed", "open")] {

@@ -5,7 +5,6 @@ use tokio::sync::oneshot::error::TryRecvError;
 use super::*;
 use crate::network_policy::Enforcer;
 use crate::network_policy::assignment::{Assignment, Assignments};
-use crate::network_policy::source::PolicyMap;
 
 fn pod() -> Arc<PodInfo> {
     Arc::new(PodInfo {
@@ -14,7 +13,14 @@ fn pod() -> Arc<PodInfo> {
     })
 }
 
-fn naming(uid: &str) -> Policies {
+fn idle() -> Received {
+    Received {
+        is_idle: true,
+        ..Received::default()
+    }
+}
+
+fn naming(uid: &str) -> Received {
     let assignment = Assignment {
         uid: uid.into(),
         labels: 0,
@@ -25,7 +31,10 @@ fn naming(uid: &str) -> Policies {
     assignments
         .apply(pod().namespace.clone(), HashMap::new(), pods)
         .unwrap();
-    Policies::Assigned(assignments)
+    Received {
+        assignments,
+        ..Received::default()
+    }
 }
 
 #[test]
@@ -41,11 +50,8 @@ fn a_pod_waits_until_the_server_names_it_and_not_its_predecessor() {
 fn without_assignments_a_pod_needs_a_list_and_waits_for_what_is_on_it() {
     let mut gate = Gate::default();
     let mut unlisted = gate.enter(pod(), None);
-    let _listed = gate.enter(pod(), Some(vec![(Key::default(), 1)]));
-    assert!(
-        gate.take_due(Some(&Policies::All(PolicyMap::new())))
-            .is_empty()
-    );
+    let _listed = gate.enter(pod(), Some(true));
+    assert!(gate.take_due(Some(&idle())).is_empty());
     assert_eq!(unlisted.try_recv(), Err(TryRecvError::Closed));
     assert!(!gate.waives_list);
     assert_eq!(gate.take_due(Some(&naming("new"))).len(), 1);
@@ -63,8 +69,7 @@ async fn a_refused_list_admits_no_pod_before_or_after_the_node_has_read_policies
     let mut pod = Pod::default();
     pod.metadata.namespace = Some("default".to_owned());
     assert!(enforcer.protect(&client, &pod, &[]).await.is_err());
-    let policies = Policies::All(PolicyMap::new());
-    enforcer.gate.lock().take_due(Some(&policies));
+    enforcer.gate.lock().take_due(Some(&idle()));
     // Nothing applies the rules here, so the pod is never admitted.
     assert!(enforcer.protect(&client, &pod, &[]).await.is_err());
 }

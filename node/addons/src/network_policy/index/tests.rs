@@ -50,12 +50,17 @@ fn a_node_receives_only_the_addresses_that_its_pods_need() {
     index.set_policy(&key("shop", "p"), Some(policy("p", &spec)));
     index.set_pod(&key("shop", "db"), Some(pod("db", "one", 0)));
     index.set_pod(&key("shop", "web"), Some(pod("web", "two", 2)));
-    index.subscribe(&"one".into(), Content::Groups);
-    index.subscribe(&"two".into(), Content::Groups);
+    index.subscribe(&"one".into());
+    index.subscribe(&"two".into());
     index.set_pod(&key("other", "web"), Some(pod("web", "two", 3)));
     index.set_pod(&key("shop", "web"), Some(pod("web", "two", 4)));
     index.set_pod(&key("shop", "db"), None);
-    let lines = index.take_lines();
+    let mut lines = index.take_lines();
+    let is_of_policies =
+        |line: &Bytes| line.starts_with(b"{\"policy\"") || line.starts_with(b"{\"assign\"");
+    for lines in lines.values_mut() {
+        lines.retain(|it| !is_of_policies(it));
+    }
     let expected = r#"{"set":["ID",[["10.0.0.2",0]]]}
 "synced"
 {"add":["ID",[["10.0.0.4",0]]]}
@@ -134,7 +139,7 @@ fn the_stream_equals_a_full_computation_after_random_changes() {
         let (key, exists) = (key(namespace, name), random.random_bool(0.7));
         match random.random_range(0..10) {
             0 => {
-                index.subscribe(&node.into(), Content::PoliciesAndGroups);
+                index.subscribe(&node.into());
                 received.insert(node.into(), (Reader::default(), None));
             }
             1 => {
@@ -206,7 +211,7 @@ fn replicas_and_unrelated_pods_do_not_count_against_a_selector() {
         let from = json!([{"namespaceSelector": {}, "podSelector": pods}]);
         let spec = json!({"policyTypes": ["Ingress"], "ingress": [{"from": from}]});
         index.set_policy(&key("shop", "p"), Some(policy("p", &spec)));
-        index.subscribe(&"one".into(), Content::Groups);
+        index.subscribe(&"one".into());
         let first = serde_json::from_slice(&index.take_lines()["one"][0]).unwrap();
         assert!(
             matches!(&first, Message::Set(_, all) if all.len() == members),

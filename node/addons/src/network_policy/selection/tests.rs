@@ -19,7 +19,7 @@ fn is_selected(selections: &mut Selections, uid: &str, lines: &[&str]) -> Option
         uid: uid.to_owned(),
         ..PodInfo::default()
     })];
-    let policies = selections.select(&mut pods, Policies::Assigned(received.unwrap().assignments));
+    let policies = selections.select(&mut pods, &received.unwrap());
     let is_selected = policies
         .iter()
         .any(|(key, it)| pods[0].is_selected_by(&key.name, it));
