@@ -96,26 +96,24 @@ impl VolumeAgent {
     /// Mounts a volume for the pod whose directory is `user`, and returns its path. `None` for the volumes of others.
     ///
     /// # Errors
-    /// The message for the pod's Event.
+    /// If the volume cannot be used now. The text becomes the pod's Event.
     pub async fn prepare(
         &self,
         volume: &PersistentVolume,
         user: PathBuf,
-    ) -> Result<Option<PathBuf>, String> {
+    ) -> Result<Option<PathBuf>, VolumeError> {
         let Some(volume) = Volume::of(volume.clone()) else {
             return Ok(None);
         };
         if volume.node != self.node {
-            return Err(format!("the volume is on node {}", volume.node));
+            return Err(VolumeError::Elsewhere(volume.node));
         }
         let (directory, name) = (
             volume.directory.clone(),
             volume.record.persistent_volume.clone(),
         );
         if volume.is_pending {
-            self.await_creation(&directory)
-                .await
-                .map_err(|error| error.to_string())?;
+            self.await_creation(&directory).await?;
         }
         let shared = self.shared.clone();
         let guard = self.guard.clone();
@@ -126,7 +124,7 @@ impl VolumeAgent {
             shared.apply_quota(&disk, &volume)?;
             disk.prepare(volume.record.size, shared.is_used(&volume))
         });
-        let path = prepared.await.map_err(|error| error.to_string())?;
+        let path = prepared.await?;
         self.shared.update(&directory, |status| status.mounts += 1);
         if let Some(users) = &self.users {
             let mut users = users.lock();

@@ -14,6 +14,9 @@ pub enum VolumeError {
         .0.display()
     )]
     Missing(PathBuf),
+    /// Its PV is on that node.
+    #[error("the volume is on node {0}")]
+    Elsewhere(String),
     /// Its PV is on this node, and its newest copy on another.
     #[error(
         "the volume's newest copy is on node {node}: stop the pods that wait for it, and run `pintle volume restore \
