@@ -52,6 +52,7 @@ mod text;
 
 pub use clear::clear;
 pub use handlers::{HandlerError, Handlers};
+pub use server::outdated::outdated_pods;
 pub use server::ownership::{end_shims, forget_foreign_pods};
 
 use std::fs;

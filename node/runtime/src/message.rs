@@ -10,12 +10,13 @@ use crate::stream::Size;
 
 /// The version of these messages. Shims outlive upgrades, so the server records it for each pod.
 ///
-/// Version 1 added [`Request::Unrecorded`] and the mount namespace attached to [`Request::Run`]. Version 2 added
-/// AppArmor profiles, image volumes and user namespaces; older shims ignore these fields. Version 3 added external OCI
-/// runtimes, version 4 hooks and the restrictions of mounts, and version 5 variables that are not UTF-8.
+/// Version 5 added variables that are not UTF-8.
 pub(crate) const PROTOCOL: u32 = 5;
 
-/// A shim's error for a container that it does not run. The server matches on it.
+/// The oldest version that the server works with: that of releases 0.1.2 and 0.1.3.
+pub(crate) const PROTOCOL_MIN: u32 = 4;
+
+/// A shim's error for a container that it does not run.
 pub(crate) const NOT_RUNNING: &str = "container is not running";
 
 /// The server's first message to a new shim, on its stdin. The shim's listening socket is attached.

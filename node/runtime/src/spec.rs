@@ -20,7 +20,7 @@ pub(crate) struct Spec {
     /// Whether device nodes on the container's writable layer work.
     pub(crate) devices_anywhere: bool,
     /// The pod's `/dev/shm`, the only source that is mounted in the shim's namespace instead of the
-    /// host's. A shim of protocol 0 drops this field; then all sources are resolved in its namespace.
+    /// host's.
     #[serde(default)]
     pub(crate) shm: Option<PathBuf>,
     /// The paths that the image declares as `VOLUME`, parents first.

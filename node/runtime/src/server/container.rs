@@ -8,8 +8,8 @@ use proto::cri::{ContainerConfig, ContainerEventType, LinuxContainerResources, N
 use tokio::sync::watch;
 
 use super::{
-    Container, Error, Runtime, State, devices, legacy, mount_sources, new_id, now, pod,
-    propagation, shim, store,
+    Container, Error, Runtime, State, devices, mount_sources, new_id, now, pod, propagation, shim,
+    store,
 };
 use crate::image::Image;
 use crate::message::{self, End, PidNamespace, Request, Running};
@@ -185,17 +185,6 @@ impl Runtime {
             move || runtime.spec(&container, &record, &pod)
         });
         let spec = spec.await??;
-        if pod.protocol == 0 {
-            let volumes = record
-                .config
-                .mounts
-                .iter()
-                .filter(|mount| mount.image.is_none());
-            let sources = volumes.map(|mount| Path::new(&mount.host_path));
-            if let Err(error) = legacy::copy_mounts(pod.shim, sources) {
-                tracing::warn!(pod = pod.id, %error, "failed to copy volume mounts to the pod's shim");
-            }
-        }
         let config = &record.config;
         let options = plan::security(config).namespace_options.unwrap_or_default();
         let pid = match options.pid() {
@@ -334,15 +323,7 @@ fn check_binary_variables(pod: &store::Pod, config: &ContainerConfig) -> Result<
 
 /// The AppArmor profile of a container, loaded and ready to be applied.
 fn apparmor_profile(pod: &store::Pod, config: &ContainerConfig) -> Result<Option<String>, Error> {
-    let takes_default = pod.protocol >= 2 && !pod.is_gvisor;
-    let profile =
-        crate::apparmor::profile(&plan::security(config), takes_default).map_err(Error::failed)?;
-    if profile.is_some() && pod.protocol < 2 {
-        return Err(Error::failed(
-            "the pod was started by a version of Pintle without AppArmor support: recreate the pod",
-        ));
-    }
-    Ok(profile)
+    crate::apparmor::profile(&plan::security(config), !pod.is_gvisor).map_err(Error::failed)
 }
 
 /// A container's cgroup path.

@@ -85,11 +85,6 @@ pub(super) fn cdi_edits(pod: &store::Pod, names: &[String]) -> Result<cdi::Edits
             "gVisor does not support the device nodes and hooks of CDI devices",
         ));
     }
-    if pod.protocol < 4 && (has_hooks || !edits.mounts.is_empty()) {
-        return Err(Error::failed(
-            "the pod was started by a version of Pintle without CDI support: recreate the pod",
-        ));
-    }
     if !pod.is_external
         && let Some(hook) = edits
             .hooks

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use proto::cri::ContainerEventType;
 use tokio::sync::watch;
 
-use super::{Container, Error, Pod, Runtime, State, container, legacy, now, retry, shim, store};
+use super::{Container, Error, Pod, Runtime, State, container, now, retry, shim, store};
 use crate::message::{Done, End, Request, Unrecorded};
 use crate::shim::files;
 
@@ -77,6 +77,7 @@ impl Runtime {
                 self.handle_shim_exit(&id).await;
             }
         }
+        self.stop_outdated().await;
         self.leave_bridge().await
     }
 
@@ -113,7 +114,7 @@ impl Runtime {
     }
 
     /// Their containers get their grace periods. `which` describes them in the log.
-    async fn stop_sandboxes(
+    pub(super) async fn stop_sandboxes(
         self: &Arc<Self>,
         sandboxes: &[String],
         which: &str,
@@ -135,7 +136,8 @@ impl Runtime {
         let stopped = futures::future::join_all(stops).await;
         let mut outcome = stopped.into_iter().collect::<Result<(), Error>>();
         for pod in sandboxes {
-            tracing::warn!(pod, "stopping a pod sandbox {which}");
+            let name = self.pod(pod).ok().map(|it| it.record.lock().name());
+            tracing::warn!(pod, name, "stopping a pod sandbox {which}");
             outcome = outcome.and(self.stop_pod(pod).await);
         }
         outcome
@@ -219,25 +221,10 @@ impl Runtime {
             |container: &Container| !matches!(*container.state.borrow(), State::Ended(..));
         let mut open = self.containers_of(pod);
         open.retain(|one| is_open(one) && (exited.is_empty() || one.record.lock().id == exited));
-        let (Ok(found), false) = (self.pod(pod), open.is_empty()) else {
-            return;
-        };
-        let state = self.paths.state(pod);
-        if found.record.lock().protocol == 0 {
-            for container in open {
-                let id = container.record.lock().id.clone();
-                let is_running = matches!(*container.state.borrow(), State::Running(_));
-                if id == exited || is_running && legacy::has_exited(&state, &id).await {
-                    // It may have exited, and been recorded, since the files were read.
-                    self.sync_exits(pod);
-                    if is_open(&container) {
-                        let running = files::read(&self.paths.container(&id)).0;
-                        self.record_exit(&container, running, unknown_end());
-                    }
-                }
-            }
+        if open.is_empty() {
             return;
         }
+        let state = self.paths.state(pod);
         // If the shim is gone, the watch ends and `handle_shim_exit` takes over.
         let unrecorded = shim::call::<Vec<Unrecorded>>(&state, &Request::Unrecorded).await;
         for Unrecorded {

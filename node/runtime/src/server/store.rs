@@ -49,6 +49,14 @@ pub(crate) struct Pod {
     pub(crate) is_gvisor: bool,
 }
 
+impl Pod {
+    /// `namespace/name`.
+    pub(crate) fn name(&self) -> String {
+        let metadata = self.config.metadata.clone().unwrap_or_default();
+        format!("{}/{}", metadata.namespace, metadata.name)
+    }
+}
+
 /// A container's persisted record.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Container {

@@ -202,6 +202,39 @@ async fn a_container_that_starts_after_a_restart_is_reported_as_running() {
 }
 
 #[tokio::test]
+async fn only_a_pod_whose_shim_is_too_old_is_stopped() {
+    /// The tag of the record's `protocol`. In protobuf, the last value of a field counts.
+    const PROTOCOL: u8 = 9 << 3;
+    let mut node = Node::start().await;
+    let mut containers = Vec::new();
+    for (name, protocol) in [("old", 3), ("recent", 4)] {
+        let config = node.pod_config(name);
+        let pod = node.pod(config).await;
+        let script = "trap 'exit 7' TERM; touch /up; while true; do sleep 0.01; done";
+        let container = node.run(&pod, shell(script)).await;
+        let has_trap = "until [ -e /up ]; do sleep 0.01; done";
+        node.exec(&container, has_trap).await;
+        containers.push(container);
+        let path = node.path("root/pods").join(&pod).join("record");
+        let mut record = std::fs::read(&path).unwrap();
+        record.extend([PROTOCOL, protocol]);
+        std::fs::write(path, record).unwrap();
+    }
+    assert_eq!(runtime::outdated_pods(&node.path("root")), ["default/old"]);
+
+    node.restart().await;
+    assert_eq!(node.status(&containers[0]).await.exit_code, 7);
+    assert_eq!(node.exec(&containers[1], "true").await.0, 0);
+    wait_for("one shim", || node.shims(), |shims| shims.len() == 1);
+    assert!(runtime::outdated_pods(&node.path("root")).is_empty());
+    let network = runtime::network::Settings::new(node.path("root/network"));
+    assert_eq!(network.bridged_pods(), Some(1));
+    let log = std::fs::read_to_string(node.path("server.log")).unwrap();
+    assert!(log.contains("default/old"), "{log}");
+    node.end().await;
+}
+
+#[tokio::test]
 async fn an_empty_record_costs_no_other_pod_its_files() {
     let mut node = Node::start().await;
     let config = node.pod_config("survivor");
