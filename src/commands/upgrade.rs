@@ -5,7 +5,6 @@
 //!                                                               └─ not ready ─▶ the old binary again
 //! ```
 
-mod addresses;
 mod affected;
 mod binary;
 mod checks;
@@ -27,9 +26,9 @@ use crate::operations::admin::{self, Admin};
 use crate::operations::backup::name::Kind;
 use crate::operations::backup::save::{self, Destination};
 use crate::operations::backup::target::Target;
-use crate::operations::cluster_record::{self, member_key};
+use crate::operations::cluster_record;
 use crate::running::report::Report;
-use crate::state::cluster_record::{ClusterRecord, LocalCopy};
+use crate::state::cluster_record::ClusterRecord;
 use crate::state::data_dir::{self, lock::Lock};
 use crate::state::release::Release;
 use launch::Launch;
@@ -95,6 +94,7 @@ impl Upgrade {
     async fn only_check(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let to = Release::own();
         let count = self.list_affected(to, out).await?;
+        Report::collect(&self.admin).await?.check_releases()?;
         ensure!(count == 0, "the new defaults of {to} affect the above");
         Ok(writeln!(
             out,
@@ -107,6 +107,7 @@ impl Upgrade {
         let pid = Lock::holder(&self.admin.data_dir)
             .context("pintle is not running here: start its present release")?;
         let from = binary::release(Path::new(&format!("/proc/{pid}/exe")))?;
+        from.check_peer("this machine")?;
         let found = affected::find(&self.admin, pid, from, to).await?;
         affected::write(&found, out)?;
         Ok(found.len())
@@ -124,7 +125,8 @@ impl Upgrade {
         if binary::are_equal(&staged, &launch.running)? {
             return Ok(writeln!(out, "This machine runs that binary already.")?);
         }
-        checks::not_finalized(&self.admin, to).await?;
+        from.check_peer("this machine")?;
+        checks::may_install(&self.admin, to).await?;
         let accepted = self.list_affected(to, out).await.and_then(|count| {
             ensure!(
                 count == 0 || self.accept_new_defaults,
@@ -139,9 +141,7 @@ impl Upgrade {
             checks::is_healthy(&self.admin).await,
             checks::has_turn(&self.admin, to).await,
             checks::keeps_settings(data_dir, to),
-            addresses::check(&self.admin, to).await,
         ])?;
-        warn_of_moves(to);
         if data_dir::is_server(data_dir) {
             match self.take_snapshot().await {
                 Ok(path) => writeln!(out, "saved {}", path.display())?,
@@ -158,7 +158,6 @@ impl Upgrade {
         binary::install(staged, &launch.executable)?;
         let Err(cause) = self.restart(&launch, true).await else {
             earlier.inspect(Record::delete_binary);
-            self.withdraw_entry(to).await?;
             writeln!(out, "upgraded this machine from {from} to {to}")?;
             return self.say_what_is_next(out).await;
         };
@@ -179,19 +178,14 @@ impl Upgrade {
         let data_dir = &self.admin.data_dir;
         let record =
             Record::read(data_dir)?.context("this machine has no upgrade that is not finalized")?;
-        checks::not_finalized(&self.admin, record.from).await?;
+        checks::may_install(&self.admin, record.from).await?;
         let launch = Launch::find(data_dir, self.restart_command.clone())?;
         let quorum = if launch.is_some() {
             checks::keeps_quorum(&self.admin).await
         } else {
             Ok(())
         };
-        self.heed([
-            quorum,
-            checks::keeps_settings(data_dir, record.from),
-            addresses::check(&self.admin, record.from).await,
-        ])?;
-        warn_of_moves(record.from);
+        self.heed([quorum, checks::keeps_settings(data_dir, record.from)])?;
         let launch = launch
             .or_else(|| Launch::of_crashed(data_dir, &record.executable, record.service.as_ref()?));
         let _signals = ignore_signals()?;
@@ -263,19 +257,7 @@ impl Upgrade {
         let Some(launch) = launch else {
             return Ok(());
         };
-        self.restart(launch, false).await?;
-        self.withdraw_entry(record.from).await
-    }
-
-    /// A release that does not know the cluster's record cannot correct this server's entry.
-    async fn withdraw_entry(&self, running: Release) -> anyhow::Result<()> {
-        let copy = LocalCopy::of_present_cluster(&self.admin.data_dir);
-        if copy.is_some() && running <= Release::UNRECORDED {
-            let store = self.admin.store()?;
-            let member = member_key(cluster_record::read(store.clone()).await?.member);
-            cluster_record::update(store, |it| drop(it.servers.remove(&member))).await?;
-        }
-        Ok(())
+        self.restart(launch, false).await
     }
 
     /// A process that `is_trial` is ended if it does not become ready. Any other may still get there.
@@ -327,14 +309,6 @@ impl Upgrade {
             out,
             "{rollback} undoes this, until you run {finalize}."
         )?)
-    }
-}
-
-fn warn_of_moves(release: Release) {
-    if release <= Release::UNRECORDED {
-        warn(&format!(
-            "move no volume to another node while {release} runs: it does not mark the old copy"
-        ));
     }
 }
 

@@ -4,7 +4,6 @@
 //! Each start adds what the roles and their bindings lack, as the API server's own writes, which no webhook sees. A
 //! failure is retried in the background and holds up no component.
 
-pub(crate) mod old_nodes;
 pub(crate) mod upgrade;
 
 use std::sync::Arc;

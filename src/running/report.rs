@@ -1,7 +1,7 @@
 //! The state of a cluster as one of its machines sees it, with its problems. It has what it can get when parts are down.
 
 mod addresses;
-mod nodes;
+pub(crate) mod nodes;
 mod pod_addresses;
 mod releases;
 mod servers;
@@ -30,7 +30,7 @@ use crate::state::data_dir::HERE;
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
 use crate::state::data_dir::lock::Lock;
 use crate::state::data_dir::rotation::Rotation;
-use crate::state::settings::floating::FloatingRecord;
+use crate::state::release::TooOld;
 use addresses::{AddressState, Addresses};
 use nodes::NodeState;
 use releases::MachineRelease;
@@ -151,14 +151,6 @@ impl Report {
         }
         report.releases = releases::of(&report.servers, &report.nodes, &report.recorded);
         report.next_upgrade = releases::next(&report.releases);
-        if !FloatingRecord::read(data_dir).cluster.pool.is_empty() {
-            report.problems.extend(
-                report
-                    .releases
-                    .iter()
-                    .filter_map(MachineRelease::pool_problem),
-            );
-        }
         report.find_problems(&findings, disk::problems(data_dir));
         match Rotation::is_unfinished(data_dir) {
             Ok(false) => {}
@@ -173,6 +165,12 @@ impl Report {
         Ok(report)
     }
 
+    /// Fails with the first machine that is too old, which may be a server without a Node that says nothing.
+    pub(crate) fn check_releases(&self) -> Result<(), TooOld> {
+        let mut machines = self.releases.iter();
+        machines.try_for_each(|it| it.release.check_peer(format!("{} {}", it.kind, it.name)))
+    }
+
     async fn read_api(admin: &Admin, report: &mut Report) -> anyhow::Result<Addresses> {
         let client = admin.api().await?;
         let read = async {
@@ -184,8 +182,6 @@ impl Report {
             let restoring = Vec::from_iter(jobs.iter().map(|it| it.label.as_str()));
             let missing = nodes::missing(&report.nodes, volumes, &restoring);
             report.problems.extend(missing);
-            let too_old = crate::running::rbac::old_nodes::problems(&client, &nodes).await?;
-            report.problems.extend(too_old);
             report.controller_manager = holder(&client, CONTROLLER_MANAGER).await?;
             report.scheduler = holder(&client, SCHEDULER).await?;
             Addresses::read(&client, &nodes).await

@@ -19,9 +19,16 @@ pub(crate) struct Release([u32; 3]);
 #[error("{0:?} is not the number of a release")]
 pub(crate) struct InvalidRelease(String);
 
+/// The named machine runs a release that this one cannot work beside.
+#[derive(Debug, thiserror::Error)]
+#[error("{0} runs a release before {oldest}: upgrade the cluster to {oldest} first, with the binary of that release", oldest = Release::OLDEST_PEER)]
+pub(crate) struct TooOld(pub(crate) String);
+
 impl Release {
     /// The last release that does not say what it is. Machines that are silent count as this one.
     pub(crate) const UNRECORDED: Self = Self([0, 1, 2]);
+    /// The oldest release that can run beside this one, and that a machine can be upgraded from or go back to.
+    pub(crate) const OLDEST_PEER: Self = Self([0, 1, 3]);
     /// The last release whose defaults put compatibility before safety.
     pub(crate) const BEFORE_SAFE_DEFAULTS: Self = Self([0, 1, 3]);
 
@@ -39,6 +46,14 @@ impl Release {
         let annotated = node["metadata"]["annotations"][ANNOTATION].as_str();
         let reported = runtime.and_then(|it| it.strip_prefix("pintle://"));
         reported.or(annotated)?.trim_matches('"').parse().ok()
+    }
+
+    /// Checks that a machine with this release can be in one cluster with this binary.
+    pub(crate) fn check_peer(self, machine: impl fmt::Display) -> Result<(), TooOld> {
+        match self < Self::OLDEST_PEER {
+            true => Err(TooOld(machine.to_string())),
+            false => Ok(()),
+        }
     }
 }
 
@@ -80,6 +95,7 @@ impl fmt::Display for Release {
 fn releases_are_ordered_by_their_numbers() {
     let release = |text: &str| text.parse::<Release>();
     assert!(release("0.1.10").unwrap() > release("0.1.9-rc.1").unwrap());
-    assert!(Release::own() > Release::UNRECORDED);
+    assert!(Release::own().check_peer("one").is_ok());
+    assert!(Release::UNRECORDED.check_peer("one").is_err());
     assert!(release("0.1").is_err() && release("v0.1.2").is_err());
 }

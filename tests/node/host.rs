@@ -104,16 +104,7 @@ fn the_server_is_process_1_of_a_container() {
     run("the_server_is_process_1_of_a_container", text);
 }
 
-#[test]
-fn an_upgrade_adopts_running_pods() {
-    if harness::released_binary().is_some() {
-        let start = "$ PINTLE=$PINTLE_RELEASED_BINARY host up data";
-        let text = start.to_owned() + include_str!("host/upgrade.txt");
-        run("an_upgrade_adopts_running_pods", &text);
-    }
-}
-
-/// This build alone, on a data directory in the first release's layout: with a runtime record but no node ID.
+/// On a data directory in the first release's layout: with a runtime record but no node ID.
 #[test]
 fn a_restart_adopts_running_pods() {
     let start = "$ mkdir data && printf embedded > data/pintle.runtime && host up data";

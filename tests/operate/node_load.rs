@@ -180,7 +180,7 @@ fn joined_and_hollow_nodes_open_the_same_watches_on_one_connection() {
 }
 
 #[test]
-fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
+fn the_roles_of_an_early_release_are_brought_up_to_date() {
     let Some(network) = Network::isolated() else {
         return;
     };
@@ -244,33 +244,12 @@ fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
     let opted_out = server.kubectl("get clusterrole system:aggregated-metrics-reader -o yaml");
     assert!(!opted_out.contains("verbs"), "{opted_out}");
     assert_admits_peer_at(&server, "10.244.99.2");
-    server.kubectl("get pods --as=system:kube-proxy");
-    server.kubectl("annotate node old pintle.io/policy-peers=1");
     wait_until(|| {
         server
             .try_kubectl("get pods --as=system:kube-proxy")
             .is_err()
     });
     assert_admits_peer_at(&server, "10.244.99.3");
-
-    // A node of 0.1.1 that joins later is reported until an administrator grants the permission.
-    server.kubectl(&format!(
-        "annotate node old pintle.io/policy-peers- {RELEASED_REPORT}"
-    ));
-    let is_reported = || {
-        let status = server.command(&server.program).arg("status").output();
-        String::from_utf8_lossy(&status.unwrap().stdout).contains("node old runs release 0.1.1")
-    };
-    assert!(is_reported());
-    server.await_kubectl(
-        "get events --field-selector=reason=NodeTooOld -o jsonpath={.items[0].involvedObject.name}",
-        "old",
-    );
-    server.kubectl("create clusterrole old-nodes --verb=list,watch --resource=pods");
-    server.kubectl(
-        "create clusterrolebinding old-nodes --clusterrole=old-nodes --user=system:kube-proxy",
-    );
-    wait_until(|| !is_reported());
 }
 
 /// Release 0.1.1 created a volume at its first mount.

@@ -28,7 +28,7 @@ fn a_binary_is_replaced_under_a_running_pod_and_one_that_crashes_is_rolled_back(
         .unwrap();
     let size = |machine: &harness::machines::Machine| machine.program.metadata().unwrap().len();
     let old = size(&one);
-    one.start(&["up", "--snapshot-retention=20"]);
+    one.start(&["up", "--snapshot-interval=6h"]);
     one.stop();
     one.start(&["up"]);
     one.import_image();
@@ -77,8 +77,11 @@ fn a_binary_is_replaced_under_a_running_pod_and_one_that_crashes_is_rolled_back(
 
     fs::write(&crashing, "#!/bin/sh\necho pintle 0.1.2\n").unwrap();
     let error = one.try_pintle(&["upgrade", "crashing"]).unwrap_err();
+    assert!(error.contains("go back to 0.1.3 first"), "{error}");
+    fs::write(&crashing, "#!/bin/sh\necho pintle 0.1.3\n").unwrap();
+    let error = one.try_pintle(&["upgrade", "crashing"]).unwrap_err();
     assert!(
-        error.contains("does not remember --snapshot-retention"),
+        error.contains("does not remember --snapshot-interval"),
         "{error}"
     );
     one.pintle(&["upgrade", "--finalize"]);
@@ -91,4 +94,31 @@ fn a_binary_is_replaced_under_a_running_pod_and_one_that_crashes_is_rolled_back(
         .map(|it| it.unwrap().file_name().into_string().unwrap());
     let copies = Vec::from_iter(names.filter(|it| it.contains("pintle-") && it != "pintle-data"));
     assert_eq!(copies, [""; 0]);
+}
+
+#[test]
+fn a_node_before_the_last_release_is_refused_by_name() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut one = network.machine("one", 0);
+    one.start(&["up", "--node-monitor-grace-period=10m"]);
+    one.apply(
+        "---
+{apiVersion: v1, kind: Node, metadata: {name: old}, status: {
+  conditions: [{type: Ready, status: 'True'}], nodeInfo: {containerRuntimeVersion: 'pintle://0.1.2'}}}",
+    );
+    let expected = "node old runs a release before 0.1.3: upgrade the cluster to 0.1.3 first";
+    let status = one.printed_status();
+    assert!(status.contains(expected), "{status}");
+    let error = one.try_pintle(&["upgrade", "--check"]).unwrap_err();
+    assert!(error.contains(expected), "{error}");
+    let two = network.machine("two", 0);
+    for role in ["node", "server"] {
+        let token = one.pintle(&["token", "create", "--role", role]);
+        let error = two
+            .try_pintle(&["join", "--token", token.trim()])
+            .unwrap_err();
+        assert!(error.contains(expected), "{role}: {error}");
+    }
 }

@@ -210,12 +210,9 @@ suites:
   - name: upgrade
     needs: [root, go]
     setup: package
-    sources: [tasks, harness, drills, node, tests/e2e, xtask/src/upgrade.rs, xtask/src/releases.rs]
+    sources: [tasks, harness, drills, tests/e2e, xtask/src/upgrade.rs, xtask/src/releases.rs]
     shards:
-      - {name: 0.1.3, minutes: 6, run: cargo xtask upgrade 0.1.3}
-      - {name: 0.1.2, minutes: 3, run: cargo xtask upgrade 0.1.2}
-      - {name: 0.1.1, minutes: 4, run: cargo xtask upgrade 0.1.1}
-      - {name: 0.1.0, minutes: 1, run: cargo xtask upgrade 0.1.0}
+      - {minutes: 6, run: cargo xtask upgrade}
 
   - name: drills
     needs: [root, go]

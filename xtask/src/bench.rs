@@ -143,8 +143,8 @@ fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
         .args(arguments)
         .env("PATH", path);
     if is_one_of(&["replace", "streams"]) && !has_flag(arguments, "--released") {
-        let [.., last] = &crate::releases::RELEASES;
-        let released = last.binary(workspace, crate::releases::Build::Optimized)?;
+        let released =
+            crate::releases::LAST.binary(workspace, crate::releases::Build::Optimized)?;
         command.arg("--released").arg(released);
     }
     crate::run_visibly(&mut command)

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use crate::releases::RELEASES;
+use crate::releases::LAST;
 use crate::{cargo, conda, run_quietly, run_visibly};
 
 /// `--all-targets` leaves out the targets with `test = false`, and makes cargo ignore `--test`.
@@ -75,7 +75,7 @@ fn doctests(workspace: &Path) -> anyhow::Result<()> {
 /// Lints the files that are not Rust. `go vet` compiles much of Kubernetes, so it skips the modules that are as they
 /// were in the last release.
 pub(crate) fn changed_scripts(workspace: &Path) -> anyhow::Result<()> {
-    scripts::run(workspace, RELEASES.last().map(|release| release.commit))
+    scripts::run(workspace, Some(LAST.commit))
 }
 
 /// Applies clippy's suggestions, and formats.

@@ -97,8 +97,8 @@ enum Task {
     },
     /// Install the real etcd and kubectl, and the Debian packages that tests need
     Peers,
-    /// Upgrade clusters with running pods from the earlier releases to this build (as root)
-    Upgrade(upgrade::Options),
+    /// Upgrade clusters with running pods from the last release to this build (as root)
+    Upgrade,
     /// Run every suite on the packaged binary, and record whether these sources can be released
     Qualify(qualify::Options),
 }
@@ -128,7 +128,7 @@ fn main() -> anyhow::Result<()> {
         Task::Kinds => kinds::run(&workspace),
         Task::Bench { arguments } => bench::run(&workspace, &arguments),
         Task::Peers => peers::run(&workspace),
-        Task::Upgrade(options) => upgrade::run(&workspace, &options),
+        Task::Upgrade => upgrade::run(&workspace),
         Task::Qualify(options) => qualify::run(&workspace, &options),
     }
 }

@@ -1,4 +1,4 @@
-//! The earlier releases (docs/operate/upgrades.md), and the cache of their binaries.
+//! The last release (docs/operate/upgrades.md), which a cluster can be upgraded from, and the cache of its binaries.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -23,33 +23,12 @@ pub(crate) enum Build {
     Any,
 }
 
-/// The oldest first.
-pub(crate) const RELEASES: [Release; 4] = [
-    Release {
-        version: "0.1.0",
-        commit: "565fbf1b2f91e7d25a528c05f032db57a3298838",
-    },
-    Release {
-        version: "0.1.1",
-        commit: "a2a95164ad9acca8463e4aa3806f632593ee3097",
-    },
-    Release {
-        version: "0.1.2",
-        commit: "3188665f2c479f64a5b11a71f77154663ee51a53",
-    },
-    Release {
-        version: "0.1.3",
-        commit: "1e08476e181ca32df4fda5b77fecf2ed2548decb",
-    },
-];
+pub(crate) const LAST: Release = Release {
+    version: "0.1.3",
+    commit: "1e08476e181ca32df4fda5b77fecf2ed2548decb",
+};
 
 impl Release {
-    pub(crate) fn is_last(&self) -> bool {
-        RELEASES
-            .last()
-            .is_some_and(|last| last.commit == self.commit)
-    }
-
     /// Its binary in the user's cache, which is built from its commit if it is missing.
     pub(crate) fn binary(&self, workspace: &Path, build: Build) -> anyhow::Result<PathBuf> {
         let directory = cache_home()?.join("pintle/releases").join(self.commit);

@@ -17,6 +17,7 @@ use crate::running::node_bootstrap::network::Network;
 use crate::running::node_bootstrap::own_node::{self, OwnNode};
 use crate::running::node_bootstrap::servers::Known;
 use crate::running::node_bootstrap::{credentials, removal};
+use crate::running::report::nodes;
 use crate::state::certificates::cluster_id;
 use crate::state::data_dir::rotation::{former_cas, remember_cas};
 use crate::state::settings::network::NetworkSettings;
@@ -226,6 +227,7 @@ async fn as_admin(
         is_admin: true,
     };
     if !credentials::exist(data_dir) {
+        nodes::check_releases(client).await?;
         node_name::check_free(admin.client, data_dir, &node.name, node.addresses.primary).await?;
     }
     removal::wait_until_past(admin.client, &node.name).await;
@@ -273,8 +275,13 @@ async fn with_token(
     let kubelet = requester(&client).obtain(Kind::Kubelet, previous).await?;
     let client = connect(&url, &ca, kubelet.auth())?;
     let proxy = requester(&client).obtain(Kind::Proxy, None).await?;
+    let as_proxy = connect(&url, &ca, proxy.auth())?;
+    let network = network.complete(&as_proxy).await?;
+    if previous.is_none() {
+        nodes::check_releases(&as_proxy).await?;
+    }
     Ok(Enrollment {
-        network: network.complete(&connect(&url, &ca, proxy.auth())?).await?,
+        network,
         is_new: previous.is_none(),
         proxy,
         serving: requester(&client).obtain(Kind::Serving, None).await?,

@@ -24,6 +24,7 @@ use crate::operations::cluster_record;
 use crate::operations::members::{self, register};
 use crate::running::local_node::node_name;
 use crate::running::node_bootstrap::shared_settings::Published;
+use crate::running::report::nodes;
 use crate::running::server_process::store_url::{self, Response};
 use crate::running::up_flags::UpFlags;
 use crate::running::up_flags::shared_flags::SharedFlags;
@@ -91,6 +92,7 @@ async fn add(up: &UpFlags, api_url: &str, mut peer: Peer) -> anyhow::Result<()> 
     };
     let pki = pki::ensure(&up.data_dir.join("pki"), &names, SystemTime::now())?;
     let client = admin_client(api_url, &pki).await?;
+    nodes::check_releases(&client).await?;
     check_network(up, &client).await?;
     up.adopt_floating(&client).await?;
     let Response { url, flags, keys } = store_url::request(&client).await?;

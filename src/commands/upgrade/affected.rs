@@ -52,6 +52,7 @@ pub(super) async fn find(
     let settings = Settings::of_process(pid)
         .with_context(|| format!("failed to read the settings of process {pid}"))?;
     let mut found = Vec::from_iter(machine::pod_network(data_dir, &settings)?);
+    found.extend(machine::outdated_pods(data_dir));
     let mut has_policies = None;
     if data_dir::is_server(data_dir) {
         let client = admin.api().await?;

@@ -24,8 +24,13 @@ use crate::state::settings::protections::gives_up;
 /// A server looks at the record every ten seconds.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// A finalized release may have written formats that earlier ones cannot read.
-pub(super) async fn not_finalized(admin: &Admin, release: Release) -> anyhow::Result<()> {
+/// What `--force` does not override. A finalized release may have written formats that earlier ones cannot read.
+pub(super) async fn may_install(admin: &Admin, release: Release) -> anyhow::Result<()> {
+    ensure!(
+        release >= Release::OLDEST_PEER,
+        "this binary cannot go back to {release}: go back to {0} first, and go on with the binary of {0}",
+        Release::OLDEST_PEER
+    );
     let stored = async {
         cluster_record::read(admin.store().ok()?)
             .await
@@ -54,6 +59,7 @@ pub(super) fn not_older(from: Release, to: Release) -> anyhow::Result<()> {
 
 pub(super) async fn is_healthy(admin: &Admin) -> anyhow::Result<()> {
     let mut report = Report::collect(admin).await?;
+    report.check_releases()?;
     // An upgrade touches no volume.
     report
         .problems
@@ -79,7 +85,7 @@ pub(super) async fn has_turn(admin: &Admin, to: Release) -> anyhow::Result<()> {
     .await?;
     let older = servers
         .iter()
-        .filter(|it| Release::of_node(it).unwrap_or(Release::UNRECORDED) < to);
+        .filter(|it| Release::of_node(it).is_none_or(|release| release < to));
     let older = Vec::from_iter(older.map(|it| text(it, "/metadata/name")));
     ensure!(
         older.is_empty(),
@@ -114,8 +120,8 @@ pub(super) async fn keeps_quorum(admin: &Admin) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// An earlier release goes by its flags where this one remembers them. Without them it would drop protections, stop
-/// encrypting and uploading, or delete what its default retention does not keep.
+/// An earlier release goes by its flags where this one remembers them. Without them it would drop protections, or
+/// take fewer snapshots.
 pub(super) fn keeps_settings(data_dir: &Path, release: Release) -> anyhow::Result<()> {
     let copy = LocalCopy::of_present_cluster(data_dir)
         .filter(|_| release <= Release::BEFORE_SAFE_DEFAULTS);
@@ -131,31 +137,16 @@ pub(super) fn keeps_settings(data_dir: &Path, release: Release) -> anyhow::Resul
         None => Settings::of(own.arguments.clone(), Path::new("")),
     };
     let given = given.context("failed to read the server's settings")?;
-    // With the last release that forgets each.
     let of_snapshots = [
-        (
-            "/interval",
-            "snapshot-interval",
-            Release::BEFORE_SAFE_DEFAULTS,
-        ),
-        (
-            "/pointInTimeRestore",
-            "point-in-time-restore",
-            Release::BEFORE_SAFE_DEFAULTS,
-        ),
-        ("/recipients", "snapshot-recipient", Release::UNRECORDED),
-        ("/retention", "snapshot-retention", Release::UNRECORDED),
-        ("/s3/bucket", "s3-bucket", Release::UNRECORDED),
-        ("/snapshotDir", "snapshot-dir", Release::UNRECORDED),
+        ("/interval", "snapshot-interval"),
+        ("/pointInTimeRestore", "point-in-time-restore"),
     ];
     let is_set = |field| {
         own.snapshots
             .pointer(field)
             .is_some_and(|it| !it.is_null() && *it != false)
     };
-    let forgotten = of_snapshots
-        .into_iter()
-        .filter(|it| release <= it.2 && is_set(it.0));
+    let forgotten = of_snapshots.into_iter().filter(|it| is_set(it.0));
     let protections = own.protections();
     let of_api_server = given.api_server();
     let is_omitted = |name: &&str| of_api_server.iter().all(|it| it.name != *name);

@@ -22,7 +22,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::running::local_node::daemons::Kind;
 use crate::running::local_node::identity::NodeId;
-use crate::running::rbac::old_nodes;
 use crate::state::settings::addons::{Addon, Enabled};
 
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
@@ -124,8 +123,7 @@ impl Controllers {
             Arc::new(LoadBalancers { is_enabled }),
         ];
         let controlling = supervise(controllers, self.client.clone(), term.clone());
-        let warning = term.run_until_cancelled(old_nodes::warn(self.client.clone()));
-        tokio::join!(term.run_until_cancelled(publishing), warning, controlling);
+        tokio::join!(term.run_until_cancelled(publishing), controlling);
         self.leading.send_replace(false);
     }
 

@@ -275,7 +275,6 @@ pub(crate) fn start(
 }
 
 fn worker_context(client: Client, annotations: NodeAnnotations) -> addon_agents::Context {
-    annotations.set(crate::running::rbac::upgrade::ANNOTATION, Some(&1));
     addon_agents::Context {
         client,
         annotations,

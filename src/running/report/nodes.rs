@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 
 use addons::local_volume::{self, Volume};
 use addons::network_policy;
-use reconcile::call::{array, text};
+use anyhow::Context as _;
+use kube::Client;
+use reconcile::call::{self, array, text};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -15,7 +17,7 @@ use crate::operations::join_token::objects::annotation;
 use crate::running::local_node::node_network;
 use crate::running::node_bootstrap::duplicate;
 use crate::state::data_dir::HERE;
-use crate::state::release::Release;
+use crate::state::release::{Release, TooOld};
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -78,10 +80,30 @@ impl NodeState {
         });
         not_ready
             .into_iter()
+            .chain(self.check_release().err().map(|it| it.to_string()))
             .chain(duplicated)
             .chain(short)
             .chain(reported)
     }
+
+    /// A node that is down does not count: it may come back with any release.
+    fn check_release(&self) -> Result<(), TooOld> {
+        let running = self.release.filter(|_| self.is_ready);
+        running.map_or(Ok(()), |it| it.check_peer(format!("node {}", self.name)))
+    }
+}
+
+/// Keeps a machine from joining a cluster in which a node is too old. One page tells, and bounds the cost of a join.
+pub(crate) async fn check_releases(client: &Client) -> anyhow::Result<()> {
+    let page = match call::get(client, "/api/v1/nodes?limit=100").await {
+        // The cluster is not Pintle's.
+        Err(error) if error.code() == Some(403) => return Ok(()),
+        page => page.context("failed to list the nodes")?,
+    };
+    for node in array(&page, "/items") {
+        NodeState::of(node).check_release()?;
+    }
+    Ok(())
 }
 
 /// The problem of a running node whose Node was deleted. A kubelet registers only when it starts.

@@ -13,26 +13,7 @@ pub(crate) struct MachineRelease {
     pub(crate) name: String,
     pub(crate) release: Release,
     /// `server` or `node`.
-    kind: &'static str,
-}
-
-impl MachineRelease {
-    /// What goes wrong on this machine in a cluster with an address pool. An edit of the pool's ConfigMap, a late join
-    /// and a replaced binary all get past the check of the flag.
-    pub(super) fn pool_problem(&self) -> Option<String> {
-        if self.release > Release::UNRECORDED {
-            return None;
-        }
-        let effect = if self.kind == "server" {
-            "serves internal Gateways and IngressClasses on its own addresses"
-        } else {
-            "gets no traffic of Services with externalTrafficPolicy Local"
-        };
-        Some(format!(
-            "{} {} runs release {}, which ignores the address pool, so it {effect}: upgrade it",
-            self.kind, self.name, self.release
-        ))
-    }
+    pub(super) kind: &'static str,
 }
 
 /// In the order of an upgrade. Nodes that are not Pintle's are left out, and so is all that is unknown while this
@@ -83,16 +64,4 @@ pub(super) fn next(machines: &[MachineRelease]) -> Option<String> {
         .iter()
         .find(|it| it.release < newest)
         .map(|it| it.name.clone())
-}
-
-#[test]
-fn only_a_release_without_floating_addresses_is_a_problem_for_a_pool() {
-    let server = |release| MachineRelease {
-        name: "one".to_owned(),
-        release,
-        kind: "server",
-    };
-    assert_eq!(server(Release::own()).pool_problem(), None);
-    let problem = server(Release::UNRECORDED).pool_problem().unwrap();
-    assert!(problem.contains("internal Gateways"), "{problem}");
 }

@@ -11,11 +11,12 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, Client};
 use reconcile::informer::wait_for;
 use reconcile::{Error, FailureLog, call};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::running::up_flags::shared_flags::SharedFlags;
 use crate::state::key_digests::KeyDigests;
+use crate::state::release::TooOld;
 
 const COLLECTION: &str = "/api/v1/namespaces/kube-system/configmaps";
 const NAME: &str = "pintle-store-url";
@@ -27,9 +28,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// What a running server returns.
 pub(crate) struct Response {
     pub(crate) url: String,
-    /// Empty from release a2a9516.
     pub(crate) flags: SharedFlags,
-    /// `None` from releases up to 0.1.2.
+    /// `None` if the server has failed to read them.
     pub(crate) keys: Option<KeyDigests>,
 }
 
@@ -56,7 +56,16 @@ pub(crate) async fn request(client: &Client) -> anyhow::Result<Response> {
         }
     };
     withdraw(client).await;
-    response.context("failed to get the store's address from the server")
+    let map = response.context("failed to get the store's address from the server")?;
+    let url = call::text(&map, "/data/url").to_owned();
+    // Nothing else gives an old server away if it has no Node.
+    let keys = map["data"]["keys"].as_str();
+    let keys = keys.ok_or_else(|| TooOld(format!("the server at {url}")))?;
+    Ok(Response {
+        url,
+        flags: serde_json::from_str(call::text(&map, "/data/flags")).unwrap_or_default(),
+        keys: serde_json::from_str(keys).unwrap_or_default(),
+    })
 }
 
 /// Completes when a request is waiting for its response.
@@ -95,16 +104,13 @@ async fn withdraw(client: &Client) {
     let _ = call::delete(client, &path(), &json!({})).await;
 }
 
-async fn poll(client: &Client) -> Result<Option<Response>, Error> {
+/// The ConfigMap, once it has the response.
+async fn poll(client: &Client) -> Result<Option<Value>, Error> {
     let Some(map) = call::find(client, COLLECTION, NAME).await? else {
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": NAME}});
         return call::create(client, COLLECTION, &map).await.map(|_| None);
     };
-    Ok(map["data"]["url"].as_str().map(|url| Response {
-        url: url.to_owned(),
-        flags: serde_json::from_str(call::text(&map, "/data/flags")).unwrap_or_default(),
-        keys: serde_json::from_str(call::text(&map, "/data/keys")).unwrap_or_default(),
-    }))
+    Ok(map["data"]["url"].is_string().then_some(map))
 }
 
 fn path() -> String {

@@ -15,9 +15,7 @@ use reconcile::call;
 use super::UpFlags;
 use crate::host::container;
 use crate::running::node_bootstrap::discovery::when_authorized;
-use crate::state::cluster_record::LocalCopy;
 use crate::state::data_dir::membership::Membership;
-use crate::state::release::Release;
 use crate::state::settings::addons::Addon;
 use crate::state::settings::floating::FloatingRecord;
 
@@ -70,34 +68,10 @@ impl UpFlags {
             "a rootless cluster cannot have floating addresses"
         );
         let peer = Membership::read(&self.data_dir)?.peer;
-        let other_servers = peer.map_or(0, |it| it.others.len());
-        if known.pool.is_empty() && !new.pool.is_empty() {
-            self.check_releases(other_servers)?;
-        }
+        let has_peers = peer.is_some_and(|it| !it.others.is_empty());
         let links = probe::links().context("failed to list this machine's links")?;
         self.check_pool(&new.pool, &links)?;
-        self.check_api_addresses(&new.api, &links, other_servers > 0)
-    }
-
-    /// An older server would serve every Gateway at its own addresses, and as the leader renumber the Services.
-    /// Releases up to 0.1.2 have no entry in the cluster's record.
-    fn check_releases(&self, other_servers: usize) -> anyhow::Result<()> {
-        let upgraded = LocalCopy::of_present_cluster(&self.data_dir).map_or(0, |copy| {
-            let others = copy
-                .record
-                .servers
-                .iter()
-                .filter(|(member, _)| **member != copy.member);
-            others
-                .filter(|(_, it)| it.release > Release::UNRECORDED)
-                .count()
-        });
-        ensure!(
-            upgraded >= other_servers,
-            "--address-pool needs a release after {} on all servers, and this server has seen one on {upgraded} of the {other_servers} others: start without the flag, and add it when `pintle status` shows them upgraded",
-            Release::UNRECORDED
-        );
-        Ok(())
+        self.check_api_addresses(&new.api, &links, has_peers)
     }
 
     fn check_pool(&self, pool: &Pool, links: &[Link]) -> anyhow::Result<()> {

@@ -85,11 +85,6 @@ impl FloatingRecord {
             .unwrap_or_default()
     }
 
-    /// Whether this server has ever known floating addresses.
-    pub(crate) fn exists(data_dir: &Path) -> bool {
-        data_dir.join(FILE).exists()
-    }
-
     /// Writes it unless it is unchanged.
     pub(crate) fn write(&self, data_dir: &Path) -> anyhow::Result<()> {
         if *self == Self::read(data_dir) {

@@ -53,12 +53,6 @@ fn one_servers_flag_gives_an_existing_cluster_its_address_and_another_removes_it
     );
 
     lan.machines[1].stop();
-    // Without its copy of the record, the server knows no more of the other one than it would of release 0.1.2.
-    lan.machines[1].shell("rm -f pintle-data/pintle.cluster");
-    let error = lan.machines[1]
-        .try_pintle(&["up", "--no-node", "--address-pool=10.99.0.110"])
-        .unwrap_err();
-    assert!(error.contains("0 of the 1 others"), "{error}");
     lan.machines[1].start(&["up", "--no-node", &flag]);
     lan.save_kubeconfig(1);
     wait_until(|| lan.first().log().contains("does not listen on, restarting"));

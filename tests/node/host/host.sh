@@ -10,10 +10,8 @@ up) # DIRECTORY [FLAG...]: starts a cluster, and prints why if it does not come 
   shift
   echo "$directory" >>directories
   : >out
-  # A purge would keep the snapshot that is due after two minutes. The first release has no such flag.
-  if [ "$PINTLE" != "${PINTLE_RELEASED_BINARY:-}" ]; then
-    set -- --snapshot-interval=0 "$@"
-  fi
+  # A purge would keep the snapshot that is due after two minutes.
+  set -- --snapshot-interval=0 "$@"
   "$PINTLE" up --node-name=one --data-dir "$directory" "$@" >>out 2>>log </dev/null &
   process=$!
   for _ in $(seq 2400); do

@@ -1,8 +1,5 @@
 //! What the gateway's own tests cannot show of entry points and TLSRoutes: Services, status, and CRDs.
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
-
 use super::*;
 
 const POOL: &str = "--address-pool=10.99.0.200-10.99.0.201";
@@ -70,20 +67,10 @@ fn check_tls_route(server: &Machine, version: &str) {
     );
 }
 
-/// Release 0.1.2 would serve every Gateway at the node's address.
-fn check_downgrade_is_refused(server: &Machine) {
-    let older = server.directory().join("older");
-    fs::write(&older, "#!/bin/sh\necho pintle 0.1.2\n").unwrap();
-    fs::set_permissions(&older, fs::Permissions::from_mode(0o755)).unwrap();
-    let downgrade = || server.try_pintle(&["upgrade", "older"]).unwrap_err();
-    let error = downgrade();
-    assert!(error.contains("holds no floating addresses"), "{error}");
-
+/// A Gateway that had an address of its own must not fall back on the node's.
+fn check_loss_of_the_pool(server: &Machine) {
     server.kubectl(r#"patch configmap -n kube-system pintle-addresses -p {"data":{"pool":""}}"#);
     await_event(server, "the address pool is gone");
-    let expected = "would publish Gateway/default/late, Gateway/default/outer on";
-    let is_refused = eventually(DEADLINE, || downgrade().contains(expected));
-    assert!(is_refused, "{}", downgrade());
     let at_node = fetch((server.address, 80).into(), "late", "/");
     assert!(at_node.unwrap().contains(" 404 "));
 }
@@ -161,5 +148,5 @@ fn gateways_share_the_node_until_a_pool_gives_each_an_address() {
         "get endpointslices -n kube-system -l kubernetes.io/service-name={INNER_SERVICE} -o name"
     );
     server.await_kubectl(&slices, "");
-    check_downgrade_is_refused(&server);
+    check_loss_of_the_pool(&server);
 }

@@ -15,7 +15,7 @@ use serde_json::json;
 
 use crate::images::{Image, stand_ins};
 use crate::local_cluster::Host;
-use crate::releases::{Build, RELEASES};
+use crate::releases::{Build, LAST};
 use crate::{isolation, peers, process, run_quietly, upgrade};
 
 const IMAGE: &str = "localhost/busybox:1";
@@ -53,9 +53,8 @@ struct Setup<'a> {
 
 pub(super) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     let options = Options::parse_from(arguments);
-    let [.., release] = &RELEASES;
     // Also outside the namespaces, where it can be built.
-    let released = upgrade::binary(workspace, release, Build::Optimized)?;
+    let released = upgrade::binary(workspace, Build::Optimized)?;
     let Some(pintle) = isolation::binary() else {
         return isolation::enter(workspace, options.pintle.as_deref());
     };
@@ -79,7 +78,7 @@ pub(super) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
         has_private_files: true,
     };
     let baseline = Setup {
-        label: release.version,
+        label: LAST.version,
         host: &released,
         has_private_files: false,
         ..private
@@ -101,7 +100,7 @@ pub(super) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
     writeln!(
         out,
         "\nWith private files, the answer takes {ratio:.2} times as long as with {}.\n",
-        release.version
+        LAST.version
     )?;
     writeln!(
         out,

@@ -31,6 +31,18 @@ pub(super) fn uploads(data_dir: &Path, settings: &Settings) -> anyhow::Result<Op
     }))
 }
 
+/// Pods whose shim is too old for the new runtime.
+pub(super) fn outdated_pods(data_dir: &Path) -> impl Iterator<Item = Affected> + use<> {
+    let names = runtime::outdated_pods(&data_dir.join("runtime"));
+    names.into_iter().map(|name| {
+        Affected::new(
+            format!("Pod {name}"),
+            "a release before 0.1.2 has started it, so the upgrade restarts it",
+            "To choose the moment yourself, recreate the pod before the upgrade.",
+        )
+    })
+}
+
 /// Pods on a network that the node has taken from the host's CNI files.
 pub(super) fn pod_network(
     data_dir: &Path,

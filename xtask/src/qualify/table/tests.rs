@@ -130,6 +130,7 @@ fn every_suite_has_a_shard() {
             "ci --long",
             "lint",
             "audit",
+            "upgrade",
             "guest --partition",
             "guest --quick-start",
         ]
@@ -140,12 +141,8 @@ fn every_suite_has_a_shard() {
 }
 
 #[test]
-fn every_fuzz_target_release_and_topic_has_one_shard() {
+fn every_fuzz_target_and_topic_has_one_shard() {
     assert_eq!(operands_of("fuzz"), possible_values("fuzz", "targets"));
-    assert_eq!(
-        operands_of("upgrade"),
-        possible_values("upgrade", "releases")
-    );
     // A generated topic has only a recording.
     let directories = ["scenarios", "recording"].map(|it| format!("tests/clusterdiff/{it}"));
     let files = files(&workspace(), &directories).unwrap();
