@@ -275,7 +275,7 @@ fn image_self_rejects_bad_input_and_writes_nothing() {
 }
 
 #[test]
-fn image_self_keeps_the_default_name_of_earlier_releases() {
+fn image_self_is_named_after_the_release() {
     let directory = tempfile::tempdir().unwrap();
     let script = "\"$0\" image self --output image.tar; tar -xOf image.tar index.json";
     let mut shell = std::process::Command::new("sh");
@@ -287,7 +287,5 @@ fn image_self_keeps_the_default_name_of_earlier_releases() {
         name,
         concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"))
     );
-    for name in [name, "localhost/pintle:0.1.0"] {
-        assert!(index.contains(&format!("\"{name}\"")), "{index}");
-    }
+    assert!(index.contains(&format!("\"{name}\"")), "{index}");
 }

@@ -11,9 +11,6 @@ use crate::clients::image_import::import_archive;
 use crate::running::own_image::{VERSIONED_NAME, write};
 use crate::running::roles;
 
-/// The default of the releases 0.1.0 and 0.1.1, which manifests refer to. It is added to [`VERSIONED_NAME`], but not printed.
-const DEFAULT_ALIAS: &str = "localhost/pintle:0.1.0";
-
 /// The flags of `pintle image self`.
 #[derive(clap::Args)]
 pub(super) struct Own {
@@ -33,10 +30,7 @@ impl Own {
     /// Builds the image and prints its names.
     pub(super) async fn run(&self, image: &Image, out: &mut dyn Write) -> anyhow::Result<()> {
         let names = self.names()?;
-        let is_default = self.tag.is_empty() && self.kubeadm.is_none();
-        let alias = is_default.then(|| DEFAULT_ALIAS.to_owned());
-        self.store(image, &Vec::from_iter(names.iter().cloned().chain(alias)))
-            .await?;
+        self.store(image, &names).await?;
         Ok(writeln!(out, "{}", names.join("\n"))?)
     }
 

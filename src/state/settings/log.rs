@@ -28,7 +28,6 @@ const TOKEN_SCHEME: &str = "store::auth::scheme";
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(crate) enum Level {
     Error,
-    #[value(alias = "warning")]
     Warn,
     Info,
     Debug,
@@ -41,12 +40,7 @@ pub(crate) struct LogFlags {
     #[arg(long, value_name = "LEVEL", default_value = "warn", ignore_case = true)]
     log_level: Level,
     /// Format of the log on stderr, for all roles and daemons
-    #[arg(
-        long,
-        alias = "logging-format",
-        value_name = "FORMAT",
-        default_value = "text"
-    )]
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
     log_format: Format,
 }
 
