@@ -31,8 +31,7 @@ pub use age::human_duration;
 pub use column::Column;
 pub use custom::ColumnError;
 
-use column::{AGE, CREATED, NAME};
-use get::Get as _;
+use column::{AGE, CREATED, NAME, Spec};
 
 /// How much of the object each row includes (`includeObject`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -80,17 +79,14 @@ pub struct Printer(Kind);
 
 #[derive(Clone, Debug)]
 enum Kind {
-    Builtin(&'static Builtin),
+    /// Has no columns of its own.
+    Default,
+    /// Its rows have conditions (`Completed`) beside their cells.
+    Pod,
+    /// Its rows depend on the other items of the list.
+    StorageClass,
+    Other(&'static [Spec]),
     Custom(Vec<custom::CustomColumn>),
-}
-
-/// The columns of a built-in kind.
-#[derive(Debug)]
-struct Builtin {
-    columns: &'static [Column],
-    cells: fn(&Value, &RowContext<'_>) -> Vec<Value>,
-    /// The conditions of a row (`Completed`), beside its cells.
-    conditions: Option<fn(&Value) -> Option<Value>>,
 }
 
 /// The inputs of a row besides its object.
@@ -104,29 +100,11 @@ impl Printer {
     /// The printer of a built-in kind. Kinds without their own columns show name and creation time.
     #[must_use]
     pub fn builtin(group: &str, kind: &str) -> Self {
-        let found = match group {
-            "" => core(kind),
-            "apps" => apps::kind(kind),
-            "batch" => jobs::kind(kind),
-            "autoscaling" => autoscaling::kind(kind),
-            "policy" => apps::policy(kind),
-            "networking.k8s.io" => network::kind(kind),
-            "discovery.k8s.io" => services::discovery(kind),
-            "events.k8s.io" => events::kind(kind),
-            "storage.k8s.io" => storage::classes(kind),
-            "node.k8s.io" | "coordination.k8s.io" | "scheduling.k8s.io" => nodes::around(kind),
-            "rbac.authorization.k8s.io" => config::bindings(kind),
-            "certificates.k8s.io" => certificates::kind(kind),
-            "admissionregistration.k8s.io" => admission::kind(kind),
-            "flowcontrol.apiserver.k8s.io" => admission::flow(kind),
-            "resource.k8s.io" => resource::kind(kind),
-            "apiextensions.k8s.io" | "apiregistration.k8s.io" | "storagemigration.k8s.io" => {
-                config::servers(kind)
-            }
-            "metrics.k8s.io" => metrics::kind(kind),
-            _ => None,
-        };
-        Self(Kind::Builtin(found.unwrap_or(&DEFAULT)))
+        Self(match (group, kind) {
+            ("", "Pod") => Kind::Pod,
+            ("storage.k8s.io", "StorageClass") => Kind::StorageClass,
+            _ => specs_of(group, kind).map_or(Kind::Default, Kind::Other),
+        })
     }
 
     /// The printer for a CRD version's `additionalPrinterColumns`; without any it shows the age. A malformed JSONPath
@@ -140,30 +118,26 @@ impl Printer {
     /// Whether the kind has no columns of its own.
     #[must_use]
     pub fn is_default(&self) -> bool {
-        matches!(self.0, Kind::Builtin(kind) if std::ptr::eq(kind, &raw const DEFAULT))
+        matches!(self.0, Kind::Default)
     }
 
     /// Returns the column definitions.
     #[must_use]
     pub fn columns(&self) -> Vec<Column> {
-        match &self.0 {
-            Kind::Builtin(kind) => kind.columns.to_vec(),
-            Kind::Custom(columns) => {
-                let own = columns.iter().map(|column| column.column.clone());
-                std::iter::once(NAME).chain(own).collect()
-            }
-        }
+        let (builtin, custom) = self.parts();
+        let custom = custom.iter().map(|it| it.column.clone());
+        builtin.iter().map(Spec::definition).chain(custom).collect()
     }
 
     /// Builds a Table. The resource version, `continue` and remaining item count are copied from `metadata`, which is
     /// the list's or the single object's.
     #[must_use]
     pub fn table(&self, items: &[Value], metadata: &Value, options: Options) -> Value {
-        let moment = RowContext {
+        let context = RowContext {
             now: options.now,
             default_class: self.default_class(items, options.list),
         };
-        let rows = items.iter().map(|item| self.row(item, &moment, options));
+        let rows = items.iter().map(|item| self.row(item, &context, options));
         let rows: Vec<Value> = rows.collect();
         let columns = if options.headers {
             self.columns().iter().map(Column::to_value).collect()
@@ -204,21 +178,20 @@ impl Printer {
     /// One row of [`Self::table`], for tables that are written row by row. `default` is [`Self::default_of`] all items.
     #[must_use]
     pub fn single_row(&self, item: &Value, default: Option<&str>, options: Options) -> Value {
-        let moment = RowContext {
+        let context = RowContext {
             now: options.now,
             default_class: default,
         };
-        self.row(item, &moment, options)
+        self.row(item, &context, options)
     }
 
-    fn row(&self, item: &Value, moment: &RowContext<'_>, options: Options) -> Value {
-        let (cells, conditions) = match &self.0 {
-            Kind::Builtin(kind) => {
-                let reported = kind.conditions.and_then(|reported| reported(item));
-                ((kind.cells)(item, moment), reported)
-            }
-            Kind::Custom(columns) => (custom::cells(columns, item, moment), None),
-        };
+    fn row(&self, item: &Value, context: &RowContext<'_>, options: Options) -> Value {
+        let (builtin, custom) = self.parts();
+        let mut cells = Vec::with_capacity(builtin.len() + custom.len());
+        for column in builtin {
+            column.push_cell(item, context, &mut cells);
+        }
+        cells.extend(custom.iter().map(|column| column.cell(item, context)));
         // An annotation marks the bookmark that ends a watch's initial events.
         let ends = item["metadata"]["annotations"]["k8s.io/initial-events-end"] == "true";
         let object = match options.include {
@@ -228,11 +201,24 @@ impl Printer {
         };
         let mut row = Map::new();
         row.insert("cells".into(), cells.into());
-        if let Some(conditions) = conditions {
+        if matches!(self.0, Kind::Pod)
+            && let Some(conditions) = pods::completed(item)
+        {
             row.insert("conditions".into(), conditions);
         }
         row.insert("object".into(), object);
         row.into()
+    }
+
+    /// The built-in columns, and the custom ones that follow them.
+    fn parts(&self) -> (&'static [Spec], &[custom::CustomColumn]) {
+        match &self.0 {
+            Kind::Default => (DEFAULT, &[]),
+            Kind::Pod => (pods::POD, &[]),
+            Kind::StorageClass => (storage::CLASS, &[]),
+            Kind::Other(columns) => (*columns, &[]),
+            Kind::Custom(columns) => (&[NAME], columns.as_slice()),
+        }
     }
 
     fn default_class<'a>(&self, items: &'a [Value], list: bool) -> Option<&'a str> {
@@ -241,7 +227,7 @@ impl Printer {
     }
 
     fn has_default(&self, list: bool) -> bool {
-        list && matches!(self.0, Kind::Builtin(kind) if std::ptr::eq(kind, &raw const storage::CLASS))
+        list && matches!(self.0, Kind::StorageClass)
     }
 }
 
@@ -276,38 +262,78 @@ fn version(beta: bool) -> &'static str {
     }
 }
 
-fn core(kind: &str) -> Option<&'static Builtin> {
-    pods::kind(kind)
-        .or_else(|| services::kind(kind))
-        .or_else(|| nodes::kind(kind))
-        .or_else(|| storage::kind(kind))
-        .or_else(|| config::kind(kind))
-        .or_else(|| events::kind(kind))
-        .or_else(|| apps::core(kind))
+fn specs_of(group: &str, kind: &str) -> Option<&'static [Spec]> {
+    Some(match (group, kind) {
+        ("", "PodTemplate") => pods::TEMPLATE,
+        ("", "ReplicationController") => apps::REPLICATION_CONTROLLER,
+        ("", "Service") => services::SERVICE,
+        ("", "Endpoints") => services::ENDPOINTS,
+        ("", "Node") => nodes::NODE,
+        ("", "ComponentStatus") => nodes::COMPONENT_STATUS,
+        ("", "PersistentVolume") => storage::VOLUME,
+        ("", "PersistentVolumeClaim") => storage::CLAIM,
+        ("", "Namespace") => config::NAMESPACE,
+        ("", "Secret") => config::SECRET,
+        ("", "ConfigMap") => config::CONFIG_MAP,
+        ("", "ServiceAccount") => AGED,
+        ("", "ResourceQuota") => config::QUOTA,
+        ("", "Event") => events::EVENT,
+        ("admissionregistration.k8s.io", "MutatingWebhookConfiguration") => admission::WEBHOOKS,
+        ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration") => admission::WEBHOOKS,
+        ("admissionregistration.k8s.io", "MutatingAdmissionPolicy") => admission::MUTATING_POLICY,
+        ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy") => {
+            admission::VALIDATING_POLICY
+        }
+        ("admissionregistration.k8s.io", "MutatingAdmissionPolicyBinding") => admission::BINDING,
+        ("admissionregistration.k8s.io", "ValidatingAdmissionPolicyBinding") => admission::BINDING,
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => config::CRD,
+        ("apiregistration.k8s.io", "APIService") => config::API_SERVICE,
+        ("apps", "ReplicaSet") => apps::REPLICA_SET,
+        ("apps", "Deployment") => apps::DEPLOYMENT,
+        ("apps", "StatefulSet") => apps::STATEFUL_SET,
+        ("apps", "DaemonSet") => apps::DAEMON_SET,
+        ("apps", "ControllerRevision") => apps::REVISION,
+        ("autoscaling", "HorizontalPodAutoscaler") => autoscaling::AUTOSCALER,
+        ("autoscaling", "Scale") => autoscaling::SCALE,
+        ("batch", "Job") => jobs::JOB,
+        ("batch", "CronJob") => jobs::CRON_JOB,
+        ("certificates.k8s.io", "CertificateSigningRequest") => certificates::SIGNING_REQUEST,
+        ("certificates.k8s.io", "ClusterTrustBundle") => certificates::TRUST_BUNDLE,
+        ("certificates.k8s.io", "PodCertificateRequest") => certificates::POD_REQUEST,
+        ("coordination.k8s.io", "Lease") => nodes::LEASE,
+        ("discovery.k8s.io", "EndpointSlice") => services::ENDPOINT_SLICE,
+        ("events.k8s.io", "Event") => events::EVENT,
+        ("flowcontrol.apiserver.k8s.io", "FlowSchema") => admission::FLOW_SCHEMA,
+        ("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration") => admission::PRIORITY_LEVEL,
+        ("metrics.k8s.io", "NodeMetrics") => metrics::NODE,
+        ("metrics.k8s.io", "PodMetrics") => metrics::POD,
+        ("networking.k8s.io", "Ingress") => network::INGRESS,
+        ("networking.k8s.io", "IngressClass") => network::INGRESS_CLASS,
+        ("networking.k8s.io", "NetworkPolicy") => network::POLICY,
+        ("networking.k8s.io", "ServiceCIDR") => network::SERVICE_CIDR,
+        ("networking.k8s.io", "IPAddress") => network::IP_ADDRESS,
+        ("node.k8s.io", "RuntimeClass") => nodes::RUNTIME_CLASS,
+        ("policy", "PodDisruptionBudget") => apps::DISRUPTION_BUDGET,
+        ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => config::ROLE_BINDING,
+        ("resource.k8s.io", "DeviceClass" | "ResourceClaimTemplate") => AGED,
+        ("resource.k8s.io", "ResourceClaim") => resource::CLAIM,
+        ("resource.k8s.io", "ResourceSlice") => resource::SLICE,
+        ("resource.k8s.io", "DeviceTaintRule") => resource::TAINT_RULE,
+        ("scheduling.k8s.io", "PriorityClass") => nodes::PRIORITY_CLASS,
+        ("storage.k8s.io", "VolumeAttributesClass") => storage::ATTRIBUTES_CLASS,
+        ("storage.k8s.io", "VolumeAttachment") => storage::ATTACHMENT,
+        ("storage.k8s.io", "CSINode") => storage::CSI_NODE,
+        ("storage.k8s.io", "CSIDriver") => storage::CSI_DRIVER,
+        ("storagemigration.k8s.io", "StorageVersionMigration") => config::MIGRATION,
+        _ => return None,
+    })
 }
 
 /// For kinds without their own columns.
-static DEFAULT: Builtin = Builtin {
-    columns: &[NAME, CREATED],
-    cells: |object, _| {
-        let created = object.text("metadata.creationTimestamp");
-        // A missing time is Go's zero time.
-        let created = if created.is_empty() {
-            "0001-01-01T00:00:00Z"
-        } else {
-            created
-        };
-        vec![object.name(), created.into()]
-    },
-    conditions: None,
-};
+const DEFAULT: &[Spec] = &[NAME, CREATED];
 
 /// For kinds that show only their age.
-static AGED: Builtin = Builtin {
-    columns: &[NAME, AGE],
-    cells: |object, moment| vec![object.name(), object.age(moment)],
-    conditions: None,
-};
+const AGED: &[Spec] = &[NAME, AGE];
 
 #[cfg(test)]
 mod tests;

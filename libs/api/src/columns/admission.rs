@@ -3,188 +3,104 @@
 
 use serde_json::Value;
 
-use super::column::{AGE, Column, NAME, integer, text};
+use super::column::Cell::{Int, Json, Len, Text, With};
+use super::column::{AGE, NAME, Spec, integer, text};
 use super::get::{Get as _, condition};
-use super::{Builtin, labels};
+use super::labels;
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "MutatingWebhookConfiguration" | "ValidatingWebhookConfiguration" => Some(&WEBHOOKS),
-        "ValidatingAdmissionPolicy" => Some(&VALIDATING),
-        "MutatingAdmissionPolicy" => Some(&MUTATING),
-        "ValidatingAdmissionPolicyBinding" | "MutatingAdmissionPolicyBinding" => Some(&BINDING),
-        _ => None,
+#[rustfmt::skip]
+pub(super) const WEBHOOKS: &[Spec] = &[
+    NAME,
+    integer("Webhooks", Len("webhooks"), "How many webhooks there are."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const VALIDATING_POLICY: &[Spec] = &[
+    NAME,
+    integer("Validations", Len("spec.validations"), "How many rules the policy has."),
+    PARAM_KIND,
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const MUTATING_POLICY: &[Spec] = &[
+    NAME,
+    integer("Mutations", Len("spec.mutations"), "How many changes the policy makes."),
+    PARAM_KIND,
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const BINDING: &[Spec] = &[
+    NAME,
+    text("PolicyName", Text("spec.policyName"), "The policy that is bound."),
+    text("ParamRef", With(param_ref), "The parameter object of the binding."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const FLOW_SCHEMA: &[Spec] = &[
+    NAME,
+    text("PriorityLevel", Text("spec.priorityLevelConfiguration.name"), "The priority level of matching requests."),
+    text("MatchingPrecedence", Int("spec.matchingPrecedence"), "The matching precedence; the lowest value is tried first."),
+    text("DistinguisherMethod", With(distinguisher), "How matching requests are divided into flows."),
+    AGE,
+    text("MissingPL", With(dangling), "Whether the priority level is missing."),
+];
+
+#[rustfmt::skip]
+pub(super) const PRIORITY_LEVEL: &[Spec] = &[
+    NAME,
+    text("Type", Text("spec.type"), "Whether the level is limited."),
+    text("NominalConcurrencyShares", Json(shares), "The level's share of the server's concurrency limit."),
+    text("Queues", Json(|it| queuing(it, "queues")), "How many queues the level has."),
+    text("HandSize", Json(|it| queuing(it, "handSize")), "The shuffle sharding hand size."),
+    text("QueueLengthLimit", Json(|it| queuing(it, "queueLengthLimit")), "How many requests a queue holds."),
+    AGE,
+];
+
+#[rustfmt::skip]
+const PARAM_KIND: Spec = text("ParamKind", With(param_kind), "The kind of the policy's parameter objects.");
+
+fn param_kind(policy: &Value) -> String {
+    match policy.at("spec.paramKind") {
+        Value::Null => "<unset>".into(),
+        kind => kind.slashed("apiVersion", "kind"),
     }
 }
 
-pub(super) fn flow(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "FlowSchema" => Some(&FLOW),
-        "PriorityLevelConfiguration" => Some(&LEVEL),
-        _ => None,
+fn param_ref(binding: &Value) -> String {
+    let param = binding.at("spec.paramRef");
+    match (param.text("name"), param.text_or("namespace", "*")) {
+        ("", _) if param.has("selector") => labels::fields(param.at("selector")),
+        ("", _) => "<unset>".into(),
+        (name, namespace) => format!("{namespace}/{name}"),
     }
 }
 
-static WEBHOOKS: Builtin = Builtin {
-    columns: &[
-        NAME,
-        integer("Webhooks", "How many webhooks there are."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            object.list("webhooks").len().into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
-
-const PARAM_KIND: Column = text("ParamKind", "The kind of the policy's parameter objects.");
-
-static VALIDATING: Builtin = Builtin {
-    columns: &[
-        NAME,
-        integer("Validations", "How many rules the policy has."),
-        PARAM_KIND,
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            object.list("spec.validations").len().into(),
-            param_kind(object),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
-
-static MUTATING: Builtin = Builtin {
-    columns: &[
-        NAME,
-        integer("Mutations", "How many changes the policy makes."),
-        PARAM_KIND,
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            object.list("spec.mutations").len().into(),
-            param_kind(object),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
-
-fn param_kind(policy: &Value) -> Value {
-    let kind = policy.at("spec.paramKind");
-    if kind.is_null() {
-        return "<unset>".into();
+fn distinguisher(schema: &Value) -> String {
+    match schema.at("spec.distinguisherMethod") {
+        Value::Null => "<none>".into(),
+        method => method.text("type").into(),
     }
-    format!("{}/{}", kind.text("apiVersion"), kind.text("kind")).into()
 }
 
-static BINDING: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("PolicyName", "The policy that is bound."),
-        text("ParamRef", "The parameter object of the binding."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let param = object.at("spec.paramRef");
-        let shown = match (param.text("name"), param.text_or("namespace", "*")) {
-            ("", _) if param.has("selector") => labels::fields(param.at("selector")),
-            ("", _) => "<unset>".into(),
-            (name, namespace) => format!("{namespace}/{name}"),
-        };
-        vec![
-            object.name(),
-            object.cell("spec.policyName"),
-            shown.into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+fn dangling(schema: &Value) -> String {
+    let dangling = condition(schema.list("status.conditions"), "Dangling");
+    dangling.map_or("?", |it| it.text("status")).into()
+}
 
-static FLOW: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("PriorityLevel", "The priority level of matching requests."),
-        text(
-            "MatchingPrecedence",
-            "The matching precedence; the lowest value is tried first.",
-        ),
-        text(
-            "DistinguisherMethod",
-            "How matching requests are divided into flows.",
-        ),
-        AGE,
-        text("MissingPL", "Whether the priority level is missing."),
-    ],
-    cells: |object, moment| {
-        let method = object.at("spec.distinguisherMethod");
-        let method = if method.is_null() {
-            "<none>"
-        } else {
-            method.text("type")
-        };
-        let dangling = condition(object.list("status.conditions"), "Dangling");
-        vec![
-            object.name(),
-            object.cell("spec.priorityLevelConfiguration.name"),
-            object.int("spec.matchingPrecedence").into(),
-            method.into(),
-            object.age(moment),
-            dangling.map_or("?", |it| it.text("status")).into(),
-        ]
-    },
-    conditions: None,
-};
+fn shares(level: &Value) -> Value {
+    match level.at("spec.limited") {
+        Value::Null => "<none>".into(),
+        limited => limited.at("nominalConcurrencyShares").clone(),
+    }
+}
 
-static LEVEL: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Type", "Whether the level is limited."),
-        text(
-            "NominalConcurrencyShares",
-            "The level's share of the server's concurrency limit.",
-        ),
-        text("Queues", "How many queues the level has."),
-        text("HandSize", "The shuffle sharding hand size."),
-        text("QueueLengthLimit", "How many requests a queue holds."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let limited = object.at("spec.limited");
-        let queuing = limited.at("limitResponse.queuing");
-        let number = |of: &Value, path: &str| -> Value {
-            if of.is_null() {
-                "<none>".into()
-            } else {
-                of.at(path).clone()
-            }
-        };
-        let queue = |path: &str| -> Value {
-            if queuing.is_null() {
-                "<none>".into()
-            } else {
-                queuing.int(path).into()
-            }
-        };
-        vec![
-            object.name(),
-            object.cell("spec.type"),
-            number(limited, "nominalConcurrencyShares"),
-            queue("queues"),
-            queue("handSize"),
-            queue("queueLengthLimit"),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+fn queuing(level: &Value, field: &str) -> Value {
+    match level.at("spec.limited.limitResponse.queuing") {
+        Value::Null => "<none>".into(),
+        queuing => queuing.int(field).into(),
+    }
+}

@@ -2,65 +2,35 @@
 
 use serde_json::Value;
 
-use super::Builtin;
-use super::column::{AGE, NAME, integer, text};
+use super::column::Cell::{Int, Text, With};
+use super::column::{AGE, NAME, Spec, integer, text};
 use super::get::Get as _;
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "HorizontalPodAutoscaler" => Some(&AUTOSCALER),
-        "Scale" => Some(&SCALE),
-        _ => None,
-    }
-}
+#[rustfmt::skip]
+pub(super) const AUTOSCALER: &[Spec] = &[
+    NAME,
+    text("Reference", With(|it| it.at("spec.scaleTargetRef").slashed("kind", "name")), "The scale target."),
+    text("Targets", With(metrics), "The current and target values of the metrics."),
+    text("MinPods", With(min_replicas), "The minimum number of replicas."),
+    text("MaxPods", Int("spec.maxReplicas"), "The maximum number of replicas."),
+    text("Replicas", Int("status.currentReplicas"), "The current number of replicas."),
+    AGE,
+];
 
-static AUTOSCALER: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Reference", "The scale target."),
-        text("Targets", "The current and target values of the metrics."),
-        text("MinPods", "The minimum number of replicas."),
-        text("MaxPods", "The maximum number of replicas."),
-        text("Replicas", "The current number of replicas."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let target = object.at("spec.scaleTargetRef");
-        let least = object.at("spec.minReplicas").as_i64();
-        vec![
-            object.name(),
-            format!("{}/{}", target.text("kind"), target.text("name")).into(),
-            metrics(object).into(),
-            least
-                .map_or_else(|| "<unset>".into(), |it| it.to_string())
-                .into(),
-            object.int("spec.maxReplicas").into(),
-            object.int("status.currentReplicas").into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
-
-static SCALE: Builtin = Builtin {
-    columns: &[
-        text("Name", "The name of the object that is scaled."),
-        integer("Desired", "The desired number of replicas."),
-        integer("Available", "The current number of replicas."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            object.int("spec.replicas").into(),
-            object.int("status.replicas").into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+#[rustfmt::skip]
+pub(super) const SCALE: &[Spec] = &[
+    text("Name", Text("metadata.name"), "The name of the object that is scaled."),
+    integer("Desired", Int("spec.replicas"), "The desired number of replicas."),
+    integer("Available", Int("status.replicas"), "The current number of replicas."),
+    AGE,
+];
 
 const UNKNOWN: &str = "<unknown>";
+
+fn min_replicas(autoscaler: &Value) -> String {
+    let least = autoscaler.at("spec.minReplicas").as_i64();
+    least.map_or_else(|| "<unset>".into(), |it| it.to_string())
+}
 
 fn metrics(object: &Value) -> String {
     // `autoscaling/v1` has only CPU utilization.

@@ -2,51 +2,44 @@
 
 use serde_json::Value;
 
-use super::column::{AGE, NAME, text};
+use super::age;
+use super::column::Cell::{Labels, Text, TextOr, With};
+use super::column::{AGE, NAME, Spec, text};
 use super::get::Get as _;
-use super::{Builtin, age, labels};
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "CertificateSigningRequest" => Some(&REQUEST),
-        "ClusterTrustBundle" => Some(&BUNDLE),
-        "PodCertificateRequest" => Some(&POD_REQUEST),
-        _ => None,
+#[rustfmt::skip]
+pub(super) const SIGNING_REQUEST: &[Spec] = &[
+    NAME,
+    AGE,
+    text("SignerName", TextOr("spec.signerName", "<none>"), "The name of the requested signer."),
+    text("Requestor", Text("spec.username"), "The user who created the request."),
+    text("RequestedDuration", With(duration), "How long the certificate should be valid."),
+    text("Condition", With(condition), "Whether the request is approved and the certificate issued."),
+];
+
+#[rustfmt::skip]
+pub(super) const TRUST_BUNDLE: &[Spec] = &[
+    NAME,
+    text("SignerName", TextOr("spec.signerName", "<none>"), "The signer that the bundle belongs to."),
+];
+
+#[rustfmt::skip]
+pub(super) const POD_REQUEST: &[Spec] = &[
+    NAME,
+    text("PodName", Text("spec.podName"), "The pod that the certificate is for."),
+    text("ServiceAccountName", Text("spec.serviceAccountName"), "The pod's service account."),
+    text("NodeName", Text("spec.nodeName"), "The pod's node."),
+    text("SignerName", Text("spec.signerName"), "The name of the requested signer."),
+    text("State", With(state), "Whether the request is approved and the certificate issued."),
+    text("UnverifiedUserAnnotations", Labels("spec.unverifiedUserAnnotations"), "The pod's unverified annotations for the signer."),
+];
+
+fn duration(request: &Value) -> String {
+    match request.at("spec.expirationSeconds").as_i64() {
+        Some(seconds) => age::human_duration(i128::from(seconds) * 1_000_000_000),
+        None => "<none>".into(),
     }
 }
-
-static REQUEST: Builtin = Builtin {
-    columns: &[
-        NAME,
-        AGE,
-        text("SignerName", "The name of the requested signer."),
-        text("Requestor", "The user who created the request."),
-        text(
-            "RequestedDuration",
-            "How long the certificate should be valid.",
-        ),
-        text(
-            "Condition",
-            "Whether the request is approved and the certificate issued.",
-        ),
-    ],
-    cells: |object, moment| {
-        let seconds = object.at("spec.expirationSeconds").as_i64();
-        let duration = seconds.map_or_else(
-            || "<none>".into(),
-            |seconds| age::human_duration(i128::from(seconds) * 1_000_000_000),
-        );
-        vec![
-            object.name(),
-            object.age(moment),
-            object.text_or("spec.signerName", "<none>").into(),
-            object.cell("spec.username"),
-            duration.into(),
-            condition(object).into(),
-        ]
-    },
-    conditions: None,
-};
 
 fn condition(request: &Value) -> String {
     let conditions = request.list("status.conditions");
@@ -68,49 +61,9 @@ fn condition(request: &Value) -> String {
     reported
 }
 
-static BUNDLE: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("SignerName", "The signer that the bundle belongs to."),
-    ],
-    cells: |object, _| {
-        vec![
-            object.name(),
-            object.text_or("spec.signerName", "<none>").into(),
-        ]
-    },
-    conditions: None,
-};
-
-static POD_REQUEST: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("PodName", "The pod that the certificate is for."),
-        text("ServiceAccountName", "The pod's service account."),
-        text("NodeName", "The pod's node."),
-        text("SignerName", "The name of the requested signer."),
-        text(
-            "State",
-            "Whether the request is approved and the certificate issued.",
-        ),
-        text(
-            "UnverifiedUserAnnotations",
-            "The pod's unverified annotations for the signer.",
-        ),
-    ],
-    cells: |object, _| {
-        let conditions = object.list("status.conditions").iter().rev();
-        let mut kinds = conditions.map(|it| it.text("type"));
-        let state = kinds.find(|kind| matches!(*kind, "Issued" | "Denied" | "Failed"));
-        vec![
-            object.name(),
-            object.cell("spec.podName"),
-            object.cell("spec.serviceAccountName"),
-            object.cell("spec.nodeName"),
-            object.cell("spec.signerName"),
-            state.unwrap_or("Pending").into(),
-            labels::labels(object.at("spec.unverifiedUserAnnotations")).into(),
-        ]
-    },
-    conditions: None,
-};
+fn state(request: &Value) -> String {
+    let conditions = request.list("status.conditions").iter().rev();
+    let mut kinds = conditions.map(|it| it.text("type"));
+    let state = kinds.find(|kind| matches!(*kind, "Issued" | "Denied" | "Failed"));
+    state.unwrap_or("Pending").into()
+}

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::{Number, Value};
 
-use super::column::Column;
+use super::column::{AGE, Column};
 use super::get::Get as _;
 use super::jsonpath::Path;
 use super::{RowContext, age};
@@ -30,7 +30,7 @@ pub(super) fn read(definitions: &Value) -> (Vec<CustomColumn>, Option<ColumnErro
     let definitions = definitions.as_array().map_or(&[][..], Vec::as_slice);
     if definitions.is_empty() {
         let path = Path::parse(".metadata.creationTimestamp").expect("it is well formed");
-        let mut column = super::column::AGE;
+        let mut column = AGE.definition();
         column.kind = Cow::Borrowed("date");
         return (vec![CustomColumn { column, path }], None);
     }
@@ -59,22 +59,16 @@ pub(super) fn read(definitions: &Value) -> (Vec<CustomColumn>, Option<ColumnErro
     (columns, None)
 }
 
-/// The cells of an object, its name first.
-pub(super) fn cells(
-    columns: &[CustomColumn],
-    object: &Value,
-    moment: &RowContext<'_>,
-) -> Vec<Value> {
-    let own = columns.iter().map(|column| {
-        let found = column.path.first(object);
+impl CustomColumn {
+    pub(super) fn cell(&self, object: &Value, context: &RowContext<'_>) -> Value {
+        let found = self.path.first(object);
         found.map_or(Value::Null, |value| {
-            cell(&column.column.kind, &value, moment)
+            cell(&self.column.kind, &value, context)
         })
-    });
-    std::iter::once(object.name()).chain(own).collect()
+    }
 }
 
-fn cell(kind: &str, value: &Value, moment: &RowContext<'_>) -> Value {
+fn cell(kind: &str, value: &Value, context: &RowContext<'_>) -> Value {
     match (kind, value) {
         // Go's text for a missing value.
         ("string", Value::Null) => "<no value>".into(),
@@ -90,7 +84,7 @@ fn cell(kind: &str, value: &Value, moment: &RowContext<'_>) -> Value {
         ("date", Value::String(text)) => match text.as_str() {
             "" | "null" => "<unknown>".into(),
             text if text.parse::<jiff::Timestamp>().is_err() => "<invalid>".into(),
-            text => age::since(text, moment.now).into(),
+            text => age::since(text, context.now).into(),
         },
         _ => Value::Null,
     }

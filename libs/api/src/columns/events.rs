@@ -2,30 +2,24 @@
 
 use serde_json::Value;
 
-use super::column::{NAME, text};
+use super::column::Cell::{InContext, Json, Text, With};
+use super::column::{NAME, Spec, text};
 use super::get::Get as _;
-use super::{Builtin, RowContext};
+use super::{RowContext, age};
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    (kind == "Event").then_some(&EVENT)
-}
-
-static EVENT: Builtin = Builtin {
-    columns: &[
-        text("Last Seen", "The time since it last happened."),
-        text("Type", "Whether it is normal or a warning."),
-        text("Reason", "What happened, in one word."),
-        text("Object", "The object that it happened to."),
-        text("Subobject", "The part of the object that it happened to.").wide(),
-        text("Source", "The component that reported the event.").wide(),
-        text("Message", "What happened."),
-        text("First Seen", "The time since it first happened.").wide(),
-        text("Count", "How often it happened.").wide(),
-        NAME.wide(),
-    ],
-    cells: event,
-    conditions: None,
-};
+#[rustfmt::skip]
+pub(super) const EVENT: &[Spec] = &[
+    text("Last Seen", InContext(last_seen), "The time since it last happened."),
+    text("Type", Text("type"), "Whether it is normal or a warning."),
+    text("Reason", Text("reason"), "What happened, in one word."),
+    text("Object", With(object), "The object that it happened to."),
+    text("Subobject", With(subobject), "The part of the object that it happened to.").wide(),
+    text("Source", With(source), "The component that reported the event.").wide(),
+    text("Message", With(|it| either(it, "message", "note").trim().into()), "What happened."),
+    text("First Seen", InContext(first_seen), "The time since it first happened.").wide(),
+    text("Count", Json(count), "How often it happened.").wide(),
+    NAME.wide(),
+];
 
 /// The string at the first of two paths that has one, since `events.k8s.io` renames some fields.
 fn either<'a>(event: &'a Value, core: &str, new: &str) -> &'a str {
@@ -35,46 +29,44 @@ fn either<'a>(event: &'a Value, core: &str, new: &str) -> &'a str {
     }
 }
 
-fn event(object: &Value, moment: &RowContext<'_>) -> Vec<Value> {
-    let since = |core: &str, new: &str| {
-        let text = either(object, core, new);
-        super::age::moment(text).map(|_| super::age::since(text, moment.now))
-    };
-    let first = since("firstTimestamp", "deprecatedFirstTimestamp")
-        .unwrap_or_else(|| object.since("eventTime", moment));
-    let mut last =
-        since("lastTimestamp", "deprecatedLastTimestamp").unwrap_or_else(|| first.clone());
-    let mut count = object.int("count").max(object.int("deprecatedCount"));
-    if object.has("series") {
-        last = object.since("series.lastObservedTime", moment);
-        count = object.int("series.count");
-    } else if count == 0 {
-        count = 1;
+fn first_seen(event: &Value, context: &RowContext<'_>) -> String {
+    let first = either(event, "firstTimestamp", "deprecatedFirstTimestamp");
+    match age::moment(first) {
+        Some(_) => age::since(first, context.now),
+        None => event.since("eventTime", context),
     }
-    let part = |field: &str| {
-        either(
-            object,
-            &format!("involvedObject.{field}"),
-            &format!("regarding.{field}"),
-        )
+}
+
+fn last_seen(event: &Value, context: &RowContext<'_>) -> String {
+    if event.has("series") {
+        return event.since("series.lastObservedTime", context);
+    }
+    let last = either(event, "lastTimestamp", "deprecatedLastTimestamp");
+    match age::moment(last) {
+        Some(_) => age::since(last, context.now),
+        None => first_seen(event, context),
+    }
+}
+
+fn count(event: &Value) -> Value {
+    let count = match event.int("count").max(event.int("deprecatedCount")) {
+        _ if event.has("series") => event.int("series.count"),
+        0 => 1,
+        count => count,
     };
-    let kind = part("kind").to_lowercase();
-    let target = match part("name") {
+    count.into()
+}
+
+fn object(event: &Value) -> String {
+    let kind = either(event, "involvedObject.kind", "regarding.kind").to_lowercase();
+    match either(event, "involvedObject.name", "regarding.name") {
         "" => kind,
         name => format!("{kind}/{name}"),
-    };
-    vec![
-        last.into(),
-        object.cell("type"),
-        object.cell("reason"),
-        target.into(),
-        part("fieldPath").into(),
-        source(object).into(),
-        either(object, "message", "note").trim().into(),
-        first.into(),
-        count.into(),
-        object.name(),
-    ]
+    }
+}
+
+fn subobject(event: &Value) -> String {
+    either(event, "involvedObject.fieldPath", "regarding.fieldPath").into()
 }
 
 fn source(event: &Value) -> String {

@@ -23,9 +23,9 @@ pub(super) trait Get {
         }
     }
 
-    /// The text at a path as a cell.
-    fn cell(&self, path: &str) -> Value {
-        self.text(path).into()
+    /// The texts at two paths, as in `namespace/name`.
+    fn slashed(&self, first: &str, second: &str) -> String {
+        format!("{}/{}", self.text(first), self.text(second))
     }
 
     /// The integer at a path.
@@ -45,30 +45,17 @@ pub(super) trait Get {
     /// The items of the list at a path.
     fn list(&self, path: &str) -> &[Value];
 
-    /// The text or number at a path, as it is.
-    fn shown(&self, path: &str) -> String;
-
     /// The quantity at a path, as it is; `0` without one.
     fn quantity(&self, path: &str) -> String {
-        match self.shown(path) {
+        match shown(self.at(path)) {
             empty if empty.is_empty() => "0".into(),
             text => text,
         }
     }
 
-    /// The object's name as a cell.
-    fn name(&self) -> Value {
-        self.cell("metadata.name")
-    }
-
-    /// The object's age as a cell.
-    fn age(&self, moment: &RowContext<'_>) -> Value {
-        self.since("metadata.creationTimestamp", moment).into()
-    }
-
     /// The time since the timestamp at a path; `<unknown>` without one.
-    fn since(&self, path: &str, moment: &RowContext<'_>) -> String {
-        age::since(self.text(path), moment.now)
+    fn since(&self, path: &str, context: &RowContext<'_>) -> String {
+        age::since(self.text(path), context.now)
     }
 }
 
@@ -102,10 +89,6 @@ impl Get for Value {
     fn list(&self, path: &str) -> &[Value] {
         self.at(path).as_array().map_or(&[], Vec::as_slice)
     }
-
-    fn shown(&self, path: &str) -> String {
-        shown(self.at(path))
-    }
 }
 
 /// A text or number as it is.
@@ -118,9 +101,9 @@ pub(super) fn shown(value: &Value) -> String {
 }
 
 /// The texts at a path of each item, joined.
-pub(super) fn joined(items: &[Value], path: &str, by: &str) -> String {
+pub(super) fn joined(items: &[Value], path: &str) -> String {
     let texts: Vec<&str> = items.iter().map(|item| item.text(path)).collect();
-    texts.join(by)
+    texts.join(",")
 }
 
 /// Texts of a list, joined.
@@ -146,11 +129,4 @@ pub(super) fn condition<'a>(conditions: &'a [Value], kind: &str) -> Option<&'a V
 /// Whether the condition of this type is `True`.
 pub(super) fn holds(conditions: &[Value], kind: &str) -> bool {
     condition(conditions, kind).is_some_and(|it| it.text("status") == "True")
-}
-
-/// The names and the images of the containers of a pod spec, as cells.
-pub(super) fn containers(spec: &Value) -> [Value; 2] {
-    let containers = spec.list("containers");
-    let names = joined(containers, "name", ",");
-    [names.into(), joined(containers, "image", ",").into()]
 }

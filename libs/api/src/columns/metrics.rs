@@ -2,51 +2,26 @@
 
 use serde_json::Value;
 
-use super::column::{NAME, text};
+use super::column::Cell::{Text, With};
+use super::column::{NAME, Spec, text};
 use super::get::Get as _;
-use super::{Builtin, Column};
 use crate::quantity::Quantity;
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "NodeMetrics" => Some(&NODE),
-        "PodMetrics" => Some(&POD),
-        _ => None,
-    }
-}
-
-const COLUMNS: [Column; 4] = [
+#[rustfmt::skip]
+pub(super) const NODE: &[Spec] = &[
     NAME,
-    text("cpu", "CPU usage, averaged over the window."),
-    text("memory", "The memory in use at the end of the window."),
-    text("Window", "The window over which CPU usage was measured."),
+    text("cpu", With(|it| it.quantity("usage.cpu")), "CPU usage, averaged over the window."),
+    text("memory", With(|it| it.quantity("usage.memory")), "The memory in use at the end of the window."),
+    text("Window", Text("window"), "The window over which CPU usage was measured."),
 ];
 
-static NODE: Builtin = Builtin {
-    columns: &COLUMNS,
-    cells: |object, _| {
-        vec![
-            object.name(),
-            object.quantity("usage.cpu").into(),
-            object.quantity("usage.memory").into(),
-            object.cell("window"),
-        ]
-    },
-    conditions: None,
-};
-
-static POD: Builtin = Builtin {
-    columns: &COLUMNS,
-    cells: |object, _| {
-        vec![
-            object.name(),
-            sum(object, "usage.cpu").into(),
-            sum(object, "usage.memory").into(),
-            object.cell("window"),
-        ]
-    },
-    conditions: None,
-};
+#[rustfmt::skip]
+pub(super) const POD: &[Spec] = &[
+    NAME,
+    text("cpu", With(|it| sum(it, "usage.cpu")), "CPU usage, averaged over the window."),
+    text("memory", With(|it| sum(it, "usage.memory")), "The memory in use at the end of the window."),
+    text("Window", Text("window"), "The window over which CPU usage was measured."),
+];
 
 /// The total usage of all containers.
 fn sum(object: &Value, path: &str) -> String {

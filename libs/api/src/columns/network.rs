@@ -2,51 +2,49 @@
 
 use serde_json::Value;
 
-use super::column::{AGE, NAME, text};
-use super::get::{Get as _, texts};
-use super::{Builtin, labels, services};
+use super::column::Cell::{GivenOr, Joined, Several, Text, With};
+use super::column::{AGE, NAME, Spec, text};
+use super::get::Get as _;
+use super::{RowContext, labels, services};
 use crate::status::full;
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "Ingress" => Some(&INGRESS),
-        "IngressClass" => Some(&CLASS),
-        "NetworkPolicy" => Some(&POLICY),
-        "ServiceCIDR" => Some(&CIDR),
-        "IPAddress" => Some(&ADDRESS),
-        _ => None,
-    }
-}
+#[rustfmt::skip]
+pub(super) const INGRESS: &[Spec] = &[
+    NAME,
+    text("Class", GivenOr("spec.ingressClassName", "<none>"), "The class whose controller serves the ingress."),
+    text("Hosts", With(|it| hosts(it.list("spec.rules"))), "The host names that requests are for."),
+    text("Address", With(services::balancer), "The addresses of the load balancer."),
+    text("Ports", With(ports), "The ports that are open."),
+    AGE,
+];
 
-static INGRESS: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Class", "The class whose controller serves the ingress."),
-        text("Hosts", "The host names that requests are for."),
-        text("Address", "The addresses of the load balancer."),
-        text("Ports", "The ports that are open."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let ports = if object.list("spec.tls").is_empty() {
-            "80"
-        } else {
-            "80, 443"
-        };
-        vec![
-            object.name(),
-            object
-                .given("spec.ingressClassName")
-                .unwrap_or("<none>")
-                .into(),
-            hosts(object.list("spec.rules")).into(),
-            services::balancer(object).into(),
-            ports.into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+#[rustfmt::skip]
+pub(super) const INGRESS_CLASS: &[Spec] = &[
+    NAME.showing(With(class_name)),
+    text("Controller", Text("spec.controller"), "The controller that serves ingresses of the class."),
+    text("Parameters", With(parameters), "The object that holds the controller's parameters."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const POLICY: &[Spec] = &[
+    NAME,
+    text("Pod-Selector", With(pod_selector), "The labels of pods that the policy is for."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const SERVICE_CIDR: &[Spec] = &[
+    NAME,
+    text("CIDRs", Joined("spec.cidrs"), "The CIDRs that cluster IPs are allocated from."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const IP_ADDRESS: &[Spec] = &[
+    NAME,
+    text("ParentRef", Several(parent_and_age), "The object that has the address."),
+];
 
 fn hosts(rules: &[Value]) -> String {
     let mut hosts = Vec::new();
@@ -66,98 +64,47 @@ fn hosts(rules: &[Value]) -> String {
     }
 }
 
-static CLASS: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text(
-            "Controller",
-            "The controller that serves ingresses of the class.",
-        ),
-        text(
-            "Parameters",
-            "The object that holds the controller's parameters.",
-        ),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let mut name = object.text("metadata.name").to_owned();
-        let annotations = object.at("metadata.annotations");
-        if annotations["ingressclass.kubernetes.io/is-default-class"] == "true" {
-            name.push_str(" (default)");
-        }
-        let parameters = object.at("spec.parameters");
-        let shown = match (parameters.is_null(), parameters.given("apiGroup")) {
-            (true, _) => "<none>".into(),
-            (false, Some(group)) => {
-                format!(
-                    "{}.{group}/{}",
-                    parameters.text("kind"),
-                    parameters.text("name")
-                )
-            }
-            (false, None) => format!("{}/{}", parameters.text("kind"), parameters.text("name")),
-        };
-        vec![
-            name.into(),
-            object.cell("spec.controller"),
-            shown.into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+fn ports(ingress: &Value) -> String {
+    match ingress.list("spec.tls") {
+        [] => "80".into(),
+        _ => "80, 443".into(),
+    }
+}
 
-static POLICY: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Pod-Selector", "The labels of pods that the policy is for."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let selector = object.at("spec.podSelector");
-        let shown = if selector.is_null() {
-            "<none>".into()
-        } else {
-            labels::selector(selector)
-        };
-        vec![object.name(), shown.into(), object.age(moment)]
-    },
-    conditions: None,
-};
+fn class_name(class: &Value) -> String {
+    let mut name = class.text("metadata.name").to_owned();
+    if class.at("metadata.annotations")["ingressclass.kubernetes.io/is-default-class"] == "true" {
+        name.push_str(" (default)");
+    }
+    name
+}
 
-static CIDR: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("CIDRs", "The CIDRs that cluster IPs are allocated from."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            texts(object.list("spec.cidrs")).into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+fn parameters(class: &Value) -> String {
+    let parameters = class.at("spec.parameters");
+    let (kind, name) = (parameters.text("kind"), parameters.text("name"));
+    match parameters.given("apiGroup") {
+        _ if parameters.is_null() => "<none>".into(),
+        Some(group) => format!("{kind}.{group}/{name}"),
+        None => format!("{kind}/{name}"),
+    }
+}
 
-/// Kubernetes gives its rows an age, but describes no column for it.
-static ADDRESS: Builtin = Builtin {
-    columns: &[NAME, text("ParentRef", "The object that has the address.")],
-    cells: |object, moment| {
-        let parent = object.at("spec.parentRef");
-        let mut shown = "<none>".to_owned();
-        if !parent.is_null() {
-            shown = full(parent.text("group"), parent.text("resource")).to_lowercase();
-            for step in ["namespace", "name"] {
-                let step = (step, parent.text(step));
-                if step != ("namespace", "") {
-                    shown.push('/');
-                    shown.push_str(step.1);
-                }
-            }
-        }
-        vec![object.name(), shown.into(), object.age(moment)]
-    },
-    conditions: None,
-};
+fn pod_selector(policy: &Value) -> String {
+    match policy.at("spec.podSelector") {
+        Value::Null => "<none>".into(),
+        selector => labels::selector(selector),
+    }
+}
+
+/// Kubernetes gives an IPAddress' row an age, but describes no column for it.
+fn parent_and_age(address: &Value, context: &RowContext<'_>, cells: &mut Vec<Value>) {
+    let parent = address.at("spec.parentRef");
+    let resource = full(parent.text("group"), parent.text("resource")).to_lowercase();
+    let shown = match (parent.text("namespace"), parent.text("name")) {
+        _ if parent.is_null() => "<none>".to_owned(),
+        ("", name) => format!("{resource}/{name}"),
+        (namespace, name) => format!("{resource}/{namespace}/{name}"),
+    };
+    cells.push(shown.into());
+    AGE.push_cell(address, context, cells);
+}

@@ -4,84 +4,69 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::column::{AGE, NAME, boolean, integer, text};
+use super::column::Cell::{Int, Is, Text, TextOr, With};
+use super::column::{AGE, NAME, Spec, boolean, integer, text};
 use super::get::{Get as _, condition};
-use super::{Builtin, RowContext};
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "Node" => Some(&NODE),
-        "ComponentStatus" => Some(&COMPONENT),
-        _ => None,
-    }
-}
+#[rustfmt::skip]
+pub(super) const NODE: &[Spec] = &[
+    NAME,
+    text("Status", With(status), "Whether the node is ready and schedulable."),
+    text("Roles", With(roles), "The roles of the node."),
+    AGE,
+    text("Version", Text("status.nodeInfo.kubeletVersion"), "The version of the node's kubelet."),
+    text("Internal-IP", With(|it| address(it, "InternalIP")), "The node's address within the cluster.").wide(),
+    text("External-IP", With(|it| address(it, "ExternalIP")), "The node's address from outside.").wide(),
+    text("OS-Image", TextOr("status.nodeInfo.osImage", "<unknown>"), "The node's operating system.").wide(),
+    text("Kernel-Version", With(kernel), "The version of the node's kernel.").wide(),
+    text("Container-Runtime", TextOr("status.nodeInfo.containerRuntimeVersion", "<unknown>"), "The node's container runtime and its version.").wide(),
+];
 
-pub(super) fn around(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "RuntimeClass" => Some(&RUNTIME),
-        "Lease" => Some(&LEASE),
-        "PriorityClass" => Some(&PRIORITY),
-        _ => None,
-    }
-}
+#[rustfmt::skip]
+pub(super) const COMPONENT_STATUS: &[Spec] = &[
+    NAME,
+    text("Status", With(health), "Whether the component is healthy."),
+    text("Message", With(|it| of_health_check(it, "message")), "The response to the health check."),
+    text("Error", With(|it| of_health_check(it, "error")), "The error of the health check."),
+];
 
-static NODE: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Status", "Whether the node is ready and schedulable."),
-        text("Roles", "The roles of the node."),
-        AGE,
-        text("Version", "The version of the node's kubelet."),
-        text("Internal-IP", "The node's address within the cluster.").wide(),
-        text("External-IP", "The node's address from outside.").wide(),
-        text("OS-Image", "The node's operating system.").wide(),
-        text("Kernel-Version", "The version of the node's kernel.").wide(),
-        text(
-            "Container-Runtime",
-            "The node's container runtime and its version.",
-        )
-        .wide(),
-    ],
-    cells: node,
-    conditions: None,
-};
+#[rustfmt::skip]
+pub(super) const RUNTIME_CLASS: &[Spec] = &[
+    NAME,
+    text("Handler", Text("handler"), "The name of the runtime handler."),
+    AGE,
+];
 
-fn node(object: &Value, moment: &RowContext<'_>) -> Vec<Value> {
+#[rustfmt::skip]
+pub(super) const LEASE: &[Spec] = &[
+    NAME,
+    text("Holder", Text("spec.holderIdentity"), "The identity of the lease holder."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const PRIORITY_CLASS: &[Spec] = &[
+    NAME,
+    integer("Value", Int("value"), "The priority of pods of the class."),
+    boolean("Global-Default", Is("globalDefault"), "Whether pods without a class are of this one."),
+    AGE,
+    text("PreemptionPolicy", Text("preemptionPolicy"), "Whether its pods may preempt others."),
+];
+
+fn status(node: &Value) -> String {
     // Of two conditions of one type the last one counts.
-    let conditions = object.list("status.conditions").iter().rev();
-    let ready = conditions.clone().find(|it| it.text("type") == "Ready");
-    let mut status = match ready.map(|it| it.text("status")) {
+    let conditions = node.list("status.conditions");
+    let ready = conditions.iter().rfind(|it| it.text("type") == "Ready");
+    let status = match ready.map(|it| it.text("status")) {
         Some("True") => "Ready",
         Some(_) => "NotReady",
         None => "Unknown",
+    };
+    if node.is("spec.unschedulable") {
+        format!("{status},SchedulingDisabled")
+    } else {
+        status.into()
     }
-    .to_owned();
-    if object.is("spec.unschedulable") {
-        status.push_str(",SchedulingDisabled");
-    }
-    let info = object.at("status.nodeInfo");
-    let mut kernel = info.text_or("kernelVersion", "<unknown>").to_owned();
-    let architecture = info.text("architecture");
-    if !architecture.is_empty() {
-        kernel = format!("{kernel} ({architecture})");
-    }
-    vec![
-        object.name(),
-        status.into(),
-        roles(object).into(),
-        object.age(moment),
-        info.cell("kubeletVersion"),
-        address(object, "InternalIP"),
-        address(object, "ExternalIP"),
-        info.text_or("osImage", "<unknown>").into(),
-        kernel.into(),
-        info.text_or("containerRuntimeVersion", "<unknown>").into(),
-    ]
-}
-
-fn address(node: &Value, kind: &str) -> Value {
-    let found = condition(node.list("status.addresses"), kind);
-    found.map_or("<none>", |it| it.text("address")).into()
 }
 
 fn roles(node: &Value) -> String {
@@ -101,76 +86,28 @@ fn roles(node: &Value) -> String {
     roles.into_iter().collect::<Vec<_>>().join(",")
 }
 
-static COMPONENT: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Status", "Whether the component is healthy."),
-        text("Message", "The response to the health check."),
-        text("Error", "The error of the health check."),
-    ],
-    cells: |object, _| {
-        let healthy = condition(object.list("conditions"), "Healthy");
-        let status = match healthy.map(|it| it.text("status")) {
-            Some("True") => "Healthy",
-            Some(_) => "Unhealthy",
-            None => "Unknown",
-        };
-        let condition_field = |path: &str| healthy.map_or("", |it| it.text(path));
-        vec![
-            object.name(),
-            status.into(),
-            condition_field("message").into(),
-            condition_field("error").into(),
-        ]
-    },
-    conditions: None,
-};
+fn address(node: &Value, kind: &str) -> String {
+    let found = condition(node.list("status.addresses"), kind);
+    found.map_or("<none>", |it| it.text("address")).into()
+}
 
-static RUNTIME: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Handler", "The name of the runtime handler."),
-        AGE,
-    ],
-    cells: |object, moment| vec![object.name(), object.cell("handler"), object.age(moment)],
-    conditions: None,
-};
+fn kernel(node: &Value) -> String {
+    let kernel = node.text_or("status.nodeInfo.kernelVersion", "<unknown>");
+    match node.text("status.nodeInfo.architecture") {
+        "" => kernel.into(),
+        architecture => format!("{kernel} ({architecture})"),
+    }
+}
 
-static LEASE: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Holder", "The identity of the lease holder."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            object.cell("spec.holderIdentity"),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+fn health(component: &Value) -> String {
+    match condition(component.list("conditions"), "Healthy").map(|it| it.text("status")) {
+        Some("True") => "Healthy".into(),
+        Some(_) => "Unhealthy".into(),
+        None => "Unknown".into(),
+    }
+}
 
-static PRIORITY: Builtin = Builtin {
-    columns: &[
-        NAME,
-        integer("Value", "The priority of pods of the class."),
-        boolean(
-            "Global-Default",
-            "Whether pods without a class are of this one.",
-        ),
-        AGE,
-        text("PreemptionPolicy", "Whether its pods may preempt others."),
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            object.int("value").into(),
-            object.is("globalDefault").into(),
-            object.age(moment),
-            object.cell("preemptionPolicy"),
-        ]
-    },
-    conditions: None,
-};
+fn of_health_check(component: &Value, field: &str) -> String {
+    let healthy = condition(component.list("conditions"), "Healthy");
+    healthy.map_or("", |it| it.text(field)).into()
+}

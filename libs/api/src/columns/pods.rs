@@ -5,67 +5,34 @@ use std::collections::HashSet;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::column::{AGE, Column, NAME, text};
-use super::get::{Get as _, containers, holds};
-use super::{Builtin, RowContext, age, labels};
+use super::column::Cell::{Above, Each, Labels, Several, TextOr, With};
+use super::column::{AGE, NAME, Spec, text};
+use super::get::{Get as _, holds};
+use super::{RowContext, age};
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "Pod" => Some(&POD),
-        "PodTemplate" => Some(&TEMPLATE),
-        _ => None,
-    }
-}
-
-const COLUMNS: [Column; 9] = [
+#[rustfmt::skip]
+pub(super) const POD: &[Spec] = &[
     NAME,
-    text("Ready", "How many of the pod's containers are ready."),
-    text(
-        "Status",
-        "What the pod's containers are doing, in one word.",
-    ),
-    text(
-        "Restarts",
-        "The number of container restarts, and the time since the last one.",
-    ),
+    text("Ready", Several(summary), "How many of the pod's containers are ready."),
+    text("Status", Above, "What the pod's containers are doing, in one word."),
+    text("Restarts", Above, "The number of container restarts, and the time since the last one."),
     AGE,
-    text("IP", "The pod's address.").wide(),
-    text("Node", "The node that the pod is on.").wide(),
-    text(
-        "Nominated Node",
-        "The node that is to be cleared for the pod by preemption.",
-    )
-    .wide(),
-    text(
-        "Readiness Gates",
-        "How many of the readiness gates are met.",
-    )
-    .wide(),
+    text("IP", With(address), "The pod's address.").wide(),
+    text("Node", TextOr("spec.nodeName", "<none>"), "The node that the pod is on.").wide(),
+    text("Nominated Node", TextOr("status.nominatedNodeName", "<none>"), "The node that is to be cleared for the pod by preemption.").wide(),
+    text("Readiness Gates", With(gates), "How many of the readiness gates are met.").wide(),
 ];
 
-static POD: Builtin = Builtin {
-    columns: &COLUMNS,
-    cells: pod,
-    conditions: Some(completed),
-};
-
-static TEMPLATE: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Containers", "The names of the containers of the template."),
-        text("Images", "The images of the containers of the template."),
-        text("Pod Labels", "The labels of pods made from the template."),
-    ],
-    cells: |object, _| {
-        let [names, images] = containers(object.at("template.spec"));
-        let labels = labels::labels(object.at("template.metadata.labels"));
-        vec![object.name(), names, images, labels.into()]
-    },
-    conditions: None,
-};
+#[rustfmt::skip]
+pub(super) const TEMPLATE: &[Spec] = &[
+    NAME,
+    text("Containers", Each("template.spec.containers", "name"), "The names of the containers of the template."),
+    text("Images", Each("template.spec.containers", "image"), "The images of the containers of the template."),
+    text("Pod Labels", Labels("template.metadata.labels"), "The labels of pods made from the template."),
+];
 
 /// The row conditions of a terminated pod.
-fn completed(pod: &Value) -> Option<Value> {
+pub(super) fn completed(pod: &Value) -> Option<Value> {
     let (reason, message) = match pod.text("status.phase") {
         "Succeeded" => ("Succeeded", "The pod has completed successfully."),
         "Failed" => ("Failed", "The pod failed."),
@@ -85,7 +52,8 @@ struct Summary {
     last: Option<Timestamp>,
 }
 
-fn pod(pod: &Value, moment: &RowContext<'_>) -> Vec<Value> {
+/// The cells `Ready`, `Status` and `Restarts`, which take one pass over the container statuses.
+fn summary(pod: &Value, context: &RowContext<'_>, cells: &mut Vec<Value>) {
     let mut sum = Summary {
         reason: pod
             .text_or("status.reason", pod.text("status.phase"))
@@ -118,28 +86,14 @@ fn pod(pod: &Value, moment: &RowContext<'_>) -> Vec<Value> {
     }
     let restarts = match sum.last {
         Some(last) if sum.restarts != 0 => {
-            let ago = age::human_duration(moment.now.as_nanosecond() - last.as_nanosecond());
+            let ago = age::human_duration(context.now.as_nanosecond() - last.as_nanosecond());
             format!("{} ({ago} ago)", sum.restarts)
         }
         _ => sum.restarts.to_string(),
     };
-    let first = pod.list("status.podIPs").first();
-    let first = first.map_or("", |it| it.text("ip"));
-    let address = match pod.text_or("status.podIP", first) {
-        "" => "<none>",
-        address => address,
-    };
-    vec![
-        pod.name(),
-        format!("{}/{}", sum.ready, sum.total).into(),
-        sum.reason.into(),
-        restarts.into(),
-        pod.age(moment),
-        address.into(),
-        pod.text_or("spec.nodeName", "<none>").into(),
-        pod.text_or("status.nominatedNodeName", "<none>").into(),
-        gates(pod).into(),
-    ]
+    cells.push(format!("{}/{}", sum.ready, sum.total).into());
+    cells.push(sum.reason.into());
+    cells.push(restarts.into());
 }
 
 /// Adds the init containers, and returns whether the pod is still initializing.
@@ -243,6 +197,14 @@ fn termination_reason(ended: &Value) -> String {
 fn later(last: &mut Option<Timestamp>, container: &Value) {
     let ended = age::moment(container.text("lastState.terminated.finishedAt"));
     *last = (*last).max(ended);
+}
+
+fn address(pod: &Value) -> String {
+    let first = pod.list("status.podIPs").first();
+    match pod.text_or("status.podIP", first.map_or("", |it| it.text("ip"))) {
+        "" => "<none>".into(),
+        address => address.into(),
+    }
 }
 
 fn gates(pod: &Value) -> String {

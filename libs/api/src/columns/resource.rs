@@ -2,29 +2,35 @@
 
 use serde_json::Value;
 
-use super::column::{AGE, NAME, text};
+use super::column::Cell::{SinceOr, Text, With};
+use super::column::{AGE, NAME, Spec, text};
 use super::get::Get as _;
-use super::{AGED, Builtin};
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "DeviceClass" | "ResourceClaimTemplate" => Some(&AGED),
-        "ResourceClaim" => Some(&CLAIM),
-        "ResourceSlice" => Some(&SLICE),
-        "DeviceTaintRule" => Some(&TAINT),
-        _ => None,
-    }
-}
+#[rustfmt::skip]
+pub(super) const CLAIM: &[Spec] = &[
+    NAME,
+    text("State", With(state), "Whether the claim has devices, and is in use."),
+    AGE,
+];
 
-static CLAIM: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("State", "Whether the claim has devices, and is in use."),
-        AGE,
-    ],
-    cells: |object, moment| vec![object.name(), state(object).into(), object.age(moment)],
-    conditions: None,
-};
+#[rustfmt::skip]
+pub(super) const SLICE: &[Spec] = &[
+    NAME,
+    text("Node", Text("spec.nodeName"), "The node that has the devices."),
+    text("Driver", Text("spec.driver"), "The driver of the devices."),
+    text("Pool", Text("spec.pool.name"), "The pool that the devices belong to."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const TAINT_RULE: &[Spec] = &[
+    NAME,
+    text("Key", Text("spec.taint.key"), "The key of the taint."),
+    text("Value", Text("spec.taint.value"), "The value of the taint."),
+    text("Effect", Text("spec.taint.effect"), "What the taint does to pods."),
+    text("TimeAdded", SinceOr("spec.taint.timeAdded", ""), "The time since the taint was added."),
+    AGE,
+];
 
 fn state(claim: &Value) -> String {
     let is_terminating = claim.has("metadata.deletionTimestamp");
@@ -42,51 +48,3 @@ fn state(claim: &Value) -> String {
     }
     states.join(",")
 }
-
-static SLICE: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Node", "The node that has the devices."),
-        text("Driver", "The driver of the devices."),
-        text("Pool", "The pool that the devices belong to."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            object.cell("spec.nodeName"),
-            object.cell("spec.driver"),
-            object.cell("spec.pool.name"),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
-
-static TAINT: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Key", "The key of the taint."),
-        text("Value", "The value of the taint."),
-        text("Effect", "What the taint does to pods."),
-        text("TimeAdded", "The time since the taint was added."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let taint = object.at("spec.taint");
-        let added = if taint.has("timeAdded") {
-            taint.since("timeAdded", moment)
-        } else {
-            String::new()
-        };
-        vec![
-            object.name(),
-            taint.cell("key"),
-            taint.cell("value"),
-            taint.cell("effect"),
-            added.into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};

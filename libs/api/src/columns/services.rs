@@ -4,53 +4,43 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::column::{AGE, NAME, text};
+use super::column::Cell::{Labels, Text, TextOr, With};
+use super::column::{AGE, NAME, SELECTOR, Spec, text};
 use super::get::{Get as _, some, texts};
-use super::{Builtin, labels};
 
-pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
-    match kind {
-        "Service" => Some(&SERVICE),
-        "Endpoints" => Some(&ENDPOINTS),
-        _ => None,
+#[rustfmt::skip]
+pub(super) const SERVICE: &[Spec] = &[
+    NAME,
+    text("Type", TextOr("spec.type", "ClusterIP"), "How the service can be reached."),
+    text("Cluster-IP", With(cluster_ip), "The address within the cluster."),
+    text("External-IP", With(external), "The addresses from outside of the cluster."),
+    text("Port(s)", With(|it| ports(it.list("spec.ports"))), "The ports, each with its node port after a colon."),
+    AGE,
+    SELECTOR.showing(Labels("spec.selector")),
+];
+
+#[rustfmt::skip]
+pub(super) const ENDPOINTS: &[Spec] = &[
+    NAME,
+    text("Endpoints", With(|it| endpoints(it.list("subsets"))), "The addresses and ports behind the service."),
+    AGE,
+];
+
+#[rustfmt::skip]
+pub(super) const ENDPOINT_SLICE: &[Spec] = &[
+    NAME,
+    text("AddressType", Text("addressType"), "What kind of addresses they are."),
+    text("Ports", With(slice_ports), "The ports of each endpoint."),
+    text("Endpoints", With(slice_addresses), "The addresses of the endpoints."),
+    AGE,
+];
+
+fn cluster_ip(service: &Value) -> String {
+    match service.list("spec.clusterIPs").first() {
+        Some(first) => first.as_str().unwrap_or_default().into(),
+        None => service.text_or("spec.clusterIP", "<none>").into(),
     }
 }
-
-pub(super) fn discovery(kind: &str) -> Option<&'static Builtin> {
-    (kind == "EndpointSlice").then_some(&SLICE)
-}
-
-static SERVICE: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Type", "How the service can be reached."),
-        text("Cluster-IP", "The address within the cluster."),
-        text("External-IP", "The addresses from outside of the cluster."),
-        text(
-            "Port(s)",
-            "The ports, each with its node port after a colon.",
-        ),
-        AGE,
-        text("Selector", "The label selector for pods.").wide(),
-    ],
-    cells: |object, moment| {
-        let first = object.list("spec.clusterIPs").first();
-        let address = match first {
-            Some(first) => first.as_str().unwrap_or_default(),
-            None => object.text_or("spec.clusterIP", "<none>"),
-        };
-        vec![
-            object.name(),
-            object.text_or("spec.type", "ClusterIP").into(),
-            address.into(),
-            external(object).into(),
-            ports(object.list("spec.ports")).into(),
-            object.age(moment),
-            labels::labels(object.at("spec.selector")).into(),
-        ]
-    },
-    conditions: None,
-};
 
 fn external(service: &Value) -> String {
     let given = texts(service.list("spec.externalIPs"));
@@ -94,22 +84,6 @@ fn ports(ports: &[Value]) -> String {
     }
 }
 
-static ENDPOINTS: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("Endpoints", "The addresses and ports behind the service."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        vec![
-            object.name(),
-            endpoints(object.list("subsets")).into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
-
 fn endpoints(subsets: &[Value]) -> String {
     if subsets.is_empty() {
         return "<none>".into();
@@ -135,39 +109,23 @@ fn endpoints(subsets: &[Value]) -> String {
     some(&all, 3)
 }
 
-static SLICE: Builtin = Builtin {
-    columns: &[
-        NAME,
-        text("AddressType", "What kind of addresses they are."),
-        text("Ports", "The ports of each endpoint."),
-        text("Endpoints", "The addresses of the endpoints."),
-        AGE,
-    ],
-    cells: |object, moment| {
-        let ports = object.list("ports").iter();
-        // A port without a name has the empty one by default.
-        let ports = ports.map(|port| match port.at("port").as_i64() {
-            Some(number) => number.to_string(),
-            None => port.text("name").to_owned(),
-        });
-        let ports: Vec<String> = ports.collect();
-        let endpoints = object.list("endpoints").iter();
-        let addresses = endpoints.flat_map(|it| it.list("addresses"));
-        let addresses = addresses.map(|it| it.as_str().unwrap_or_default().to_owned());
-        let addresses: Vec<String> = addresses.collect();
-        vec![
-            object.name(),
-            object.cell("addressType"),
-            some_or_unset(&ports).into(),
-            some_or_unset(&addresses).into(),
-            object.age(moment),
-        ]
-    },
-    conditions: None,
-};
+fn slice_ports(slice: &Value) -> String {
+    let ports = slice.list("ports").iter();
+    // A port without a name has the empty one by default.
+    some_or_unset(ports.map(|port| match port.at("port").as_i64() {
+        Some(number) => number.to_string(),
+        None => port.text("name").to_owned(),
+    }))
+}
 
-fn some_or_unset(all: &[String]) -> String {
-    match some(all, 3) {
+fn slice_addresses(slice: &Value) -> String {
+    let endpoints = slice.list("endpoints").iter();
+    let addresses = endpoints.flat_map(|it| it.list("addresses"));
+    some_or_unset(addresses.map(|it| it.as_str().unwrap_or_default().to_owned()))
+}
+
+fn some_or_unset(all: impl Iterator<Item = String>) -> String {
+    match some(&all.collect::<Vec<_>>(), 3) {
         none if none.is_empty() => "<unset>".into(),
         shown => shown,
     }
