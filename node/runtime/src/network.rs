@@ -432,13 +432,13 @@ impl Network {
     ///
     /// # Errors
     ///
-    /// The message for the `NetworkReady` condition.
-    pub fn ready(&self) -> Result<(), String> {
+    /// Its text is the message of the `NetworkReady` condition.
+    pub fn ready(&self) -> Result<(), Error> {
         let ready = match self.inner.cni.list() {
-            Ok(None) => return self.ranges().map(drop).map_err(|error| error.to_string()),
+            Ok(None) => return self.ranges().map(drop),
             Ok(Some(list)) => {
                 if list.starts_with_bridge() {
-                    self.ranges().map_err(|error| error.to_string())?;
+                    self.ranges()?;
                 }
                 let ready = self.inner.cni.ready(&list);
                 // Query the plugins in the background; the next call uses the result.
@@ -448,9 +448,9 @@ impl Network {
                 }
                 ready
             }
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error),
         };
-        let error = ready.clone().err();
+        let error = ready.as_ref().err().map(Error::to_string);
         let logged = std::mem::replace(&mut *self.inner.cni_error.lock(), error.clone());
         if let Some(error) = error.filter(|error| logged.as_ref() != Some(error)) {
             let directory = self.inner.settings.cni_conf_dir.display();

@@ -48,6 +48,8 @@ pub(crate) enum Error {
     Environment(#[from] environment::Error),
     #[error(transparent)]
     Id(#[from] id::OutOfRange),
+    #[error(transparent)]
+    Users(#[from] users::Error),
     #[error("no command specified")]
     NoCommand,
     #[error("user group is specified without user")]
@@ -56,8 +58,8 @@ pub(crate) enum Error {
     RecursiveReadOnly,
     #[error("mounts of images must be read-only")]
     WritableImageMount,
-    #[error("{0}")]
-    Invalid(String),
+    #[error("the image declares more than {0} volumes")]
+    TooManyVolumes(usize),
 }
 
 /// Builds the spec for the container's init process.
@@ -86,8 +88,7 @@ pub(crate) fn spec(inputs: SpecInputs<'_>) -> Result<Spec, Error> {
         read_only: security.readonly_rootfs,
         devices_anywhere: true,
         shm: Some(inputs.shm.to_owned()),
-        volumes: mounts::image_volumes(&inputs.image.config, inputs.config)
-            .map_err(Error::Invalid)?,
+        volumes: mounts::image_volumes(&inputs.image.config, inputs.config)?,
         mounts,
         devices: inputs.devices,
         masked_paths: unless(privileged, &security.masked_paths),
@@ -95,7 +96,7 @@ pub(crate) fn spec(inputs: SpecInputs<'_>) -> Result<Spec, Error> {
         process,
         hooks: Vec::new(),
     };
-    if let Some(map) = users::of_pod(inputs.pod).map_err(Error::Invalid)? {
+    if let Some(map) = users::of_pod(inputs.pod)? {
         users::apply(&mut spec, map);
     }
     Ok(spec)
@@ -111,7 +112,7 @@ pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(
     arguments(config, image)?;
     environment::of(config, image, "")?;
     user(&security, &image.user)?;
-    mounts::image_volumes(image, config).map_err(Error::Invalid)?;
+    mounts::image_volumes(image, config)?;
     for mount in &config.mounts {
         let private = mount.propagation() == MountPropagation::PropagationPrivate;
         if mount.recursive_read_only && !(mount.readonly && private) {

@@ -65,14 +65,18 @@ pub(crate) enum Error {
     Io(#[from] std::io::Error),
     #[error(transparent)]
     Json(#[from] serde_json::Error),
-    #[error("{0}")]
-    Invalid(String),
-}
-
-impl From<String> for Error {
-    fn from(message: String) -> Self {
-        Self::Invalid(message)
-    }
+    #[error("seccomp is not supported on {0}")]
+    Architecture(&'static str),
+    #[error("seccomp errno {0} is out of range")]
+    Errno(u32),
+    #[error("seccomp action {0:?} is not supported")]
+    Action(String),
+    #[error("seccomp argument index {0} is out of range")]
+    Argument(u8),
+    #[error("seccomp operator {0:?} is not supported")]
+    Operator(String),
+    #[error("the filter has {length} instructions, and the kernel accepts {most}")]
+    TooLong { length: usize, most: usize },
 }
 
 /// Compiles a container's seccomp filters, with each BPF instruction packed into a `u64`.
@@ -127,7 +131,7 @@ fn explain(path: &str, error: impl Into<Error>) -> Error {
 /// # Errors
 ///
 /// If the architecture is not supported.
-pub(crate) fn allow_only(names: &str) -> Result<Program, String> {
+pub(crate) fn allow_only(names: &str) -> Result<Program, Error> {
     let profile = Profile {
         default_action: "SCMP_ACT_ERRNO".to_owned(),
         syscalls: vec![Rule {
@@ -157,7 +161,7 @@ fn requested_profile(security: &LinuxContainerSecurityContext) -> (ProfileType, 
     }
 }
 
-fn compile(profile: &Profile, [native, compatible]: [Architecture; 2]) -> Result<Program, String> {
+fn compile(profile: &Profile, [native, compatible]: [Architecture; 2]) -> Result<Program, Error> {
     let mut tables = vec![table(profile, native)?];
     let mut listed = profile.architectures.iter().flatten();
     if listed.any(|name| name == compatible.name()) {
@@ -166,7 +170,7 @@ fn compile(profile: &Profile, [native, compatible]: [Architecture; 2]) -> Result
     bpf::compile(&tables)
 }
 
-fn table(profile: &Profile, architecture: Architecture) -> Result<Table, String> {
+fn table(profile: &Profile, architecture: Architecture) -> Result<Table, Error> {
     let default = action(&profile.default_action, profile.default_errno_ret)?;
     let mut calls: BTreeMap<u32, Vec<Case>> = BTreeMap::new();
     for rule in &profile.syscalls {
@@ -227,10 +231,10 @@ fn table(profile: &Profile, architecture: Architecture) -> Result<Table, String>
     })
 }
 
-fn action(name: &str, errno: Option<u32>) -> Result<u32, String> {
+fn action(name: &str, errno: Option<u32>) -> Result<u32, Error> {
     let errno = errno.unwrap_or(libc::EPERM.cast_unsigned());
     if errno > libc::SECCOMP_RET_DATA {
-        return Err(format!("seccomp errno {errno} is out of range"));
+        return Err(Error::Errno(errno));
     }
     Ok(match name {
         "SCMP_ACT_ALLOW" => libc::SECCOMP_RET_ALLOW,
@@ -240,12 +244,12 @@ fn action(name: &str, errno: Option<u32>) -> Result<u32, String> {
         "SCMP_ACT_LOG" => libc::SECCOMP_RET_LOG,
         "SCMP_ACT_TRAP" => libc::SECCOMP_RET_TRAP,
         "SCMP_ACT_TRACE" => libc::SECCOMP_RET_TRACE | errno,
-        _ => return Err(format!("seccomp action {name:?} is not supported")),
+        _ => return Err(Error::Action(name.to_owned())),
     })
 }
 
 /// All conditions of a rule must hold, unless two of them test the same argument: then any one is enough.
-fn alternatives(conditions: &[Condition]) -> Result<Vec<Vec<Comparison>>, String> {
+fn alternatives(conditions: &[Condition]) -> Result<Vec<Vec<Comparison>>, Error> {
     let all = conditions.iter().map(comparison);
     let all = all.collect::<Result<Vec<_>, _>>()?;
     let arguments: BTreeSet<u8> = all.iter().map(|comparison| comparison.index).collect();
@@ -255,10 +259,10 @@ fn alternatives(conditions: &[Condition]) -> Result<Vec<Vec<Comparison>>, String
     })
 }
 
-fn comparison(condition: &Condition) -> Result<Comparison, String> {
+fn comparison(condition: &Condition) -> Result<Comparison, Error> {
     let index = condition.index;
     if index > 5 {
-        return Err(format!("seccomp argument index {index} is out of range"));
+        return Err(Error::Argument(index));
     }
     let (mut mask, mut value) = (u64::MAX, condition.value);
     let operator = match condition.op.as_str() {
@@ -272,7 +276,7 @@ fn comparison(condition: &Condition) -> Result<Comparison, String> {
             (mask, value) = (condition.value, condition.value_two & condition.value);
             Operator::Equal
         }
-        other => return Err(format!("seccomp operator {other:?} is not supported")),
+        other => return Err(Error::Operator(other.to_owned())),
     };
     Ok(Comparison {
         index,

@@ -101,8 +101,7 @@ impl Images {
     async fn sources(&self, reference: &Reference, auth: &AuthConfig) -> Result<Sources, Error> {
         let directory = self.inner.settings.registries.as_deref();
         let Some(host) = &self.inner.local_host else {
-            let endpoints =
-                hosts::endpoints(directory, &reference.host).map_err(Error::Unusable)?;
+            let endpoints = hosts::endpoints(directory, &reference.host)?;
             return Ok(Sources::new(reference, endpoints, auth, None));
         };
         let thread = HostThread::start(host).await?;

@@ -62,7 +62,7 @@ fn confine(directory: &OwnedFd) -> Result<(), Failure> {
         ..Process::default()
     };
     process::become_user(&identity, &unprivileged)?;
-    let filter = crate::seccomp::allow_only(SYSTEM_CALLS)?;
+    let filter = crate::seccomp::allow_only(SYSTEM_CALLS).map_err(|error| error.to_string())?;
     let restrict = || -> io::Result<()> {
         rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
         // After the change of IDs, which clears it.

@@ -13,6 +13,7 @@ use std::fs;
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -37,7 +38,7 @@ pub(super) struct Cni {
     programs: Vec<PathBuf>,
     /// The directory with a file for each attached pod.
     pods: PathBuf,
-    status: Mutex<Option<(Instant, Result<(), String>)>>,
+    status: Mutex<Option<(Instant, Result<(), Arc<Error>>)>>,
 }
 
 /// The cached config and result of a pod's `ADD`.
@@ -83,7 +84,7 @@ impl Cni {
     pub(super) fn list(&self) -> Result<Option<List>, Error> {
         match config::find(&self.configuration, self.mode) {
             Ok(None) if self.mode == Mode::Cni => Err(Error::Configuration(NO_CNI.to_owned())),
-            found => found.map_err(Error::Configuration),
+            found => found,
         }
     }
 
@@ -182,14 +183,16 @@ impl Cni {
     }
 
     /// Whether this configuration is ready for pods, according to the latest `STATUS` result.
-    pub(super) fn ready(&self, list: &List) -> Result<(), String> {
+    pub(super) fn ready(&self, list: &List) -> Result<(), Error> {
         for kind in list.programs().iter().filter_map(kind) {
             if call::program(&self.programs, kind).is_none() {
-                return Err(format!("cni plugin {kind:?} is not installed"));
+                return Err(Error::NotInstalled(kind.to_owned()));
             }
         }
         match &*self.status.lock() {
-            Some((_, outcome)) if list.supports_version(STATUS_SINCE) => outcome.clone(),
+            Some((_, outcome)) if list.supports_version(STATUS_SINCE) => {
+                outcome.clone().map_err(Error::Status)
+            }
             _ => Ok(()),
         }
     }
@@ -209,7 +212,7 @@ impl Cni {
             let input = list.plugin_input(plugin, None, None, None);
             let kind = kind(plugin).unwrap_or_default();
             if let Err(error) = call::call(&self.programs, kind, "STATUS", None, &input).await {
-                outcome = Err(error.to_string());
+                outcome = Err(Arc::new(error));
                 break;
             }
         }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// An error of the pod network.
 #[derive(Debug, thiserror::Error)]
@@ -18,6 +19,12 @@ pub enum Error {
     /// There are CNI config files, but none is valid.
     #[error("{0}")]
     Configuration(String),
+    /// The configuration names a plugin whose binary is missing.
+    #[error("cni plugin {0:?} is not installed")]
+    NotInstalled(String),
+    /// The cached failure of a plugin's `STATUS`.
+    #[error(transparent)]
+    Status(Arc<Error>),
     /// A CNI plugin failed.
     #[error("plugin type={plugin:?} failed ({}): {why}", .command.to_lowercase())]
     Plugin {

@@ -106,7 +106,7 @@ fn pods_reach_each_other_and_the_node() {
     on_node(|| async {
         let state = tempfile::tempdir().unwrap();
         let network = Network::open(settings(state.path())).await.unwrap();
-        assert!(network.ready().unwrap_err().contains("pod CIDR"));
+        assert!(matches!(network.ready(), Err(super::Error::NoCidr)));
         network.set_pod_cidr("10.99.7.0/24,fd99::/64");
         network.ready().unwrap();
 

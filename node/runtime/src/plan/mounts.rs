@@ -8,6 +8,7 @@ use proto::cri::{
     PodSandboxConfig,
 };
 
+use super::Error;
 use crate::image::{Config, Image};
 use crate::spec::{Mount, Propagation, Restrictions, Source};
 
@@ -55,11 +56,9 @@ pub(super) fn all(
 pub(super) fn image_volumes(
     image: &Config,
     config: &ContainerConfig,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     if image.volumes.len() > IMAGE_VOLUMES_MAX {
-        return Err(format!(
-            "the image declares more than {IMAGE_VOLUMES_MAX} volumes"
-        ));
+        return Err(Error::TooManyVolumes(IMAGE_VOLUMES_MAX));
     }
     let mut paths: Vec<String> = image.volumes.iter().map(|path| clean(path)).collect();
     paths.retain(|path| {

@@ -8,23 +8,39 @@ use crate::spec::{IdMap, IdRange, Source, Spec};
 /// The group that owns terminals.
 const TTY: u32 = 5;
 
+/// Why ID mappings are invalid. The fields named `kind` are `UID` or `GID`.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("user namespace mode NODE takes no ID mappings")]
+    MappedNode,
+    #[error("user namespace mode {0} is not supported")]
+    Mode(&'static str),
+    #[error("the container's user namespace differs from its pod's")]
+    Container,
+    #[error("the ID mappings of mount {0:?} differ from its pod's")]
+    Mount(String),
+    #[error("the {kind} mapping must start at ID 0")]
+    Start { kind: &'static str },
+    #[error("the {kind} mapping has an invalid length")]
+    Length { kind: &'static str },
+    #[error("expected one {kind} mapping, got {count}")]
+    Count { kind: &'static str, count: usize },
+}
+
 /// The mappings of a pod's user namespace; `None` if it uses the host's.
 ///
 /// # Errors
 ///
 /// If they are not one range each that starts at ID 0, which is all that CRI runtimes support.
-pub(crate) fn of_pod(pod: &PodSandboxConfig) -> Result<Option<IdMap>, String> {
+pub(crate) fn of_pod(pod: &PodSandboxConfig) -> Result<Option<IdMap>, Error> {
     let Some(options) = namespaces(pod).userns_options else {
         return Ok(None);
     };
     match options.mode() {
         NamespaceMode::Node if options.uids.is_empty() && options.gids.is_empty() => Ok(None),
-        NamespaceMode::Node => Err("user namespace mode NODE takes no ID mappings".to_owned()),
+        NamespaceMode::Node => Err(Error::MappedNode),
         NamespaceMode::Pod => parse(&options.uids, &options.gids).map(Some),
-        mode => Err(format!(
-            "user namespace mode {} is not supported",
-            mode.as_str_name()
-        )),
+        mode => Err(Error::Mode(mode.as_str_name())),
     }
 }
 
@@ -33,7 +49,7 @@ pub(crate) fn of_pod(pod: &PodSandboxConfig) -> Result<Option<IdMap>, String> {
 /// # Errors
 ///
 /// If they do.
-pub(crate) fn check(pod: &PodSandboxConfig, config: &ContainerConfig) -> Result<(), String> {
+pub(crate) fn check(pod: &PodSandboxConfig, config: &ContainerConfig) -> Result<(), Error> {
     let map = of_pod(pod)?;
     let options = super::security(config).namespace_options;
     if let Some(own) = options.and_then(|options| options.userns_options) {
@@ -42,16 +58,13 @@ pub(crate) fn check(pod: &PodSandboxConfig, config: &ContainerConfig) -> Result<
             _ => Some(parse(&own.uids, &own.gids)?),
         };
         if own != map {
-            return Err("the container's user namespace differs from its pod's".to_owned());
+            return Err(Error::Container);
         }
     }
     for mount in &config.mounts {
         let is_mapped = !mount.uid_mappings.is_empty() || !mount.gid_mappings.is_empty();
         if is_mapped && Some(parse(&mount.uid_mappings, &mount.gid_mappings)?) != map {
-            let path = &mount.container_path;
-            return Err(format!(
-                "the ID mappings of mount {path:?} differ from its pod's"
-            ));
+            return Err(Error::Mount(mount.container_path.clone()));
         }
     }
     Ok(())
@@ -71,20 +84,20 @@ pub(super) fn apply(spec: &mut Spec, map: IdMap) {
     }
 }
 
-fn parse(uids: &[IdMapping], gids: &[IdMapping]) -> Result<IdMap, String> {
-    let range = |kind: &str, mappings: &[IdMapping]| match mappings {
-        [only] if only.container_id != 0 => Err(format!("the {kind} mapping must start at ID 0")),
+fn parse(uids: &[IdMapping], gids: &[IdMapping]) -> Result<IdMap, Error> {
+    let range = |kind: &'static str, mappings: &[IdMapping]| match mappings {
+        [only] if only.container_id != 0 => Err(Error::Start { kind }),
         [only] if only.length == 0 || only.host_id.checked_add(only.length).is_none() => {
-            Err(format!("the {kind} mapping has an invalid length"))
+            Err(Error::Length { kind })
         }
         [only] => Ok(IdRange {
             host: only.host_id,
             length: only.length,
         }),
-        _ => Err(format!(
-            "expected one {kind} mapping, got {}",
-            mappings.len()
-        )),
+        _ => Err(Error::Count {
+            kind,
+            count: mappings.len(),
+        }),
     };
     Ok(IdMap {
         uids: range("UID", uids)?,

@@ -1,5 +1,7 @@
 //! The system call ABIs that a machine can run, and their system call numbers.
 
+use super::Error;
+
 /// A system call ABI.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Architecture {
@@ -34,11 +36,11 @@ const IPC: [(&str, u64); 12] = [
 
 impl Architecture {
     /// This machine's own ABI, and its 32-bit one.
-    pub(super) fn of_host() -> Result<[Self; 2], String> {
+    pub(super) fn of_host() -> Result<[Self; 2], Error> {
         match std::env::consts::ARCH {
             "x86_64" => Ok([Self::X86_64, Self::X86]),
             "aarch64" => Ok([Self::Aarch64, Self::Arm]),
-            other => Err(format!("seccomp is not supported on {other}")),
+            other => Err(Error::Architecture(other)),
         }
     }
 

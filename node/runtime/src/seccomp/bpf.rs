@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use super::Error;
 use super::architecture::Architecture;
 
 /// Instructions, each a `struct sock_filter` in little-endian order.
@@ -71,7 +72,7 @@ const ARGUMENTS: u32 = 16;
 const LENGTH_MAX: usize = 4096;
 
 /// Compiles the tables into one filter.
-pub(super) fn compile(tables: &[Table]) -> Result<Program, String> {
+pub(super) fn compile(tables: &[Table]) -> Result<Program, Error> {
     let mut program = vec![statement(LOAD, ARCHITECTURE)];
     for table in tables {
         let body = dispatch(table);
@@ -82,9 +83,10 @@ pub(super) fn compile(tables: &[Table]) -> Result<Program, String> {
     program.push(statement(RETURN, libc::SECCOMP_RET_KILL_PROCESS));
     match program.len() {
         ..=LENGTH_MAX => Ok(program),
-        length => Err(format!(
-            "the filter has {length} instructions, and the kernel accepts {LENGTH_MAX}"
-        )),
+        length => Err(Error::TooLong {
+            length,
+            most: LENGTH_MAX,
+        }),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The seccomp filter of [`crate::confine`]: what a network server on tokio, jemalloc and glibc needs.
 
-use super::{Architecture, Condition, Profile, Program, Rule, compile};
+use super::{Architecture, Condition, Error, Profile, Program, Rule, compile};
 
 /// Allowed with any arguments. None of them takes a path.
 const CALLS: &str = "accept4 bind brk clock_getres clock_gettime clock_nanosleep close connect epoll_create1 epoll_ctl
@@ -10,7 +10,7 @@ const CALLS: &str = "accept4 bind brk clock_getres clock_gettime clock_nanosleep
     set_robust_list setsockopt shutdown sigaltstack write writev";
 
 /// The filter for the process `pid`. Other calls fail with `EPERM`.
-pub(crate) fn filter(pid: u32) -> Result<Program, String> {
+pub(crate) fn filter(pid: u32) -> Result<Program, Error> {
     let masked = |names, index, mask: i32, value: i32| Rule {
         args: Some(vec![Condition {
             index,

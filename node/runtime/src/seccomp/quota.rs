@@ -34,5 +34,5 @@ pub(crate) fn filter() -> Result<Program, Error> {
             deny("file_setattr", None),
         ],
     };
-    Ok(compile(&profile, abis)?)
+    compile(&profile, abis)
 }

@@ -42,7 +42,7 @@ fn call(program: &[u64], architecture: Architecture, name: &str, arguments: &[u6
     run(program, architecture, number, arguments)
 }
 
-fn for_x86(profile: Value) -> Result<Vec<u64>, String> {
+fn for_x86(profile: Value) -> Result<Vec<u64>, super::Error> {
     compile(&serde_json::from_value(profile).unwrap(), [X86_64, X86])
 }
 
@@ -182,7 +182,10 @@ fn a_missing_or_invalid_profile_is_an_error() {
     ] {
         let rule = json!({"names": ["read"], "action": action, "args": args});
         let error = for_x86(json!({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]}));
-        assert!(error.unwrap_err().contains(expected), "{expected}");
+        assert!(
+            error.unwrap_err().to_string().contains(expected),
+            "{expected}"
+        );
     }
 }
 

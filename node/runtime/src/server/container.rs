@@ -257,7 +257,7 @@ impl Runtime {
         if spec.process.apparmor.is_none() && !pod.is_external {
             spec.process.apparmor = crate::apparmor::namespace::label(&security);
         }
-        propagation::check(&record.id, &spec).map_err(Error::failed)?;
+        propagation::check(&record.id, &spec)?;
         spec.groups = self.tree.create(&path, &resources)?;
         if spec.groups.is_empty()
             && (resources.memory_limit_in_bytes > 0 || resources.cpu_quota > 0)

@@ -1,5 +1,6 @@
 //! Checks that the sources of a container's mounts can propagate as requested.
 
+use super::Error;
 use crate::spec::{Propagation, Source, Spec};
 
 /// Propagation needs a source on a shared mount; a slave mount is enough for `HostToContainer`.
@@ -8,7 +9,7 @@ use crate::spec::{Propagation, Source, Spec};
 ///
 /// For `Bidirectional`, since a storage driver's mounts would silently stay inside its container. `HostToContainer`
 /// only logs: monitoring agents request it for `/`, and work without it.
-pub(super) fn check(container: &str, spec: &Spec) -> Result<(), String> {
+pub(super) fn check(container: &str, spec: &Spec) -> Result<(), Error> {
     for mount in &spec.mounts {
         if let Source::Host {
             path, propagation, ..
@@ -22,7 +23,7 @@ pub(super) fn check(container: &str, spec: &Spec) -> Result<(), String> {
                 "path {path:?} is mounted on \"{point}\" but it is not a shared mount: run `mount --make-rshared {word}` on the node"
             );
             if *propagation == Propagation::Bidirectional {
-                return Err(problem);
+                return Err(Error::failed(problem));
             }
             if !source.is_slave {
                 tracing::warn!(container, "mount propagation has no effect: {problem}");

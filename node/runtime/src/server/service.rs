@@ -307,14 +307,14 @@ impl RuntimeService for Service {
 
     async fn status(&self, _request: Request<StatusRequest>) -> RpcResult<StatusResponse> {
         let network = self.0.network.ready();
-        let condition = |kind: &str, state: Result<(), String>| RuntimeCondition {
+        let condition = |kind: &str, state: Result<(), crate::network::Error>| RuntimeCondition {
             r#type: kind.to_owned(),
             status: state.is_ok(),
             reason: match state {
                 Ok(()) => String::new(),
                 Err(_) => format!("{kind}NotReady").replace("ReadyNot", "Not"),
             },
-            message: state.err().unwrap_or_default(),
+            message: state.map_or_else(|error| error.to_string(), |()| String::new()),
         };
         let user_namespaces = super::pod::supports_user_namespaces();
         let handler = |(name, is_built_in): (&str, bool)| RuntimeHandler {

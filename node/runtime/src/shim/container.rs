@@ -54,6 +54,19 @@ pub(super) struct Launched {
     pub(super) terminal: Option<OwnedFd>,
 }
 
+/// Why a process was not launched.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LaunchError {
+    /// The shim could not spawn init, or talk to it.
+    #[error("failed to start the container: {0}")]
+    Io(#[from] io::Error),
+    /// What init has reported.
+    #[error("{0}")]
+    Init(String),
+    #[error("container init process exited unexpectedly")]
+    Exited,
+}
+
 /// The shim's ends of a container's stdio.
 struct ShimEnds {
     input: Option<OwnedFd>,
@@ -62,7 +75,7 @@ struct ShimEnds {
 
 /// Starts a container, with volumes from the mount namespace `host`. Cleans up on failure.
 pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&OwnedFd>) -> Started {
-    let failed = |error: io::Error| format!("failed to start the container: {error}");
+    let failed = |error: io::Error| LaunchError::Io(error).to_string();
     let (ours, theirs) = streams(&container).map_err(failed)?;
     let log = container.log.clone().map(Log::open).transpose();
     let log = log.map_err(|error| format!("failed to open the log: {error}"))?;
@@ -75,7 +88,7 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
             .map_err(|error| error.to_string()),
         None => start(shim, &container, host, theirs)
             .await
-            .map_err(failed)?,
+            .map_err(|error| error.to_string()),
     };
     let Launched {
         child,
@@ -144,7 +157,7 @@ async fn start(
     container: &Container,
     host: BorrowedFd<'_>,
     streams: Vec<OwnedFd>,
-) -> io::Result<Result<Launched, String>> {
+) -> Result<Launched, LaunchError> {
     let owner = namespace_owner(shim, &container.pid)?;
     let namespace = owner
         .map(|pid| File::open(format!("/proc/{pid}/ns/pid")))
@@ -220,7 +233,7 @@ pub(super) async fn launch(
     task: &Task,
     descriptors: &[BorrowedFd<'_>],
     into: PidTarget<'_>,
-) -> io::Result<Result<Launched, String>> {
+) -> Result<Launched, LaunchError> {
     let (channel, theirs) = Channel::pair()?;
     let is_first = matches!(into, PidTarget::New);
     let mut child = shim.children.spawn("init", theirs, is_first)?;
@@ -236,28 +249,25 @@ pub(super) async fn launch(
         channel.send(&(), &[]).await?;
         response = channel.receive().await?;
     }
-    let launched = match response {
-        None | Some((InitResponse::Forked(_), _)) => {
-            Err("container init process exited unexpectedly".to_owned())
-        }
-        Some((InitResponse::Failed(text), _)) => Err(text),
+    let error = match response {
+        None | Some((InitResponse::Forked(_), _)) => LaunchError::Exited,
+        Some((InitResponse::Failed(text), _)) => LaunchError::Init(text),
         Some((InitResponse::Ready(user), mut descriptors)) => match channel.receive().await? {
-            Some((InitResponse::Failed(text), _)) => Err(text),
+            Some((InitResponse::Failed(text), _)) => LaunchError::Init(text),
             // `exec` has closed the socket.
-            _ => Ok((user, descriptors.pop())),
+            _ => {
+                let terminal = descriptors.pop();
+                return Ok(Launched {
+                    child,
+                    user,
+                    terminal,
+                });
+            }
         },
     };
-    Ok(match launched {
-        Ok((user, terminal)) => Ok(Launched {
-            child,
-            user,
-            terminal,
-        }),
-        Err(text) => {
-            let _ = child.ended.await;
-            Err(text)
-        }
-    })
+    // The caller removes the cgroup, which init must have left by then.
+    let _ = child.ended.await;
+    Err(error)
 }
 
 fn streams(container: &Container) -> io::Result<(ShimEnds, Vec<OwnedFd>)> {

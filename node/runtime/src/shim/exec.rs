@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use super::attached::Listener;
 use super::children::PidTarget;
-use super::container::{Launched, RunningContainer, launch};
+use super::container::{LaunchError, Launched, RunningContainer, launch};
 use super::pod::Shim;
 use crate::message::{Done, Ended, Kill, NOT_RUNNING, Running, Started, Task};
 use crate::spec::Process;
@@ -34,9 +34,11 @@ pub(super) async fn exec(
             .exec(shim, &live, process, streams)
             .await
             .map_err(|error| error.to_string()),
-        None => enter(shim, &live, process, streams)
-            .await?
-            .map(|launched| (launched, None)),
+        None => match enter(shim, &live, process, streams).await {
+            Ok(launched) => Ok((launched, None)),
+            Err(LaunchError::Io(error)) => return Err(error),
+            Err(error) => Err(error.to_string()),
+        },
     };
     let (
         Launched {
@@ -92,9 +94,8 @@ async fn enter(
     live: &RunningContainer,
     process: Process,
     streams: Vec<OwnedFd>,
-) -> std::io::Result<Result<Launched, String>> {
-    let first = rustix::process::Pid::from_raw(live.pid).ok_or(std::io::ErrorKind::NotFound)?;
-    let first = rustix::process::pidfd_open(first, rustix::process::PidfdFlags::empty())?;
+) -> Result<Launched, LaunchError> {
+    let first = pidfd(live.pid)?;
     let task = Task::Enter {
         groups: crate::cgroup::for_exec(&live.groups, live.pid),
         process: Box::new(process),
@@ -110,6 +111,14 @@ async fn enter(
         PidTarget::Existing(namespace.as_fd()),
     )
     .await
+}
+
+fn pidfd(pid: i32) -> std::io::Result<OwnedFd> {
+    let pid = rustix::process::Pid::from_raw(pid).ok_or(std::io::ErrorKind::NotFound)?;
+    Ok(rustix::process::pidfd_open(
+        pid,
+        rustix::process::PidfdFlags::empty(),
+    )?)
 }
 
 /// Attaches pipes to a container's stdio: stdin, if requested, then stdout and stderr.

@@ -23,13 +23,26 @@ use crate::message::{Done, Pod};
 use crate::spec::IdMap;
 use crate::wire;
 
+/// Why a pod's namespaces could not be set up.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("failed to {0}: {1}")]
+    Step(&'static str, #[source] io::Error),
+    #[error("failed to set sysctl {0}: {1}")]
+    Sysctl(String, #[source] io::Error),
+    #[error(transparent)]
+    Forbidden(#[from] super::sysctls::Error),
+    #[error(transparent)]
+    Reset(io::Error),
+}
+
 /// Creates the namespaces and moves the shim into them. Returns the user namespace, if the pod has one.
-pub(super) fn create(pod: &Pod) -> Result<Option<File>, String> {
+pub(super) fn create(pod: &Pod) -> Result<Option<File>, Error> {
     let Some(map) = pod.user_namespace else {
         unshare(pod, UnshareFlags::empty())?;
         return configure(pod).map(|()| None);
     };
-    let failed = |error: io::Error| format!("failed to create the user namespace: {error}");
+    let failed = |error: io::Error| Error::Step("create the user namespace", error);
     let (socket, theirs) = UnixStream::pair().map_err(failed)?;
     let mut helper = Command::new("/proc/self/exe")
         .args([ROLE, "namespaces"])
@@ -48,12 +61,16 @@ pub(super) fn run_helper() -> io::Result<()> {
     let Some((pod, _)) = wire::receive::<Pod>(&socket)? else {
         return Ok(());
     };
-    wire::send(&socket, &unshare(&pod, UnshareFlags::NEWUSER), &[])?;
+    let report = |outcome: Result<(), Error>| {
+        let done: Done = outcome.map_err(|error| error.to_string());
+        wire::send(&socket, &done, &[])
+    };
+    report(unshare(&pod, UnshareFlags::NEWUSER))?;
     if wire::receive::<()>(&socket)?.is_some() {
         // Only the namespace's root may write its IPC sysctls.
         rustix::thread::set_thread_res_gid(Gid::ROOT, Gid::ROOT, Gid::ROOT)?;
         rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::ROOT, Uid::ROOT)?;
-        wire::send(&socket, &configure(&pod), &[])?;
+        report(configure(&pod))?;
         wire::receive::<()>(&socket)?;
     }
     Ok(())
@@ -79,17 +96,17 @@ fn join_helper(pod: &Pod, map: IdMap, socket: &UnixStream, helper: u32) -> io::R
     open("user")
 }
 
-fn unshare(pod: &Pod, mut kinds: UnshareFlags) -> Done {
+fn unshare(pod: &Pod, mut kinds: UnshareFlags) -> Result<(), Error> {
     kinds.set(UnshareFlags::NEWNET, pod.network);
     kinds.set(UnshareFlags::NEWUTS, pod.hostname.is_some());
     kinds.set(UnshareFlags::NEWIPC, pod.ipc);
-    sys::process::unshare(kinds).map_err(|error| format!("failed to create namespaces: {error}"))
+    sys::process::unshare(kinds).map_err(|error| Error::Step("create namespaces", error))
 }
 
-fn configure(pod: &Pod) -> Done {
+fn configure(pod: &Pod) -> Result<(), Error> {
     if let Some(name) = &pod.hostname {
         rustix::system::sethostname(name.as_bytes())
-            .map_err(|error| format!("failed to set the host name: {error}"))?;
+            .map_err(|error| Error::Step("set the host name", error.into()))?;
     }
     if pod.network {
         // As with containerd 2 and Docker, every user may listen on low ports and ping. Best effort: the kernel
@@ -100,9 +117,8 @@ fn configure(pod: &Pod) -> Done {
         let _ = procfs::write("sys/net/ipv4/ping_group_range", &format!("0 {last}"));
     }
     for (name, value) in &pod.sysctls {
-        let path = super::sysctls::path(pod, name).map_err(|error| error.to_string())?;
-        procfs::write(path, value)
-            .map_err(|error| format!("failed to set sysctl {name}: {error}"))?;
+        let path = super::sysctls::path(pod, name)?;
+        procfs::write(path, value).map_err(|error| Error::Sysctl(name.clone(), error))?;
     }
     Ok(())
 }

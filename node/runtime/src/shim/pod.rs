@@ -15,8 +15,9 @@ use tokio::sync::{Notify, broadcast, watch};
 
 use super::children::{Child, Children};
 use super::container::RunningContainer;
+use super::namespaces::{self, Error};
 use super::oci::Driver;
-use super::{namespaces, requests};
+use super::requests;
 use crate::init::seal::Program;
 use crate::message::{Done, Pod, Unrecorded};
 use crate::wire::{self, Channel};
@@ -68,7 +69,7 @@ pub(super) fn run() -> io::Result<()> {
         .build()?;
     let (host, user_namespace) = match prepare(&pod) {
         Ok(namespaces) => namespaces,
-        Err(text) => return wire::send(&socket, &Done::Err(text), &[]),
+        Err(error) => return wire::send(&socket, &Done::Err(error.to_string()), &[]),
     };
     let local = tokio::task::LocalSet::new();
     local.block_on(&runtime, async {
@@ -104,22 +105,22 @@ async fn serve(shim: Rc<Shim>, listener: OwnedFd) -> io::Result<()> {
 }
 
 /// Creates and configures the pod's namespaces. Returns the host's mount namespace and the pod's user namespace.
-fn prepare(pod: &Pod) -> Result<(File, Option<File>), String> {
-    let explain = |value: &str, error: io::Error| format!("failed to {value}: {error}");
+fn prepare(pod: &Pod) -> Result<(File, Option<File>), Error> {
     // A new session, so that pods survive a hangup of the server's terminal.
     let _ = rustix::process::setsid();
-    sys::process::reset().map_err(|error| error.to_string())?;
+    sys::process::reset().map_err(Error::Reset)?;
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))
-        .map_err(|error| explain("become a child subreaper", error.into()))?;
+        .map_err(|error| Error::Step("become a child subreaper", error.into()))?;
     // Best effort: the pod works without this protection.
     let _ = sys::process::set_oom_score_adj(-998);
-    let host = File::open("/proc/self/ns/mnt").map_err(|error| explain("open mounts", error))?;
+    let host =
+        File::open("/proc/self/ns/mnt").map_err(|error| Error::Step("open mounts", error))?;
     let user_namespace = namespaces::create(pod)?;
     sys::process::unshare(UnshareFlags::NEWNS)
-        .map_err(|error| explain("create namespaces", error))?;
+        .map_err(|error| Error::Step("create namespaces", error))?;
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
     rustix::mount::mount_change("/", downstream)
-        .map_err(|error| explain("set mount propagation", error.into()))?;
+        .map_err(|error| Error::Step("set mount propagation", error.into()))?;
     if pod.ipc {
         let shm = pod.state.join("shm");
         let mount = || -> io::Result<()> {
@@ -131,7 +132,7 @@ fn prepare(pod: &Pod) -> Result<(File, Option<File>), String> {
                 std::os::unix::fs::chown(&shm, Some(map.uids.host), Some(map.gids.host))
             })
         };
-        mount().map_err(|error| explain("mount shm", error))?;
+        mount().map_err(|error| Error::Step("mount shm", error))?;
     }
     Ok((host, user_namespace))
 }

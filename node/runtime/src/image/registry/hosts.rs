@@ -63,7 +63,7 @@ impl Endpoint {
 }
 
 /// Reads a registry's configuration, and returns its endpoints in the order to try.
-pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<Endpoint>, String> {
+pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<Endpoint>, Error> {
     let Some(root) = configured else {
         return Ok(own(host));
     };
@@ -75,10 +75,12 @@ pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<End
     for name in names.into_iter().flatten() {
         let directory = root.join(name);
         let path = directory.join("hosts.toml");
-        let failed = |cause: String| format!("failed to read {}: {cause}", path.display());
+        let failed = |cause: &dyn std::error::Error| {
+            Error::Unusable(format!("failed to read {}: {cause}", path.display()))
+        };
         match std::fs::read_to_string(&path) {
-            Ok(text) => return read(&text, &directory, host).map_err(failed),
-            Err(error) if path.exists() => return Err(failed(error.to_string())),
+            Ok(text) => return read(&text, &directory, host).map_err(|error| failed(&error)),
+            Err(error) if path.exists() => return Err(failed(&error)),
             Err(_) => {}
         }
         if let Some(endpoints) = from_certificates(&directory, host) {
@@ -93,7 +95,7 @@ pub(super) fn mirror(url: &str, host: &str) -> Result<Option<Endpoint>, Error> {
     let address = url.split_once("://").map_or(url, |(_, rest)| rest);
     let has_path = address.trim_end_matches('/').contains('/');
     let options = Table::from_iter([("override_path".to_owned(), Value::Boolean(has_path))]);
-    endpoint(url, &options, Path::new("/"), host).map_err(Error::Unusable)
+    endpoint(url, &options, Path::new("/"), host)
 }
 
 /// The sorted entries of a directory; none if it cannot be read.
@@ -166,7 +168,7 @@ fn is_loopback(host: &str) -> bool {
     name == "localhost" || address.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
-fn read(text: &str, directory: &Path, host: &str) -> Result<Vec<Endpoint>, String> {
+fn read(text: &str, directory: &Path, host: &str) -> Result<Vec<Endpoint>, Error> {
     let file: Table = text.parse().map_err(|error| syntax_error(text, &error))?;
     let mut endpoints = Vec::new();
     if let Some(hosts) = file.get("host").and_then(Value::as_table) {
@@ -187,14 +189,11 @@ fn read(text: &str, directory: &Path, host: &str) -> Result<Vec<Endpoint>, Strin
 }
 
 /// Describes an error without quoting its line, which may hold a password. The text reaches pods' Events.
-fn syntax_error(text: &str, error: &toml::de::Error) -> String {
+fn syntax_error(text: &str, error: &toml::de::Error) -> Error {
     let offset = error.span().map_or(0, |span| span.start);
     let breaks = text.bytes().take(offset).filter(|byte| *byte == b'\n');
-    format!(
-        "TOML parse error at line {}: {}",
-        breaks.count() + 1,
-        error.message()
-    )
+    let (line, cause) = (breaks.count() + 1, error.message());
+    Error::Unusable(format!("TOML parse error at line {line}: {cause}"))
 }
 
 /// Builds an endpoint from its URL and options; `None` if it can neither pull nor resolve.
@@ -203,14 +202,13 @@ fn endpoint(
     options: &Table,
     directory: &Path,
     host: &str,
-) -> Result<Option<Endpoint>, String> {
+) -> Result<Option<Endpoint>, Error> {
     let (scheme, rest) = url.split_once("://").unwrap_or(("https", url));
     let (server, path) = rest.split_once('/').unwrap_or((rest, ""));
     if !matches!(scheme, "http" | "https") || server.is_empty() {
         let without_login = rest.rsplit('@').next().unwrap_or_default();
-        return Err(format!(
-            "invalid registry URL \"{scheme}://{without_login}\""
-        ));
+        let text = format!("invalid registry URL \"{scheme}://{without_login}\"");
+        return Err(Error::Unusable(text));
     }
     let flag = |name| {
         options

@@ -22,7 +22,7 @@ pub(super) async fn endpoints(
     directory: Option<&Path>,
     registry: &str,
 ) -> Result<Vec<Endpoint>, Error> {
-    let mut configured = hosts::endpoints(directory, registry).map_err(Error::Unusable)?;
+    let mut configured = hosts::endpoints(directory, registry)?;
     if configured == hosts::own(registry) {
         let directory = directory.map(Path::to_owned);
         let registry = registry.to_owned();
@@ -54,7 +54,7 @@ fn endpoints_of_host(directory: Option<PathBuf>, registry: &str) -> Result<Vec<E
         .into_iter()
         .chain(HOST_DIRECTORIES.map(PathBuf::from))
     {
-        endpoints = hosts::endpoints(Some(&directory), registry).map_err(Error::Unusable)?;
+        endpoints = hosts::endpoints(Some(&directory), registry)?;
         if endpoints != hosts::own(registry) {
             for endpoint in &mut endpoints {
                 endpoint.has_files_on_host = true;

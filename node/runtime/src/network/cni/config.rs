@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::network::{BUILT_IN_PLUGIN, Mode, Pod, Protocol};
+use crate::network::{self, BUILT_IN_PLUGIN, Mode, Pod, Protocol};
 
 /// A plugin chain, as in a `.conflist`. Other config files are chains of one plugin.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ enum Error {
 /// Finds the active config: the first valid file by name, as in containerd. Fails if there are files but none is valid.
 ///
 /// The built-in bridge ignores the files of other networks, so a chain for it has [`BUILT_IN_PLUGIN`] in its file name.
-pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, String> {
+pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, network::Error> {
     let Ok(entries) = fs::read_dir(directory) else {
         return Ok(None);
     };
@@ -79,7 +79,7 @@ pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, String>
             }
         }
     }
-    first_error.map_or(Ok(None), Err)
+    first_error.map_or(Ok(None), |text| Err(network::Error::Configuration(text)))
 }
 
 fn parse(bytes: &[u8]) -> Result<List, Error> {

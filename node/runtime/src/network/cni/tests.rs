@@ -136,7 +136,7 @@ async fn a_missing_plugin_is_reported() {
     fs::remove_file(root.path().join("bin/second")).unwrap();
     let network = Network::open(settings).await.unwrap();
     assert_eq!(
-        network.ready().unwrap_err(),
+        network.ready().unwrap_err().to_string(),
         "cni plugin \"second\" is not installed"
     );
 }

@@ -10,7 +10,7 @@ fn text(value: &Value) -> Vec<u8> {
 #[test]
 fn the_first_valid_file_is_used() {
     let directory = tempfile::tempdir().unwrap();
-    assert_eq!(find(directory.path(), Mode::Auto), Ok(None));
+    assert_eq!(find(directory.path(), Mode::Auto).unwrap(), None);
     let write = |name: &str, content: &str| {
         std::fs::write(directory.path().join(name), content).unwrap();
     };
@@ -19,6 +19,7 @@ fn the_first_valid_file_is_used() {
     assert!(
         find(directory.path(), Mode::Auto)
             .unwrap_err()
+            .to_string()
             .contains("05-broken.conf")
     );
     write(
