@@ -16,7 +16,7 @@ pub async fn clear(settings: &Settings) -> Result<(), Error> {
     let images = settings.root.join("images");
     let images = image::Images::open(&images, settings.images.clone()).await?;
     let network = network::Network::open(settings.network.clone()).await?;
-    let runtime = server::Runtime::open(settings, Default::default(), images, network.clone())
+    let runtime = server::Runtime::open(settings, images, network.clone())
         .await
         .map_err(|error| Error::Containers(error.to_string()))?;
     runtime.release_plugins().await?;

@@ -81,6 +81,8 @@ pub struct Settings {
     pub import: Vec<PathBuf>,
     /// The settings of the pod network.
     pub network: network::Settings,
+    /// The runtime handlers of RuntimeClasses.
+    pub handlers: Handlers,
     /// The shim binary, if it is not the current executable.
     pub program: Option<PathBuf>,
 }
@@ -93,6 +95,7 @@ impl Settings {
             network: network::Settings::new(root.join("network")),
             images: image::Settings::default(),
             import: Vec::new(),
+            handlers: Handlers::default(),
             program: None,
             listen,
             root,
@@ -132,33 +135,6 @@ pub enum Error {
 ///
 /// If the state on disk cannot be read, or the socket cannot be bound.
 pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Error> {
-    serve_with_handlers(settings, Handlers::default(), stop).await
-}
-
-/// Like [`serve`], with more runtime handlers or another default one.
-///
-/// # Errors
-///
-/// As [`serve`].
-pub async fn serve_with_handlers(
-    settings: Settings,
-    handlers: Handlers,
-    stop: CancellationToken,
-) -> Result<(), Error> {
-    serve_with_network(settings, handlers, network::Mode::Auto, stop).await
-}
-
-/// Like [`serve_with_handlers`], with a fixed choice between the built-in bridge and CNI plugins.
-///
-/// # Errors
-///
-/// As [`serve`].
-pub async fn serve_with_network(
-    settings: Settings,
-    handlers: Handlers,
-    mode: network::Mode,
-    stop: CancellationToken,
-) -> Result<(), Error> {
     if let Some(registries) = &settings.images.registries {
         image::check_registries(registries).log();
     }
@@ -168,8 +144,8 @@ pub async fn serve_with_network(
         let names = images.import(archive).await?;
         tracing::info!(archive = %archive.display(), ?names, "imported images");
     }
-    let network = network::Network::with_mode(settings.network.clone(), mode)?;
-    let runtime = server::Runtime::open(&settings, handlers, images.clone(), network)
+    let network = network::Network::open(settings.network.clone()).await?;
+    let runtime = server::Runtime::open(&settings, images.clone(), network)
         .await
         .map_err(|error| Error::Containers(error.to_string()))?;
     let streams = runtime.serve_streams().await;

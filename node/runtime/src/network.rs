@@ -57,7 +57,6 @@ pub fn bridge_port(sandbox: &str) -> String {
 
 /// The provider of pod networking.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-#[non_exhaustive]
 pub enum Mode {
     /// CNI plugins while there is a configuration, and otherwise the built-in bridge
     #[default]
@@ -73,6 +72,8 @@ pub enum Mode {
 pub struct Settings {
     /// The directory for IP allocations and cached CNI results.
     pub state: PathBuf,
+    /// The choice between the built-in bridge and CNI plugins.
+    pub mode: Mode,
     /// The name of the built-in bridge.
     pub bridge: String,
     /// The pod CIDR, if it is known before the kubelet provides it; one per IP family, comma-separated.
@@ -92,6 +93,7 @@ impl Settings {
     pub fn new(state: impl Into<PathBuf>) -> Self {
         Self {
             state: state.into(),
+            mode: Mode::Auto,
             bridge: "pintle0".to_owned(),
             pod_cidr: None,
             cluster_cidr: None,
@@ -192,7 +194,6 @@ pub struct Network {
 #[derive(Debug)]
 struct Inner {
     settings: Settings,
-    mode: Mode,
     ranges: Mutex<Result<Vec<Prefix>, String>>,
     addresses: Mutex<Addresses>,
     bridge: Bridge,
@@ -210,17 +211,12 @@ impl Network {
     ///
     /// If the state cannot be read.
     pub async fn open(settings: Settings) -> Result<Self, Error> {
-        Self::with_mode(settings, Mode::Auto)
-    }
-
-    pub(crate) fn with_mode(settings: Settings, mode: Mode) -> Result<Self, Error> {
         let network = Self {
             inner: Arc::new(Inner {
                 ranges: Mutex::new(Ok(Vec::new())),
                 addresses: Mutex::new(Addresses::open(&settings.state)?),
                 bridge: Bridge::new(&settings.bridge),
-                cni: Cni::open(&settings, mode)?,
-                mode,
+                cni: Cni::open(&settings)?,
                 rules: Mutex::default(),
                 cni_error: Mutex::default(),
                 settings,
@@ -339,7 +335,7 @@ impl Network {
 
     /// If the built-in bridge is turned off, the sandboxes that are still on it.
     pub(crate) fn stranded(&self) -> Option<Vec<String>> {
-        (self.inner.mode == Mode::Cni)
+        (self.inner.settings.mode == Mode::Cni)
             .then(|| self.inner.addresses.lock().pods().keys().cloned().collect())
     }
 

@@ -55,6 +55,8 @@ impl Flags {
         let listen = self.listen.trim_start_matches("unix://").into();
         let mut settings = Settings::new(listen, self.root, self.state);
         settings.import = self.import;
+        settings.handlers = self.handlers;
+        settings.network.mode = self.network;
         settings.images.registries = Some(self.registry_config_dir);
         settings.network.cni_conf_dir = self.cni_conf_dir;
         settings.network.pod_cidr = self.pod_cidr;
@@ -71,10 +73,10 @@ impl Flags {
 /// Runs the runtime until it gets a signal. The first argument is the program name.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (handlers, network, settings) = match Flags::try_parse_from(arguments) {
+    let settings = match Flags::try_parse_from(arguments) {
         Ok(flags) => {
             flags.logging.apply();
-            (flags.handlers.clone(), flags.network, flags.settings())
+            flags.settings()
         }
         Err(error) => {
             // A failure to write to stderr cannot be reported.
@@ -83,7 +85,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         }
     };
     telemetry::log::init(1);
-    match serve(settings, handlers, network) {
+    match serve(settings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             telemetry::log::fatal("runtime", error);
@@ -93,13 +95,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 }
 
 #[tokio::main]
-async fn serve(
-    settings: Settings,
-    handlers: Handlers,
-    network: Mode,
-) -> Result<(), Box<dyn std::error::Error>> {
+async fn serve(settings: Settings) -> Result<(), Box<dyn std::error::Error>> {
     use tokio::signal::unix::{SignalKind, signal};
-    handlers.check()?;
+    settings.handlers.check()?;
     let (mut terminate, mut interrupt) = (
         signal(SignalKind::terminate())?,
         signal(SignalKind::interrupt())?,
@@ -113,5 +111,5 @@ async fn serve(
         }
         on_signal.cancel();
     });
-    Ok(crate::serve_with_network(settings, handlers, network, stop).await?)
+    Ok(crate::serve(settings, stop).await?)
 }

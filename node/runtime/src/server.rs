@@ -91,7 +91,6 @@ impl Runtime {
     /// Loads the state on disk, and recovers the running pods.
     pub(crate) async fn open(
         settings: &Settings,
-        handlers: Handlers,
         images: Images,
         network: Network,
     ) -> Result<Arc<Self>, Error> {
@@ -101,7 +100,7 @@ impl Runtime {
                 state: settings.state.clone(),
             },
             launcher: shim::Launcher::new(settings.program.clone()),
-            handlers,
+            handlers: settings.handlers.clone(),
             images,
             network,
             tree: cgroup::Tree::find()?,

@@ -68,14 +68,14 @@ pub(super) fn plugin_pods(settings: &Settings) -> Vec<PluginPod> {
 }
 
 impl Cni {
-    pub(super) fn open(settings: &Settings, mode: Mode) -> Result<Self, Error> {
+    pub(super) fn open(settings: &Settings) -> Result<Self, Error> {
         let pods = settings.state.join(ATTACHMENTS);
         fs::create_dir_all(&pods).map_err(Error::io("create", &pods))?;
         Ok(Self {
             configuration: settings.cni_conf_dir.clone(),
             programs: settings.cni_bin_dirs.clone(),
             pods,
-            mode,
+            mode: settings.mode,
             status: Mutex::default(),
         })
     }
