@@ -26,22 +26,15 @@ use tokio::sync::watch;
 pub use trust::Trust;
 
 pub use crate::extension_api::{
-    Aggregation, Backend, Inner, ReadHandler, ReadRequest, Remote, Route, prepare_create,
+    Aggregation, Backend, Inner, ReadHandler, ReadRequest, Remote, Route,
 };
 use crate::extension_api::{GROUP, available, registration, remote};
-use crate::registry::ServedResource;
 use crate::server::{Gvr, Server};
 
 /// The storage key prefix of APIServices.
 const STORAGE_PREFIX: &str = "apiregistration.k8s.io/apiservices";
 /// The resource of APIServices.
 const APISERVICES: Gvr<'_> = Gvr::new(GROUP, "v1", "apiservices");
-
-/// Returns whether a resource is `apiservices`.
-#[must_use]
-pub fn is_registration(endpoint: &ServedResource) -> bool {
-    (&*endpoint.group, &*endpoint.plural) == (GROUP, "apiservices")
-}
 
 /// Runs the APIService controller and publishes the `extension-apiserver-authentication` ConfigMap, until `stop`
 /// becomes true.

@@ -38,7 +38,6 @@ pub mod local;
 pub mod metrics;
 pub mod node_feed;
 pub mod object;
-pub mod openapi;
 pub mod registry;
 pub mod request_context;
 pub mod response;

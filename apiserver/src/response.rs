@@ -5,8 +5,6 @@ mod layout;
 mod list;
 mod scale;
 
-use std::sync::Arc;
-
 use api::columns::{self, Include};
 use api::status::Reason;
 use api::wire::envelope;
@@ -16,7 +14,6 @@ use http::Response;
 use serde_json::Value;
 
 pub(crate) use self::list::Remainder;
-use crate::blocking;
 use crate::cache::encodings::{Encodings, Framing};
 use crate::cache::{Cache, Decompressor, Entry, Object};
 use crate::chain::budget::Held;
@@ -30,25 +27,15 @@ use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::storage::encoding::seal;
 
-/// The objects of a collection at one revision.
-#[derive(Debug)]
-pub struct Listed {
-    /// The objects, by ascending key.
-    pub items: Vec<Arc<Entry>>,
-    /// The revision of the list.
-    pub revision: i64,
-    /// The continue token; empty if the list is complete.
-    pub next: String,
-    /// The `remainingItemCount`, if it is known.
-    pub remaining: Option<usize>,
-}
-
-/// As [`Listed`], with objects that are unpacked only when they are sent.
+/// The objects of a collection at one revision. They are unpacked only when they are sent.
 #[derive(Debug, Default)]
 pub(crate) struct Page {
+    /// By ascending key.
     pub(crate) items: Vec<Object>,
     pub(crate) revision: i64,
+    /// The continue token; empty if the list is complete.
     pub(crate) next: String,
+    /// The `remainingItemCount`, if it is known.
     pub(crate) remaining: Option<usize>,
     /// The share of the list memory budget for the items that were read from the store. It is kept as long as they are.
     pub(crate) held: Option<Held>,
@@ -56,19 +43,6 @@ pub(crate) struct Page {
 
 /// Pages that are read on demand.
 pub(crate) type Pages = BoxStream<'static, Result<Page>>;
-
-impl Page {
-    pub(crate) fn unpack(self) -> Listed {
-        let mut decompressor = Decompressor::default();
-        let entries = self.items.iter().map(|it| it.entry(&mut decompressor));
-        Listed {
-            items: blocking::for_objects(self.items.len(), || entries.collect()),
-            revision: self.revision,
-            next: self.next,
-            remaining: self.remaining,
-        }
-    }
-}
 
 /// Builds a streaming response, for a watch.
 #[must_use]
@@ -248,21 +222,6 @@ pub(crate) fn check(endpoint: &ServedResource, form: Form, entry: &Entry) -> Res
 }
 
 /// Builds a list response, which is encoded item by item as the client reads it.
-///
-/// # Errors
-/// An object cannot be decoded, or has no such form.
-pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
-    let objects = Page {
-        items: listed.items.iter().cloned().map(Object::Plain).collect(),
-        revision: listed.revision,
-        next: listed.next.clone(),
-        remaining: listed.remaining,
-        held: None,
-    };
-    page(ctx, objects)
-}
-
-/// As [`list()`], for objects that may be packed.
 pub(crate) fn page(ctx: &RequestContext, page: Page) -> Result<Response<Body>> {
     pages(ctx, page, None)
 }

@@ -13,13 +13,10 @@ use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
 use crate::fault::Result;
 
-pub use charge::{Charge, charge, charge_with_lookup};
+pub use charge::{Charge, charge};
 
 /// The plugin's name.
 pub const NAME: &str = "ResourceQuota";
-
-/// The number of attempts that Kubernetes makes when a quota's status update conflicts.
-pub const TRIES: usize = 4;
 
 /// The `ResourceQuota` admission plugin. It validates nothing in the chain, because a charge is a write: see
 /// [`charge`].

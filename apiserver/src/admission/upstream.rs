@@ -86,7 +86,13 @@ fn resource_quota_matches_kubernetes() {
         let quotas = case["quotas"].as_array().unwrap();
         let mut changed = json!({});
         let mut error = String::new();
-        match charge(&request.request(), &case["pod"], quotas, now) {
+        match charge(
+            &request.request(),
+            &case["pod"],
+            quotas,
+            &Cluster::default(),
+            now,
+        ) {
             Ok(charges) => {
                 for charge in charges {
                     changed[charge.name] = charge.status;

@@ -96,24 +96,6 @@ impl Authenticators {
         self.decide(&request, Some(&format!("Bearer {token}")), audiences)
     }
 
-    /// Removes credentials from a request's headers, so that later handlers and backends do not see them.
-    pub fn clear(&self, headers: &mut HeaderMap) {
-        remove_tokens(headers);
-        if let Some(proxy) = &self.front_proxy {
-            proxy.clear(headers);
-        }
-        // The standard headers are removed even if others are configured.
-        for name in ["x-remote-user", "x-remote-uid", "x-remote-group"] {
-            headers.remove(name);
-        }
-        let names = headers
-            .keys()
-            .filter(|name| name.as_str().starts_with("x-remote-extra-"));
-        for name in names.cloned().collect::<Vec<_>>() {
-            headers.remove(name);
-        }
-    }
-
     fn decide(
         &self,
         request: &Credentials<'_>,

@@ -92,26 +92,6 @@ impl FrontProxy {
         let mut names = self.names.iter();
         names.any(|name| headers.contains_key(name.as_str()))
     }
-
-    /// Removes the front-proxy headers from a request, so that no backend trusts them.
-    pub fn clear(&self, headers: &mut HeaderMap) {
-        let plain = [&self.names, &self.uids, &self.groups];
-        for name in plain.into_iter().flatten() {
-            headers.remove(name.as_str());
-        }
-        let extras: Vec<HeaderName> = headers
-            .keys()
-            .filter(|name| {
-                self.extras
-                    .iter()
-                    .any(|prefix| strip_prefix(name, prefix).is_some())
-            })
-            .cloned()
-            .collect();
-        for name in extras {
-            headers.remove(name);
-        }
-    }
 }
 
 /// Removes credentials and identity headers, so that the backend cannot act as the user.

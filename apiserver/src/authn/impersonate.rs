@@ -131,19 +131,6 @@ pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, Strin
     Ok(Some(Impersonation { checks, user }))
 }
 
-/// Removes the impersonation headers.
-pub fn clear(headers: &mut HeaderMap) {
-    for name in [USER, GROUP, UID] {
-        headers.remove(name);
-    }
-    let extras = headers
-        .keys()
-        .filter(|name| name.as_str().starts_with(EXTRA));
-    for name in extras.cloned().collect::<Vec<_>>() {
-        headers.remove(name);
-    }
-}
-
 /// Adds the group `system:authenticated` or `system:unauthenticated`.
 fn with_authentication_group(mut user: User) -> User {
     let (group, is_placed) = match user.name == ANONYMOUS {

@@ -174,7 +174,7 @@ fn front_proxy_is_trusted_by_its_certificate() {
     let mut all = headers(&sent);
     all.insert("authorization", HeaderValue::from_static("x"));
     all.insert("accept", HeaderValue::from_static("x"));
-    authenticators.clear(&mut all);
+    strip_identity(&mut all);
     assert_eq!(all.len(), 1);
 }
 
@@ -430,7 +430,7 @@ fn impersonation_needs_a_user() {
         ("Impersonate-Extra-X", "b"),
         ("accept", "c"),
     ]);
-    impersonate::clear(&mut all);
+    strip_identity(&mut all);
     assert_eq!(all.len(), 1);
 }
 

@@ -137,7 +137,7 @@ impl Authorizer for Chain {
 }
 
 /// Completes a future from synchronous code. The thread blocks only if the future is not ready at once.
-pub(crate) fn wait<T>(future: impl Future<Output = T>) -> Result<T, &'static str> {
+fn wait<T>(future: impl Future<Output = T>) -> Result<T, &'static str> {
     const NO_RUNTIME: &str = "authorization webhooks need a multi-threaded runtime";
     let runtime = Handle::try_current().map_err(|_| NO_RUNTIME)?;
     let mut future = pin!(future);

@@ -10,11 +10,10 @@ use std::time::SystemTime;
 
 use serde_json::{Map, Value, json};
 
-use crate::authn::{Authenticated, Authenticators, User};
+use crate::authn::{Authenticated, User};
 
 use super::Authorizer;
 
-use access::{AccessReview, Subject};
 pub(crate) use selectors::validate as validate_selectors;
 
 /// An invalid review.
@@ -54,38 +53,6 @@ impl std::fmt::Display for FieldError {
 
 fn format_errors(errors: &[FieldError]) -> String {
     super::joined(errors.iter().map(FieldError::to_string))
-}
-
-/// Evaluates a SubjectAccessReview.
-///
-/// # Errors
-/// [`ReviewError::Invalid`] if the review fails validation.
-pub fn subject_access(authorizer: &dyn Authorizer, review: &Value) -> Result<Value, ReviewError> {
-    Ok(AccessReview::new(review, Subject::Named)?.evaluate(authorizer))
-}
-
-/// Evaluates a LocalSubjectAccessReview in a namespace.
-///
-/// # Errors
-/// [`ReviewError::Invalid`], or [`ReviewError::BadRequest`] if the namespaces differ.
-pub fn local_subject_access(
-    authorizer: &dyn Authorizer,
-    namespace: &str,
-    review: &Value,
-) -> Result<Value, ReviewError> {
-    Ok(AccessReview::new(review, Subject::NamedIn(namespace))?.evaluate(authorizer))
-}
-
-/// Evaluates a SelfSubjectAccessReview for the requesting user.
-///
-/// # Errors
-/// [`ReviewError::Invalid`] if the review fails validation.
-pub fn self_subject_access(
-    authorizer: &dyn Authorizer,
-    user: &User,
-    review: &Value,
-) -> Result<Value, ReviewError> {
-    Ok(AccessReview::new(review, Subject::Requester(user))?.evaluate(authorizer))
 }
 
 /// Evaluates a SelfSubjectRulesReview for the requesting user.
@@ -143,21 +110,6 @@ pub fn self_subject(user: &User, now: SystemTime) -> Value {
         "metadata": {"creationTimestamp": now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()},
         "status": {"userInfo": user.to_value()},
     })
-}
-
-/// Evaluates a TokenReview.
-///
-/// # Errors
-/// [`ReviewError::BadRequest`] if the spec has no token. [`ReviewError::Internal`] if the token's audiences do not
-/// match and no authenticator rejected it for that.
-pub fn token(
-    authenticators: &Authenticators,
-    review: &Value,
-    now: SystemTime,
-) -> Result<Value, ReviewError> {
-    let (token, audiences) = token_spec(review, &authenticators.audiences)?;
-    let found = authenticators.authenticate_token(token, &audiences, now);
-    token_status(review, &audiences, found.map_err(|error| error.to_string()))
 }
 
 /// Returns a TokenReview's token and audiences, which default to `own`.

@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 use super::deletion::Deletion;
 use super::strategy::{SPEC, Strategy, Subresource, items_mut, restore, restore_if_unset};
 use crate::object;
-use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 
 /// What `resize` and `ephemeralcontainers` cannot change, besides most of the spec.
@@ -80,16 +79,6 @@ pub fn prepare_create(ctx: &RequestContext, pod: &mut Value) {
         ctx.warn(warning);
     }
     pod["status"] = first_status(pod, &object::time(ctx.now));
-}
-
-/// Drops disabled fields from a pod template, unless the old object already used them.
-pub fn close_template(endpoint: &ServedResource, object: &mut Value, old: &Value) {
-    let Some(at) = template(&endpoint.group, &endpoint.kind) else {
-        return;
-    };
-    if let Some(template) = object.pointer_mut(at) {
-        prepare::drop_disabled_fields(template, old.pointer(at).unwrap_or(&Value::Null));
-    }
 }
 
 /// Returns the path of a kind's pod template.

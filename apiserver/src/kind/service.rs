@@ -20,14 +20,12 @@ pub(crate) mod ports;
 mod prepare;
 
 pub use crate::service_range::{Cidr, Ranges};
-pub use prepare::{prepare_create, prepare_update};
 
 use api::validate::tree::{items, text};
 use serde_json::Value;
 
 use super::deletion::Deletion;
 use super::strategy::{Allocator, Strategy, Subresource};
-use crate::registry::ServedResource;
 
 pub(super) const SERVICE: Strategy = Strategy {
     create_on_update: true,
@@ -40,12 +38,6 @@ pub(super) const SERVICE: Strategy = Strategy {
     deletion: Deletion::RETURNS_OBJECT,
     ..Strategy::DEFAULT
 };
-
-/// Whether this is the resource of Services.
-#[must_use]
-pub fn is_service(endpoint: &ServedResource) -> bool {
-    (&*endpoint.group, &*endpoint.plural) == ("", "services")
-}
 
 fn is_headless(spec: &Value) -> bool {
     text(&spec["clusterIP"]) == "None"

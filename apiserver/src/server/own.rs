@@ -175,18 +175,6 @@ impl Server {
         written.await.map(|_| ())
     }
 
-    /// Deletes an object as the server itself.
-    ///
-    /// # Errors
-    /// The write is rejected, or the object does not exist.
-    pub async fn delete_own(&self, resource: Gvr<'_>, namespace: &str, name: &str) -> Result<()> {
-        let ctx = self.own(resource, namespace, name)?;
-        let options = Options::default();
-        delete::remove(&self.cache, &ctx, &ctx.rest(), name, &options)
-            .await
-            .map(|_| ())
-    }
-
     /// Deletes the object that the caller has examined, and no later one of the same name. One that is gone is no error.
     pub(crate) async fn delete_examined(&self, resource: Gvr<'_>, object: &Value) -> Result<()> {
         self.delete_examined_of(self.endpoint_of(resource)?, object)

@@ -4,9 +4,6 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-/// The default of `--etcd-prefix`.
-pub const PREFIX: &str = "/registry";
-
 /// Returns the part of a key that identifies a resource, without leading or trailing slash.
 ///
 /// A few resources have legacy prefixes (Kubernetes' `SpecialDefaultResourcePrefixes`). Events share one prefix in both

@@ -2,32 +2,19 @@
 
 use api::apply::Versions;
 use api::status::Reason;
-use bytes::Bytes;
-use http::Response;
 use serde_json::{Map, Value};
 
 use super::decode::{self, Expected};
 use super::managed_fields;
 use super::patch::go_errors;
-use super::update::{self, Edit};
-use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::request_context::{FieldValidation, RequestContext};
-use crate::serve::Body;
 
 /// The content type of a server-side apply patch.
 pub const YAML: &str = "application/apply-patch+yaml";
 
 const CONVERTING: &str = "error converting YAML to JSON";
-
-/// Applies a body to the addressed object, creating it if it does not exist.
-///
-/// # Errors
-/// The apply conflicts with another field manager, or the object is rejected.
-pub async fn apply(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    update::respond(cache, ctx, &Edit::Apply(Configuration::parse(body)?)).await
-}
 
 /// A parsed apply configuration.
 pub(super) struct Configuration {
@@ -68,13 +55,8 @@ impl Configuration {
         live: Option<&Value>,
         expected: &Expected<'_>,
     ) -> Result<Value> {
-        let mut new = managed_fields::applied_across(
-            ctx,
-            converted,
-            live,
-            &self.fields,
-            ctx.query.flag("force"),
-        )?;
+        let mut new =
+            managed_fields::applied(ctx, converted, live, &self.fields, ctx.query.flag("force"))?;
         if let Some(live) = live.filter(|_| ctx.part.is_none()) {
             decode::items::check_growth(api::wire::items::in_tree(live), &new)?;
         }

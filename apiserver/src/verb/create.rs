@@ -15,7 +15,6 @@ use crate::authz::{Attributes, Decision};
 use crate::cache::Cache;
 use crate::chain;
 use crate::fault::{Result, Status};
-pub use crate::object::generate_name as generate;
 use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{kind, object};
@@ -206,7 +205,7 @@ async fn create_named(
     let outcome = async {
         // Admission may have changed either set of labels.
         let follows_template = source.labels == Labels::OfTemplate && has_template_labels(&object);
-        strategy::before_create(Some(cache), ctx, &mut object)?;
+        strategy::before_create(cache, ctx, &mut object)?;
         if follows_template {
             let labels = object.pointer(TEMPLATE_LABELS).cloned();
             object::set(&mut object, "labels", labels);

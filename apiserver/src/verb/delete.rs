@@ -13,7 +13,6 @@ use super::deletion::{self, DeleteStrategy, FOREGROUND, ORPHAN, Options, Precond
 use super::list::{self, Selector};
 use super::options::ListOptions;
 use super::store::{Attempts, Change, Written};
-pub use super::write_options::read_delete as read_options;
 use super::{strategy, unsafe_delete, write_options};
 use crate::admission::Operation;
 use crate::cache::{Cache, Decompressor, Object};
@@ -246,7 +245,6 @@ async fn remove_marked(
     Ok(Written {
         object: marked,
         is_deleted: true,
-        is_created: false,
     })
 }
 

@@ -8,7 +8,6 @@ use serde_json::Value;
 
 pub use crate::kind::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
 use crate::object;
-pub use crate::object::time;
 
 /// How objects of a kind are deleted: with a grace period, and with garbage collection of dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,7 +169,7 @@ fn seconds(count: i64) -> Span {
 }
 
 fn set_marks(object: &mut Value, end: Timestamp, period: i64) {
-    object::set(object, "deletionTimestamp", Some(time(end).into()));
+    object::set(object, "deletionTimestamp", Some(object::time(end).into()));
     object::set(object, "deletionGracePeriodSeconds", Some(period.into()));
 }
 

@@ -22,7 +22,6 @@ use crate::chain::budget::Held;
 use crate::custom::Converter;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-pub use crate::response::Listed;
 use crate::response::{self, Page, Remainder};
 use crate::serve::Body;
 
@@ -203,23 +202,6 @@ fn check_version_fields(ctx: &RequestContext, selector: &str) -> Result<()> {
     Ok(())
 }
 
-/// Waits until the cache is as fresh as the requested resource version requires.
-///
-/// # Errors
-/// The store is unreachable, or the resource version is in the future.
-pub async fn freshen(cache: &Cache, version: Version) -> Result<()> {
-    match version {
-        Version::Latest => {
-            cache.catch_up().await?;
-        }
-        Version::Any => cache.filled().await,
-        Version::NotOlder(revision) | Version::Exact(revision) => {
-            cache.reach(revision).await?;
-        }
-    }
-    Ok(())
-}
-
 /// [`freshness::uncached`] for a list. Where Kubernetes reads etcd directly, it does not suggest retrying a future
 /// version.
 async fn uncached(
@@ -239,19 +221,6 @@ async fn uncached(
         }
         status
     })
-}
-
-/// Lists the objects of a collection.
-///
-/// # Errors
-/// The options are invalid, the revision is compacted or in the future, or the store is unreachable.
-pub async fn list(
-    cache: &Cache,
-    ctx: &RequestContext,
-    options: &ListOptions,
-    selector: &Selector,
-) -> Result<Listed> {
-    Ok(read_page(cache, ctx, options, selector).await?.unpack())
 }
 
 /// Serves a LIST request.

@@ -123,21 +123,8 @@ pub(super) fn keep_reset(ctx: &RequestContext, sent_metadata: &Value, decoded: &
     }
 }
 
-/// Merges an applied configuration into the live object.
-///
-/// # Errors
-/// The apply conflicts with another field manager, or does not match the schema.
-pub fn applied(
-    ctx: &RequestContext,
-    live: Option<&Value>,
-    applied: &Value,
-    force: bool,
-) -> Result<Value> {
-    applied_across(ctx, None, live, applied, force)
-}
-
-/// Like [`applied`], with the conversions of a CRD's webhook.
-pub(super) fn applied_across(
+/// Merges an applied configuration into the live object. `converted` has the conversions of a CRD's webhook.
+pub(super) fn applied(
     ctx: &RequestContext,
     converted: Option<&dyn Versions>,
     live: Option<&Value>,

@@ -6,11 +6,9 @@ pub(super) mod go_errors;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Response};
-use serde_json::Value;
 
 pub(super) use self::document::Document;
 use super::apply;
-use super::decode::Expected;
 use super::update::{self, Edit};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -51,19 +49,6 @@ pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         kind => Edit::Patch(Document::parse(kind, body)?),
     };
     update::respond(cache, ctx, &edit).await
-}
-
-/// Returns the object that a patch other than an apply makes of another.
-///
-/// # Errors
-/// The patch is invalid or does not apply.
-pub fn changed(
-    ctx: &RequestContext,
-    object: &Value,
-    body: &Bytes,
-    expected: &Expected<'_>,
-) -> Result<Value> {
-    Document::parse(patch_type(ctx)?, body)?.apply(ctx, object.clone(), expected)
 }
 
 /// Returns the type of the patch in the body.

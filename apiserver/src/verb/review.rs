@@ -13,7 +13,6 @@ use super::create::{clear_system_fields, match_namespace};
 use super::decode::{self, Expected};
 use super::managed_fields;
 use crate::admission::Operation;
-use crate::authz::chain::wait;
 use crate::authz::review::access::{AccessReview, Subject};
 use crate::authz::review::{self, FieldError, ReviewError};
 use crate::cache::{Cache, Wait};
@@ -37,15 +36,7 @@ pub fn is_review(group: &str, plural: &str) -> bool {
     }
 }
 
-/// Evaluates a review and returns it with its status. This blocks if a webhook has to be called.
-///
-/// # Errors
-/// The body is not a valid review.
-pub fn respond(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    wait(evaluate(ctx, body)).map_err(Status::internal)?
-}
-
-/// As [`respond`], without blocking.
+/// Evaluates a review and returns it with its status.
 pub(crate) async fn evaluate(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
         kind: ctx.endpoint.gvk(),

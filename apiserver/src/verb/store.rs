@@ -61,8 +61,6 @@ pub struct Written {
     pub object: Value,
     /// Whether the object was deleted.
     pub is_deleted: bool,
-    /// Whether the write created the object.
-    pub is_created: bool,
 }
 
 /// Returns the key of the addressed object.
@@ -245,33 +243,9 @@ pub async fn update(
     cache: &Cache,
     ctx: &RequestContext,
     relative_key: &str,
-    decide: impl FnMut(Option<&Found>) -> Result<Change>,
-) -> Result<Written> {
-    write(cache, ctx, relative_key, None, decide).await
-}
-
-/// Like [`update`], for a client's write: the namespace's ResourceQuotas are charged for what it adds.
-///
-/// # Errors
-/// As [`update`], or a quota is exceeded.
-pub async fn update_charged(
-    cache: &Cache,
-    ctx: &RequestContext,
-    relative_key: &str,
-    decide: impl FnMut(Option<&Found>) -> Result<Change>,
-) -> Result<Written> {
-    let admission = Admission::new(cache, ctx, Operation::Update);
-    write(cache, ctx, relative_key, Some(&admission), decide).await
-}
-
-async fn write(
-    cache: &Cache,
-    ctx: &RequestContext,
-    relative_key: &str,
-    charged: Option<&Admission<'_>>,
     mut decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
-    let mut attempts = Attempts::begin(cache, ctx, relative_key, charged).await?;
+    let mut attempts = Attempts::begin(cache, ctx, relative_key, None).await?;
     loop {
         let change = decide(attempts.found());
         if let Some(written) = attempts.commit(change).await? {
@@ -410,7 +384,6 @@ impl<'a> Attempts<'a> {
                 return Ok((self.revision() == before).then_some(Written {
                     object,
                     is_deleted: false,
-                    is_created: false,
                 }));
             }
             Change::Write(mut object) => {
@@ -432,11 +405,7 @@ impl<'a> Attempts<'a> {
         match outcome {
             Ok(revision) => {
                 set_revision(&mut object, revision);
-                Ok(Some(Written {
-                    object,
-                    is_deleted,
-                    is_created: before == 0,
-                }))
+                Ok(Some(Written { object, is_deleted }))
             }
             Err(Current { stored }) => Box::pin(self.after_conflict(stored)).await.map(|()| None),
         }

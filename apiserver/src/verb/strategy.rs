@@ -11,14 +11,6 @@ use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::{kind, object};
 
-/// Prepares and validates a new object, as far as that needs no other objects.
-///
-/// # Errors
-/// The object fails validation.
-pub fn prepare_create(ctx: &RequestContext, object: &mut Value) -> Result<()> {
-    before_create(None, ctx, object)
-}
-
 /// Prepares and validates an update, as far as that needs no other objects. `new` becomes the object to write.
 ///
 /// # Errors
@@ -26,13 +18,6 @@ pub fn prepare_create(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 pub fn prepare_update(ctx: &RequestContext, new: &mut Value, old: &Found) -> Result<()> {
     check_replaces(ctx, new, &old.object)?;
     before_update(None, ctx, new, &old.object)
-}
-
-/// Returns whether the status is written only through its subresource. A Node may also set it on create.
-#[must_use]
-pub fn splits_status(ctx: &RequestContext) -> bool {
-    let strategy = kind::of(&ctx.endpoint);
-    strategy.has_status() && !strategy.status_on_create
 }
 
 /// Makes an object canonical again after the server has changed it.
@@ -82,11 +67,8 @@ fn is_past_grace_period(object: &Value) -> bool {
     object::is_deleting(object) && grace.unwrap_or(0) == 0
 }
 
-pub(super) fn before_create(
-    cache: Option<&Cache>,
-    ctx: &RequestContext,
-    new: &mut Value,
-) -> Result<()> {
+/// Prepares and validates a new object.
+pub(super) fn before_create(cache: &Cache, ctx: &RequestContext, new: &mut Value) -> Result<()> {
     let strategy = kind::of(&ctx.endpoint);
     baseline::drop_empty_lists(ctx, new, &Value::Null)?;
     (strategy.authorize)(ctx, new, None)?;
@@ -94,7 +76,7 @@ pub(super) fn before_create(
         strategy.before_create(ctx, new)
     })?;
     normalize(ctx, new)?;
-    validate(cache, ctx, new, None)
+    validate(Some(cache), ctx, new, None)
 }
 
 /// Checks that the user may write this content, and that the update is based on the stored version.

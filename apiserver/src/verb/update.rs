@@ -66,19 +66,6 @@ pub fn change(
 ) -> Result<Change> {
     baseline::drop_empty_lists(ctx, &mut new, &found.object)?;
     new = managed_fields::written(ctx, Some(&found.object), new)?;
-    update_with_managed_fields(cache, ctx, found, new)
-}
-
-/// Like [`change`], for an update whose `managedFields` are already set.
-///
-/// # Errors
-/// Admission or validation rejects the update.
-pub fn update_with_managed_fields(
-    cache: &Cache,
-    ctx: &RequestContext,
-    found: &Found,
-    mut new: Value,
-) -> Result<Change> {
     let admission = Admission::new(cache, ctx, Operation::Update);
     strategy::check_precondition(cache, ctx, "uid", &new, &found.object)?;
     let old = baseline::of(ctx, found, &new)?;

@@ -27,7 +27,7 @@ pub struct Charge {
 }
 
 /// Checks a write against the ResourceQuotas of its namespace, and returns their status updates. A dry run is checked
-/// but not charged.
+/// but not charged. A new ResourceClaim is also charged for the extended resources that its DeviceClasses back.
 ///
 /// `quotas` are all quotas of the namespace; on a retry, the current versions of only those whose update failed, since
 /// the others are already charged. `object` is the object to be stored. An UPDATE is charged for its increase over
@@ -39,30 +39,7 @@ pub fn charge(
     request: &Request<'_>,
     object: &Value,
     quotas: &[Value],
-    now: Timestamp,
-) -> Result<Vec<Charge>> {
-    evaluate(request, object, quotas, None, now)
-}
-
-/// As [`charge`], and also charges a new ResourceClaim for the extended resources that its DeviceClasses back.
-///
-/// # Errors
-/// As [`charge`].
-pub fn charge_with_lookup(
-    request: &Request<'_>,
-    object: &Value,
-    quotas: &[Value],
     lookup: &dyn Lookup,
-    now: Timestamp,
-) -> Result<Vec<Charge>> {
-    evaluate(request, object, quotas, Some(lookup), now)
-}
-
-fn evaluate(
-    request: &Request<'_>,
-    object: &Value,
-    quotas: &[Value],
-    lookup: Option<&dyn Lookup>,
     now: Timestamp,
 ) -> Result<Vec<Charge>> {
     let is_namespace = request.group.is_empty() && request.kind == "Namespace";
@@ -76,10 +53,10 @@ fn evaluate(
         return Ok(Vec::new());
     }
     // The spec of a claim is immutable.
-    let lookup = lookup
-        .filter(|_| evaluator == Evaluator::DeviceClaims && request.operation == Operation::Create);
+    let is_new_claim =
+        evaluator == Evaluator::DeviceClaims && request.operation == Operation::Create;
     let evaluation = Evaluation {
-        is_new_claim: lookup.is_some(),
+        is_new_claim,
         request,
         object,
         evaluator,
@@ -95,7 +72,7 @@ fn evaluate(
         return Ok(Vec::new());
     }
     let mut used = evaluation.evaluator.usage(object, now);
-    if let Some(lookup) = lookup {
+    if is_new_claim {
         used.extend(evaluation.extended_usage(lookup));
     }
     evaluation.reject_negative(&used)?;

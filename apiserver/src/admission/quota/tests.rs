@@ -32,6 +32,7 @@ fn charged(request: &TestRequest, object: &Value, quota: &Value) -> Result<Vec<C
         &request.request(),
         object,
         std::slice::from_ref(quota),
+        &Cluster::default(),
         now(),
     )
 }
@@ -294,7 +295,7 @@ fn a_device_is_charged_once_under_each_name_of_its_class() {
     let quotas = [quota(amounts("9", "9"), amounts("2", "0"))];
     let creation = || request_for(Operation::Create, GROUP, "resourceclaims", "ResourceClaim");
     let used_by = |request: TestRequest, claim: &Value, cluster: &Cluster| {
-        let charges = charge_with_lookup(&request.request(), claim, &quotas, cluster, now());
+        let charges = charge(&request.request(), claim, &quotas, cluster, now());
         charges.unwrap()[0].status["used"].clone()
     };
     let used = |claim: &Value, cluster: &Cluster| {

@@ -10,7 +10,7 @@ use super::selectors::Selectors;
 use super::validation::{validate_local, validate_metadata, validate_spec};
 use super::{ReviewError, texts, with_status};
 use crate::authz::chain::Verdict;
-use crate::authz::{Attributes, Authorizer, Decision, FieldRequirement};
+use crate::authz::{Attributes, Decision, FieldRequirement};
 use crate::user::User;
 
 /// Whose access is reviewed.
@@ -104,14 +104,6 @@ impl<'a> AccessReview<'a> {
             status["evaluationError"] = errors.join("; ").into();
         }
         with_status(self.review, status)
-    }
-
-    pub(super) fn evaluate(&self, authorizer: &dyn Authorizer) -> Value {
-        self.with_verdict(
-            authorizer
-                .authorize(&self.attributes(&self.fields()))
-                .into(),
-        )
     }
 }
 

@@ -6,9 +6,19 @@ use crate::authn::User;
 use crate::authz::rbac::Rules;
 use crate::authz::{Attributes, Authorizer, Decision};
 
-use super::{
-    local_subject_access, self_subject, self_subject_access, self_subject_rules, subject_access,
-};
+use super::access::{AccessReview, Subject};
+use super::{ReviewError, self_subject, self_subject_rules};
+
+fn evaluate(
+    authorizer: &dyn Authorizer,
+    subject: Subject<'_>,
+    review: &Value,
+) -> Result<Value, ReviewError> {
+    let access = AccessReview::new(review, subject)?;
+    let fields = access.fields();
+    let decision = authorizer.authorize(&access.attributes(&fields));
+    Ok(access.with_verdict(decision.into()))
+}
 
 fn rules() -> Rules {
     let mut rules = Rules::new();
@@ -37,8 +47,9 @@ const WHY: &str = "RBAC: allowed by ClusterRoleBinding \"readers\" of ClusterRol
 #[test]
 fn evaluates_subject_access_reviews() {
     let review = |spec: Value| {
-        subject_access(
+        evaluate(
             &rules(),
+            Subject::Named,
             &json!({"kind": "SubjectAccessReview", "spec": spec}),
         )
     };
@@ -63,7 +74,11 @@ fn evaluates_subject_access_reviews() {
 
 #[test]
 fn validates_reviews() {
-    let why = |review: Value| subject_access(&rules(), &review).unwrap_err().to_string();
+    let why = |review: Value| {
+        evaluate(&rules(), Subject::Named, &review)
+            .unwrap_err()
+            .to_string()
+    };
     assert_eq!(
         why(json!({"spec": {"user": "jane"}})),
         "spec: Invalid value: null: exactly one of nonResourceAttributes or resourceAttributes must be specified"
@@ -84,17 +99,17 @@ fn validates_reviews() {
         "metadata: Invalid value: {\"name\":\"x\"}: must be empty"
     );
     let null = json!({"metadata": {"creationTimestamp": null, "managedFields": [{}]}, "spec": {"user": "a", "resourceAttributes": {}}});
-    subject_access(&rules(), &null).unwrap();
-    assert!(subject_access(&rules(), &json!(7)).is_err());
+    evaluate(&rules(), Subject::Named, &null).unwrap();
+    assert!(evaluate(&rules(), Subject::Named, &json!(7)).is_err());
 }
 
 #[test]
 fn evaluates_local_subject_access_reviews() {
     let review = |own: &str, requested: &str| {
         let spec = json!({"user": "jane", "resourceAttributes": {"verb": "get", "resource": "pods", "namespace": requested}});
-        local_subject_access(
+        evaluate(
             &rules(),
-            "dev",
+            Subject::NamedIn("dev"),
             &json!({"metadata": {"namespace": own}, "spec": spec}),
         )
     };
@@ -111,7 +126,7 @@ fn evaluates_local_subject_access_reviews() {
     );
     let spec = json!({"user": "jane", "nonResourceAttributes": {"path": "/"}});
     let review = json!({"metadata": {"namespace": "dev"}, "spec": spec});
-    let why = local_subject_access(&rules(), "dev", &review)
+    let why = evaluate(&rules(), Subject::NamedIn("dev"), &review)
         .unwrap_err()
         .to_string();
     assert!(why.ends_with("disallowed on this kind of request"), "{why}");
@@ -120,9 +135,9 @@ fn evaluates_local_subject_access_reviews() {
 #[test]
 fn evaluates_self_subject_access_reviews() {
     let review = json!({"spec": {"resourceAttributes": {"verb": "get", "resource": "pods"}}});
-    let response = self_subject_access(&rules(), &jane(), &review).unwrap();
+    let response = evaluate(&rules(), Subject::Requester(&jane()), &review).unwrap();
     assert_eq!(response["status"]["allowed"], true);
-    let response = self_subject_access(&rules(), &User::default(), &review).unwrap();
+    let response = evaluate(&rules(), Subject::Requester(&User::default()), &review).unwrap();
     assert_eq!(response["status"], json!({"allowed": false}));
 }
 
@@ -140,7 +155,8 @@ fn ignores_invalid_selector_requirements() {
     let review = |selector: Value| {
         let attributes = json!({"verb": "list", "resource": "pods", "fieldSelector": selector});
         let review = json!({"spec": {"resourceAttributes": attributes}});
-        self_subject_access(&Denies, &jane(), &review).map(|review| review["status"].clone())
+        evaluate(&Denies, Subject::Requester(&jane()), &review)
+            .map(|review| review["status"].clone())
     };
     let status = review(json!({"rawSelector": "spec.nodeName=n1,a!=b"})).unwrap();
     assert_eq!(status["denied"], true);

@@ -10,18 +10,11 @@ use super::{can_have_node_ports, needs_address, needs_health_check, needs_ports}
 use crate::kind::strategy::{items_mut, restore, restore_if_unset};
 
 /// Prepares a new Service: `clusterIP` becomes a one-element `clusterIPs`.
-pub fn prepare_create(service: &mut Value) {
+pub(super) fn prepare_create(service: &mut Value) {
     let spec = &mut service["spec"];
     if !text(&spec["clusterIP"]).is_empty() && items(&spec["clusterIPs"]).is_empty() {
         spec["clusterIPs"] = json!([spec["clusterIP"]]);
     }
-}
-
-/// Prepares a Service update: allocated values that it omits are kept, and fields that its new type cannot have are
-/// dropped unless it changes them.
-pub fn prepare_update(new: &mut Value, old: &Value) {
-    keep_allocated(new, old);
-    drop_type_dependents(new, old);
 }
 
 /// Fills in the allocated values that an update omits, so that a manifest can be applied twice.

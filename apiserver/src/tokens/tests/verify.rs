@@ -208,7 +208,10 @@ fn evaluates_token_reviews() {
     let review = |token: &str, audiences: Value| {
         let review =
             json!({"kind": "TokenReview", "spec": {"token": token, "audiences": audiences}});
-        review::token(&authenticators, &review, now()).map(|review| review["status"].clone())
+        let (token, audiences) = review::token_spec(&review, &authenticators.audiences)?;
+        let found = authenticators.authenticate_token(token, &audiences, now());
+        let found = found.map_err(|error| error.to_string());
+        review::token_status(&review, &audiences, found).map(|review| review["status"].clone())
     };
     let good = token(json!({"audiences": ["vault"]}));
     let status = review(&good, json!(["vault", "x"])).unwrap();

@@ -18,17 +18,6 @@ use crate::object;
 pub(super) type Amounts = HashMap<String, ResourceList>;
 
 impl Admission<'_> {
-    /// Charges the quotas of the namespace for an object that is about to be stored.
-    ///
-    /// # Errors
-    /// A quota is exceeded, or the store cannot be written.
-    pub async fn charge(&self, object: &Value, old: Option<&Value>) -> Result<()> {
-        if self.needs_charge(object, old)? {
-            self.pay(object, old).await?;
-        }
-        Ok(())
-    }
-
     /// Whether a write adds to a quota. A dry run never does, and fails here if it would exceed one.
     pub(in crate::verb) fn needs_charge(
         &self,
@@ -118,7 +107,7 @@ impl Admission<'_> {
             return Ok(Vec::new());
         }
         self.with(object::name(object), old, |request, lookup| {
-            quota::charge_with_lookup(request, object, quotas, lookup, self.ctx.now)
+            quota::charge(request, object, quotas, lookup, self.ctx.now)
         })
     }
 }

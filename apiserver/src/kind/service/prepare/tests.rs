@@ -2,6 +2,11 @@ use serde_json::json;
 
 use super::*;
 
+fn prepare_update(new: &mut Value, old: &Value) {
+    keep_allocated(new, old);
+    drop_type_dependents(new, old);
+}
+
 fn spec(kind: &str) -> Value {
     json!({
         "type": kind, "clusterIP": "10.0.0.9", "clusterIPs": ["10.0.0.9"], "ipFamilies": ["IPv4"],
