@@ -8,7 +8,7 @@
 use crate::attribute::Writer;
 use crate::expression::{milliseconds, write_value, write_verdict};
 use crate::table::SetData;
-use crate::{Chain, Data, Element, Rule, Set, SetUse, Table, Value};
+use crate::{Chain, Data, Element, Family, Rule, Set, SetUse, Table, Value};
 
 const SUBSYSTEM: u16 = 10;
 const BEGIN: u16 = 0x10;
@@ -17,8 +17,6 @@ const REQUEST: u16 = 1;
 const ACK: u16 = 4;
 const CREATE: u16 = 0x400;
 const APPEND: u16 = 0x800;
-/// `NFPROTO_BRIDGE`
-pub(crate) const BRIDGE: u8 = 7;
 /// The size limit of one message's element list; an attribute has at most 64 KiB.
 const MAX_LIST_BYTES: usize = 32 << 10;
 /// The maximum comment length, including the null byte.
@@ -49,11 +47,9 @@ pub(crate) enum Kind {
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
     messages: Vec<u8>,
-    /// Each message's object and offset.
-    objects: Vec<(String, usize)>,
+    /// Each message's object, family and offset.
+    objects: Vec<(String, Family, usize)>,
     sets: u32,
-    /// Overrides the family of the tables.
-    family: Option<u8>,
     /// The indexes of the messages that delete a table for [`Self::rewrite_table`].
     rewrites: Vec<usize>,
 }
@@ -63,7 +59,7 @@ pub(crate) struct Message<'a> {
     object: &'a str,
     kind: u16,
     flags: u16,
-    pub(crate) family: u8,
+    pub(crate) family: Family,
     pub(crate) attributes: &'a [u8],
 }
 
@@ -88,20 +84,7 @@ impl Batch {
 
     /// The object of each message, in order.
     pub fn objects(&self) -> impl Iterator<Item = &str> {
-        self.objects.iter().map(|(object, _)| object.as_str())
-    }
-
-    /// Adds changes to a table of the `bridge` family, for which [`crate::Family`] has no variant.
-    pub fn in_bridge_table(&mut self, name: &str, write: impl FnOnce(&mut Self, &Table)) {
-        let table = Table::new(crate::Family::Inet, name);
-        self.in_family(BRIDGE, |batch| write(batch, &table));
-    }
-
-    /// Adds changes to tables of this family, whichever they name.
-    pub(crate) fn in_family(&mut self, family: u8, write: impl FnOnce(&mut Self)) {
-        self.family = Some(family);
-        write(self);
-        self.family = None;
+        self.objects.iter().map(|(object, ..)| object.as_str())
     }
 
     /// Creates a table unless it exists.
@@ -340,21 +323,24 @@ impl Batch {
             object: &format!("{object} of table {}", table.name),
             kind: SUBSYSTEM << 8 | kind as u16,
             flags,
-            family: self.family.unwrap_or(table.family as u8),
+            family: table.family,
             attributes: &out.0,
         });
     }
 
     /// Appends an encoded message, with the next sequence number.
     pub(crate) fn push(&mut self, message: &Message<'_>) {
-        self.objects
-            .push((message.object.to_owned(), self.messages.len()));
+        self.objects.push((
+            message.object.to_owned(),
+            message.family,
+            self.messages.len(),
+        ));
         header(
             &mut self.messages,
             message.kind,
             message.flags,
             to_u32(self.objects.len()),
-            message.family,
+            message.family as u8,
             0,
             message.attributes.len(),
         );
@@ -363,15 +349,15 @@ impl Batch {
 
     /// The message at an index below [`Self::len`].
     pub(crate) fn message_at(&self, index: usize) -> Message<'_> {
-        let (object, start) = &self.objects[index];
+        let (object, family, start) = &self.objects[index];
         let next = self.objects.get(index + 1);
-        let end = next.map_or(self.messages.len(), |(_, start)| *start);
+        let end = next.map_or(self.messages.len(), |(.., start)| *start);
         let bytes = &self.messages[*start..end];
         Message {
             object,
             kind: u16::from_ne_bytes([bytes[4], bytes[5]]),
             flags: u16::from_ne_bytes([bytes[6], bytes[7]]),
-            family: bytes[16],
+            family: *family,
             attributes: &bytes[HEADERS..],
         }
     }
@@ -386,7 +372,7 @@ impl Batch {
         header(&mut bytes, BEGIN, 0, 0, 0, SUBSYSTEM, 0);
         let offset = bytes.len();
         bytes.extend_from_slice(&self.messages);
-        if let Some((_, last)) = self.objects.last() {
+        if let Some((.., last)) = self.objects.last() {
             let flags = offset + last + 6;
             let both = u16::from_ne_bytes([bytes[flags], bytes[flags + 1]]) | ACK;
             bytes[flags..flags + 2].copy_from_slice(&both.to_ne_bytes());
@@ -406,28 +392,8 @@ impl Batch {
     /// The object of the message with this sequence number; `None` for the batch itself.
     pub(crate) fn object(&self, sequence: u32) -> Option<&str> {
         let index = usize::try_from(sequence).ok()?.checked_sub(1)?;
-        self.objects.get(index).map(|(object, _)| object.as_str())
+        self.objects.get(index).map(|(object, ..)| object.as_str())
     }
-}
-
-/// Encodes `NFT_MSG_GETTABLE`, which is sent outside a batch.
-pub(crate) fn request_table(table: &Table) -> Vec<u8> {
-    const GET: u16 = 1;
-    let mut out = Writer::default();
-    out.text(1, &table.name);
-    let mut request = Vec::new();
-    let length = out.0.len();
-    header(
-        &mut request,
-        SUBSYSTEM << 8 | GET,
-        0,
-        0,
-        table.family as u8,
-        0,
-        length,
-    );
-    request.append(&mut out.0);
-    request
 }
 
 /// `nlmsghdr` and `nfgenmsg`.

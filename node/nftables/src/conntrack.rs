@@ -8,14 +8,12 @@ use std::net::{IpAddr, SocketAddr};
 use rustix::io::Errno;
 
 use crate::attribute::{Writer, address, find};
-use crate::batch::header;
-use crate::socket::{Error, Socket};
+use crate::list::DUMP;
+use crate::socket::{Error, Socket, query};
 
-const SUBSYSTEM: u16 = 1;
-const GET: u16 = 1;
-const DELETE: u16 = 2;
+const GET: u16 = 1 << 8 | 1;
+const DELETE: u16 = 1 << 8 | 2;
 const ACK: u16 = 4;
-const DUMP: u16 = 0x300;
 /// `CTA_TUPLE_ORIG`
 const ORIGINAL: u16 = 1;
 /// `CTA_TUPLE_REPLY`
@@ -76,28 +74,9 @@ pub fn delete_of(address: IpAddr) -> Result<(), Error> {
 }
 
 fn dump(ipv6: bool, is_wanted: impl Fn(&Flow) -> bool) -> Result<Vec<Flow>, Error> {
-    let mut socket = Socket::open()?;
-    let mut request = Vec::new();
-    header(
-        &mut request,
-        SUBSYSTEM << 8 | GET,
-        DUMP,
-        0,
-        family(ipv6),
-        0,
-        0,
-    );
-    socket.send(&request)?;
-    let mut flows = Vec::new();
-    while let Some(replies) = socket.receive()? {
-        for reply in replies {
-            if let Some(errno) = reply.errno {
-                return Err(Error::Socket(errno));
-            }
-            flows.extend(flow(reply.content).filter(&is_wanted));
-        }
-    }
-    Ok(flows)
+    query(GET, DUMP, family(ipv6), &[], |content| {
+        flow(content).filter(&is_wanted)
+    })
 }
 
 /// Deletes conntrack entries, ignoring those that no longer exist.
@@ -111,24 +90,9 @@ pub fn delete(flows: &[Flow]) -> Result<(), Error> {
         let mut tuple = Writer::default();
         tuple.nest(ORIGINAL, |out| out.0.extend_from_slice(&flow.original));
         let family = family(flow.destination.is_ipv6());
-        let mut request = Vec::new();
-        header(
-            &mut request,
-            SUBSYSTEM << 8 | DELETE,
-            ACK,
-            0,
-            family,
-            0,
-            tuple.0.len(),
-        );
-        request.append(&mut tuple.0);
-        socket.send(&request)?;
-        while let Some(replies) = socket.receive()? {
-            for errno in replies.iter().filter_map(|reply| reply.errno) {
-                if errno != Errno::NOENT {
-                    return Err(Error::Socket(errno));
-                }
-            }
+        match socket.query(DELETE, ACK, family, &tuple.0, |_| Some(())) {
+            Ok(_) | Err(Error::Socket(Errno::NOENT)) => {}
+            Err(error) => return Err(error),
         }
     }
     Ok(())

@@ -465,7 +465,7 @@ impl Expression {
             Self::Reject => {
                 // Only inet tables know NFT_REJECT_ICMPX_UNREACH; the others would drop silently.
                 let (kind, port_unreachable) = match family {
-                    Family::Inet => (2, 1),
+                    Family::Inet | Family::Bridge => (2, 1),
                     Family::Ip => (0, 3),
                     Family::Ip6 => (0, 4),
                 };

@@ -37,8 +37,6 @@
 
 // Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
 
-// Aliases of released names.
-
 // Requests to the kernel.
 mod batch;
 pub mod conntrack;
@@ -60,12 +58,11 @@ mod value;
 pub use batch::Batch;
 pub use expression::{Expression, Register, SetUse};
 pub use field::Field;
-pub use list::{FilterChain, filter_chains, generation};
-pub use list::{addresses_in, bridge_table_exists, interfaces_in_bridge_table};
+pub use list::{FilterChain, addresses_in, exists, filter_chains, generation, interfaces_in};
 pub use prefix::{InvalidPrefix, Prefix};
 pub use rewrite::apply;
 pub use rule::Rule;
-pub use socket::{Error, exists};
+pub use socket::Error;
 pub use table::{Chain, Element, Family, Hook, Set, Table, priority};
 pub use value::{Data, Type, Value, Verdict};
 

@@ -5,8 +5,7 @@ use std::net::IpAddr;
 use rustix::io::Errno;
 
 use crate::attribute::{Writer, address, find, read};
-use crate::batch::{BRIDGE, header};
-use crate::socket::{Error, Socket};
+use crate::socket::{Error, query};
 use crate::{Family, Hook, Table};
 
 pub(crate) const GET_TABLE: u16 = 10 << 8 | 1;
@@ -71,77 +70,52 @@ pub fn filter_chains(family: Family) -> Result<Vec<FilterChain>, Error> {
 ///
 /// As [`generation`].
 pub fn addresses_in(table: &Table, set: &str) -> Result<Vec<IpAddr>, Error> {
-    keys(table.family as u8, &table.name, set, address)
+    keys(table, set, address)
 }
 
-/// The keys of a set of interface names in a table of the `bridge` family; none if it does not exist.
+/// The keys of a set of interface names; none if it does not exist.
 ///
 /// # Errors
 ///
 /// As [`generation`].
-pub fn interfaces_in_bridge_table(table: &str, set: &str) -> Result<Vec<String>, Error> {
-    keys(BRIDGE, table, set, |key| {
+pub fn interfaces_in(table: &Table, set: &str) -> Result<Vec<String>, Error> {
+    keys(table, set, |key| {
         let name = key.split(|it| *it == 0).next()?;
         String::from_utf8(name.to_vec()).ok()
     })
 }
 
-/// Whether the `bridge` family has a table of this name.
+/// Whether a table exists.
 ///
 /// # Errors
 ///
 /// As [`generation`].
-pub fn bridge_table_exists(name: &str) -> Result<bool, Error> {
+pub fn exists(table: &Table) -> Result<bool, Error> {
     let mut names = Writer::default();
-    names.text(1, name);
-    match query(GET_TABLE, 0, BRIDGE, &names.0, |_| Some(())) {
+    names.text(1, &table.name);
+    match query(GET_TABLE, 0, table.family as u8, &names.0, |_| Some(())) {
         Err(Error::Socket(Errno::NOENT)) => Ok(false),
         found => Ok(!found?.is_empty()),
     }
 }
 
 fn keys<T>(
-    family: u8,
-    table: &str,
+    table: &Table,
     set: &str,
     parse_key: impl Fn(&[u8]) -> Option<T>,
 ) -> Result<Vec<T>, Error> {
     let mut names = Writer::default();
-    names.text(1, table);
+    names.text(1, &table.name);
     names.text(2, set);
     let parse = |content: &[u8]| {
         let elements = read(find(content, 3)?);
         let keys = elements.filter_map(|(_, element)| parse_key(find(find(element, 1)?, 1)?));
         Some(keys.collect::<Vec<_>>())
     };
-    match query(GET_ELEMENTS, DUMP, family, &names.0, parse) {
+    match query(GET_ELEMENTS, DUMP, table.family as u8, &names.0, parse) {
         Err(Error::Socket(Errno::NOENT)) => Ok(Vec::new()),
         parts => Ok(parts?.into_iter().flatten().collect()),
     }
-}
-
-pub(crate) fn query<T>(
-    kind: u16,
-    flags: u16,
-    family: u8,
-    attributes: &[u8],
-    parse: impl Fn(&[u8]) -> Option<T>,
-) -> Result<Vec<T>, Error> {
-    let mut socket = Socket::open()?;
-    let mut request = Vec::new();
-    header(&mut request, kind, flags, 0, family, 0, attributes.len());
-    request.extend_from_slice(attributes);
-    socket.send(&request)?;
-    let mut found = Vec::new();
-    while let Some(responses) = socket.receive()? {
-        for response in responses {
-            if let Some(errno) = response.errno {
-                return Err(Error::Socket(errno));
-            }
-            found.extend(parse(response.content));
-        }
-    }
-    Ok(found)
 }
 
 pub(crate) fn number(bytes: &[u8]) -> Option<u32> {

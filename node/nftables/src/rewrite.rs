@@ -16,11 +16,11 @@ use std::collections::BTreeMap;
 
 use rustix::io::Errno;
 
+use crate::Table;
 use crate::attribute::{Writer, find};
 use crate::batch::{Batch, Kind, Message, SET_ANONYMOUS, SET_DYNAMIC, SET_MAP};
-use crate::list::{DUMP, GET_CHAIN, GET_SET, GET_TABLE, number, query, text};
-use crate::socket::{Error, commit};
-use crate::{Family, Table};
+use crate::list::{DUMP, GET_CHAIN, GET_SET, GET_TABLE, number, text};
+use crate::socket::{Error, commit, query};
 
 /// `NF_ACCEPT`, the default policy.
 const ACCEPT: u32 = 1;
@@ -88,10 +88,8 @@ fn in_place(batch: &Batch) -> Result<Option<Batch>, Error> {
         let message = batch.message_at(index);
         if let Some(contents) = existing.get(&index) {
             let wanted = Contents::added_after(batch, index);
-            let table = Table::new(Family::Inet, table_name(&message));
-            result.in_family(message.family, |result| {
-                contents.clear(result, &table, &wanted);
-            });
+            let table = Table::new(message.family, table_name(&message));
+            contents.clear(&mut result, &table, &wanted);
         } else {
             result.push(&message);
         }
@@ -102,7 +100,7 @@ fn in_place(batch: &Batch) -> Result<Option<Batch>, Error> {
 impl Contents {
     /// Reads the table that a message refers to. It is `None` if it is missing, or has a flag such as `dormant`.
     fn in_kernel(message: &Message<'_>) -> Result<Option<Self>, Error> {
-        let family = message.family;
+        let family = message.family as u8;
         let table = table_name(message);
         let mut name = Writer::default();
         name.text(1, table);

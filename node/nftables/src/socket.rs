@@ -9,8 +9,7 @@ use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, recv, sendto, socket_with,
 };
 
-use crate::batch::request_table;
-use crate::{Batch, Table};
+use crate::batch::{Batch, header};
 
 const ERROR: u16 = 2;
 const DONE: u16 = 3;
@@ -78,25 +77,15 @@ pub(crate) fn commit(batch: &Batch) -> Result<(), Error> {
     if done { Ok(()) } else { Err(Error::Silent) }
 }
 
-/// Whether a table exists.
-///
-/// # Errors
-///
-/// If the netlink request fails.
-pub fn exists(table: &Table) -> Result<bool, Error> {
-    let mut socket = Socket::open()?;
-    socket.send(&request_table(table))?;
-    let mut found = false;
-    while let Some(replies) = socket.receive()? {
-        for reply in replies {
-            match reply.errno {
-                Some(Errno::NOENT) => return Ok(false),
-                Some(errno) => return Err(Error::Socket(errno)),
-                None => found |= !reply.content.is_empty(),
-            }
-        }
-    }
-    Ok(found)
+/// [`Socket::query`] on a socket of its own.
+pub(crate) fn query<T>(
+    kind: u16,
+    flags: u16,
+    family: u8,
+    attributes: &[u8],
+    parse: impl Fn(&[u8]) -> Option<T>,
+) -> Result<Vec<T>, Error> {
+    Socket::open()?.query(kind, flags, family, attributes, parse)
 }
 
 /// A netlink socket. The kernel handles a request within the send call, so a receive never blocks.
@@ -106,13 +95,13 @@ pub(crate) struct Socket {
 }
 
 /// One message from the kernel.
-pub(crate) struct Reply<'a> {
+struct Reply<'a> {
     /// The request's sequence number.
-    pub(crate) sequence: u32,
+    sequence: u32,
     /// The request's error, if any.
-    pub(crate) errno: Option<Errno>,
+    errno: Option<Errno>,
     /// The payload after the two headers; empty for an ACK.
-    pub(crate) content: &'a [u8],
+    content: &'a [u8],
 }
 
 impl Socket {
@@ -135,8 +124,33 @@ impl Socket {
         })
     }
 
+    /// Sends one request outside a batch, and returns the replies that `parse` accepts.
+    pub(crate) fn query<T>(
+        &mut self,
+        kind: u16,
+        flags: u16,
+        family: u8,
+        attributes: &[u8],
+        parse: impl Fn(&[u8]) -> Option<T>,
+    ) -> Result<Vec<T>, Error> {
+        let mut request = Vec::new();
+        header(&mut request, kind, flags, 0, family, 0, attributes.len());
+        request.extend_from_slice(attributes);
+        self.send(&request)?;
+        let mut found = Vec::new();
+        while let Some(replies) = self.receive()? {
+            for reply in replies {
+                if let Some(errno) = reply.errno {
+                    return Err(Error::Socket(errno));
+                }
+                found.extend(parse(reply.content));
+            }
+        }
+        Ok(found)
+    }
+
     /// Sends messages as one datagram.
-    pub(crate) fn send(&self, bytes: &[u8]) -> Result<(), Error> {
+    fn send(&self, bytes: &[u8]) -> Result<(), Error> {
         // The send buffer must hold the whole batch and the kernel's overhead.
         let size = bytes.len() + BUFFER;
         // In a user namespace `net.core.wmem_max` cannot be exceeded, and a larger batch fails with EMSGSIZE.
@@ -149,7 +163,7 @@ impl Socket {
     }
 
     /// The next replies; `None` if there are no more.
-    pub(crate) fn receive(&mut self) -> Result<Option<Vec<Reply<'_>>>, Error> {
+    fn receive(&mut self) -> Result<Option<Vec<Reply<'_>>>, Error> {
         let length = loop {
             match recv(&self.socket, self.buffer.as_mut_slice(), RecvFlags::empty()) {
                 Ok((length, _)) => break length,

@@ -12,6 +12,8 @@ pub enum Family {
     Inet = 1,
     /// The `ip` (IPv4) family.
     Ip = 2,
+    /// The frames that a bridge handles.
+    Bridge = 7,
     /// The `ip6` (IPv6) family.
     Ip6 = 10,
 }

@@ -58,7 +58,7 @@ fn write_filter(batch: &mut Batch, table: &Table) {
 fn filter(family: &str) -> Batch {
     let mut batch = Batch::default();
     match family {
-        "bridge" => batch.in_bridge_table("test", write_filter),
+        "bridge" => write_filter(&mut batch, &Table::new(Family::Bridge, "test")),
         "inet" => write_filter(&mut batch, &Table::new(Family::Inet, "test")),
         _ => write_filter(&mut batch, &Table::new(Family::Ip, "test")),
     }

@@ -11,7 +11,9 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use nftables::{Batch, Chain, Element, Field, Hook, Rule, Set, Table, Type, Value, Verdict};
+use nftables::{
+    Batch, Chain, Element, Family, Field, Hook, Rule, Set, Table, Type, Value, Verdict,
+};
 
 use super::ruleset::Ruleset;
 use super::senders;
@@ -22,7 +24,7 @@ const PRIORITY: i32 = -150;
 
 /// Adds the removal of a family's bridge table to a batch.
 pub(super) fn remove(batch: &mut Batch, ipv6: bool) {
-    batch.in_bridge_table(name(ipv6), Batch::remove_table);
+    batch.remove_table(&bridge_table(ipv6));
 }
 
 /// Completes the batch of [`super::table::batch`].
@@ -48,15 +50,14 @@ pub(super) fn write(batch: &mut Batch, ruleset: &Ruleset, ipv6: bool) {
     };
     let isolation = ruleset.isolation();
     let ingress = ports_of(&isolation.ingress);
-    batch.in_bridge_table(name(ipv6), |batch, bridge| {
-        batch.rewrite_table(bridge);
-        if !ipv6 {
-            senders::check(batch, bridge, PRIORITY, &ports.senders);
-        }
-        if ruleset.is_bridge_unfiltered {
-            separate(batch, bridge, &ingress, &ports_of(&isolation.egress));
-        }
-    });
+    let bridge = &bridge_table(ipv6);
+    batch.rewrite_table(bridge);
+    if !ipv6 {
+        senders::check(batch, bridge, PRIORITY, &ports.senders);
+    }
+    if ruleset.is_bridge_unfiltered {
+        separate(batch, bridge, &ingress, &ports_of(&isolation.egress));
+    }
     if ruleset.isolates(ipv6) {
         sort_copies(batch, &ingress, ports.only_open.as_ref(), ipv6);
     }
@@ -70,7 +71,7 @@ pub(super) fn is_needed(ruleset: &Ruleset, ipv6: bool) -> bool {
 /// Whether the table is gone that [`write()`] makes of this ruleset. It blocks.
 pub(super) fn is_missing(ruleset: &Ruleset, ipv6: bool) -> bool {
     let is_written = is_needed(ruleset, ipv6) && ruleset.ports.is_some();
-    is_written && !nftables::bridge_table_exists(name(ipv6)).unwrap_or(false)
+    is_written && !nftables::exists(&bridge_table(ipv6)).unwrap_or(false)
 }
 
 /// Whether the kernel shows bridged packets to the IP tables.
@@ -83,7 +84,7 @@ pub(super) fn is_filtered() -> bool {
 
 /// The ports whose frames were lately dropped as forged. It blocks.
 pub(super) fn forgers() -> Vec<String> {
-    nftables::interfaces_in_bridge_table(name(false), senders::FORGERS).unwrap_or_default()
+    nftables::interfaces_in(&bridge_table(false), senders::FORGERS).unwrap_or_default()
 }
 
 struct Port {
@@ -91,12 +92,13 @@ struct Port {
     name: Value,
 }
 
-fn name(ipv6: bool) -> &'static str {
-    if ipv6 {
+fn bridge_table(ipv6: bool) -> Table {
+    let name = if ipv6 {
         "pintle-policy6"
     } else {
         "pintle-policy"
-    }
+    };
+    Table::new(Family::Bridge, name)
 }
 
 fn sort_copies(
@@ -109,26 +111,25 @@ fn sort_copies(
     let flooded: u32 = if ipv6 { 0x0600_0000 } else { 0x0400_0000 };
     let open = flooded + 1;
     let numbered = || isolated.iter().zip(open + 1..);
-    batch.in_bridge_table(name(ipv6), |batch, bridge| {
-        batch.add_chain(bridge, &Chain::filter("copies", Hook::Forward, PRIORITY));
-        batch.add_rule(
-            bridge,
-            "copies",
-            &Rule::new().is_not(Field::Mark, flooded).accept(),
-        );
-        for (port, mark) in numbered() {
-            let copy = Rule::new().is(Field::OutputInterface, port.name.clone());
-            batch.add_rule(bridge, "copies", &copy.set_mark(mark).accept());
+    let bridge = &bridge_table(ipv6);
+    batch.add_chain(bridge, &Chain::filter("copies", Hook::Forward, PRIORITY));
+    batch.add_rule(
+        bridge,
+        "copies",
+        &Rule::new().is_not(Field::Mark, flooded).accept(),
+    );
+    for (port, mark) in numbered() {
+        let copy = Rule::new().is(Field::OutputInterface, port.name.clone());
+        batch.add_rule(bridge, "copies", &copy.set_mark(mark).accept());
+    }
+    if let Some(names) = only_open {
+        for port in names {
+            let copy = Rule::new().is(Field::OutputInterface, Value::interface(port));
+            batch.add_rule(bridge, "copies", &copy.set_mark(open).accept());
         }
-        if let Some(names) = only_open {
-            for port in names {
-                let copy = Rule::new().is(Field::OutputInterface, Value::interface(port));
-                batch.add_rule(bridge, "copies", &copy.set_mark(open).accept());
-            }
-        } else {
-            batch.add_rule(bridge, "copies", &Rule::new().set_mark(open));
-        }
-    });
+    } else {
+        batch.add_rule(bridge, "copies", &Rule::new().set_mark(open));
+    }
 
     let table = table(ipv6);
     batch.add_chain(

@@ -122,6 +122,7 @@ fn family(table: &Table) -> &'static str {
     match table.family {
         Family::Inet => "inet",
         Family::Ip => "ip",
+        Family::Bridge => "bridge",
         Family::Ip6 => "ip6",
     }
 }

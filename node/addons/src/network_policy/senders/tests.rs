@@ -68,14 +68,13 @@ fn a_pod_can_send_only_as_itself() {
         (1, 1, advertisement(LINK_LOCAL_ADDRESS, &other), true),
     ] {
         let mut batch = Batch::default();
-        batch.in_bridge_table("test", |batch, table| {
-            batch.replace_table(table);
-            check(batch, table, -150, &pods);
-        });
+        let table = Table::new(nftables::Family::Bridge, "test");
+        batch.replace_table(&table);
+        check(&mut batch, &table, -150, &pods);
         nftables::apply(&batch).unwrap();
         let frame = format!("020000000009 02000000000{mac} {frame}");
         netns::script(&format!("python3 -c '{SEND}' pod{pod} '{frame}'")).unwrap();
-        let forgers = || nftables::interfaces_in_bridge_table("test", FORGERS).unwrap();
+        let forgers = || nftables::interfaces_in(&table, FORGERS).unwrap();
         if is_forged {
             harness::wait_until(|| forgers() == [format!("port{pod}")]);
         } else {
