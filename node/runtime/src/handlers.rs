@@ -4,7 +4,6 @@
 //! or in the node's flags.
 
 use std::collections::BTreeSet;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -179,15 +178,8 @@ fn can_run(program: &str) -> bool {
 
 /// An executable file, by its absolute path or in an absolute directory of the `PATH`.
 fn find(program: &str) -> Option<PathBuf> {
-    let is_executable = |path: &PathBuf| {
-        let found = path.metadata();
-        found.is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
-    };
-    let path = env::var_os("PATH").unwrap_or_default();
-    let candidates = env::split_paths(&path).map(|directory| directory.join(program));
-    candidates
-        .filter(|path| path.is_absolute())
-        .find(is_executable)
+    let mut found = which::which_all_global(program).ok()?;
+    found.find(|path| path.is_absolute())
 }
 
 async fn version(program: &Path) -> io::Result<Vec<u8>> {

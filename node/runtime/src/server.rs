@@ -158,6 +158,5 @@ fn now() -> i64 {
 
 /// A random ID of 64 hex digits, as in other runtimes.
 fn new_id() -> String {
-    let bytes: [u8; 32] = rand::random();
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&rand::random::<[u8; 32]>())
 }

@@ -30,13 +30,7 @@ impl Digest {
     }
 
     fn from_hash(hash: &[u8]) -> Self {
-        use fmt::Write as _;
-        let mut text = String::with_capacity(PREFIX.len() + 64);
-        text.push_str(PREFIX);
-        for byte in hash {
-            write!(text, "{byte:02x}").expect("writing to a String cannot fail");
-        }
-        Self(text.into())
+        Self(format!("{PREFIX}{}", data_encoding::HEXLOWER.encode(hash)).into())
     }
 
     pub(crate) fn as_str(&self) -> &str {

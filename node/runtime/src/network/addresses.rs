@@ -12,6 +12,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use nftables::Prefix;
+use osutil::fs::Durability;
 use serde::{Deserialize, Serialize};
 
 use super::range::next;
@@ -119,9 +120,7 @@ impl Addresses {
             return Ok(());
         }
         let bytes = serde_json::to_vec(&table).expect("a table is plain data");
-        let new = self.path.with_extension("new");
-        fs::write(&new, bytes)
-            .and_then(|()| fs::rename(&new, &self.path))
+        osutil::fs::replace(&self.path, &bytes, 0o644, Durability::Cached)
             .map_err(Error::io("write", &self.path))?;
         self.table = table;
         Ok(())

@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use osutil::fs::Durability;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -225,10 +226,8 @@ impl Cni {
 
     fn save_attachment(&self, id: &str, attachment: &Attachment) -> Result<(), Error> {
         let path = self.path(id);
-        let new = path.with_extension("new");
         let bytes = serde_json::to_vec(attachment).expect("it was read as JSON");
-        fs::write(&new, bytes)
-            .and_then(|()| fs::rename(&new, &path))
+        osutil::fs::replace(&path, &bytes, 0o644, Durability::Cached)
             .map_err(Error::io("write", &path))
     }
 

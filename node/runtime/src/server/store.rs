@@ -7,10 +7,10 @@
 //! <state>/<id>/            socket  log  shm/  bundles/ oci/ (of an external runtime)       lost on reboot
 //! ```
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use osutil::fs::Durability;
 use prost::Message;
 use proto::cri::{ContainerConfig, LinuxContainerResources, PodSandboxConfig};
 
@@ -130,12 +130,10 @@ impl Paths {
     }
 }
 
-/// Writes a record atomically.
+/// Writes a record atomically. A power cut that loses it also ends the pod, which the kubelet then starts again.
 pub(crate) fn write(directory: &Path, record: &impl Message) -> io::Result<()> {
-    let new = directory.join("record.new");
-    let mut file = File::create(&new)?;
-    file.write_all(&record.encode_to_vec())?;
-    fs::rename(new, directory.join("record"))
+    let bytes = record.encode_to_vec();
+    osutil::fs::replace(&directory.join("record"), &bytes, 0o600, Durability::Cached)
 }
 
 fn read_all<T: Message + Default>(directory: &Path) -> io::Result<Vec<T>> {

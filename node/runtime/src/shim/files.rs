@@ -30,6 +30,7 @@ pub(crate) fn read(directory: &Path) -> (Option<Running>, Option<End>) {
     )
 }
 
+/// Not `osutil::fs::replace`, whose second sync, of the directory, would delay the report of every exit.
 fn write(path: &Path, value: &impl Serialize, durable: bool) -> io::Result<()> {
     let new = path.with_extension("new");
     let mut file = File::create(&new)?;

@@ -7,7 +7,7 @@
 //! shim                                                                             its PID ─▶ on its stdin
 //! ```
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::FileExt as _;
@@ -57,12 +57,9 @@ fn become_shim(streams: Vec<OwnedFd>) -> io::Result<()> {
 
 /// Overwrites [`NAME`] in this process's command line with a shorter word.
 fn replace_last_argument(word: &str) -> io::Result<()> {
-    /// The index of `arg_end` among the fields of `stat` that follow the program's name.
-    const ARGUMENTS_END: usize = 46;
-    let stat = fs::read_to_string("/proc/self/stat")?;
-    let fields = stat.rsplit(") ").next().unwrap_or_default();
-    let end = fields.split(' ').nth(ARGUMENTS_END);
-    let start = end.and_then(|end| end.parse::<u64>().ok()?.checked_sub(NAME.len() as u64 + 1));
+    let stat = procfs::process::Process::myself().and_then(|own| own.stat());
+    let end = stat.map_err(io::Error::other)?.arg_end;
+    let start = end.and_then(|end| end.checked_sub(NAME.len() as u64 + 1));
     let start = start.ok_or(io::ErrorKind::InvalidData)?;
     let memory = File::options()
         .read(true)

@@ -15,12 +15,13 @@ pub(super) fn leave_unit(pid: i32, pod_cgroup: &str) -> io::Result<()> {
         return Ok(());
     }
     let is_unified = Path::new(TOP).join("cgroup.controllers").exists();
-    for line in fs::read_to_string("/proc/self/cgroup")?.lines() {
-        let hierarchy = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
-            [_, _, "/"] => continue,
-            [_, "name=systemd", _] => "systemd",
-            [_, "", _] if is_unified => "",
-            [_, "", _] => "unified",
+    let groups = procfs::process::Process::myself().and_then(|own| own.cgroups());
+    for group in groups.map_err(io::Error::other)? {
+        let hierarchy = match group.controllers.join(",").as_str() {
+            _ if group.pathname == "/" => continue,
+            "name=systemd" => "systemd",
+            "" if is_unified => "",
+            "" => "unified",
             _ => continue,
         };
         let hierarchy = Path::new(TOP).join(hierarchy);
