@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use api::resources::Subresource;
 use api::schema::{Schema, TypeId};
+use futures::future::BoxFuture;
 use http::HeaderMap;
 use jiff::Timestamp;
 use parking_lot::Mutex;
+use serde_json::Value;
 
 use crate::authn::User;
 use crate::cache::Cache;
@@ -42,7 +44,19 @@ pub struct RequestContext {
     pub warnings: Mutex<Vec<String>>,
     /// The server state shared by all requests.
     pub shared: Arc<Shared>,
+    pub(crate) own_verbs: OwnVerbs,
 }
+
+/// The verbs by which one write causes another, as a Service does for its IPAddress. They are values because the code
+/// that calls them is itself called by the verbs.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OwnVerbs {
+    pub(crate) create: Create,
+    pub(crate) delete: Delete,
+}
+
+type Create = for<'a> fn(&'a Cache, &'a RequestContext, Value) -> BoxFuture<'a, Result<Value>>;
+type Delete = for<'a> fn(&'a Cache, &'a RequestContext) -> BoxFuture<'a, Result<()>>;
 
 /// How unknown and duplicate fields are handled (`fieldValidation`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +93,7 @@ impl RequestContext {
             now: self.now,
             warnings: Mutex::default(),
             shared: self.shared.clone(),
+            own_verbs: self.own_verbs,
         }
     }
 

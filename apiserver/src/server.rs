@@ -63,7 +63,7 @@ use crate::serve::{Body, Handler, Peer};
 use crate::shared::Shared;
 use crate::verb::frames::Frames;
 use crate::verb::{
-    admit, bind, component_status, create, delete, get, list, outdated, patch, review, scale,
+    admit, bind, component_status, create, delete, eviction, get, list, outdated, review, scale,
     update, watch as watching, write_options,
 };
 use crate::{audit, chain, connect, documents, extension_api, metrics, revocation};
@@ -537,11 +537,15 @@ impl Server {
                 return bind::bind(cache, ctx, &read.await?).await;
             }
             "eviction" if is_create => {
-                return Box::pin(bind::evict(cache, ctx, &read.await?)).await;
+                return Box::pin(eviction::evict(cache, ctx, &read.await?)).await;
             }
-            "scale" => {
-                return Box::pin(scale::respond(cache, ctx, &read.await?)).await;
+            "scale" if ctx.info.verb == "get" => {
+                // The whole object is decoded, which for a large one takes a permit.
+                read.await?;
+                return Box::pin(scale::get(cache, ctx)).await;
             }
+            "scale" if matches!(ctx.info.verb, "update" | "patch") => {}
+            "scale" => return Err(Status::method_not_allowed()),
             // Proxied subresources were handled earlier.
             _ => return Err(Status::no_such_resource()),
         }
@@ -556,7 +560,7 @@ impl Server {
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
             "create" if has(Verb::Create) => create::create(cache, ctx, &read.await?).await,
             "update" if has(Verb::Update) => update::update(cache, ctx, &read.await?).await,
-            "patch" if has(Verb::Patch) => patch::patch(cache, ctx, &read.await?).await,
+            "patch" if has(Verb::Patch) => update::patch(cache, ctx, &read.await?).await,
             "delete" if has(Verb::Delete) => delete::delete(cache, ctx, &read.await?).await,
             "deletecollection" if has(Verb::DeleteCollection) => {
                 Box::pin(delete::delete_collection(cache, ctx, &read.await?)).await
@@ -629,5 +633,6 @@ fn request_context(
         now: Timestamp::now(),
         warnings: parking_lot::Mutex::default(),
         shared,
+        own_verbs: own::VERBS,
     })
 }

@@ -99,16 +99,12 @@ pub(crate) struct Allocator {
 
 type Reserve = for<'a> fn(Loopback<'a>, &'a mut Value, &'a Value) -> BoxFuture<'a, Result<Value>>;
 type Release = for<'a> fn(Loopback<'a>, &'a Value, &'a Value) -> BoxFuture<'a, ()>;
-type Create = for<'a> fn(&'a Cache, &'a RequestContext, Value) -> BoxFuture<'a, Result<Value>>;
-type Delete = for<'a> fn(&'a Cache, &'a RequestContext) -> BoxFuture<'a, Result<()>>;
 
-/// A request, and the verbs by which its [`Allocator`] writes other objects.
+/// The request on whose behalf an [`Allocator`] writes other objects.
 #[derive(Clone, Copy)]
 pub(crate) struct Loopback<'a> {
     pub(crate) cache: &'a Cache,
     pub(crate) ctx: &'a RequestContext,
-    pub(crate) create: Create,
-    pub(crate) delete: Delete,
 }
 
 /// The value of [`Strategy::generation`] for most kinds that have one.

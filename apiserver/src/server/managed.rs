@@ -9,7 +9,7 @@ use super::{Gvr, Server};
 use crate::chain::query::Query;
 use crate::fault::Result;
 use crate::object;
-use crate::verb::{create, delete, patch, update};
+use crate::verb::{create, delete, update};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Write {
@@ -50,7 +50,7 @@ impl Server {
                 ctx.query = Query::read(&format!("fieldManager={manager}&force=true"));
                 let media = HeaderValue::from_static("application/apply-patch+yaml");
                 ctx.headers.insert(CONTENT_TYPE, media);
-                patch::patch(cache, &ctx, &body).await
+                update::patch(cache, &ctx, &body).await
             }
             Write::Delete => {
                 ctx.info.verb = "delete";

@@ -2,21 +2,28 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use serde_json::Value;
 
 use super::Server;
+use crate::cache::Cache;
 use crate::chain::info::Info;
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::registry::ServedResource;
-use crate::request_context::RequestContext;
+use crate::request_context::{OwnVerbs, RequestContext};
 use crate::service_range::Cidr;
 use crate::shared::Shared;
 use crate::verb::deletion::Options;
 use crate::verb::{create, decode, delete, store, update};
+
+pub(super) const VERBS: OwnVerbs = OwnVerbs {
+    create: create_boxed,
+    delete: delete_boxed,
+};
 
 /// A resource in one of its versions, as Kubernetes' `GroupVersionResource`.
 #[derive(Clone, Copy, Debug)]
@@ -86,6 +93,7 @@ impl Server {
             now: Timestamp::now(),
             warnings: parking_lot::Mutex::default(),
             shared: self.shared.clone(),
+            own_verbs: VERBS,
         }
     }
 
@@ -198,4 +206,20 @@ impl Server {
             _ => Ok(()),
         }
     }
+}
+
+fn create_boxed<'a>(
+    cache: &'a Cache,
+    ctx: &'a RequestContext,
+    object: Value,
+) -> BoxFuture<'a, Result<Value>> {
+    Box::pin(create::insert(cache, ctx, object))
+}
+
+fn delete_boxed<'a>(cache: &'a Cache, ctx: &'a RequestContext) -> BoxFuture<'a, Result<()>> {
+    Box::pin(async move {
+        let (relative_key, options) = (ctx.rest(), Options::default());
+        delete::remove(cache, ctx, &relative_key, &ctx.info.name, &options).await?;
+        Ok(())
+    })
 }

@@ -11,9 +11,6 @@ use crate::fault::{Result, Status};
 use crate::object;
 use crate::request_context::{FieldValidation, RequestContext};
 
-/// The content type of a server-side apply patch.
-pub const YAML: &str = "application/apply-patch+yaml";
-
 const CONVERTING: &str = "error converting YAML to JSON";
 
 /// A parsed apply configuration.

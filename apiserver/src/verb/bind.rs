@@ -10,10 +10,9 @@ use serde_json::{Value, json};
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
-pub use super::eviction::evict;
 use super::sections::{Attempt, outlines};
 use super::store::{Attempts, Change};
-use super::{create, strategy};
+use super::strategy;
 use crate::admission::Operation;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -29,7 +28,7 @@ use crate::{object, response};
 pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected::builtin(Gvk::new("", "v1", "Binding"))?;
     let mut binding = decode::object(ctx, body, &expected)?;
-    create::match_namespace(ctx, &mut binding)?;
+    strategy::match_namespace(ctx, &mut binding)?;
     validate(ctx, &binding)?;
     let name = object::name(&binding).to_owned();
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;

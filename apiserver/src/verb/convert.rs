@@ -11,7 +11,7 @@ use bytes::Bytes;
 use serde_json::Value;
 
 pub(super) use self::managers::across_versions;
-use super::list::Selector;
+use super::selector::Selector;
 use crate::cache::{Cache, Entry, Event};
 use crate::chain::budget::Held;
 use crate::chain::media::Form;

@@ -87,7 +87,7 @@ fn with_managed_fields(ctx: &RequestContext, mut object: Value) -> Result<Value>
 
 fn prepare_metadata(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     clear_system_fields(object);
-    match_namespace(ctx, object)?;
+    strategy::match_namespace(ctx, object)?;
     owner_references::deduplicate(ctx, object);
     Ok(())
 }
@@ -101,7 +101,7 @@ pub async fn create_with_managed_fields(
     ctx: &RequestContext,
     mut object: Value,
 ) -> Result<Value> {
-    match_namespace(ctx, &mut object)?;
+    strategy::match_namespace(ctx, &mut object)?;
     let original = &|| Ok(object.clone());
     let source = Source {
         original,
@@ -140,7 +140,7 @@ async fn admit_and_store(
     let mut tries = 1;
     loop {
         owner_references::deduplicate_admitted(ctx, &mut object);
-        match_namespace(ctx, &mut object)?;
+        strategy::match_namespace(ctx, &mut object)?;
         set_system_fields(ctx, &mut object);
         if is_generated {
             let name =
@@ -170,27 +170,6 @@ fn set_system_fields(ctx: &RequestContext, object: &mut Value) {
         Some(object::time(ctx.now).into()),
     );
     object::set(object, "uid", Some(object::generate_uid().into()));
-}
-
-/// Gives an object the namespace of the path, which for a cluster-scoped resource is none.
-///
-/// # Errors
-/// The object names another namespace.
-pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
-    let wanted = match ctx.endpoint.namespaced {
-        true => ctx.info.namespace.as_str(),
-        false => "",
-    };
-    match object::namespace(object) {
-        found if found == wanted => {}
-        _ if wanted.is_empty() => object::set(object, "namespace", None),
-        "" => object::set(object, "namespace", Some(wanted.into())),
-        _ => {
-            let why = "the namespace of the provided object does not match the namespace sent on the request";
-            return Err(Status::bad_request(why));
-        }
-    }
-    Ok(())
 }
 
 async fn create_named(

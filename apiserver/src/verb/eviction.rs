@@ -10,7 +10,7 @@ use super::admit::Admission;
 use super::decode::{self, Expected};
 use super::deletion::Options;
 use super::store::{self, Change};
-use super::{bind, create, delete, disruption, unsafe_delete, write_options};
+use super::{bind, delete, disruption, strategy, unsafe_delete, write_options};
 use crate::admission::Operation;
 use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
@@ -26,7 +26,7 @@ use crate::serve::Body;
 pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected::builtin(Gvk::new("policy", "v1", "Eviction"))?;
     let mut eviction = decode::object(ctx, body, &expected)?;
-    create::match_namespace(ctx, &mut eviction)?;
+    strategy::match_namespace(ctx, &mut eviction)?;
     if object::name(&eviction) != ctx.info.name {
         let why = "name in URL does not match name in Eviction object";
         return Err(Status::bad_request(why));

@@ -1,20 +1,15 @@
-//! The PATCH verb: JSON patch, merge patch, strategic merge patch and server-side apply.
+//! The types of patches: JSON patch, merge patch, strategic merge patch and server-side apply.
 
 mod document;
 pub(super) mod go_errors;
 
-use bytes::Bytes;
+use http::HeaderMap;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, Response};
 
 pub(super) use self::document::Document;
-use super::apply;
-use super::update::{self, Edit};
-use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
-use crate::serve::Body;
 
 /// The type of a patch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,20 +31,8 @@ const TYPES: [(&str, PatchType); 4] = [
         "application/strategic-merge-patch+json",
         PatchType::Strategic,
     ),
-    (apply::YAML, PatchType::Apply),
+    ("application/apply-patch+yaml", PatchType::Apply),
 ];
-
-/// Patches the addressed object.
-///
-/// # Errors
-/// The patch is invalid or does not apply, its result is rejected, or the object does not exist.
-pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let edit = match patch_type(ctx)? {
-        PatchType::Apply => Edit::Apply(apply::Configuration::parse(body)?),
-        kind => Edit::Patch(Document::parse(kind, body)?),
-    };
-    update::respond(cache, ctx, &edit).await
-}
 
 /// Returns the type of the patch in the body.
 pub(super) fn patch_type(ctx: &RequestContext) -> Result<PatchType> {

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::decode::{self, Expected};
-use super::{create, managed_fields, owner_references, strategy};
+use super::{managed_fields, owner_references, strategy};
 use crate::fault::Result;
 use crate::request_context::RequestContext;
 
@@ -61,7 +61,7 @@ fn decode_body(ctx: &RequestContext, body: &Bytes) -> Result<Value> {
     if object["metadata"]["managedFields"].is_null() && ctx.part.is_none() {
         managed_fields::keep_reset(ctx, &decode::metadata_as_sent(ctx, body), &mut object);
     }
-    create::match_namespace(ctx, &mut object)?;
+    strategy::match_namespace(ctx, &mut object)?;
     strategy::match_name(ctx, &mut object)?;
     owner_references::deduplicate(ctx, &mut object);
     Ok(object)

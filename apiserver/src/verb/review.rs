@@ -9,9 +9,10 @@ use http::Response;
 use serde_json::Value;
 
 use super::admit::{Admission, refresh};
-use super::create::{clear_system_fields, match_namespace};
+use super::create::clear_system_fields;
 use super::decode::{self, Expected};
 use super::managed_fields;
+use super::strategy::match_namespace;
 use crate::admission::Operation;
 use crate::authz::review::access::{AccessReview, Subject};
 use crate::authz::review::{self, FieldError, ReviewError};

@@ -7,33 +7,40 @@ use api::crd::ScalePaths;
 use api::status::field::{Error, Path};
 use api::validate::tree::{int, items, text};
 use api::validate::{meta, name};
-use bytes::Bytes;
 use http::Response;
 use serde_json::{Value, json};
 
 use super::admit::Admission;
 use super::decode::{self, Expected};
+use super::edit::Edit;
 use super::options::get_version;
 use super::store::{self, Found};
-use super::update::{self, Edit};
-use super::{baseline, convert, freshness, patch, strategy};
+use super::{baseline, convert, freshness, strategy};
 use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{custom, kind, object, response};
 
-/// Handles get, update and patch of the `scale` subresource.
-///
-/// # Errors
-/// The `Scale` is invalid or rejected, or the object does not exist.
-pub async fn respond(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    match ctx.info.verb {
-        "get" => get(cache, ctx).await,
-        "update" => Box::pin(update::update(cache, ctx, body)).await,
-        "patch" => Box::pin(patch::patch(cache, ctx, body)).await,
-        _ => Err(Status::method_not_allowed()),
+/// Serves a GET of the subresource.
+pub(crate) async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
+    let view = freshness::view(cache, ctx, get_version(&ctx.query)?, Wait::Short).await?;
+    let object = view.get(&ctx.endpoint.folder, &ctx.rest()).await?;
+    let object = object.ok_or_else(|| ctx.not_found())?;
+    let entry = cache.bucket(&ctx.endpoint.folder).unpack(&object);
+    let found = store::of_entry(ctx, &convert::entry(cache, ctx, entry).await?)?;
+    if let Some(paths) = ctx
+        .endpoint
+        .custom
+        .as_ref()
+        .and_then(|it| it.scale.as_ref())
+        && let Ok((_, false)) = paths.read(&found.object)
+    {
+        let path = paths.spec_replicas().join(".");
+        let why = format!("the spec replicas field \".{path}\" does not exist");
+        return Err(Status::internal(why));
     }
+    response::object(ctx, 200, &of(ctx, &found.object)?)
 }
 
 /// Returns an object's `Scale`.
@@ -96,26 +103,6 @@ pub(super) async fn admit(
     strategy::before_update(Some(cache), ctx, &mut new, &old.object)?;
     admission.check(&of(ctx, &new)?, Some(&shown)).await?;
     Ok(new)
-}
-
-async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
-    let view = freshness::view(cache, ctx, get_version(&ctx.query)?, Wait::Short).await?;
-    let object = view.get(&ctx.endpoint.folder, &ctx.rest()).await?;
-    let object = object.ok_or_else(|| ctx.not_found())?;
-    let entry = cache.bucket(&ctx.endpoint.folder).unpack(&object);
-    let found = store::of_entry(ctx, &convert::entry(cache, ctx, entry).await?)?;
-    if let Some(paths) = ctx
-        .endpoint
-        .custom
-        .as_ref()
-        .and_then(|it| it.scale.as_ref())
-        && let Ok((_, false)) = paths.read(&found.object)
-    {
-        let path = paths.spec_replicas().join(".");
-        let why = format!("the spec replicas field \".{path}\" does not exist");
-        return Err(Status::internal(why));
-    }
-    response::object(ctx, 200, &of(ctx, &found.object)?)
 }
 
 /// Validates a `Scale`, and copies its replicas and its resource version to a built-in object.

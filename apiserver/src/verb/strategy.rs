@@ -32,6 +32,27 @@ pub fn normalize(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     Ok(())
 }
 
+/// Gives an object the namespace of the path, which for a cluster-scoped resource is none.
+///
+/// # Errors
+/// The object names another namespace.
+pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
+    let wanted = match ctx.endpoint.namespaced {
+        true => ctx.info.namespace.as_str(),
+        false => "",
+    };
+    match object::namespace(object) {
+        found if found == wanted => {}
+        _ if wanted.is_empty() => object::set(object, "namespace", None),
+        "" => object::set(object, "namespace", Some(wanted.into())),
+        _ => {
+            let why = "the namespace of the provided object does not match the namespace sent on the request";
+            return Err(Status::bad_request(why));
+        }
+    }
+    Ok(())
+}
+
 /// Checks that the object's name matches that of the path.
 ///
 /// # Errors

@@ -1,4 +1,4 @@
-//! The UPDATE verb (PUT), and the path that patches share with it.
+//! The UPDATE (PUT) and PATCH verbs, which differ only in their [`Edit`].
 //!
 //! ```text
 //! stored object ─▶ edit ─▶ mutating admission ─▶ resourceVersion ─▶ allocation ─▶ strategy ─▶ validating admission
@@ -16,8 +16,8 @@ use serde_json::Value;
 
 use super::admit::{Admission, refresh_for_access_check};
 use super::apply::Configuration;
-use super::decode::Expected;
-use super::patch::Document;
+use super::edit::Edit;
+use super::patch::{Document, PatchType, patch_type};
 use super::replacement::Replacement;
 use super::store::{Attempts, Change, Found, Written};
 use super::{
@@ -28,15 +28,8 @@ use crate::admission::Operation;
 use crate::cache::{Cache, Wait};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
+use crate::response;
 use crate::serve::Body;
-use crate::{kind, response};
-
-/// What a request does to an object.
-pub(super) enum Edit<'a> {
-    Replace(Replacement<'a>),
-    Patch(Document<'a>),
-    Apply(Configuration),
-}
 
 /// Replaces an object by that of the body. Some resources create it if it does not exist.
 ///
@@ -52,6 +45,24 @@ pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
     // The error of an invalid body comes first.
     let edit = Edit::Replace(Replacement::decode(ctx, body)?);
     edit_whole(cache, ctx, &admission?, &edit).await
+}
+
+/// Patches the addressed object. A server-side apply creates it if it does not exist.
+///
+/// # Errors
+/// The patch is invalid or does not apply, its result is rejected, or the object does not exist.
+pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+    let edit = match patch_type(ctx)? {
+        PatchType::Apply => Edit::Apply(Configuration::parse(body)?),
+        kind => Edit::Patch(Document::parse(kind, body)?),
+    };
+    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
+    if ctx.info.subresource == "status"
+        && let Some(version) = by_section::patch_status(cache, ctx, &admission, &edit).await?
+    {
+        return version.respond(ctx, StatusCode::OK);
+    }
+    edit_whole(cache, ctx, &admission, &edit).await
 }
 
 /// Returns the change that an update by the server itself makes, which only the built-in admission plugins see.
@@ -76,20 +87,6 @@ pub fn change(
 }
 
 /// Edits the addressed object, or creates it if the edit and the kind allow that.
-pub(super) async fn respond(
-    cache: &Cache,
-    ctx: &RequestContext,
-    edit: &Edit<'_>,
-) -> Result<Response<Body>> {
-    let admission = Admission::begin(cache, ctx, Operation::Update).await?;
-    if ctx.info.subresource == "status"
-        && let Some(version) = by_section::patch_status(cache, ctx, &admission, edit).await?
-    {
-        return version.respond(ctx, StatusCode::OK);
-    }
-    edit_whole(cache, ctx, &admission, edit).await
-}
-
 async fn edit_whole(
     cache: &Cache,
     ctx: &RequestContext,
@@ -129,59 +126,6 @@ fn is_name_taken(ctx: &RequestContext, failure: &Status) -> bool {
     let details = failure.details.as_ref();
     failure.reason == Reason::AlreadyExists
         && details.is_some_and(|it| it.name == ctx.info.name && *it.kind == *ctx.endpoint.plural)
-}
-
-impl Edit<'_> {
-    /// Returns the edited object, with its `managedFields`. `live` is of the kind of the request body.
-    pub(super) fn update(
-        &self,
-        cache: &Cache,
-        ctx: &RequestContext,
-        converted: Option<&dyn Versions>,
-        live: &Value,
-    ) -> Result<Value> {
-        let expected = Expected::of(ctx)?;
-        let mut new = match self {
-            Self::Replace(replacement) => {
-                let object = replacement.object(ctx)?;
-                strategy::check_precondition(cache, ctx, "uid", &object, live)?;
-                object
-            }
-            Self::Patch(patch) => patch.apply_for_update(ctx, live, &expected)?,
-            Self::Apply(configuration) => {
-                configuration.apply(ctx, converted, Some(live), &expected)?
-            }
-        };
-        if !matches!(self, Self::Apply(_)) {
-            new = managed_fields::written_across(ctx, converted, Some(live), new)?;
-        }
-        create::match_namespace(ctx, &mut new)?;
-        strategy::match_name(ctx, &mut new)?;
-        Ok(new)
-    }
-
-    /// Returns the object to create in place of a missing one, with its `managedFields`.
-    fn create(&self, cache: &Cache, ctx: &RequestContext) -> Result<Value> {
-        let mut new = match self {
-            _ if ctx.part.is_some() => return Err(ctx.not_found()),
-            Self::Replace(replacement) if kind::of(&ctx.endpoint).create_on_update => {
-                let object = replacement.object(ctx)?;
-                strategy::check_precondition(cache, ctx, "uid", &object, &Value::Null)?;
-                managed_fields::written(ctx, None, object)?
-            }
-            Self::Apply(configuration) => {
-                configuration.apply(ctx, None, None, &Expected::of(ctx)?)?
-            }
-            Self::Replace(_) | Self::Patch(_) => return Err(ctx.not_found()),
-        };
-        create::match_namespace(ctx, &mut new)?;
-        strategy::match_name(ctx, &mut new)?;
-        strategy::resource_version(&new)?;
-        if !ctx.query.is_dry_run() {
-            crate::object::set(&mut new, "resourceVersion", None);
-        }
-        Ok(new)
-    }
 }
 
 /// Writes the edited object, and returns it. `None` if there is no object.

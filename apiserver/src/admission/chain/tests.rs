@@ -305,7 +305,7 @@ proptest! {
             let _ = plugin.validate(&request, None, &cluster);
         }
         let now = jiff::Timestamp::UNIX_EPOCH;
-        let _ = quota::charge(&request, &object, std::slice::from_ref(&other), &Cluster::default(), now);
+        let _ = quota::charge(&request, &object, std::slice::from_ref(&other), &cluster, now);
         let _ = api::quota::status(&other, |_| Some(vec![object.clone()]), now);
     }
 }

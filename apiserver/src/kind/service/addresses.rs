@@ -47,7 +47,8 @@ pub(crate) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
 /// # Errors
 /// The store cannot be written.
 pub(crate) async fn take(io: Loopback<'_>, ip: IpAddr, of: (&str, &str)) -> Result<bool> {
-    let result = (io.create)(io.cache, &own(io.ctx, "")?, object(ip, of.0, of.1)).await;
+    let result =
+        (io.ctx.own_verbs.create)(io.cache, &own(io.ctx, "")?, object(ip, of.0, of.1)).await;
     match result {
         Ok(_) => Ok(true),
         Err(status) if status.reason == Reason::AlreadyExists => Ok(false),
@@ -122,7 +123,7 @@ async fn take_any(io: Loopback<'_>, cidr: Cidr, of: (&str, &str)) -> Result<Opti
 /// Releases an IP.
 pub(crate) async fn deallocate(io: Loopback<'_>, ip: &str) {
     let gone = match own(io.ctx, ip) {
-        Ok(own) => (io.delete)(io.cache, &own).await,
+        Ok(own) => (own.own_verbs.delete)(io.cache, &own).await,
         Err(status) => Err(status),
     };
     match gone {

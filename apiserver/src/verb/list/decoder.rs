@@ -6,11 +6,11 @@ use std::sync::Arc;
 use api::wire::envelope::MAGIC;
 use memchr::memmem::Finder;
 
-use super::Selector;
 use crate::cache::{Cache, Entry};
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 use crate::storage::{Stored, encoding};
+use crate::verb::selector::Selector;
 
 pub(in crate::verb) struct Decoder {
     pub(super) resource: Arc<ServedResource>,

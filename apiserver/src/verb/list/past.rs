@@ -10,7 +10,7 @@ use std::sync::Arc;
 use futures::stream::{self, StreamExt as _};
 
 use super::token::Token;
-use super::{Decoder, Page, Selector};
+use super::{Decoder, Page};
 use crate::cache::{Cache, Object, Packer, Snapshot};
 use crate::chain::budget::{Budget, Held};
 use crate::fault::{Result, Status};
@@ -20,6 +20,7 @@ use crate::storage::Stored;
 use crate::storage::keys::after_prefix;
 use crate::verb::freshness::check_rules;
 use crate::verb::options::ListOptions;
+use crate::verb::selector::Selector;
 
 /// The keys that are read at once.
 const MIN_KEYS: i64 = 500;

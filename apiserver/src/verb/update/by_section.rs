@@ -8,7 +8,7 @@ use api::wire::json::span;
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::{Edit, admit, conclude};
+use super::{admit, conclude};
 use crate::cache::Cache;
 use crate::chain::media::Encoding;
 use crate::excerpt::Outline;
@@ -16,6 +16,7 @@ use crate::fault::Result;
 use crate::request_context::RequestContext;
 use crate::verb::admit::Admission;
 use crate::verb::decode;
+use crate::verb::edit::Edit;
 use crate::verb::replacement::Replacement;
 use crate::verb::sections::{Attempt, Encoded, Version, outlines};
 use crate::verb::store::{Change, Found};

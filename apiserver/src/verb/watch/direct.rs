@@ -8,7 +8,8 @@ use crate::cache::{Cache, Event};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::storage::{Stored, Transition, Transitions};
-use crate::verb::list::{Decoder, Selector};
+use crate::verb::list::Decoder;
+use crate::verb::selector::Selector;
 
 pub(super) struct Direct {
     /// A stream keeps its state when [`Direct::more`] is cancelled. It ends if the next changes are compacted.

@@ -24,8 +24,9 @@ use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::verb::convert;
-use crate::verb::list::{Selector, check_not_compacted};
+use crate::verb::list::check_not_compacted;
 use crate::verb::options::ListOptions;
+use crate::verb::selector::Selector;
 
 const HEADER: &str = "pintle-resume";
 /// How many revisions before the server's start are searched first for missed events. The range then doubles, since
