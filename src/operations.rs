@@ -7,5 +7,6 @@ pub(crate) mod health;
 pub(crate) mod join_token;
 pub(crate) mod key_rotation;
 pub(crate) mod members;
+pub(crate) mod upgrade;
 pub(crate) mod volume_backup;
 pub(crate) mod volumes;

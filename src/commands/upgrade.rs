@@ -1,38 +1,21 @@
-//! `pintle upgrade`: replaces the binary of this machine's server or node, whose pods keep running.
-//!
-//! ```text
-//! checks ─▶ snapshot ─▶ keep the old binary ─▶ replace it ─▶ restart ─▶ ready ─▶ --finalize, or --rollback
-//!                                                               └─ not ready ─▶ the old binary again
-//! ```
-
-mod affected;
-mod binary;
-mod checks;
-mod launch;
-mod ready;
-mod record;
-mod settings;
-mod systemctl;
+//! `pintle upgrade`: [replaces the binary](crate::operations::upgrade) of this machine's server or node.
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, ensure};
-use tokio::signal::unix::{SignalKind, signal};
+use anyhow::ensure;
+use kube::Client;
 
-use crate::host::progress::{Progress, warn};
 use crate::operations::admin::{self, Admin};
-use crate::operations::backup::name::Kind;
-use crate::operations::backup::save::{self, Destination};
-use crate::operations::backup::target::Target;
-use crate::operations::cluster_record;
+use crate::operations::upgrade::{self, Machine};
+use crate::running::local_node::identity::NodeId;
+use crate::running::local_node::{claim, node, node_name};
+use crate::running::node_bootstrap::csr::Kind;
+use crate::running::node_bootstrap::own_node;
 use crate::running::report::Report;
-use crate::state::cluster_record::ClusterRecord;
-use crate::state::data_dir::{self, lock::Lock};
+use crate::state::data_dir;
 use crate::state::release::Release;
-use launch::Launch;
-use record::Record;
 
 /// The flags of `pintle upgrade`.
 #[derive(clap::Args)]
@@ -66,6 +49,9 @@ pub(crate) struct Upgrade {
     admin: Admin,
 }
 
+/// The server or node of a data directory.
+struct ThisMachine<'a>(&'a Admin);
+
 impl Upgrade {
     /// Runs the command and reports on `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -79,219 +65,42 @@ impl Upgrade {
         if self.check {
             return admin::block_on(self.only_check(out));
         }
-        let _lock = record::lock(data_dir)?;
+        let upgrade = self.operation();
+        let _lock = upgrade.lock()?;
         // The restarted process outlives this command, and must not hold its caller's pipes and locks.
         sys::process::close_descriptors_on_exec()?;
         admin::block_on(async {
             match &self.binary {
-                Some(binary) => self.upgrade(binary, out).await,
-                None if self.rollback => self.roll_back(out).await,
-                None => self.finish(out).await,
+                Some(binary) => match upgrade.install(binary, out).await? {
+                    true => self.say_what_is_next(out).await,
+                    false => Ok(writeln!(out, "This machine runs that binary already.")?),
+                },
+                None if self.rollback => upgrade.roll_back(out).await,
+                None => upgrade.finalize(out).await,
             }
         })
     }
 
+    fn operation(&self) -> upgrade::Upgrade<'_, ThisMachine<'_>> {
+        upgrade::Upgrade {
+            admin: &self.admin,
+            machine: ThisMachine(&self.admin),
+            force: self.force,
+            accept_new_defaults: self.accept_new_defaults,
+            timeout: self.timeout,
+            restart_command: self.restart_command.clone(),
+        }
+    }
+
     async fn only_check(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let to = Release::own();
-        let count = self.list_affected(to, out).await?;
+        let count = self.operation().list_affected(to, out).await?;
         Report::collect(&self.admin).await?.check_releases()?;
         ensure!(count == 0, "the new defaults of {to} affect the above");
         Ok(writeln!(
             out,
             "The new defaults of {to} affect no object or flag that this server or node can see."
         )?)
-    }
-
-    /// Prints what the new defaults of a release affect, and returns how many changes that is.
-    async fn list_affected(&self, to: Release, out: &mut dyn Write) -> anyhow::Result<usize> {
-        let pid = Lock::holder(&self.admin.data_dir)
-            .context("pintle is not running here: start its present release")?;
-        let from = binary::release(Path::new(&format!("/proc/{pid}/exe")))?;
-        from.check_peer("this machine")?;
-        let found = affected::find(&self.admin, pid, from, to).await?;
-        affected::write(&found, out)?;
-        Ok(found.len())
-    }
-
-    async fn upgrade(&self, source: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
-        let data_dir = &self.admin.data_dir;
-        let launch = Launch::find(data_dir, self.restart_command.clone())?;
-        let launch =
-            launch.context("pintle is not running here: replace its binary, and start it")?;
-        let staged = binary::stage(source, &launch.executable)?;
-        let to = binary::release(&staged)
-            .with_context(|| format!("{} cannot be used", source.display()))?;
-        let from = binary::release(&launch.running)?;
-        if binary::are_equal(&staged, &launch.running)? {
-            return Ok(writeln!(out, "This machine runs that binary already.")?);
-        }
-        from.check_peer("this machine")?;
-        checks::may_install(&self.admin, to).await?;
-        let accepted = self.list_affected(to, out).await.and_then(|count| {
-            ensure!(
-                count == 0 || self.accept_new_defaults,
-                "the new defaults of {to} affect the above: apply the remedies that you need, and pass \
-                 --accept-new-defaults"
-            );
-            Ok(())
-        });
-        self.heed([
-            accepted,
-            checks::not_older(from, to),
-            checks::is_healthy(&self.admin).await,
-            checks::has_turn(&self.admin, to).await,
-            checks::keeps_settings(data_dir, to),
-        ])?;
-        if data_dir::is_server(data_dir) {
-            match self.take_snapshot().await {
-                Ok(path) => writeln!(out, "saved {}", path.display())?,
-                Err(error) if self.force => warn(&format!("failed to take a snapshot: {error:#}")),
-                Err(error) => {
-                    return Err(error.context("failed to take a snapshot, so nothing was changed"));
-                }
-            }
-        }
-        let _signals = ignore_signals()?;
-        let earlier = Record::read(data_dir)?;
-        let record = Record::new(&launch, from, to)?;
-        record.write(data_dir)?;
-        binary::install(staged, &launch.executable)?;
-        let Err(cause) = self.restart(&launch, true).await else {
-            earlier.inspect(Record::delete_binary);
-            writeln!(out, "upgraded this machine from {from} to {to}")?;
-            return self.say_what_is_next(out).await;
-        };
-        warn(&format!(
-            "release {to} did not become ready ({cause:#}), so {from} is put back"
-        ));
-        self.put_back(&record, Some(&launch))
-            .await
-            .with_context(|| format!("release {to} failed ({cause:#}), and so did the rollback"))?;
-        record.delete_binary();
-        earlier.map_or_else(|| Record::remove(data_dir), |it| it.write(data_dir))?;
-        Err(anyhow!(
-            "rolled back to {from}, since {to} did not become ready: {cause:#}"
-        ))
-    }
-
-    async fn roll_back(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let data_dir = &self.admin.data_dir;
-        let record =
-            Record::read(data_dir)?.context("this machine has no upgrade that is not finalized")?;
-        checks::may_install(&self.admin, record.from).await?;
-        let launch = Launch::find(data_dir, self.restart_command.clone())?;
-        let quorum = if launch.is_some() {
-            checks::keeps_quorum(&self.admin).await
-        } else {
-            Ok(())
-        };
-        self.heed([quorum, checks::keeps_settings(data_dir, record.from)])?;
-        let launch = launch
-            .or_else(|| Launch::of_crashed(data_dir, &record.executable, record.service.as_ref()?));
-        let _signals = ignore_signals()?;
-        // The earlier release may reject a flag that has been added since, and has no command to come back with.
-        let present = binary::stage(&record.executable, &record.executable)?;
-        if let Err(cause) = self.put_back(&record, launch.as_ref()).await {
-            let Some(launch) = launch.filter(|_| Lock::holder(data_dir).is_none()) else {
-                return Err(cause);
-            };
-            binary::install(present, &record.executable)?;
-            self.restart(&launch, false)
-                .await
-                .with_context(|| format!("neither release starts ({cause:#})"))?;
-            return Err(cause.context(format!(
-                "release {} does not start, so {} runs again",
-                record.from, record.to
-            )));
-        }
-        record.delete_binary();
-        Record::remove(data_dir)?;
-        writeln!(
-            out,
-            "rolled this machine back from {} to {}",
-            record.to, record.from
-        )?;
-        if launch.is_none() {
-            writeln!(out, "It was not running: start it.")?;
-        }
-        Ok(())
-    }
-
-    async fn finish(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let data_dir = &self.admin.data_dir;
-        if data_dir::is_server(data_dir) {
-            let release = checks::common_release(&self.admin).await?;
-            let raise =
-                |record: &mut ClusterRecord| record.finalized = record.finalized.max(Some(release));
-            cluster_record::update(self.admin.store()?, raise).await?;
-            writeln!(out, "The cluster's servers stay at {release} or later.")?;
-        }
-        if let Some(record) = Record::read(data_dir)? {
-            Record::remove(data_dir)?;
-            record.delete_binary();
-            writeln!(out, "Deleted this machine's binary of {}.", record.from)?;
-        }
-        Ok(())
-    }
-
-    /// Fails with all checks that have failed, so that the operator knows all that `--force` overrides.
-    fn heed(&self, checks: impl IntoIterator<Item = anyhow::Result<()>>) -> anyhow::Result<()> {
-        let failed = checks.into_iter().filter_map(Result::err);
-        let failed = Vec::from_iter(failed.map(|error| format!("{error:#}")));
-        ensure!(
-            self.force || failed.is_empty(),
-            "nothing was changed, and --force goes on anyway: {}",
-            failed.join("; ")
-        );
-        for failure in &failed {
-            warn(failure);
-        }
-        Ok(())
-    }
-
-    async fn put_back(&self, record: &Record, launch: Option<&Launch>) -> anyhow::Result<()> {
-        binary::install(
-            binary::stage(&record.previous, &record.executable)?,
-            &record.executable,
-        )?;
-        let Some(launch) = launch else {
-            return Ok(());
-        };
-        self.restart(launch, false).await
-    }
-
-    /// A process that `is_trial` is ended if it does not become ready. Any other may still get there.
-    async fn restart(&self, launch: &Launch, is_trial: bool) -> anyhow::Result<()> {
-        let progress = Progress::shown();
-        progress.step("restarting");
-        let mut started = launch.restart()?;
-        progress.step("waiting until the machine is ready");
-        let waited = ready::wait(&self.admin, &mut started, launch.has_node, self.timeout).await;
-        waited
-            .and_then(|()| launch.check_running())
-            .inspect_err(|_| {
-                if is_trial {
-                    started.abandon();
-                }
-            })
-    }
-
-    async fn take_snapshot(&self) -> anyhow::Result<PathBuf> {
-        let data_dir = &self.admin.data_dir;
-        let mut target = Target::recorded(data_dir)?;
-        let record = cluster_record::read_or_copy(self.admin.store()?, data_dir).await;
-        target.restrict(&record, data_dir);
-        let destination = Destination::Directory(target.dir(data_dir));
-        let saved = save::save(
-            data_dir,
-            self.admin.store()?,
-            Kind::Manual,
-            destination,
-            target.recipients,
-            &Progress::shown(),
-        )
-        .await?;
-        Ok(saved.path)
     }
 
     async fn say_what_is_next(&self, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -312,14 +121,46 @@ impl Upgrade {
     }
 }
 
-/// From here on the command has to finish, also if its terminal goes away.
-fn ignore_signals() -> std::io::Result<Vec<tokio::signal::unix::Signal>> {
-    [
-        SignalKind::hangup(),
-        SignalKind::interrupt(),
-        SignalKind::terminate(),
-    ]
-    .into_iter()
-    .map(signal)
-    .collect()
+impl Machine for ThisMachine<'_> {
+    async fn check_health(&self) -> anyhow::Result<()> {
+        let mut report = Report::collect(self.0).await?;
+        report.check_releases()?;
+        // An upgrade touches no volume.
+        report
+            .problems
+            .retain(|it| !report.backup_problems.contains(it));
+        ensure!(
+            report.problems.is_empty(),
+            "the cluster is not healthy: {}",
+            report.problems.join("; ")
+        );
+        Ok(())
+    }
+
+    async fn kubelet_client(&self) -> anyhow::Result<Client> {
+        own_node::client(&self.0.data_dir, Kind::Kubelet).await
+    }
+
+    async fn proxy_client(&self) -> anyhow::Result<Client> {
+        own_node::client(&self.0.data_dir, Kind::Proxy).await
+    }
+
+    fn runs_node(&self) -> anyhow::Result<bool> {
+        let data_dir = self.0.data_dir.canonicalize()?;
+        Ok(claim::running_node().is_some()
+            && claim::holders().iter().any(|it| it.1.is_of(&data_dir)))
+    }
+
+    fn node_name(&self) -> Option<String> {
+        node_name::recorded(&self.0.data_dir)
+    }
+
+    fn plugin_network(&self) -> anyhow::Result<Option<String>> {
+        let Some(id) = NodeId::recorded(&self.0.data_dir)? else {
+            return Ok(None);
+        };
+        let settings = node::runtime(&self.0.data_dir.canonicalize()?, id);
+        let pods = settings.network.plugin_pods();
+        Ok(pods.into_iter().next().map(|pod| pod.network))
+    }
 }

@@ -1,8 +1,7 @@
 //! `pintle.upgrade`: the record of an upgrade that can be rolled back. The replaced binary lies beside the new one.
 
-use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
@@ -20,16 +19,6 @@ pub(super) struct Record {
     /// The copy of the replaced binary.
     pub(super) previous: PathBuf,
     pub(super) service: Option<Service>,
-}
-
-/// Keeps a second `pintle upgrade` out until it is dropped.
-pub(super) fn lock(data_dir: &Path) -> anyhow::Result<File> {
-    let directory =
-        File::open(data_dir).with_context(|| format!("failed to open {}", data_dir.display()))?;
-    directory
-        .try_lock()
-        .context("another upgrade of this machine is under way")?;
-    Ok(directory)
 }
 
 impl Record {

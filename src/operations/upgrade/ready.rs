@@ -8,11 +8,9 @@ use kube::Client;
 use reconcile::call::{self, array, text};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::Machine;
 use super::launch::Started;
 use crate::operations::admin::Admin;
-use crate::running::local_node::node_name;
-use crate::running::node_bootstrap::csr::Kind;
-use crate::running::node_bootstrap::own_node;
 use crate::state::data_dir;
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
@@ -24,6 +22,7 @@ const SETTLE: Duration = Duration::from_secs(5);
 /// Returns once the machine has been ready for a moment.
 pub(super) async fn wait(
     admin: &Admin,
+    machine: &impl Machine,
     started: &mut Started,
     has_node: bool,
     limit: Duration,
@@ -33,7 +32,11 @@ pub(super) async fn wait(
     let mut ready_since = None;
     loop {
         let checked = if started.has_directory(&admin.data_dir)? {
-            let checked = timeout(CHECK_TIMEOUT, check(admin, has_node, &mut first_renewal)).await;
+            let checked = timeout(
+                CHECK_TIMEOUT,
+                check(admin, machine, has_node, &mut first_renewal),
+            )
+            .await;
             checked.context("the API server does not respond").flatten()
         } else {
             Err(anyhow!("it does not run"))
@@ -55,11 +58,11 @@ pub(super) async fn wait(
 /// `first_renewal` is the time in the Lease when it was first read, which may be the old process's.
 async fn check(
     admin: &Admin,
+    machine: &impl Machine,
     has_node: bool,
     first_renewal: &mut Option<String>,
 ) -> anyhow::Result<()> {
-    let data_dir = &admin.data_dir;
-    let client: Client = if data_dir::is_server(data_dir) {
+    let client: Client = if data_dir::is_server(&admin.data_dir) {
         let client = admin.api().await?;
         let request = http::Request::get("/readyz").body(Vec::new())?;
         client
@@ -68,9 +71,9 @@ async fn check(
             .context("its API server is not ready")?;
         client
     } else {
-        own_node::client(data_dir, Kind::Kubelet).await?
+        machine.kubelet_client().await?
     };
-    let Some(name) = node_name::recorded(data_dir).filter(|_| has_node) else {
+    let Some(name) = machine.node_name().filter(|_| has_node) else {
         return Ok(());
     };
     // The text of these errors has their causes already.

@@ -10,6 +10,7 @@ use std::io::{self, Write};
 use anyhow::Context as _;
 use telemetry::text::escaped;
 
+use super::Machine;
 use super::settings::Settings;
 use crate::operations::admin::Admin;
 use crate::state::data_dir;
@@ -41,6 +42,7 @@ impl Affected {
 /// Finds what an upgrade between two releases affects. `pid` is the running process.
 pub(super) async fn find(
     admin: &Admin,
+    this: &impl Machine,
     pid: u32,
     from: Release,
     to: Release,
@@ -51,7 +53,7 @@ pub(super) async fn find(
     let data_dir = &admin.data_dir;
     let settings = Settings::of_process(pid)
         .with_context(|| format!("failed to read the settings of process {pid}"))?;
-    let mut found = Vec::from_iter(machine::pod_network(data_dir, &settings)?);
+    let mut found = Vec::from_iter(machine::pod_network(data_dir, this, &settings)?);
     found.extend(machine::outdated_pods(data_dir));
     let mut has_policies = None;
     if data_dir::is_server(data_dir) {

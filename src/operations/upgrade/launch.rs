@@ -12,8 +12,7 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::systemctl;
-use crate::running::local_node::claim;
+use super::{Machine, systemctl};
 use crate::state::data_dir::lock::Lock;
 
 /// Programs that start a process again when it exits.
@@ -81,6 +80,7 @@ impl Launch {
     /// `None` if nothing runs on the directory.
     pub(super) fn find(
         data_dir: &Path,
+        machine: &impl Machine,
         restart_command: Option<String>,
     ) -> anyhow::Result<Option<Self>> {
         let Some(pid) = Lock::holder(data_dir) else {
@@ -102,9 +102,7 @@ impl Launch {
             (None, Some(unit)) => Way::Unit(unit),
             (None, None) => Way::Plain(Plain::of(&process).with_context(failed)?),
         };
-        let canonical = data_dir.canonicalize().with_context(failed)?;
-        let has_node = claim::running_node().is_some()
-            && claim::holders().iter().any(|it| it.1.is_of(&canonical));
+        let has_node = machine.runs_node().with_context(failed)?;
         Ok(Some(Self {
             data_dir: data_dir.to_owned(),
             running: process.join("exe"),

@@ -3,11 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use super::super::Machine;
 use super::super::settings::Settings;
 use super::Affected;
 use crate::operations::backup::target::Target;
-use crate::running::local_node::identity::NodeId;
-use crate::running::local_node::node;
 use crate::state::cluster_record::LocalCopy;
 use crate::state::settings::addons::Addon;
 use crate::state::settings::addons::replaced::Replaced;
@@ -46,18 +45,16 @@ pub(super) fn outdated_pods(data_dir: &Path) -> impl Iterator<Item = Affected> +
 /// Pods on a network that the node has taken from the host's CNI files.
 pub(super) fn pod_network(
     data_dir: &Path,
+    machine: &impl Machine,
     settings: &Settings,
 ) -> anyhow::Result<Option<Affected>> {
     let has_chosen = settings.has("cni-conf-dir") || settings.has("container-runtime-endpoint");
     let is_replaced = Replaced::read(data_dir)?.has(Addon::PodNetwork);
-    let Some(id) = NodeId::recorded(data_dir)?.filter(|_| !has_chosen && !is_replaced) else {
+    if has_chosen || is_replaced {
         return Ok(None);
-    };
-    let pods = node::runtime(&data_dir.canonicalize()?, id)
-        .network
-        .plugin_pods();
-    Ok(pods.first().map(|pod| Affected::new(
-        format!("This node's CNI network {:?}", pod.network),
+    }
+    Ok(machine.plugin_network()?.map(|network| Affected::new(
+        format!("This node's CNI network {network:?}"),
         "it comes from /etc/cni/net.d, which a node uses only if a flag says so",
         "Pass --cni-conf-dir /etc/cni/net.d. If the network is Podman's, delete this node's pods after the upgrade instead.",
     )))

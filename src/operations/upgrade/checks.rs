@@ -3,18 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
+use addons::nodes::SERVER_LABEL;
 use anyhow::{Context as _, bail, ensure};
 use reconcile::call::{self, text};
 use tokio::time::{Instant, sleep};
 
+use super::Machine;
 use super::settings::Settings;
 use crate::operations::admin::Admin;
 use crate::operations::cluster_record::{self, member_key};
 use crate::operations::members::{self, Role};
-use crate::running::node_bootstrap::csr::Kind;
-use crate::running::node_bootstrap::own_node;
-use crate::running::report::Report;
-use crate::running::role_label;
 use crate::state::cluster_record::LocalCopy;
 use crate::state::data_dir::HERE;
 use crate::state::data_dir::{self, lock::Lock, membership::Membership};
@@ -57,30 +55,19 @@ pub(super) fn not_older(from: Release, to: Release) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) async fn is_healthy(admin: &Admin) -> anyhow::Result<()> {
-    let mut report = Report::collect(admin).await?;
-    report.check_releases()?;
-    // An upgrade touches no volume.
-    report
-        .problems
-        .retain(|it| !report.backup_problems.contains(it));
-    ensure!(
-        report.problems.is_empty(),
-        "the cluster is not healthy: {}",
-        report.problems.join("; ")
-    );
-    Ok(())
-}
-
 /// A worker goes after all servers.
-pub(super) async fn has_turn(admin: &Admin, to: Release) -> anyhow::Result<()> {
+pub(super) async fn has_turn(
+    admin: &Admin,
+    machine: &impl Machine,
+    to: Release,
+) -> anyhow::Result<()> {
     if data_dir::is_server(&admin.data_dir) {
         return Ok(());
     }
-    let client = own_node::client(&admin.data_dir, Kind::Proxy).await?;
+    let client = machine.proxy_client().await?;
     let servers = call::list(
         &client,
-        &format!("/api/v1/nodes?labelSelector={}", role_label::LABEL),
+        &format!("/api/v1/nodes?labelSelector={SERVER_LABEL}"),
     )
     .await?;
     let older = servers
