@@ -4,7 +4,6 @@
 //! A document is expensive to build, so the server builds each on first use and caches it until the registry changes.
 
 mod custom;
-mod gnostic;
 mod operations;
 mod parameters;
 mod protobuf;

@@ -1,15 +1,10 @@
-//! Protobuf encoding of the OpenAPI v2 document, which clients before 1.28 request.
+//! Protobuf encoding of the OpenAPI v2 document, which clients before 1.28 request. The field numbers are those of
+//! gnostic's `openapi.v2`, whose messages are named in the comments.
 
-use prost::Message as _;
-use serde_json::{Map, Value};
+use prost::encoding::{WireType, encode_key, encode_varint};
+use serde_json::Value;
 
-use super::gnostic::{
-    Additional, Any, ApiKey, BodyParameter, Definitions, Document, Info, Items, NamedAny,
-    NamedPathItem, NamedResponse, NamedSchema, NamedSecurity, NamedStrings, NonBodyParameter,
-    Operation, Parameter, ParametersItem, PathItem, PathParameter, Paths, QueryParameter, Response,
-    ResponseValue, Responses, Schema, SchemaItem, SecurityDefinitions, SecurityItem,
-    SecurityRequirement, Strings,
-};
+use crate::unstructured::{int, is_true, items, map, text};
 
 /// How deep schemas are written; [`super::v2()`] makes none that are deeper.
 const DEPTH: usize = 128;
@@ -17,220 +12,227 @@ const DEPTH: usize = 128;
 /// The bytes of a document made by [`super::v2()`].
 #[must_use]
 pub fn encode(document: &Value) -> Vec<u8> {
-    let info = &document["info"];
-    let security = items(&document["security"]).map(|it| SecurityRequirement {
-        named: fields(it)
-            .map(|(name, scopes)| NamedStrings {
-                name: name.clone(),
-                value: Some(Strings {
-                    value: texts(scopes),
-                }),
-            })
-            .collect(),
-    });
-    let schemes = fields(&document["securityDefinitions"]).map(|(name, of)| NamedSecurity {
-        name: name.clone(),
-        value: Some(SecurityItem {
-            api_key: Some(ApiKey {
-                kind: text(of, "type"),
-                name: text(of, "name"),
-                location: text(of, "in"),
-                description: text(of, "description"),
-            }),
-        }),
-    });
-    let paths = fields(&document["paths"]).map(|(name, item)| NamedPathItem {
-        name: name.clone(),
-        value: Some(path_item(item)),
-    });
-    let result = Document {
-        swagger: text(document, "swagger"),
-        info: Some(Info {
-            title: text(info, "title"),
-            version: text(info, "version"),
-        }),
-        paths: Some(Paths {
-            named: paths.collect(),
-        }),
-        definitions: Some(schemas(&document["definitions"], DEPTH)),
-        security: security.collect(),
-        security_definitions: Some(SecurityDefinitions {
-            named: schemes.collect(),
-        }),
+    let info = Message::new()
+        .text(1, &document["info"]["title"])
+        .text(2, &document["info"]["version"]);
+    let requirement = |of: &Value| named(1, map(of), |scopes| Message::new().texts(1, scopes));
+    let document = Message::new()
+        .text(1, &document["swagger"])
+        .message(2, info)
+        .message(8, named(2, map(&document["paths"]), path_item))
+        .message(9, schemas(&document["definitions"], DEPTH))
+        .messages(12, items(&document["security"]).iter().map(requirement))
+        .message(13, named(1, map(&document["securityDefinitions"]), api_key));
+    document.0
+}
+
+/// `SecurityDefinitionsItem`, with an `ApiKeySecurity`.
+fn api_key(of: &Value) -> Message {
+    let key = Message::new()
+        .text(1, &of["type"])
+        .text(2, &of["name"])
+        .text(3, &of["in"])
+        .text(4, &of["description"]);
+    Message::new().message(2, key)
+}
+
+/// `PathItem`.
+fn path_item(of: &Value) -> Message {
+    Message::new()
+        .messages(2, of.get("get").map(operation))
+        .messages(3, of.get("put").map(operation))
+        .messages(4, of.get("post").map(operation))
+        .messages(5, of.get("delete").map(operation))
+        .messages(8, of.get("patch").map(operation))
+        .messages(9, items(&of["parameters"]).iter().map(parameter))
+}
+
+/// `Operation`.
+fn operation(of: &Value) -> Message {
+    Message::new()
+        .texts(1, &of["tags"])
+        .text(5, &of["operationId"])
+        .texts(6, &of["produces"])
+        .texts(7, &of["consumes"])
+        .messages(8, items(&of["parameters"]).iter().map(parameter))
+        .message(9, named(1, map(&of["responses"]), response))
+        .extensions(13, of)
+}
+
+/// `ResponseValue`, with a `Response`.
+fn response(of: &Value) -> Message {
+    let item = |it: &Value| Message::new().message(1, schema(it, DEPTH));
+    let response = Message::new()
+        .text(1, &of["description"])
+        .messages(2, of.get("schema").map(item));
+    Message::new().message(1, response)
+}
+
+/// `ParametersItem`, with a `Parameter`: a `BodyParameter`, or a `NonBodyParameter` in the path or the query.
+fn parameter(of: &Value) -> Message {
+    let parameter = if of["in"] == "body" {
+        let body = Message::new()
+            .text(1, &of["description"])
+            .text(2, &of["name"])
+            .text(3, &of["in"])
+            .flag(4, &of["required"])
+            .messages(5, of.get("schema").map(|it| schema(it, DEPTH)));
+        Message::new().message(1, body)
+    } else {
+        let (location, kind, unique) = if of["in"] == "path" {
+            (4, 5, 19)
+        } else {
+            (3, 6, 20)
+        };
+        let located = Message::new()
+            .flag(1, &of["required"])
+            .text(2, &of["in"])
+            .text(3, &of["description"])
+            .text(4, &of["name"])
+            .text(kind, &of["type"])
+            .flag(unique, &of["uniqueItems"]);
+        Message::new().message(2, Message::new().message(location, located))
     };
-    result.encode_to_vec()
+    Message::new().message(1, parameter)
 }
 
-fn path_item(of: &Value) -> PathItem {
-    let operation = |method: &str| of.get(method).map(operation);
-    PathItem {
-        get: operation("get"),
-        put: operation("put"),
-        post: operation("post"),
-        delete: operation("delete"),
-        patch: operation("patch"),
-        parameters: items(&of["parameters"]).map(parameter).collect(),
-    }
+/// `Definitions` or `Properties`.
+fn schemas(of: &Value, depth: usize) -> Message {
+    named(1, map(of), |it| schema(it, depth))
 }
 
-fn operation(of: &Value) -> Operation {
-    let responses = fields(&of["responses"]).map(|(code, reply)| NamedResponse {
-        name: code.clone(),
-        value: Some(ResponseValue {
-            response: Some(Response {
-                description: text(reply, "description"),
-                schema: reply.get("schema").map(|it| SchemaItem {
-                    schema: Some(schema(it, DEPTH)),
-                }),
-            }),
-        }),
-    });
-    Operation {
-        tags: texts(&of["tags"]),
-        operation_id: text(of, "operationId"),
-        produces: texts(&of["produces"]),
-        consumes: texts(&of["consumes"]),
-        parameters: items(&of["parameters"]).map(parameter).collect(),
-        responses: Some(Responses {
-            named: responses.collect(),
-        }),
-        extensions: extensions(of),
-    }
-}
-
-fn parameter(of: &Value) -> ParametersItem {
-    let (location, name, description) = (text(of, "in"), text(of, "name"), text(of, "description"));
-    let required = of["required"] == true;
-    let (kind, unique) = (text(of, "type"), of["uniqueItems"] == true);
-    let mut result = Parameter {
-        body: None,
-        other: None,
-    };
-    match location.as_str() {
-        "body" => {
-            result.body = Some(BodyParameter {
-                description,
-                name,
-                location,
-                required,
-                schema: of.get("schema").map(|it| schema(it, DEPTH)),
-            });
-        }
-        "path" => {
-            result.other = Some(NonBodyParameter {
-                query: None,
-                path: Some(PathParameter {
-                    required,
-                    location,
-                    description,
-                    name,
-                    kind,
-                    unique,
-                }),
-            });
-        }
-        _ => {
-            result.other = Some(NonBodyParameter {
-                query: Some(QueryParameter {
-                    required,
-                    location,
-                    description,
-                    name,
-                    kind,
-                    unique,
-                }),
-                path: None,
-            });
-        }
-    }
-    ParametersItem {
-        parameter: Some(result),
-    }
-}
-
-fn schemas(of: &Value, depth: usize) -> Definitions {
-    let named = fields(of).map(|(name, it)| NamedSchema {
-        name: name.clone(),
-        value: Some(schema(it, depth)),
-    });
-    Definitions {
-        named: named.collect(),
-    }
-}
-
-fn schema(of: &Value, depth: usize) -> Schema {
+/// `Schema`.
+fn schema(of: &Value, depth: usize) -> Message {
     let Some(depth) = depth.checked_sub(1) else {
-        return Schema::default();
+        return Message::new();
     };
-    let number = |key: &str| of[key].as_f64().unwrap_or_default();
-    let count = |key: &str| of[key].as_i64().unwrap_or_default();
-    Schema {
-        reference: text(of, "$ref"),
-        format: text(of, "format"),
-        title: text(of, "title"),
-        description: text(of, "description"),
-        default: of.get("default").map(any),
-        multiple_of: number("multipleOf"),
-        maximum: number("maximum"),
-        exclusive_maximum: of["exclusiveMaximum"] == true,
-        minimum: number("minimum"),
-        exclusive_minimum: of["exclusiveMinimum"] == true,
-        max_length: count("maxLength"),
-        min_length: count("minLength"),
-        pattern: text(of, "pattern"),
-        max_items: count("maxItems"),
-        min_items: count("minItems"),
-        unique_items: of["uniqueItems"] == true,
-        max_properties: count("maxProperties"),
-        min_properties: count("minProperties"),
-        required: texts(&of["required"]),
-        one_of: items(&of["enum"]).map(any).collect(),
-        additional: of.get("additionalProperties").map(|it| {
-            let allowed = it.as_bool();
-            let schema = it.is_object().then(|| schema(it, depth));
-            Box::new(Additional { schema, allowed })
-        }),
-        kind: of["type"].as_str().map(|kind| Strings {
-            value: vec![kind.to_owned()],
-        }),
-        items: of.get("items").map(|it| Items {
-            schema: vec![schema(it, depth)],
-        }),
-        properties: of.get("properties").map(|it| schemas(it, depth)),
-        extensions: extensions(of),
+    let nested = |it: &Value| Message::new().message(1, schema(it, depth));
+    let additional = |it: &Value| match it {
+        Value::Object(_) => nested(it),
+        Value::Bool(allowed) => Message::new().varint(2, u64::from(*allowed)),
+        _ => Message::new(),
+    };
+    let kind = of["type"].as_str();
+    Message::new()
+        .text(1, &of["$ref"])
+        .text(2, &of["format"])
+        .text(3, &of["title"])
+        .text(4, &of["description"])
+        .messages(5, of.get("default").map(any))
+        .double(6, &of["multipleOf"])
+        .double(7, &of["maximum"])
+        .flag(8, &of["exclusiveMaximum"])
+        .double(9, &of["minimum"])
+        .flag(10, &of["exclusiveMinimum"])
+        .integer(11, &of["maxLength"])
+        .integer(12, &of["minLength"])
+        .text(13, &of["pattern"])
+        .integer(14, &of["maxItems"])
+        .integer(15, &of["minItems"])
+        .flag(16, &of["uniqueItems"])
+        .integer(17, &of["maxProperties"])
+        .integer(18, &of["minProperties"])
+        .texts(19, &of["required"])
+        .messages(20, items(&of["enum"]).iter().map(any))
+        .messages(21, of.get("additionalProperties").map(additional))
+        .messages(22, kind.map(|it| Message::new().bytes(1, it.as_bytes())))
+        .messages(23, of.get("items").map(nested))
+        .messages(25, of.get("properties").map(|it| schemas(it, depth)))
+        .extensions(31, of)
+}
+
+/// `Any`: a value as YAML, of which JSON is a subset.
+fn any(value: &Value) -> Message {
+    Message::new().bytes(2, value.to_string().as_bytes())
+}
+
+/// A message that is only a map.
+fn named<'a>(
+    number: u32,
+    entries: impl Iterator<Item = (&'a String, &'a Value)>,
+    encode: impl Fn(&Value) -> Message,
+) -> Message {
+    Message::new().messages(number, entries.map(|(name, it)| entry(name, encode(it))))
+}
+
+/// One of gnostic's `Named…` messages.
+fn entry(name: &str, value: Message) -> Message {
+    Message::new().string(1, name).message(2, value)
+}
+
+/// An encoded message. As in proto3, a single scalar with its zero value is left out.
+struct Message(Vec<u8>);
+
+impl Message {
+    fn new() -> Self {
+        Self(Vec::new())
     }
-}
 
-fn extensions(of: &Value) -> Vec<NamedAny> {
-    let own = fields(of).filter(|(name, _)| name.starts_with("x-"));
-    let result = own.map(|(name, value)| NamedAny {
-        name: name.clone(),
-        value: Some(any(value)),
-    });
-    result.collect()
-}
-
-fn any(value: &Value) -> Any {
-    Any {
-        yaml: value.to_string(),
+    fn varint(mut self, number: u32, value: u64) -> Self {
+        encode_key(number, WireType::Varint, &mut self.0);
+        encode_varint(value, &mut self.0);
+        self
     }
-}
 
-fn text(of: &Value, key: &str) -> String {
-    of[key].as_str().unwrap_or_default().to_owned()
-}
+    fn bytes(mut self, number: u32, bytes: &[u8]) -> Self {
+        encode_key(number, WireType::LengthDelimited, &mut self.0);
+        encode_varint(bytes.len() as u64, &mut self.0);
+        self.0.extend_from_slice(bytes);
+        self
+    }
 
-fn texts(of: &Value) -> Vec<String> {
-    items(of)
-        .filter_map(Value::as_str)
-        .map(Into::into)
-        .collect()
-}
+    fn double(mut self, number: u32, value: &Value) -> Self {
+        if let Some(value) = value.as_f64().filter(|it| *it != 0.0) {
+            encode_key(number, WireType::SixtyFourBit, &mut self.0);
+            self.0.extend(value.to_le_bytes());
+        }
+        self
+    }
 
-fn items(of: &Value) -> impl Iterator<Item = &Value> {
-    of.as_array().into_iter().flatten()
-}
+    fn integer(self, number: u32, value: &Value) -> Self {
+        match int(value) {
+            0 => self,
+            value => self.varint(number, value.cast_unsigned()),
+        }
+    }
 
-fn fields(of: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    of.as_object().into_iter().flat_map(Map::iter)
+    fn flag(self, number: u32, value: &Value) -> Self {
+        if is_true(value) {
+            self.varint(number, 1)
+        } else {
+            self
+        }
+    }
+
+    fn string(self, number: u32, value: &str) -> Self {
+        match value {
+            "" => self,
+            value => self.bytes(number, value.as_bytes()),
+        }
+    }
+
+    fn text(self, number: u32, value: &Value) -> Self {
+        self.string(number, text(value))
+    }
+
+    fn texts(self, number: u32, list: &Value) -> Self {
+        let texts = items(list).iter().filter_map(Value::as_str);
+        texts.fold(self, |all, it| all.bytes(number, it.as_bytes()))
+    }
+
+    fn message(self, number: u32, message: Self) -> Self {
+        self.bytes(number, &message.0)
+    }
+
+    /// A repeated or an optional message.
+    fn messages(self, number: u32, messages: impl IntoIterator<Item = Self>) -> Self {
+        let messages = messages.into_iter();
+        messages.fold(self, |all, it| all.message(number, it))
+    }
+
+    /// The `x-` fields of an object.
+    fn extensions(self, number: u32, of: &Value) -> Self {
+        let own = map(of).filter(|(name, _)| name.starts_with("x-"));
+        self.messages(number, own.map(|(name, value)| entry(name, any(value))))
+    }
 }

@@ -289,58 +289,62 @@ fn version_2_has_bodies_as_parameters() {
     });
 }
 
+/// The length-delimited values that these field numbers lead to.
+fn fields_at<'a>(mut message: &'a [u8], numbers: &[u32]) -> Vec<&'a [u8]> {
+    use prost::encoding::{WireType, decode_key, decode_varint};
+    let Some((wanted, rest)) = numbers.split_first() else {
+        return vec![message];
+    };
+    let mut found = Vec::new();
+    while !message.is_empty() {
+        let (number, wire) = decode_key(&mut message).unwrap();
+        if wire == WireType::SixtyFourBit {
+            message = &message[8..];
+            continue;
+        }
+        let length = decode_varint(&mut message).unwrap();
+        if wire == WireType::LengthDelimited {
+            let (value, next) = message.split_at(usize::try_from(length).unwrap());
+            message = next;
+            if number == *wanted {
+                found.extend(fields_at(value, rest));
+            }
+        }
+    }
+    found
+}
+
+/// The value of this name in the map that the field numbers lead to.
+fn entry_at<'a>(message: &'a [u8], numbers: &[u32], name: &str) -> &'a [u8] {
+    let mut entries = fields_at(message, numbers).into_iter();
+    let found = entries.find(|it| fields_at(it, &[1])[0] == name.as_bytes());
+    fields_at(found.unwrap(), &[2])[0]
+}
+
 #[test]
 fn the_protobuf_form_holds_the_same() {
-    use prost::Message as _;
+    let text_at = |message: &[u8], numbers: &[u32]| {
+        String::from_utf8(fields_at(message, numbers).concat()).unwrap()
+    };
     with_custom(|source| {
         let document = v2(source);
-        let read = gnostic::Document::decode(&*v2_protobuf(&document)).unwrap();
-        assert_eq!(read.swagger, "2.0");
-        let definitions = read.definitions.unwrap().named;
+        let bytes = v2_protobuf(&document);
+        assert_eq!(text_at(&bytes, &[1]), "2.0");
         assert_eq!(
-            definitions.len(),
+            fields_at(&bytes, &[9, 1]).len(),
             document["definitions"].as_object().unwrap().len()
         );
-        let find = |name: &str| {
-            let found = definitions.iter().find(|it| it.name == name);
-            found.and_then(|it| it.value.clone()).unwrap()
-        };
-        let container = find("io.k8s.api.core.v1.Container");
-        assert_eq!(container.required, ["name"]);
-        let properties = container.properties.unwrap().named;
-        let ports = properties.iter().find(|it| it.name == "ports").unwrap();
-        let ports = ports.value.clone().unwrap();
-        assert_eq!(ports.kind.unwrap().value, ["array"]);
-        let keys = ports
-            .extensions
-            .iter()
-            .find(|it| it.name == "x-kubernetes-list-map-keys");
-        assert_eq!(
-            keys.unwrap().value.as_ref().unwrap().yaml,
-            r#"["containerPort","protocol"]"#
-        );
-        let paths = read.paths.unwrap().named;
-        let pods = paths
-            .iter()
-            .find(|it| it.name == "/api/v1/namespaces/{namespace}/pods")
-            .and_then(|it| it.value.clone())
-            .unwrap();
-        let create = pods.post.unwrap();
-        assert_eq!(create.operation_id, "createCoreV1NamespacedPod");
-        assert!(
-            create.parameters[0]
-                .parameter
-                .as_ref()
-                .unwrap()
-                .body
-                .is_some()
-        );
-        assert!(
-            create
-                .extensions
-                .iter()
-                .any(|it| it.name == "x-kubernetes-group-version-kind")
-        );
+        let container = entry_at(&bytes, &[9, 1], "io.k8s.api.core.v1.Container");
+        assert_eq!(text_at(container, &[19]), "name");
+        let ports = entry_at(container, &[25, 1], "ports");
+        assert_eq!(text_at(ports, &[22, 1]), "array");
+        let keys = entry_at(ports, &[31], "x-kubernetes-list-map-keys");
+        assert_eq!(text_at(keys, &[2]), r#"["containerPort","protocol"]"#);
+        let pods = entry_at(&bytes, &[8, 2], "/api/v1/namespaces/{namespace}/pods");
+        assert_eq!(text_at(pods, &[4, 5]), "createCoreV1NamespacedPod");
+        assert_eq!(text_at(pods, &[4, 8, 1, 1, 3]), "body");
+        let kind = entry_at(pods, &[4, 13], "x-kubernetes-group-version-kind");
+        assert!(text_at(kind, &[2]).contains("Pod"));
     });
 }
 
