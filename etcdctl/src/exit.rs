@@ -2,6 +2,7 @@
 //!
 //! The codes are etcdctl's. Scripts test them, so they are part of the contract.
 
+use std::fmt::Display;
 use std::io;
 
 use thiserror::Error;
@@ -44,20 +45,20 @@ pub(crate) enum Failure {
 
 impl Failure {
     /// A failure with exit code `code` that prints `Error: <text>`.
-    pub(crate) fn new(code: u8, text: impl Into<String>) -> Self {
+    pub(crate) fn new(code: u8, text: impl Display) -> Self {
         Self::Message {
             code,
-            text: text.into(),
+            text: text.to_string(),
         }
     }
 
     /// Creates a failure for invalid arguments.
-    pub(crate) fn args(text: impl Into<String>) -> Self {
+    pub(crate) fn args(text: impl Display) -> Self {
         Self::new(BAD_ARGS, text)
     }
 
     /// A value or format that is not supported.
-    pub(crate) fn feature(text: impl Into<String>) -> Self {
+    pub(crate) fn feature(text: impl Display) -> Self {
         Self::new(BAD_FEATURE, text)
     }
 }

@@ -145,6 +145,6 @@ fn operation(io: &mut Io, line: &[u8]) -> Result<pb::RequestOp, Failure> {
     })
 }
 
-fn invalid(text: impl Into<String>) -> Failure {
+fn invalid(text: impl std::fmt::Display) -> Failure {
     Failure::new(exit::INVALID_INPUT, text)
 }

@@ -219,15 +219,14 @@ pub(super) fn warn_of_other_owner(data_dir: &Path, err: &mut dyn Write) -> Done 
 
 /// The cluster that the flags describe.
 pub(super) fn initial(parsed: &Parsed) -> Result<Initial, Failure> {
-    let reject = |message: String| Failure::new(exit::ERROR, message);
     let advertised = Url::parse_list(&text(parsed, "initial-advertise-peer-urls"));
     let initial = Initial::new(
         &text(parsed, "name"),
         &text(parsed, "initial-cluster"),
         &text(parsed, "initial-cluster-token"),
-        &advertised.map_err(reject)?,
+        &advertised.map_err(|error| Failure::new(exit::ERROR, error))?,
     );
-    initial.map_err(|error| reject(error.to_string()))
+    initial.map_err(|error| Failure::new(exit::ERROR, error))
 }
 
 /// Returns the WAL directory, if it is separate.

@@ -88,8 +88,8 @@ impl Client {
         let response = self.request(&members::list(), deadline, stderr).await?;
         let members = members::decode_list(&response)?;
         let urls = members.iter().flat_map(|member| &member.client_urls);
-        let urls: Result<Vec<Url>, String> = urls.map(|url| Url::parse(url)).collect();
-        let urls = urls.map_err(Error::Other)?;
+        let urls: Result<Vec<Url>, _> = urls.map(|url| Url::parse(url)).collect();
+        let urls = urls.map_err(Error::other)?;
         if urls.is_empty() {
             return Err(Error::NoEndpoints);
         }
@@ -211,7 +211,7 @@ impl Client {
 
     /// GETs a URL outside the v2 API.
     pub(super) async fn get(&mut self, url: &str) -> Result<HttpResponse, Error> {
-        let url = Url::parse(url).map_err(Error::Other)?;
+        let url = Url::parse(url).map_err(Error::other)?;
         let action = Action::get();
         let request = action.request(&url, None)?;
         let head = wire::send(&url, &mut self.secure, request).await?;
@@ -234,7 +234,7 @@ impl Client {
             "cURL Command: curl -X {} {url}{body}",
             action.method
         )
-        .map_err(|why| Error::Other(why.to_string()))
+        .map_err(Error::other)
     }
 }
 

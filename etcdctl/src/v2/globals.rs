@@ -132,7 +132,8 @@ pub(super) fn endpoints(
         // Without a scheme the host was parsed as a path, so format the URL and parse it again.
         Url::parse(&url.to_string())
     };
-    found.iter().map(complete).collect()
+    let urls: Result<Vec<Url>, _> = found.iter().map(complete).collect();
+    urls.map_err(|error| error.to_string())
 }
 
 fn discovered(

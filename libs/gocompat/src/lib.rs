@@ -7,9 +7,9 @@
 //! - [`quote`]: `%q` (`strconv.Quote`) and `strconv.Unquote`.
 //! - [`runtime`]: the architecture names of `GOARCH`.
 //! - [`strconv`]: `ParseBool`, `ParseInt` and `ParseUint`.
+//! - [`url`]: the syntax and escapes of `net/url`.
 //!
-//! Error messages equal Go's, because clients and scripts match on them. The crate has no dependencies, so that both
-//! the store and the Kubernetes components can use it.
+//! Error messages equal Go's, because clients and scripts match on them.
 
 pub mod duration;
 pub mod flag;
@@ -18,3 +18,4 @@ pub mod pflag;
 pub mod quote;
 pub mod runtime;
 pub mod strconv;
+pub mod url;

@@ -31,6 +31,17 @@ pub fn parse_ip_sloppy(text: &str) -> Option<IpAddr> {
     })
 }
 
+/// Splits `host:port` and drops the brackets; `None` if there is no port or the host has bare colons.
+#[must_use]
+pub fn split_host_port(address: &str) -> Option<(&str, &str)> {
+    if let Some(rest) = address.strip_prefix('[') {
+        let (host, port) = rest.split_once(']')?;
+        return port.strip_prefix(':').map(|port| (host, port));
+    }
+    let (host, port) = address.split_once(':')?;
+    (!port.contains(':')).then_some((host, port))
+}
+
 fn with_length(address: IpAddr, length: &str) -> Option<(IpAddr, u8)> {
     let length = decimal(length)?;
     (length <= if address.is_ipv4() { 32 } else { 128 }).then_some((address, length))

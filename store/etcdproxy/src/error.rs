@@ -19,6 +19,8 @@ pub(crate) enum StartError {
         source: io::Error,
     },
     #[error(transparent)]
+    Url(#[from] store::config::url::Error),
+    #[error(transparent)]
     Listen(#[from] store::serve::Error),
     #[error(transparent)]
     Tls(#[from] tls::Error),

@@ -147,7 +147,7 @@ fn metrics_listener(
     if flags.metrics_addr.is_empty() {
         return Ok(None);
     }
-    let url = Url::parse(&flags.metrics_addr).map_err(StartError::Invalid)?;
+    let url = Url::parse(&flags.metrics_addr)?;
     let server = match settings {
         Some(settings) if url.is_tls() => Some(tls::Server::new(settings)),
         None if url.is_tls() => {

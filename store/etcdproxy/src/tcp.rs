@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dial::srv::Server;
-use store::config::url::split_host_port;
+use gocompat::net::split_host_port;
 use store::logging::Json;
 use tokio::io::copy_bidirectional;
 use tokio::net::TcpStream;

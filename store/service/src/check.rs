@@ -4,8 +4,8 @@ use std::fs::File;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
+use gocompat::net::split_host_port;
 use store::cluster::Initial;
-use store::config::url::split_host_port;
 use store::config::{ClusterState, Config, JOURNAL, Security, Url};
 use store::datadir;
 

@@ -128,7 +128,7 @@ fn parse(text: &str) -> Result<BTreeMap<String, Vec<Url>>, InitialError> {
     let mut members = BTreeMap::<_, Vec<Url>>::new();
     for pair in text.split(',').filter(|pair| !pair.is_empty()) {
         let (name, url) = pair.split_once('=').unwrap_or((pair, ""));
-        let url = Url::parse(url).map_err(InitialError)?;
+        let url = Url::parse(url).map_err(|error| InitialError(error.to_string()))?;
         members.entry(name.to_owned()).or_default().push(url);
     }
     for urls in members.values_mut() {

@@ -5,6 +5,26 @@
 
 use std::fmt;
 
+use gocompat::net::split_host_port;
+use gocompat::url::{self, Form};
+
+/// Why etcd does not accept a URL.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// It is no URL.
+    #[error(transparent)]
+    Syntax(#[from] url::Error),
+    /// Its scheme is another one.
+    #[error("URL scheme must be http, https, unix, or unixs: {0}")]
+    Scheme(String),
+    /// It lacks a port, or has several.
+    #[error("URL address does not have the form \"host:port\": {0}")]
+    Address(String),
+    /// It has a path.
+    #[error("URL must not contain a path: {0}")]
+    Path(String),
+}
+
 /// The scheme of a URL, which selects the transport.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scheme {
@@ -36,55 +56,31 @@ impl Url {
     ///
     /// # Errors
     /// The input is invalid; the message is etcd's.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, Error> {
         let text = text.trim();
-        let fail = |why: &str| Err(format!("parse {}: {why}", super::quote(text)));
-        if text.chars().any(|c| c.is_ascii_control()) {
-            return fail("net/url: invalid control character in URL");
-        }
-        let (scheme, rest) = match split_scheme(text) {
-            Ok(parts) => parts,
-            Err(why) => return fail(why),
-        };
-        let first = rest.split(['/', '?', '#']).next().unwrap_or_default();
-        if scheme.is_empty() && !rest.starts_with('/') && first.contains(':') {
-            return fail("first path segment in URL cannot contain colon");
-        }
-        let rest = rest.split(['?', '#']).next().unwrap_or_default();
-        let (authority, path) = match rest.strip_prefix("//") {
-            Some(after) => after.split_at(after.find('/').unwrap_or(after.len())),
-            None => ("", rest),
-        };
-        let authority = authority.rsplit('@').next().unwrap_or_default();
-        if let Err(why) = check_authority(authority) {
-            return fail(&why);
-        }
-        let scheme = match scheme.to_ascii_lowercase().as_str() {
+        let parts = url::split(text, Form::Reference).map_err(|problem| problem.of(text))?;
+        url::check_host(parts.host).map_err(|problem| problem.of(text))?;
+        let scheme = match parts.scheme.to_ascii_lowercase().as_str() {
             "http" => Scheme::Http,
             "https" => Scheme::Https,
             "unix" => Scheme::Unix,
             "unixs" => Scheme::Unixs,
-            _ => {
-                let why = "URL scheme must be http, https, unix, or unixs";
-                return Err(format!("{why}: {text}"));
-            }
+            _ => return Err(Error::Scheme(text.into())),
         };
         let url = Self {
             scheme,
-            authority: authority.into(),
-            path: path.into(),
+            authority: parts.host.into(),
+            path: parts.path.into(),
             text: text.into(),
         };
         if url.is_unix() {
             return Ok(url);
         }
-        if split_host_port(authority).is_none() {
-            return Err(format!(
-                r#"URL address does not have the form "host:port": {text}"#
-            ));
+        if split_host_port(parts.host).is_none() {
+            return Err(Error::Address(url.text));
         }
-        if !path.is_empty() {
-            return Err(format!("URL must not contain a path: {text}"));
+        if !parts.path.is_empty() {
+            return Err(Error::Path(url.text));
         }
         Ok(url)
     }
@@ -93,7 +89,7 @@ impl Url {
     ///
     /// # Errors
     /// etcd's message for the first invalid URL.
-    pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
+    pub fn parse_list(text: &str) -> Result<Vec<Self>, Error> {
         let mut urls = text
             .split(',')
             .map(Self::parse)
@@ -147,67 +143,6 @@ impl fmt::Display for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
     }
-}
-
-/// `scheme:rest`; the scheme is empty if the text does not begin with one.
-///
-/// # Errors
-/// There is a colon, but nothing before it.
-pub fn split_scheme(text: &str) -> Result<(&str, &str), &'static str> {
-    for (at, c) in text.char_indices() {
-        match c {
-            'a'..='z' | 'A'..='Z' => {}
-            '0'..='9' | '+' | '-' | '.' if at > 0 => {}
-            ':' if at == 0 => return Err("missing protocol scheme"),
-            ':' => return Ok((&text[..at], &text[at + 1..])),
-            _ => break,
-        }
-    }
-    Ok(("", text))
-}
-
-/// Validates a URL's host and port.
-///
-/// # Errors
-/// The input is invalid; the message is etcd's.
-pub fn check_authority(authority: &str) -> Result<(), String> {
-    let port = match authority.strip_prefix('[') {
-        Some(rest) => match rest.split_once(']') {
-            Some((_, port)) => port,
-            None => return Err("missing ']' in host".into()),
-        },
-        None => authority.find(':').map_or("", |at| {
-            let last = authority.rfind(':').unwrap_or(at);
-            &authority[last..]
-        }),
-    };
-    let digits = port.strip_prefix(':').unwrap_or(port);
-    if !digits.bytes().all(|b| b.is_ascii_digit()) || (!port.is_empty() && !port.starts_with(':')) {
-        return Err(format!("invalid port {} after host", super::quote(port)));
-    }
-    match authority.chars().find(|c| {
-        matches!(
-            c,
-            ' ' | '<' | '>' | '"' | '\\' | '^' | '`' | '{' | '}' | '|'
-        )
-    }) {
-        Some(c) => Err(format!(
-            "invalid character {} in host name",
-            super::quote(c.to_string())
-        )),
-        None => Ok(()),
-    }
-}
-
-/// Splits `host:port`; `None` if there is no port or the host has bare colons.
-#[must_use]
-pub fn split_host_port(authority: &str) -> Option<(&str, &str)> {
-    if let Some(rest) = authority.strip_prefix('[') {
-        let (host, port) = rest.split_once(']')?;
-        return port.strip_prefix(':').map(|port| (host, port));
-    }
-    let (host, port) = authority.split_once(':')?;
-    (!port.contains(':')).then_some((host, port))
 }
 
 /// Joins URLs the way etcd prints them.

@@ -1,9 +1,11 @@
 //! Configuration validation across flags, with etcd's error texts.
 
+use gocompat::net::split_host_port;
+
 use super::rotation::Rotation;
 use super::settings::Settings;
 use super::typed::{JOURNAL, LogConfig, LogFormat, LogLevel};
-use super::url::{Url, join, split_host_port};
+use super::url::{Url, join};
 use super::{Error, Notice, NoticeLevel, duration, quote};
 
 /// The longest election timeout in milliseconds; see etcd's tuning guide.

@@ -109,7 +109,7 @@ fn urls(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, String
     let urls = if text == keep {
         None
     } else {
-        Some(Url::parse_list(text)?)
+        Some(Url::parse_list(text).map_err(|error| error.to_string())?)
     };
     Ok(match (kind, urls) {
         (Kind::Origins, None) => Value::List(vec!["*".into()]),

@@ -148,7 +148,7 @@ fn text(request: &Request, name: HeaderName) -> Option<&str> {
 }
 
 fn without_port(host: &str) -> &str {
-    crate::config::url::split_host_port(host).map_or(host, |(host, _)| host)
+    gocompat::net::split_host_port(host).map_or(host, |(host, _)| host)
 }
 
 fn misdirected(host: &str) -> String {

@@ -57,7 +57,7 @@ pub(super) fn query(uri: &Uri, name: &str) -> Vec<String> {
         .filter(|pair| !pair.is_empty());
     let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     // As in Go, a pair that cannot be read is skipped.
-    let read = |text: &str| percent::decode(text.as_bytes(), true).ok();
+    let read = |text: &str| percent::decode_field(text.as_bytes()).ok();
     pairs
         .filter(|(known, _)| read(known).is_some_and(|known| known == name))
         .filter_map(|(_, value)| read(value))

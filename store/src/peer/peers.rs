@@ -142,7 +142,7 @@ impl Entry {
 fn parse<'a>(urls: impl IntoIterator<Item = &'a String>) -> Arc<[Url]> {
     let parsed = urls.into_iter().filter_map(|url| {
         Url::parse(url)
-            .inspect_err(|error| tracing::warn!(url, error, "skipped a peer URL"))
+            .inspect_err(|error| tracing::warn!(url, %error, "skipped a peer URL"))
             .ok()
     });
     parsed.collect()

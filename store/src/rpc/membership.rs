@@ -172,7 +172,7 @@ fn reason(error: &Status) -> &str {
 
 /// Validates and sorts the URLs.
 fn checked(urls: &[String]) -> Result<Vec<String>, Status> {
-    let parsed: Result<Vec<Url>, String> = urls.iter().map(|url| Url::parse(url)).collect();
+    let parsed: Result<Vec<Url>, _> = urls.iter().map(|url| Url::parse(url)).collect();
     let parsed = parsed.map_err(|_| status::bad_member_urls())?;
     if parsed.is_empty() {
         return Err(status::bad_member_urls());

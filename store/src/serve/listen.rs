@@ -1,7 +1,8 @@
 //! Opens the TCP and Unix socket listeners, with the same error texts as Go.
 
 use super::socket::Plain;
-use crate::config::{Config, Url, url::split_host_port};
+use crate::config::{Config, Url};
+use gocompat::net::split_host_port;
 use socket2::{Domain, Protocol, SockAddr, Socket, TcpKeepalive, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _};

@@ -8,7 +8,7 @@ use http::{HeaderMap, Method, Request, Response, StatusCode};
 use http_body_util::Full;
 use serde::de::DeserializeOwned;
 
-use super::url::{canonical, clean, query_escape};
+use super::url::{canonical, clean};
 use super::{Error, Login, Url, json};
 
 /// The target of a request.
@@ -130,7 +130,7 @@ impl Action {
 
     /// Builds the HTTP request for a client that adds the host and the login.
     pub(crate) fn bare(&self) -> Result<Request<Full<Bytes>>, Error> {
-        let anywhere = Url::parse("http://etcd").map_err(Error::Other)?;
+        let anywhere = Url::parse("http://etcd").map_err(Error::other)?;
         self.request(&self.url(&anywhere), None)
     }
 
@@ -161,7 +161,7 @@ impl Action {
 fn encode(fields: &[(&'static str, Vec<u8>)]) -> String {
     let pairs: Vec<String> = fields
         .iter()
-        .map(|(name, value)| format!("{name}={}", query_escape(value)))
+        .map(|(name, value)| format!("{name}={}", gocompat::url::escape_query(value)))
         .collect();
     pairs.join("&")
 }

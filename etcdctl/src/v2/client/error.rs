@@ -43,8 +43,8 @@ pub(crate) enum Error {
 
 impl Error {
     /// An error with only a message.
-    pub(crate) fn other(text: &str) -> Self {
-        Self::Other(text.to_owned())
+    pub(crate) fn other(text: impl fmt::Display) -> Self {
+        Self::Other(text.to_string())
     }
 
     /// The error for an undecodable response.

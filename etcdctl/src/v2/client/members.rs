@@ -2,6 +2,7 @@
 
 use http::{Method, StatusCode};
 use serde::Deserialize;
+use store::config::url::Error as Invalid;
 
 use super::json::or_default;
 use super::{Action, Error, HttpResponse, Url};
@@ -112,8 +113,8 @@ pub(super) fn request_failed(response: &HttpResponse) -> Error {
 
 /// Validates the URLs and encodes `{"peerURLs":[…]}`.
 fn body(urls: &[&str]) -> Result<Vec<u8>, Error> {
-    let checked: Result<Vec<String>, String> = urls.iter().map(|url| peer_url(url)).collect();
-    let mut checked = checked.map_err(Error::Other)?;
+    let checked: Result<Vec<String>, _> = urls.iter().map(|url| peer_url(url)).collect();
+    let mut checked = checked.map_err(Error::other)?;
     checked.sort_unstable();
     let mut body: Vec<u8> = Vec::new();
     let mut write = || {
@@ -122,26 +123,22 @@ fn body(urls: &[&str]) -> Result<Vec<u8>, Error> {
         array(list, &checked, |out, url| string(out, url))?;
         object.end()
     };
-    write().map_err(|why| Error::Other(why.to_string()))?;
+    write().map_err(Error::other)?;
     Ok(body)
 }
 
 /// Validates a peer URL: one of four schemes, a host and port, and no path.
-fn peer_url(text: &str) -> Result<String, String> {
+fn peer_url(text: &str) -> Result<String, Invalid> {
     let text = text.trim();
     let url = Url::parse(text)?;
     if !matches!(url.scheme.as_str(), "http" | "https" | "unix" | "unixs") {
-        return Err(format!(
-            "URL scheme must be http, https, unix, or unixs: {text}"
-        ));
+        return Err(Invalid::Scheme(text.to_owned()));
     }
-    if store::config::url::split_host_port(&url.host).is_none() {
-        return Err(format!(
-            r#"URL address does not have the form "host:port": {text}"#
-        ));
+    if gocompat::net::split_host_port(&url.host).is_none() {
+        return Err(Invalid::Address(text.to_owned()));
     }
     if !url.path.is_empty() {
-        return Err(format!("URL must not contain a path: {text}"));
+        return Err(Invalid::Path(text.to_owned()));
     }
     Ok(url.to_string())
 }

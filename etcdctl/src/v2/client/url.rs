@@ -1,9 +1,8 @@
-//! URL parsing and formatting as in Go's `net/url`, and path cleaning as in its `path` package.
+//! The URLs of the v2 client, formatted as in Go, and path cleaning as in Go's `path` package.
 
 use std::fmt;
 
-use gocompat::quote::quote;
-use store::config::url::{check_authority, split_scheme};
+use gocompat::url::{self, Error, Form, Problem, escape_path, hostname_and_port};
 
 /// A parsed URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,23 +23,23 @@ pub(crate) struct Url {
 
 impl Url {
     /// Parses an absolute or relative URL.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        parse(text).map_err(|why| format!("parse {}: {why}", quote(text.as_bytes())))
+    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
+        parse(text).map_err(|problem| problem.of(text))
     }
 
     /// The host without its port and brackets. An empty one means this machine.
     pub(crate) fn hostname(&self) -> &str {
-        match split_port(&self.host) {
+        match hostname_and_port(&self.host) {
             ("", _) => "localhost",
-            (host, _) => host.trim_start_matches('[').trim_end_matches(']'),
+            (name, _) => name,
         }
     }
 
     /// Returns the address to dial, with `port` as the default port.
     pub(crate) fn address(&self, port: &str) -> String {
-        match split_port(&self.host) {
-            (host, None | Some("")) => format!("{host}:{port}"),
-            ("", Some(port)) => format!("localhost:{port}"),
+        match hostname_and_port(&self.host) {
+            (_, "") => format!("{}:{port}", self.host.trim_end_matches(':')),
+            ("", port) => format!("localhost:{port}"),
             _ => self.host.clone(),
         }
     }
@@ -49,7 +48,7 @@ impl Url {
     pub(crate) fn request_uri(&self) -> String {
         let mut uri = match self.path.as_slice() {
             [] => "/".to_owned(),
-            path => path_escape(path),
+            path => escape_path(path),
         };
         if let Some(query) = &self.query {
             uri.push('?');
@@ -59,48 +58,25 @@ impl Url {
     }
 }
 
-fn parse(text: &str) -> Result<Url, String> {
-    if text.bytes().any(|byte| byte.is_ascii_control()) {
-        return Err("net/url: invalid control character in URL".into());
+fn parse(text: &str) -> Result<Url, Problem> {
+    let parts = url::split(text, Form::Reference)?;
+    url::check_host(parts.host)?;
+    // Outside brackets, `%` cannot begin a zone.
+    if !parts.host.starts_with('[') {
+        url::check_host_characters(parts.host)?;
     }
-    let text = text.split('#').next().unwrap_or_default();
-    let (scheme, rest) = split_scheme(text)?;
-    let (rest, query) = match rest.split_once('?') {
-        Some((rest, query)) => (rest, Some(query.to_owned())),
-        None => (rest, None),
+    let (opaque, path) = match parts.is_opaque {
+        true => (parts.path, ""),
+        false => ("", parts.path),
     };
-    let mut url = Url {
-        scheme: scheme.to_ascii_lowercase(),
-        query,
-        ..Url::default()
-    };
-    if !rest.starts_with('/') {
-        if !scheme.is_empty() {
-            rest.clone_into(&mut url.opaque);
-            return Ok(url);
-        }
-        let first = rest.split('/').next().unwrap_or_default();
-        if first.contains(':') {
-            return Err("first path segment in URL cannot contain colon".into());
-        }
-    }
-    let has_host = !scheme.is_empty() || !rest.starts_with("///");
-    let (authority, path) = match rest.strip_prefix("//").filter(|_| has_host) {
-        Some(after) => after.split_at(after.find('/').unwrap_or(after.len())),
-        None => ("", rest),
-    };
-    let (user, host) = match authority.rsplit_once('@') {
-        Some((user, host)) => (Some(user.to_owned()), host),
-        None => (None, authority),
-    };
-    if let Some(at) = host.find('%').filter(|_| !host.starts_with('[')) {
-        return Err(invalid_escape(&host.as_bytes()[at..]));
-    }
-    check_authority(host)?;
-    url.user = user;
-    host.clone_into(&mut url.host);
-    url.path = unescape(path.as_bytes())?;
-    Ok(url)
+    Ok(Url {
+        scheme: parts.scheme.to_ascii_lowercase(),
+        opaque: opaque.to_owned(),
+        user: parts.user.map(str::to_owned),
+        host: parts.host.to_owned(),
+        path: url::unescape(path.as_bytes())?,
+        query: parts.query.map(str::to_owned),
+    })
 }
 
 impl fmt::Display for Url {
@@ -122,73 +98,13 @@ impl fmt::Display for Url {
             if !self.host.is_empty() && !self.path.is_empty() && !self.path.starts_with(b"/") {
                 out.write_str("/")?;
             }
-            out.write_str(&path_escape(&self.path))?;
+            out.write_str(&escape_path(&self.path))?;
         }
         match &self.query {
             Some(query) => write!(out, "?{query}"),
             None => Ok(()),
         }
     }
-}
-
-/// The host, brackets included, and the port if there is a colon for one.
-fn split_port(host: &str) -> (&str, Option<&str>) {
-    match host.rsplit_once(':') {
-        Some((name, port)) if !port.contains(']') => (name, Some(port)),
-        _ => (host, None),
-    }
-}
-
-fn invalid_escape(text: &[u8]) -> String {
-    let shown = &text[..text.len().min(3)];
-    format!("invalid URL escape {}", quote(shown))
-}
-
-fn unescape(text: &[u8]) -> Result<Vec<u8>, String> {
-    let mut out = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((&first, after)) = rest.split_first() {
-        if first != b'%' {
-            out.push(first);
-            rest = after;
-            continue;
-        }
-        let digits = after.get(..2).and_then(|two| std::str::from_utf8(two).ok());
-        let is_hex = |two: &&str| two.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let byte = digits
-            .filter(is_hex)
-            .and_then(|two| u8::from_str_radix(two, 16).ok());
-        out.push(byte.ok_or_else(|| invalid_escape(rest))?);
-        rest = &after[2..];
-    }
-    Ok(out)
-}
-
-fn escape(text: &[u8], is_plain: impl Fn(u8) -> bool) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text {
-        match *byte {
-            byte if is_plain(byte) => out.push(char::from(byte)),
-            byte => out.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    out
-}
-
-fn is_unreserved(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte)
-}
-
-/// Percent-encodes a path.
-fn path_escape(path: &[u8]) -> String {
-    escape(path, |byte| {
-        is_unreserved(byte) || b"$&+,/:;=@".contains(&byte)
-    })
-}
-
-/// Percent-encodes a query or form value.
-pub(super) fn query_escape(text: &[u8]) -> String {
-    escape(text, |byte| is_unreserved(byte) || byte == b' ').replace(' ', "+")
 }
 
 /// Returns the shortest equivalent path: no empty segments, `.`, `..` or trailing slash.

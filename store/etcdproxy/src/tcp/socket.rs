@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use dial::srv::Server;
-use store::config::url::split_host_port;
+use gocompat::net::split_host_port;
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::error::StartError;

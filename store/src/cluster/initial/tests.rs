@@ -6,7 +6,7 @@ fn initial_with_token(name: &str, cluster: &str, advertised: &str, token: &str) 
 }
 
 fn initial(name: &str, cluster: &str, advertised: &str) -> Result<Initial, String> {
-    let advertised = Url::parse_list(advertised)?;
+    let advertised = Url::parse_list(advertised).map_err(|error| error.to_string())?;
     Initial::new(name, cluster, "etcd-cluster", &advertised).map_err(|error| error.to_string())
 }
 

@@ -5,10 +5,21 @@ mod tests;
 
 use axum::http::{Method, Uri};
 
-use crate::http::percent::decode;
+use crate::http::percent::decode_field;
 
 /// The API knows about fifteen.
 const FIELDS_MAX: usize = 1000;
+
+/// Why a form cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("invalid semicolon separator in query")]
+    Semicolon,
+    #[error("the form has more than {max} fields", max = FIELDS_MAX)]
+    TooManyFields,
+    #[error(transparent)]
+    Escape(#[from] gocompat::url::Problem),
+}
 
 /// Form fields; the first of duplicate names wins.
 #[derive(Debug, Default)]
@@ -19,12 +30,7 @@ impl Form {
     ///
     /// # Errors
     /// The input is malformed; the message is Go's.
-    pub(super) fn read(
-        method: &Method,
-        uri: &Uri,
-        kind: &str,
-        body: &[u8],
-    ) -> Result<Self, String> {
+    pub(super) fn read(method: &Method, uri: &Uri, kind: &str, body: &[u8]) -> Result<Self, Error> {
         let mut form = Self::default();
         let has_body = [Method::POST, Method::PUT, Method::PATCH].contains(method);
         if has_body && kind == "application/x-www-form-urlencoded" {
@@ -34,23 +40,23 @@ impl Form {
         Ok(form)
     }
 
-    fn add(&mut self, text: &[u8]) -> Result<(), String> {
+    fn add(&mut self, text: &[u8]) -> Result<(), Error> {
         for pair in text.split(|byte| *byte == b'&') {
             if pair.contains(&b';') {
-                return Err("invalid semicolon separator in query".to_owned());
+                return Err(Error::Semicolon);
             }
             if pair.is_empty() {
                 continue;
             }
             if self.0.len() == FIELDS_MAX {
-                return Err(format!("the form has more than {FIELDS_MAX} fields"));
+                return Err(Error::TooManyFields);
             }
             let equals = pair.iter().position(|byte| *byte == b'=');
             let (name, value) = match equals {
                 Some(at) => (&pair[..at], &pair[at + 1..]),
                 None => (pair, &[][..]),
             };
-            let pair = (decode(name, true)?, decode(value, true)?);
+            let pair = (decode_field(name)?, decode_field(value)?);
             self.0.push(pair);
         }
         Ok(())

@@ -74,7 +74,7 @@ async fn execute(
 ) -> Result<Response, Failure> {
     let kind = content_type(&parts.headers);
     let form = Form::read(&parts.method, &parts.uri, &kind, content)
-        .map_err(|why| Error::of_request(Code::InvalidForm, why))?;
+        .map_err(|why| Error::of_request(Code::InvalidForm, why.to_string()))?;
     let parsed = read(key, &parts.method, &form)?;
     let wanted = Access::Key {
         key,

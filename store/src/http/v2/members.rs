@@ -180,6 +180,7 @@ fn urls(parts: &Parts, content: Result<Vec<u8>, String>) -> Result<Vec<String>, 
         return Err(bad("no valid URLs given".to_owned()));
     }
     let urls = urls.iter().map(|url| Url::parse(url));
-    let urls: Vec<Url> = urls.collect::<Result<_, _>>().map_err(bad)?;
+    let urls: Result<Vec<Url>, _> = urls.collect();
+    let urls = urls.map_err(|error| bad(error.to_string()))?;
     Ok(urls.iter().map(ToString::to_string).collect())
 }

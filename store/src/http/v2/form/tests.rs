@@ -1,6 +1,6 @@
 use super::*;
 
-fn read(method: Method, query: &str, body: &str) -> Result<Form, String> {
+fn read(method: Method, query: &str, body: &str) -> Result<Form, Error> {
     let uri = format!("/v2/keys/a?{query}").parse().unwrap();
     let kind = "application/x-www-form-urlencoded";
     Form::read(&method, &uri, kind, body.as_bytes())
@@ -20,7 +20,7 @@ fn the_body_takes_precedence_over_the_query() {
 
 #[test]
 fn errors_have_gos_messages() {
-    let error = |query| read(Method::GET, query, "").unwrap_err();
+    let error = |query| read(Method::GET, query, "").unwrap_err().to_string();
     assert_eq!(error("a=%zz"), "invalid URL escape \"%zz\"");
     assert_eq!(error("a=1;b=2"), "invalid semicolon separator in query");
     let form = read(Method::GET, "a=%2B5&b=yes&c=99999999999999999999", "").unwrap();
