@@ -10,7 +10,7 @@ use kube::Client;
 use crate::operations::admin::{self, Admin};
 use crate::operations::upgrade::{self, Machine};
 use crate::running::local_node::identity::NodeId;
-use crate::running::local_node::{claim, node, node_name};
+use crate::running::local_node::{claim, node_name};
 use crate::running::node_bootstrap::csr::Kind;
 use crate::running::node_bootstrap::own_node;
 use crate::running::report::Report;
@@ -159,7 +159,7 @@ impl Machine for ThisMachine<'_> {
         let Some(id) = NodeId::recorded(&self.0.data_dir)? else {
             return Ok(None);
         };
-        let settings = node::runtime(&self.0.data_dir.canonicalize()?, id);
+        let settings = id.runtime(&self.0.data_dir.canonicalize()?);
         let pods = settings.network.plugin_pods();
         Ok(pods.into_iter().next().map(|pod| pod.network))
     }

@@ -88,6 +88,11 @@ pub(crate) fn address() -> anyhow::Result<IpAddr> {
     })
 }
 
+/// Whether an address is one of this machine's.
+pub(crate) fn is_assigned(address: IpAddr) -> bool {
+    address.is_unspecified() || osutil::address::is_local(address).unwrap_or(true)
+}
+
 /// Whether the machine is on any network but its pods'.
 pub(crate) fn has_network() -> bool {
     routes().iter().any(|it| !it.is_for_pods()) || ipv6::address().is_ok()

@@ -16,6 +16,7 @@ pub(crate) mod graceful_stop;
 pub(crate) mod identity;
 mod images_dir;
 pub(crate) mod lasting_data;
+mod network_lock;
 pub(crate) mod node;
 pub(crate) mod node_config;
 pub(crate) mod node_name;

@@ -1,13 +1,13 @@
 //! Node address changes. The address is part of certificates, listeners and Endpoints, so when the machine loses it
 //! and gets another, the process shuts down and executes itself again. Pods keep running, as with any restart.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use rustix::process::{Pid, WaitOptions, waitpid};
 
 use super::node_config::NodeConfig;
 use super::offline;
+use crate::host::machine;
 use crate::running::restart::CHILDREN;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
@@ -27,7 +27,7 @@ pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
         }
         for (family, warned) in families.values().zip(&mut warned) {
             let old = node_config.addresses().get(family);
-            if old.is_some_and(is_assigned) {
+            if old.is_some_and(machine::is_assigned) {
                 *warned = false;
                 continue;
             }
@@ -46,11 +46,6 @@ pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
             *warned = true;
         }
     }
-}
-
-/// Whether an address is one of this machine's.
-pub(crate) fn is_assigned(address: IpAddr) -> bool {
-    address.is_unspecified() || osutil::address::is_local(address).unwrap_or(true)
 }
 
 /// Shims that were started before a restart are still children, and would stay as zombies.

@@ -4,7 +4,6 @@ use std::net::IpAddr;
 
 use anyhow::{Context as _, ensure};
 
-use super::address::is_assigned;
 use super::offline;
 use crate::host::ip_family::{self, Family, HasFamily as _, PerFamily};
 use crate::host::machine;
@@ -77,7 +76,7 @@ impl AddressFlags {
                 .of(family)
                 .with_context(|| format!("the cluster uses {family}"))?;
             ensure!(
-                is_assigned(address),
+                machine::is_assigned(address),
                 "--node-ip {address} is not assigned to this machine: assign it, or pass another; an address in \
                  front of NAT belongs in --node-external-ip"
             );

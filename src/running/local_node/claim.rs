@@ -1,49 +1,24 @@
 //! Host ownership: ensures that one Pintle node at a time uses a network namespace. The pod bridge, the Service rules
 //! and the routes exist once in it, so only the node that has claimed them may use or remove them.
 //!
-//! Three things make up the claim: an abstract socket, held while the process runs; the pods on the bridge, which
-//! outlive the process; and a record in the node's state directory of who made the claim.
+//! Three things make up the claim: [a lock](NetworkLock), held while the process runs; the pods on the bridge, which
+//! outlive the process; and [a record](Record) in the node's state directory of who made the claim.
 
-use std::os::linux::net::SocketAddrExt as _;
-use std::os::unix::fs::MetadataExt as _;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
 
 use anyhow::{Context, bail};
 use proxy::firewall::LOCAL_CLUSTERS_BRIDGE;
 use proxy::uplink::Uplink;
-use serde::{Deserialize, Serialize};
 
 use super::identity::NodeId;
+use super::identity::record::Record;
+use super::network_lock::NetworkLock;
 use super::node_config::NodeConfig;
-use super::{daemons, node, standard_paths, teardown};
-use crate::host::ip_family::Family;
+use super::{daemons, standard_paths, teardown};
 use crate::state::data_dir::LOCAL_CLUSTERS_RUN_DIR;
 
-const RECORD: &str = "claim.json";
-/// Abstract sockets belong to the network namespace.
-const SOCKET: &str = "pintle-node";
 const ANOTHER_NODE: &str = "another Pintle node is running on this machine";
-
-/// Excludes other nodes from this network namespace for as long as it lives.
-#[derive(Debug)]
-pub(crate) struct NetworkLock(
-    #[expect(dead_code, reason = "the name goes with the socket")] UnixDatagram,
-);
-
-/// Which data directory a node ID is in use by.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Record {
-    pub(crate) data_dir: PathBuf,
-    /// Device and inode, which tell the directory from a copy of it.
-    directory: (u64, u64),
-    /// The inode of the network namespace; none once another node has taken that over.
-    netns: Option<u64>,
-    /// The IP families of its pods. An earlier release records none.
-    #[serde(default)]
-    families: Vec<String>,
-}
 
 /// Claims the host for a node that is about to start.
 ///
@@ -72,7 +47,7 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
         }
     }
     if node_config.runtime.is_none() {
-        let settings = node::runtime(data_dir, id);
+        let settings = id.runtime(data_dir);
         runtime::forget_foreign_pods(&settings, &id.cgroup_root())?;
     }
     if teardown::foreign_pods(data_dir, id).await? > 0 {
@@ -81,30 +56,21 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
             advice(Some(id))
         );
     }
-    for (other, mut record) in neighbours(Some(id)) {
+    for (other, record) in neighbours(Some(id)) {
         daemons::end(other).await?;
         standard_paths::release(other)?;
         inherit_firewall(other, id)?;
-        record.netns = None;
-        record.write(other)?;
+        record.without_network().write(other)?;
     }
     let families = node_config.pods.ranges.families().values();
-    let record = Record {
-        data_dir: data_dir.to_string_lossy().as_ref().into(),
-        directory: directory(data_dir)?,
-        netns: Some(netns()?),
-        families: families.map(|family| family.to_string()).collect(),
-    };
-    record.write(id)?;
+    Record::new(data_dir, families)?.write(id)?;
     inherit_forwarding(id).context("failed to record the state of IP forwarding")?;
     Ok(lock)
 }
 
 /// If a node is running in this network namespace, the message for another that is to start. It takes no lock.
 pub(crate) fn running_node() -> Option<String> {
-    let address = SocketAddr::from_abstract_name(SOCKET).ok()?;
-    UnixDatagram::unbound().ok()?.connect_addr(&address).ok()?;
-    Some(format!("{ANOTHER_NODE}{}", advice(None)))
+    NetworkLock::is_taken().then(|| format!("{ANOTHER_NODE}{}", advice(None)))
 }
 
 /// The nodes that hold this network namespace by their records.
@@ -125,53 +91,6 @@ pub(crate) fn former_nodes(data_dir: &Path, current: Option<NodeId>) -> Vec<Node
     };
     let others = NodeId::all().into_iter().filter(|id| Some(*id) != current);
     others.filter(was_here).collect()
-}
-
-impl NetworkLock {
-    /// None if a node is running in this network namespace.
-    pub(crate) fn try_take() -> anyhow::Result<Option<Self>> {
-        match UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(SOCKET)?) {
-            Ok(socket) => Ok(Some(Self(socket))),
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse => Ok(None),
-            Err(error) => Err(error).context("failed to lock the network namespace"),
-        }
-    }
-}
-
-impl Record {
-    /// Whether the node may have pods of this family, and so decides what the host forwards in it.
-    pub(crate) fn may_use(&self, family: Family) -> bool {
-        self.families.is_empty() || self.families.contains(&family.to_string())
-    }
-
-    /// None if the node has not started since boot, or was started by release 565fbf1.
-    pub(crate) fn read(id: NodeId) -> Option<Self> {
-        serde_json::from_slice(&fs::read(id.state_dir().join(RECORD)).ok()?).ok()
-    }
-
-    /// Whether `data_dir` is the directory that made the claim, under any name.
-    pub(crate) fn is_of(&self, data_dir: &Path) -> bool {
-        directory(data_dir).is_ok_and(|found| found == self.directory)
-    }
-
-    /// Whether the directory has left the path that the node's shims write to.
-    pub(crate) fn is_moved(&self) -> bool {
-        !self.is_of(&self.data_dir)
-    }
-
-    /// Whether this node was the last to set up the current network namespace.
-    pub(crate) fn holds_network(&self) -> bool {
-        self.netns.is_some() && self.netns == netns().ok()
-    }
-
-    fn write(&self, id: NodeId) -> anyhow::Result<()> {
-        let path = id.state_dir().join(RECORD);
-        let write = || {
-            fs::create_dir_all(id.state_dir())?;
-            osutil::fs::write_private(&path, &serde_json::to_vec(self)?)
-        };
-        write().with_context(|| format!("failed to write {}", path.display()))
-    }
 }
 
 /// The other nodes that hold this network namespace by their records.
@@ -206,12 +125,4 @@ fn inherit_forwarding(id: NodeId) -> io::Result<()> {
         return Ok(());
     }
     Uplink::share_records(Path::new(LOCAL_CLUSTERS_RUN_DIR), &id.firewall_dir())
-}
-
-fn directory(path: &Path) -> io::Result<(u64, u64)> {
-    fs::metadata(path).map(|metadata| (metadata.dev(), metadata.ino()))
-}
-
-fn netns() -> io::Result<u64> {
-    fs::metadata("/proc/self/ns/net").map(|metadata| metadata.ino())
 }

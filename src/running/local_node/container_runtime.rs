@@ -6,6 +6,7 @@
 use std::fs;
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use osutil::fs::write_private;
@@ -13,6 +14,8 @@ use osutil::fs::write_private;
 use crate::state::data_dir::HERE;
 use crate::state::data_dir::RUNTIME_RECORD as NAME;
 
+/// How often the start checks whether the embedded runtime listens.
+pub(super) const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The file's content for the embedded runtime.
 const EMBEDDED: &str = "embedded";
 

@@ -9,9 +9,11 @@ use proxy::firewall::Firewall;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::node;
+use super::bridge_ports::CNI_BRIDGE;
+use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use crate::state::data_dir::membership::{self, Membership, Peer};
+use crate::state::settings::cluster_cidr::ClusterCidr;
 
 /// How often the record of the other servers is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -44,7 +46,24 @@ pub(crate) fn start(node_config: Option<&NodeConfig>, peer: Option<&Peer>) -> Op
 pub(super) fn of(node_config: &NodeConfig) -> Firewall {
     Firewall {
         cluster_cidr: node_config.pods.ranges.primary,
-        ..node::firewall(node_config.id, node_config.has_own_bridge())
+        ..with_default_cidr(node_config.id, node_config.has_own_bridge())
+    }
+}
+
+/// The bridge that a node's pods are attached to.
+pub(crate) fn bridge(embedded: bool) -> String {
+    match embedded {
+        true => runtime::network::Settings::new("").bridge,
+        false => CNI_BRIDGE.to_owned(),
+    }
+}
+
+/// The exceptions that a node needs in the host's firewall, with the default cluster CIDR.
+pub(super) fn with_default_cidr(id: NodeId, embedded: bool) -> Firewall {
+    Firewall {
+        interface: bridge(embedded),
+        cluster_cidr: ClusterCidr::default().ranges.primary,
+        state_dir: id.firewall_dir(),
     }
 }
 

@@ -16,7 +16,6 @@ use tokio_util::sync::CancellationToken;
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
 use super::lasting_data::Purge;
-use super::node;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How many pods a message names.
@@ -53,7 +52,7 @@ pub(crate) async fn with_runtime<T>(
     if let ContainerRuntime::Other(endpoint) = container_runtime {
         return work(&Cri::new(endpoint)?).await;
     }
-    let serving = runtime::serve(node::runtime(data_dir, id), CancellationToken::new());
+    let serving = runtime::serve(id.runtime(data_dir), CancellationToken::new());
     let working = async {
         while tokio::net::UnixStream::connect(id.socket()).await.is_err() {
             tokio::time::sleep(POLL_INTERVAL).await;

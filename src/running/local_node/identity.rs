@@ -1,6 +1,7 @@
 //! The node ID, which names everything that a node keeps outside its data directory: its state in `/run/pintle` and
 //! its cgroups. It is random, and recorded in the data directory at the first start.
 
+pub(crate) mod record;
 #[cfg(test)]
 mod tests;
 
@@ -12,10 +13,11 @@ use std::{fmt, fs, io};
 use anyhow::Context;
 use siphasher::sip::SipHasher13;
 
-use super::claim::Record;
 use super::container_runtime::ContainerRuntime;
 use crate::state::data_dir::NODE_ID as NAME;
 pub(super) use crate::state::data_dir::NODE_STATE_ROOT as STATE_ROOT;
+use crate::state::settings::cluster_cidr::ClusterCidr;
+use record::Record;
 
 /// A node ID; 16 hexadecimal digits as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +78,16 @@ impl NodeId {
     /// The socket of the embedded runtime.
     pub(crate) fn socket(self) -> PathBuf {
         self.state_dir().join("runtime.sock")
+    }
+
+    /// The settings of the embedded runtime, with the built-in bridge.
+    pub(crate) fn runtime(self, data_dir: &Path) -> runtime::Settings {
+        let mut settings =
+            runtime::Settings::new(self.socket(), data_dir.join("runtime"), self.state_dir());
+        let pods = ClusterCidr::read(data_dir).unwrap_or_default();
+        settings.network.cluster_cidr = Some(pods.to_string());
+        settings.network.cni_conf_dir = PathBuf::new();
+        settings
     }
 
     /// Where changes to the host's firewall are recorded.

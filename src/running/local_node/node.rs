@@ -7,29 +7,24 @@
 //! Containers keep running when the process exits; the next start adopts them.
 
 use std::future::Future;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use addons::annotations::NodeAnnotations;
 use addons::host_ports::HostPorts;
 use anyhow::{Context, anyhow};
 use apiserver::server::Server;
 use kube::Client;
-use proxy::firewall::Firewall;
 use proxy::uplink::Uplink;
 use proxy::{HostPortSource, Proxy, Reserved};
 use reconcile::supervise;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::bridge_ports::CNI_BRIDGE;
 use super::dns::{self, ZONE};
-use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::{addon_agents, daemons, node_name, node_network, offline, standard_paths};
 use crate::state::settings::addons::Addon;
-use crate::state::settings::cluster_cidr::ClusterCidr;
 use crate::state::settings::role_args::path_flag;
 use crate::state::settings::service_cidr::ServiceCidr;
 
@@ -38,26 +33,8 @@ const DEFAULT_EVICTION_HARD: &str =
     "memory.available<100Mi,nodefs.available<1Gi,nodefs.inodesFree<1%,pid.available<5%";
 /// A file in the data directory: which ports Services had before pods.
 const PORT_OWNERS: &str = "runtime/port-owners.json";
-/// How often the start checks whether the embedded runtime listens.
-pub(super) const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl NodeConfig {
-    /// The CRI endpoint, in the form that the kubelet takes.
-    pub(crate) fn endpoint(&self) -> String {
-        let own = || format!("unix://{}", self.id.socket().display());
-        self.runtime.clone().unwrap_or_else(own)
-    }
-
-    /// Whether Pintle gives the pods their addresses.
-    pub(crate) fn has_own_bridge(&self) -> bool {
-        self.network.mode == runtime::network::Mode::Bridge
-    }
-
-    /// The network settings of the embedded runtime, by which its state is read.
-    pub(super) fn runtime_network(&self) -> runtime::network::Settings {
-        runtime(&self.data_dir, self.id).network
-    }
-
     /// The kubelet's HTTPS port.
     pub(crate) fn kubelet_port(&self) -> anyhow::Result<u16> {
         Ok(self.roles.kubelet(Vec::new())?.settings.port)
@@ -124,33 +101,6 @@ pub(crate) enum Role {
     Worker(NodeAnnotations),
 }
 
-/// The settings of a node's embedded runtime, with the built-in bridge.
-pub(crate) fn runtime(data_dir: &Path, id: NodeId) -> runtime::Settings {
-    let mut settings =
-        runtime::Settings::new(id.socket(), data_dir.join("runtime"), id.state_dir());
-    let pods = ClusterCidr::read(data_dir).unwrap_or_default();
-    settings.network.cluster_cidr = Some(pods.to_string());
-    settings.network.cni_conf_dir = PathBuf::new();
-    settings
-}
-
-/// The bridge that a node's pods are attached to.
-pub(crate) fn bridge(embedded: bool) -> String {
-    match embedded {
-        true => runtime::network::Settings::new("").bridge,
-        false => CNI_BRIDGE.to_owned(),
-    }
-}
-
-/// The exceptions that a node needs in the host's firewall, with the default cluster CIDR.
-pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
-    Firewall {
-        interface: bridge(embedded),
-        cluster_cidr: ClusterCidr::default().ranges.primary,
-        state_dir: id.firewall_dir(),
-    }
-}
-
 /// Starts the node's components with the kubelet's and kube-proxy's clients. The returned set
 /// yields an error for the runtime or the kubelet when it exits.
 pub(crate) fn start(
@@ -187,7 +137,7 @@ pub(crate) fn start(
     let mut components = JoinSet::new();
     if node_config.runtime.is_none() {
         tokio::spawn(super::pod_cidr::enforce(proxy.clone(), node_config.clone()));
-        let mut settings = runtime(&node_config.data_dir, node_config.id);
+        let mut settings = node_config.id.runtime(&node_config.data_dir);
         settings.images.registries = Some(node_config.registries.clone());
         settings.images.own = Some(crate::running::own_image::on_demand());
         settings.network.cni_conf_dir = node_config.network.conf_dir.clone();

@@ -84,6 +84,22 @@ impl NodeConfig {
         }
     }
 
+    /// The CRI endpoint, in the form that the kubelet takes.
+    pub(crate) fn endpoint(&self) -> String {
+        let own = || format!("unix://{}", self.id.socket().display());
+        self.runtime.clone().unwrap_or_else(own)
+    }
+
+    /// Whether Pintle gives the pods their addresses.
+    pub(crate) fn has_own_bridge(&self) -> bool {
+        self.network.mode == runtime::network::Mode::Bridge
+    }
+
+    /// The network settings of the embedded runtime, by which its state is read.
+    pub(super) fn runtime_network(&self) -> runtime::network::Settings {
+        self.id.runtime(&self.data_dir).network
+    }
+
     /// The cluster's pod ranges, without one that the kernel cannot route.
     pub(super) fn pod_networks(&self) -> Vec<Prefix> {
         let has_ipv6 = || self.addresses().get(Family::V6).is_some() || machine::ipv6::is_enabled();
@@ -297,7 +313,7 @@ impl NodeFlags {
                 flag,
                 replaced.has(Addon::PodNetwork),
                 &data_dir,
-                &super::node::runtime(&data_dir, id).network,
+                &id.runtime(&data_dir).network,
                 &pods.networks(),
             )?
         } else {

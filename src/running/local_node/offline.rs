@@ -13,9 +13,7 @@ use futures::TryStreamExt as _;
 use rtnetlink::Handle;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
 
-use super::address::is_assigned;
-use super::address_flags::AddressFlags;
-use crate::host::ip_family::{Family, HasFamily as _};
+use crate::host::ip_family::{Family, HasFamily as _, PerFamily};
 use crate::host::machine;
 use crate::operations::admin::block_on;
 
@@ -34,11 +32,16 @@ struct Fallback {
 }
 
 /// Decides, until a start has an address, whether the node falls back on its last address.
-pub(crate) fn settle(data_dir: &Path, flags: AddressFlags, family: Family, may_borrow: bool) {
+pub(crate) fn settle(
+    data_dir: &Path,
+    node_ip: Option<PerFamily<IpAddr>>,
+    family: Family,
+    may_borrow: bool,
+) {
     if FALLBACK.get().is_some() {
         return;
     }
-    let is_offline = flags.node_ip.is_none() && machine::address_of(family).is_err();
+    let is_offline = node_ip.is_none() && machine::address_of(family).is_err();
     let last = recorded(data_dir).filter(|it| is_offline && it.family() == family);
     let Some(address) = last else {
         if let Err(error) = block_on(release()) {
@@ -110,7 +113,7 @@ async fn keep(address: IpAddr, may_borrow: bool) -> anyhow::Result<Option<Fallba
         release().await?;
     }
     let handle = connect()?;
-    if !is_assigned(address) {
+    if !machine::is_assigned(address) {
         if !may_borrow {
             return Ok(None);
         }

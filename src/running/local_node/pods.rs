@@ -7,7 +7,9 @@ use anyhow::{Context, bail};
 use super::container_runtime::ContainerRuntime;
 use super::graceful_stop::{self, Grace};
 use super::identity::NodeId;
-use super::{claim, floating, node, storage, teardown};
+use super::identity::record::Record;
+use super::network_lock::NetworkLock;
+use super::{claim, floating, storage, teardown};
 use crate::host::progress;
 
 /// Ends the pods of a locked data directory, given by its canonical path. Returns whether it had a node.
@@ -47,12 +49,12 @@ fn stop_gracefully(
     }
     if *container_runtime == ContainerRuntime::Embedded {
         // The shims of a moved directory cannot record an exit, so a stop would time out.
-        let is_moved = claim::Record::read(id).is_some_and(|it| it.is_moved());
+        let is_moved = Record::read(id).is_some_and(|it| it.is_moved());
         if is_moved || !id.state_dir().exists() {
             return Ok(());
         }
         storage::attach(path)?;
-        runtime::forget_foreign_pods(&node::runtime(path, id), &id.cgroup_root())?;
+        runtime::forget_foreign_pods(&id.runtime(path), &id.cgroup_root())?;
     }
     let give = async |cri: &_| grace.give(cri, path).await;
     async_runtime()?.block_on(graceful_stop::with_runtime(
@@ -74,7 +76,7 @@ fn take_down(path: &Path, node: Option<(NodeId, &ContainerRuntime)>) -> anyhow::
     }
     async_runtime()?.block_on(async {
         for id in former {
-            if claim::NetworkLock::try_take()?.is_none() {
+            if NetworkLock::try_take()?.is_none() {
                 bail!(
                     "the node of the former {} is still running: stop its process first",
                     path.display()

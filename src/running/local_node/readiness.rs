@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{Node, NodeCondition};
 use kube::{Api, Client};
 use reconcile::informer::wait_for;
 
-use super::node::RUNTIME_POLL_INTERVAL;
+use super::container_runtime::RUNTIME_POLL_INTERVAL;
 use super::node_config::NodeConfig;
 
 /// A state of a node that has started.

@@ -10,10 +10,11 @@ use proxy::uplink::Uplink;
 use runtime::network::{self, Network};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::claim::{NetworkLock, Record};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
-use super::{daemons, floating, node, offline, standard_paths, storage};
+use super::identity::record::Record;
+use super::network_lock::NetworkLock;
+use super::{daemons, firewall, floating, offline, standard_paths, storage};
 
 /// The kernel releases the cgroups and interfaces of killed processes asynchronously: how often and at what interval
 /// that is checked.
@@ -43,7 +44,7 @@ pub(crate) async fn node(
             }
             // If it is damaged, the pods are still ended by their shims and cgroups.
             let _ = storage::attach(data_dir);
-            let settings = node::runtime(data_dir, id);
+            let settings = id.runtime(data_dir);
             runtime::forget_foreign_pods(&settings, &id.cgroup_root())?;
             runtime::clear(&settings).await?;
         }
@@ -99,12 +100,12 @@ pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usiz
         wireguard.context("failed to remove the WireGuard interface")?;
         let routes = proxy::routes::clear().await;
         routes.context("failed to remove the routes to pods")?;
-        let bridges = [true, false].map(|embedded| node::firewall(id, embedded).interface);
+        let bridges = [true, false].map(firewall::bridge);
         let uplink = Uplink::clear(&id.firewall_dir(), &[&bridges[0], &bridges[1]]).await;
         uplink.context("failed to restore IP forwarding")?;
         let released = offline::release().await;
         released.context("failed to remove the node's address from lo")?;
-        let firewall = node::firewall(id, true).clear().await;
+        let firewall = firewall::with_default_cidr(id, true).clear().await;
         firewall.context("failed to remove the rules in the host firewall")?;
     }
     standard_paths::release(id).context("failed to release the paths in /var")?;
@@ -115,7 +116,7 @@ pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usiz
 
 /// How many pods on the bridge are not this node's.
 pub(crate) async fn foreign_pods(data_dir: &Path, id: NodeId) -> anyhow::Result<usize> {
-    let network = Network::open(node::runtime(data_dir, id).network).await?;
+    let network = Network::open(id.runtime(data_dir).network).await?;
     Ok(network.foreign_pods().await?)
 }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::host::{clock, machine};
 use crate::operations::admin::block_on;
-use crate::running::local_node::{address, claim, offline};
+use crate::running::local_node::{claim, offline};
 use crate::running::node_bootstrap::wrong_clock;
 use crate::running::up_flags::UpFlags;
 use crate::state::data_dir;
@@ -41,7 +41,7 @@ pub(super) fn wait(up: &UpFlags, is_server: bool) -> anyhow::Result<()> {
         if has_node && machine::check_root().is_ok() {
             offline::settle(
                 &up.data_dir,
-                up.node.addresses,
+                up.node.addresses.node_ip,
                 up.families().primary,
                 may_borrow,
             );
@@ -94,7 +94,7 @@ fn missing_address(up: &UpFlags, has_peers: bool) -> Option<String> {
     }
     let of_store: Option<IpAddr> = flags.given(family).filter(|_| has_peers);
     let mut listened = bound.into_iter().chain(of_store);
-    let missing = listened.find(|it| !address::is_assigned(*it))?;
+    let missing = listened.find(|it| !machine::is_assigned(*it))?;
     Some(format!(
         "waiting for the network: {missing} is not assigned to this machine"
     ))

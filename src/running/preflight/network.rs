@@ -3,7 +3,7 @@
 use super::{Check, Subject};
 use crate::host::ip_family::{Family, PerFamily};
 use crate::host::machine::{self, Route};
-use crate::running::local_node::{address, claim, node};
+use crate::running::local_node::{claim, firewall};
 use crate::state::settings::network::NetworkSettings;
 
 /// Whether another node runs in this network namespace.
@@ -55,7 +55,7 @@ pub(super) fn address(subject: &Subject<'_>) -> Check {
     };
     if let Some(ip) = addresses
         .values()
-        .find(|it| !subject.is_starting && !address::is_assigned(*it))
+        .find(|it| !subject.is_starting && !machine::is_assigned(*it))
     {
         let message =
             format!("--node-ip {ip} is not assigned to this machine: assign it, or pass another");
@@ -136,7 +136,7 @@ pub(super) fn cidrs(subject: &Subject<'_>) -> Vec<Check> {
 
 pub(crate) fn firewall(subject: &Subject<'_>) -> Vec<Check> {
     let flags = &subject.up.node;
-    let interface = node::bridge(flags.is_embedded());
+    let interface = firewall::bridge(flags.is_embedded());
     let has_ipv6 = subject
         .up
         .network()

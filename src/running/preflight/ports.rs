@@ -91,8 +91,7 @@ fn wanted(subject: &Subject<'_>) -> Vec<Port> {
         );
         add(LOOPBACK, up.server.store_port, "store", "--store-port");
         // The address of the last start may be gone, and is detected again.
-        if let Some(peer) =
-            peer.filter(|peer| crate::running::local_node::address::is_assigned(peer.address.ip()))
+        if let Some(peer) = peer.filter(|peer| crate::host::machine::is_assigned(peer.address.ip()))
         {
             let port = up
                 .server

@@ -3,8 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::running::local_node::claim::Record;
 use crate::running::local_node::identity::NodeId;
+use crate::running::local_node::identity::record::Record;
 use crate::running::local_node::storage;
 use crate::state::data_dir::is_new_cluster;
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
