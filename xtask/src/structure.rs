@@ -8,6 +8,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -18,15 +19,30 @@ use crate::source::{self, Module, Tests, tokens};
 const LAYERED: &str = "pintle";
 /// The crates whose top-level folders are layers, so that cycles are also sought within them.
 const GROUPED: [&str; 2] = [LAYERED, "kubelet"];
+/// The most sibling files that may import each other in a cycle, where cycles are allowed at all. Lower it when the largest
+/// one shrinks.
+const CYCLE_FILES_MAX: usize = 12;
 
-/// Fails with a list of all problems in the workspace's structure.
+/// Prints the largest cycle, and fails with a list of all problems in the workspace's structure.
 pub(crate) fn check(workspace: &Path) -> anyhow::Result<()> {
-    let problems = problems(workspace)?;
+    let Survey {
+        problems,
+        largest_cycle,
+    } = survey(workspace)?;
+    if let Some(cycle) = largest_cycle {
+        writeln!(io::stdout(), "The largest cycle: {cycle}")?;
+    }
     ensure!(problems.is_empty(), "{}", problems.join("\n"));
     Ok(())
 }
 
-fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
+struct Survey {
+    problems: Vec<String>,
+    /// A description of the largest cycle between sibling files.
+    largest_cycle: Option<String>,
+}
+
+fn survey(workspace: &Path) -> anyhow::Result<Survey> {
     let root = fs::canonicalize(workspace).context("failed to find the workspace")?;
     let name = |file: &Path| {
         file.strip_prefix(&root)
@@ -35,6 +51,7 @@ fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
             .to_string()
     };
     let mut problems = Vec::new();
+    let (mut largest_cycle, mut largest_size) = (None, 0);
     let mut compiled = BTreeSet::new();
     let mut unit_tests = Coverage::default();
     let mut doctests = Coverage::default();
@@ -56,6 +73,18 @@ fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
             }
             for cycle in cycles {
                 problems.push(format!("{file} has an import cycle: {cycle}"));
+            }
+            let siblings = cycles::largest(&imports);
+            let size = siblings.len();
+            let cycle = format!(
+                "in {file}, {size} siblings import each other: {}",
+                siblings.join(", ")
+            );
+            if size > CYCLE_FILES_MAX {
+                problems.push(format!("{cycle}; at most {CYCLE_FILES_MAX} may"));
+            }
+            if size > largest_size {
+                (largest_cycle, largest_size) = (Some(cycle), size);
             }
         }
         for module in modules {
@@ -87,7 +116,10 @@ fn problems(workspace: &Path) -> anyhow::Result<Vec<String>> {
             ));
         }
     }
-    Ok(problems)
+    Ok(Survey {
+        problems,
+        largest_cycle,
+    })
 }
 
 /// The files whose tests a target runs or skips. Several targets can share a file, and one that runs them is enough.

@@ -1,7 +1,9 @@
 use crate::source::fixture::workspace;
 
 fn problems(settings: &str, files: &[(&str, &str)]) -> Vec<String> {
-    super::problems(workspace(settings, files).path()).unwrap()
+    super::survey(workspace(settings, files).path())
+        .unwrap()
+        .problems
 }
 
 /// The problems of a crate in which `a` imports `b`, `b` imports `c`, and `c` has the given code.
@@ -34,6 +36,19 @@ fn tests_and_comments_make_no_cycle() {
         "mod a {} mod inner { use super::a; }",
     ] {
         assert_eq!(with_last_module(code), [""; 0], "{code}");
+    }
+}
+
+#[test]
+fn a_cycle_between_siblings_is_reported_and_fails_above_the_limit() {
+    for (size, problems) in [(super::CYCLE_FILES_MAX, 0), (super::CYCLE_FILES_MAX + 1, 1)] {
+        let link = |it: usize| format!("mod m{it} {{ use super::m{}; }}", (it + 1) % size);
+        let ring = String::from_iter((0..size).map(link));
+        let root = format!("mod a {{ mod b {{ {ring} mod outside {{ use super::m0; }} }} }}");
+        let survey = super::survey(workspace("", &[("src/lib.rs", root.as_str())]).path()).unwrap();
+        let expected = format!("in src/lib.rs, {size} siblings import each other: a::b::m0, ");
+        assert!(survey.largest_cycle.unwrap().starts_with(&expected));
+        assert_eq!(survey.problems.len(), problems);
     }
 }
 
