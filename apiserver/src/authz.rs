@@ -61,6 +61,37 @@ pub struct UserRules {
     pub error: String,
 }
 
+/// A decision, and the errors that occurred on the way to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Verdict {
+    pub(crate) decision: Decision,
+    pub(crate) error: Option<String>,
+}
+
+impl From<Decision> for Verdict {
+    fn from(decision: Decision) -> Self {
+        Self {
+            decision,
+            error: None,
+        }
+    }
+}
+
+impl Verdict {
+    /// Returns the decision, with the error in the reason unless the request is allowed.
+    pub(crate) fn merged(self) -> Decision {
+        let merge = |error: String, reason: String| match reason.is_empty() {
+            true => error,
+            false => format!("{error}: {reason}"),
+        };
+        match (self.decision, self.error) {
+            (Decision::Deny(reason), Some(error)) => Decision::Deny(merge(error, reason)),
+            (Decision::NoOpinion(reason), Some(error)) => Decision::NoOpinion(merge(error, reason)),
+            (decision, _) => decision,
+        }
+    }
+}
+
 /// An authorization mode, such as RBAC or Node.
 pub trait Authorizer: Send + Sync {
     /// Decides whether a request is allowed.

@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::cache::Cache;
-use crate::connect::dial;
 use crate::connect::pass::{self, Way};
+use crate::connect::{authority, dial};
 
 /// The names of the components, in the order in which they are listed.
 pub(crate) const NAMES: [&str; 3] = ["controller-manager", "scheduler", "etcd-0"];
@@ -82,7 +82,7 @@ async fn probe_port(port: u16) -> Result<(), String> {
         io: dial::secured(&client, HOST, socket)
             .await
             .map_err(|error| failed(error.to_string()))?,
-        authority: dial::authority(HOST, port),
+        authority: authority(HOST, port),
         target: "/healthz".to_owned(),
     };
     let (parts, ()) = Request::new(()).into_parts();

@@ -84,7 +84,7 @@ where
     check_method(&info.subresource, &parts.method)?;
     query::check(query, &info.subresource, &info.name)?;
     location::refresh(cache, info).await?;
-    let location = Location::of(cache, kubelets, info, query)?;
+    let location = Location::of(cache, &kubelets.preferred, info, query)?;
     let node = location.as_ref().and_then(|it| it.node.as_deref());
     if let Some((instance, node)) = kubelets.instance.as_ref().zip(node) {
         check_follows(cache, node, instance)?;
@@ -113,6 +113,14 @@ pub(crate) fn check_method(subresource: &str, method: &http::Method) -> Result<(
         ("proxy", _) | (_, "GET") => Ok(()),
         (_, "POST") if subresource != "log" => Ok(()),
         _ => Err(Status::method_not_allowed()),
+    }
+}
+
+/// Formats the host and port as a URL authority.
+pub(crate) fn authority(host: &str, port: u16) -> String {
+    match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
     }
 }
 

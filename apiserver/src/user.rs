@@ -6,6 +6,8 @@ pub const ANONYMOUS: &str = "system:anonymous";
 pub const UNAUTHENTICATED: &str = "system:unauthenticated";
 /// The group of all authenticated users.
 pub const AUTHENTICATED: &str = "system:authenticated";
+/// The superuser group.
+pub(crate) const MASTERS: &str = "system:masters";
 /// The prefix of service account user names, followed by `<namespace>:<name>`.
 pub const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 /// The group of all service accounts. With `:<namespace>`, the group of those in one namespace.

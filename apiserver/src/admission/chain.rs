@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::config::Config;
+use super::config::{Config, MUTATING_WEBHOOK, VALIDATING_WEBHOOK};
 use super::dynamic::{DynamicPlugin, Plugins};
 use super::optional::event_rate_limit::{self, EventRateLimit};
 use super::optional::node_selector::{self, PodNodeSelector};
@@ -183,13 +183,13 @@ static KNOWN: [PluginEntry; 40] = [
     dynamic(policy::MUTATING, || {
         Box::<policy::MutatingPolicies>::default()
     }),
-    dynamic(webhook::MUTATING, || {
+    dynamic(MUTATING_WEBHOOK, || {
         Box::new(webhook::MutatingWebhooks::new())
     }),
     dynamic(policy::VALIDATING, || {
         Box::<policy::ValidatingPolicies>::default()
     }),
-    dynamic(webhook::VALIDATING, || {
+    dynamic(VALIDATING_WEBHOOK, || {
         Box::new(webhook::ValidatingWebhooks::new())
     }),
     on(super::quota::NAME, || Box::new(ResourceQuota)),

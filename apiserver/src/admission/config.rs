@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::webhook::{MUTATING, VALIDATING};
 use crate::config_file::{self, ConfigError, ConfigFile};
 use crate::webhook::Kubeconfig;
 use crate::webhook_endpoint::Settings;
+
+pub(super) const MUTATING_WEBHOOK: &str = "MutatingAdmissionWebhook";
+pub(super) const VALIDATING_WEBHOOK: &str = "ValidatingAdmissionWebhook";
 
 const VERSIONS: [&str; 2] = ["apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1"];
 /// Plugins that have a configuration in Kubernetes, but not here. Ignoring it would lift restrictions.
@@ -92,8 +94,8 @@ impl Config {
     /// Gives admission webhooks their credentials, and reports the entries that no plugin has taken.
     pub(crate) fn finish(mut self, webhooks: &Settings) -> Result<(), ConfigError> {
         for (name, credentials) in [
-            (MUTATING, &webhooks.mutating_credentials),
-            (VALIDATING, &webhooks.validating_credentials),
+            (MUTATING_WEBHOOK, &webhooks.mutating_credentials),
+            (VALIDATING_WEBHOOK, &webhooks.validating_credentials),
         ] {
             if let Some(kubeconfig) =
                 self.take(name, |config| config.map_or(Ok(None), kubeconfig))?

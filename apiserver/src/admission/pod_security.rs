@@ -7,6 +7,7 @@ mod config;
 mod namespace;
 mod policy;
 mod restricted;
+mod violation;
 
 use api::status::text::quote;
 use serde_json::Value;
@@ -16,9 +17,10 @@ use super::request::{Operation, Request};
 use super::unstructured;
 use crate::fault::{Result, Status};
 
-pub use checks::{Pod, Violation, details, violations};
+pub use checks::{details, violations};
 pub(super) use config::Configured;
 pub use policy::{Level, Policy, Rules, Version};
+pub use violation::{Pod, Violation};
 
 /// The plugin's name.
 pub const NAME: &str = "PodSecurity";

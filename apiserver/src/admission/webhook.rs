@@ -22,9 +22,6 @@ use crate::object;
 use crate::webhook::CallError;
 use crate::webhook_endpoint::{AdmissionOutcome, Endpoint, review_version};
 
-pub(super) const MUTATING: &str = "MutatingAdmissionWebhook";
-pub(super) const VALIDATING: &str = "ValidatingAdmissionWebhook";
-
 const DEFAULT_TIMEOUT: u64 = 10;
 
 /// The webhook configurations of one plugin.

@@ -18,7 +18,7 @@ use super::available::{self, Availability};
 use super::remote::Remote;
 use super::{APISERVICES, STORAGE_PREFIX};
 use crate::cache::{Cache, Entry};
-use crate::connect::dial;
+use crate::connect::authority;
 use crate::object::time;
 use crate::server::Server;
 use crate::service_resolver::{SERVICE, SERVICES, SLICES};
@@ -122,7 +122,7 @@ async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Avai
 /// Fetches the server's discovery document for the group version.
 async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, String> {
     let address = remote.address(cache).map_err(|why| why.to_string())?;
-    let url = format!("https://{}/{path}", dial::authority(&address.0, address.1));
+    let url = format!("https://{}/{path}", authority(&address.0, address.1));
     let failed = |why: String| format!("failing or missing response from {url}: {why}");
     match tokio::time::timeout(PROBE_TIMEOUT, remote.get(&address, &format!("/{path}"))).await {
         Ok(Ok((200..=299, list))) => Ok(list),

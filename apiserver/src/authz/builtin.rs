@@ -1,12 +1,10 @@
 //! The AlwaysAllow, AlwaysDeny and superuser (`system:masters`) authorizers.
 
 use crate::authn::User;
+use crate::user::MASTERS;
 
 use super::rbac::Rule;
 use super::{Attributes, Authorizer, Decision, UserRules};
-
-/// The superuser group.
-pub const MASTERS: &str = "system:masters";
 
 /// Allows everything (`--authorization-mode=AlwaysAllow`).
 #[derive(Debug, Clone, Copy)]

@@ -14,19 +14,12 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
 use super::webhook::Webhook;
-use super::{Attributes, Authorizer, Decision, UserRules, joined};
+use super::{Attributes, Authorizer, Decision, UserRules, Verdict, joined};
 use crate::authn::User;
 
 /// How many threads may wait for webhooks at once; a check beyond that fails. It is well below the size of tokio's
 /// blocking pool, from which the workers are replaced.
 static BLOCKED_THREADS: Semaphore = Semaphore::const_new(256);
-
-/// A decision, and the errors that occurred on the way to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Verdict {
-    pub(crate) decision: Decision,
-    pub(crate) error: Option<String>,
-}
 
 /// One authorizer of the chain.
 pub(crate) enum Link {
@@ -36,30 +29,6 @@ pub(crate) enum Link {
 
 /// Authorizers by name, consulted in order until one allows or denies.
 pub(crate) struct Chain(RwLock<Arc<[(String, Link)]>>);
-
-impl From<Decision> for Verdict {
-    fn from(decision: Decision) -> Self {
-        Self {
-            decision,
-            error: None,
-        }
-    }
-}
-
-impl Verdict {
-    /// Returns the decision, with the error in the reason unless the request is allowed.
-    pub(crate) fn merged(self) -> Decision {
-        let merge = |error: String, reason: String| match reason.is_empty() {
-            true => error,
-            false => format!("{error}: {reason}"),
-        };
-        match (self.decision, self.error) {
-            (Decision::Deny(reason), Some(error)) => Decision::Deny(merge(error, reason)),
-            (Decision::NoOpinion(reason), Some(error)) => Decision::NoOpinion(merge(error, reason)),
-            (decision, _) => decision,
-        }
-    }
-}
 
 impl Chain {
     pub(crate) fn new(links: Vec<(String, Link)>) -> Self {

@@ -8,8 +8,7 @@ use api::selector::{Operator, Requirement};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::chain::Verdict;
-use super::{Attributes, Decision};
+use super::{Attributes, Decision, Verdict};
 use crate::review_client::ReviewClient;
 use conditions::MatchConditions;
 

@@ -8,16 +8,13 @@ use futures::Stream;
 use http_body::Frame;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 
-use super::budget::Held;
+use super::budget::{Held, MAX_BODY_BYTES};
 use crate::fault::{Result, Status};
 use crate::serve::Body;
 
-/// The maximum size of a request body (Kubernetes' `MaxRequestBodyBytes`).
-pub const BYTES_MAX: usize = 3 * 1024 * 1024;
-
 /// How much of an unneeded request body is drained, and for how long. A client whose body has a valid size must get to
 /// read its refusal, which may tell it to retry.
-const DRAINED_MAX: usize = BYTES_MAX;
+const DRAINED_MAX: usize = MAX_BODY_BYTES;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reads a request body to its end.
@@ -41,9 +38,9 @@ where
             continue;
         };
         let so_far = all.as_ref().map_or(first.len(), BytesMut::len);
-        if so_far + data.len() > BYTES_MAX {
+        if so_far + data.len() > MAX_BODY_BYTES {
             return Err(Status::request_entity_too_large(format!(
-                "limit is {BYTES_MAX}"
+                "limit is {MAX_BODY_BYTES}"
             )));
         }
         held.grow(so_far + data.len())?;
@@ -96,7 +93,7 @@ pub fn stream(stream: impl Stream<Item = Bytes> + Send + 'static) -> Body {
 
 #[tokio::test]
 async fn a_refused_body_of_any_valid_size_is_drained() {
-    let chunks = vec![Bytes::from(vec![0; 1024]); BYTES_MAX / 1024];
+    let chunks = vec![Bytes::from(vec![0; 1024]); MAX_BODY_BYTES / 1024];
     let mut body = stream(futures::stream::iter(chunks));
     drain(&mut body).await;
     assert!(body.frame().await.is_none());

@@ -10,8 +10,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::fault::{Result, Status};
 
+/// The maximum size of a request body (Kubernetes' `MaxRequestBodyBytes`).
+pub(super) const MAX_BODY_BYTES: usize = 3 * 1024 * 1024;
 /// The budget for large bodies in flight: 32 of the maximum size. Decoded, they take several times as much.
-const TOTAL_BYTES: usize = 32 * super::body::BYTES_MAX;
+const TOTAL_BYTES: usize = 32 * MAX_BODY_BYTES;
 /// Bodies up to this many bytes are not counted, so that clients with large bodies cannot block other writes.
 const EXEMPT_BYTES: usize = 64 * 1024;
 /// The `Retry-After` of a rejection, in seconds.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+use super::authority;
 use super::location::{self, Location, TlsMode};
 use crate::cache::Cache;
 use crate::endpoint_socket;
@@ -83,8 +84,10 @@ impl Kubelets {
 
     /// Whether a node's kubelet completes a TLS handshake without a tunnel.
     pub(crate) async fn is_reachable(&self, cache: &Cache, node: &str) -> bool {
-        let (Some(client), Ok(kubelet)) = (&self.probe_tls, location::kubelet(cache, self, node))
-        else {
+        let (Some(client), Ok(kubelet)) = (
+            &self.probe_tls,
+            location::kubelet(cache, &self.preferred, node),
+        ) else {
             return false;
         };
         match socket(&kubelet.host, kubelet.port).await {
@@ -133,14 +136,6 @@ pub(crate) enum DialError {
     Handshake(tls::Rejected),
     #[error("net/http: TLS handshake timeout")]
     HandshakeTimeout,
-}
-
-/// Formats the host and port as a URL authority.
-pub(crate) fn authority(host: &str, port: u16) -> String {
-    match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
-    }
 }
 
 /// Opens a TCP connection.

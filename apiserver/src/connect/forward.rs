@@ -4,8 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::StreamExt as _;
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderValue, LOCATION, TRANSFER_ENCODING};
+use http::header::{CONTENT_TYPE, HOST, HeaderValue, LOCATION};
 use http::request::Parts;
 use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Empty};
@@ -13,13 +12,13 @@ use hyper::body::Incoming;
 
 use super::dial::Kubelets;
 use super::location::Location;
-use super::pass::{self, Way};
+use super::pass::{self, Way, stream_response};
 use super::{headers, links, redirect, stream, transport_error};
 use crate::authn::strip_identity;
 use crate::chain::body;
 use crate::chain::info::Info;
 use crate::fault::{Result, Status};
-use crate::serve::{Body, Peer, Truncation};
+use crate::serve::{Body, Peer};
 
 /// The maximum bytes read of an error response.
 const ERROR_BODY_MAX: usize = 10 * 1024;
@@ -226,25 +225,4 @@ async fn error_message(body: Incoming) -> String {
     }
     text.truncate(ERROR_BODY_MAX);
     String::from_utf8_lossy(&text).into_owned()
-}
-
-/// Streams a backend's response without its hop-by-hop headers. If that fails, the client's response is aborted.
-pub(super) fn stream_response(response: Response<Incoming>) -> Response<Body> {
-    let (mut parts, from) = response.into_parts();
-    let truncation = Truncation::default();
-    // Any other body ends with its connection, which many TLS servers close without notice.
-    if parts.headers.contains_key(CONTENT_LENGTH) || parts.headers.contains_key(TRANSFER_ENCODING) {
-        parts.extensions.insert(truncation.clone());
-    }
-    headers::strip_hop(&mut parts.headers);
-    let frames = from.into_data_stream();
-    let pieces = frames.take_while(move |piece| {
-        if let Err(error) = piece {
-            tracing::debug!(%error, "failed to read proxied response body");
-            truncation.mark();
-        }
-        futures::future::ready(piece.is_ok())
-    });
-    let pieces = pieces.filter_map(|piece| futures::future::ready(piece.ok()));
-    Response::from_parts(parts, body::stream(pieces))
 }

@@ -6,8 +6,7 @@ use api::validate::tree::items;
 use rand::Rng as _;
 use serde_json::Value;
 
-use super::dial::{Kubelets, authority};
-use super::{container, query};
+use super::{authority, container, query};
 use crate::cache::{Cache, Wait};
 use crate::chain::info::Info;
 use crate::chain::query::Query;
@@ -47,7 +46,7 @@ impl Location {
     /// The target does not exist or may not be proxied to.
     pub(super) fn of(
         cache: &Cache,
-        kubelets: &Kubelets,
+        address_types: &[String],
         info: &Info,
         requested: &Query,
     ) -> Result<Option<Self>> {
@@ -55,7 +54,7 @@ impl Location {
         match (&*info.resource, &*info.subresource) {
             ("pods", "proxy") => pod_port(cache, info).map(Some),
             ("services", _) => service(cache, info).map(Some),
-            ("nodes", _) => node_port(cache, kubelets, name).map(Some),
+            ("nodes", _) => node_port(cache, address_types, name).map(Some),
             (_, part) => {
                 let pod = find(cache, "pods", "pods", &info.namespace, name)?;
                 let (path, query) = match part {
@@ -72,7 +71,7 @@ impl Location {
                 if node.is_empty() {
                     return Ok(None);
                 }
-                let mut location = kubelet(cache, kubelets, node)?;
+                let mut location = kubelet(cache, address_types, node)?;
                 if part == "log" && requested.flag("insecureSkipTLSVerifyBackend") {
                     location.secured = TlsMode::Unchecked;
                 }
@@ -165,9 +164,9 @@ fn find_endpoints(cache: &Cache, namespace: &str, name: &str) -> Result<Value> {
 }
 
 /// The kubelet of a node.
-pub(super) fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Location> {
+pub(super) fn kubelet(cache: &Cache, address_types: &[String], name: &str) -> Result<Location> {
     let node = find(cache, "minions", "nodes", "", name)?;
-    let host = preferred(&node, &kubelets.preferred).ok_or_else(|| {
+    let host = preferred(&node, address_types).ok_or_else(|| {
         super::transport_error(format!(
             "no preferred addresses found; known addresses: {}",
             format_addresses(&node)
@@ -278,10 +277,10 @@ fn pod_port(cache: &Cache, info: &Info) -> Result<Location> {
     at(scheme, address, &port)
 }
 
-fn node_port(cache: &Cache, kubelets: &Kubelets, requested: &str) -> Result<Location> {
+fn node_port(cache: &Cache, address_types: &[String], requested: &str) -> Result<Location> {
     let invalid = || Status::bad_request(format!("invalid node request {requested:?}"));
     let (scheme, name, port) = split(requested).ok_or_else(invalid)?;
-    let own = kubelet(cache, kubelets, name)?;
+    let own = kubelet(cache, address_types, name)?;
     if port.is_empty() || port == own.port.to_string() {
         return Ok(own);
     }

@@ -3,9 +3,9 @@
 use std::io;
 
 use bytes::Bytes;
-use futures::SinkExt as _;
 use futures::channel::mpsc;
-use http::header::{HOST, HeaderValue};
+use futures::{SinkExt as _, StreamExt as _};
+use http::header::{CONTENT_LENGTH, HOST, HeaderValue, TRANSFER_ENCODING};
 use http::request::Parts;
 use http::{Request, Response, StatusCode};
 use http_body::Frame;
@@ -15,10 +15,10 @@ use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 
 use super::dial::Io;
-use super::forward::stream_response;
 use super::frames::FrameByFrame;
+use super::headers;
 use crate::chain::body;
-use crate::serve::Body;
+use crate::serve::{Body, Truncation};
 
 /// An established connection and the target to request on it.
 pub(crate) struct Way {
@@ -130,4 +130,25 @@ async fn join(client: Upgraded, server: Upgraded, is_websocket: bool) {
     if let Err(error) = copied {
         tracing::debug!(%error, "failed to copy data on upgraded connection");
     }
+}
+
+/// Streams a backend's response without its hop-by-hop headers. If that fails, the client's response is aborted.
+pub(super) fn stream_response(response: Response<Incoming>) -> Response<Body> {
+    let (mut parts, from) = response.into_parts();
+    let truncation = Truncation::default();
+    // Any other body ends with its connection, which many TLS servers close without notice.
+    if parts.headers.contains_key(CONTENT_LENGTH) || parts.headers.contains_key(TRANSFER_ENCODING) {
+        parts.extensions.insert(truncation.clone());
+    }
+    headers::strip_hop(&mut parts.headers);
+    let frames = from.into_data_stream();
+    let pieces = frames.take_while(move |piece| {
+        if let Err(error) = piece {
+            tracing::debug!(%error, "failed to read proxied response body");
+            truncation.mark();
+        }
+        futures::future::ready(piece.is_ok())
+    });
+    let pieces = pieces.filter_map(|piece| futures::future::ready(piece.ok()));
+    Response::from_parts(parts, body::stream(pieces))
 }

@@ -16,7 +16,7 @@ use super::{Aggregation, resolver};
 use crate::authn::{self, User};
 use crate::cache::Cache;
 use crate::connect::pass::{self, Way};
-use crate::connect::{dial, forward, headers};
+use crate::connect::{authority, dial, forward, headers};
 use crate::serve::Body;
 
 /// The maximum size of a discovery or OpenAPI document, in bytes.
@@ -94,7 +94,7 @@ impl Remote {
         let io = dial::secured(client, &self.reference.host(), socket).await;
         Ok(Way {
             io: io.map_err(broken)?,
-            authority: dial::authority(host, *port),
+            authority: authority(host, *port),
             target,
         })
     }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use api::status::Status;
 use api::status::text::quote;
+use http::Uri;
 use tower::BoxError;
 
 /// Why a call failed.
@@ -48,11 +49,22 @@ pub(super) enum ConnectError {
     #[error("dial tcp {address}: connect: {}", dial::os_error(.source))]
     Dial { address: String, source: io::Error },
     #[error(transparent)]
-    Proxy(super::proxy::TunnelError),
+    Proxy(TunnelError),
     #[error(transparent)]
     Tls(tls::Rejected),
     #[error("i/o timeout")]
     Timeout,
+}
+
+/// The proxy is unsupported or unreachable, or has refused the tunnel. The prefix is Go's.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TunnelError {
+    #[error("proxyconnect tcp: {proxy}: {}", describe(.source.as_ref()))]
+    Failed { proxy: Uri, source: BoxError },
+    #[error(
+        "proxyconnect tcp: only http:// proxies are supported: name another, or list the host in NO_PROXY"
+    )]
+    Unsupported,
 }
 
 /// Why a successful response cannot be decoded.
@@ -116,7 +128,7 @@ fn is_disconnect(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// Describes the root cause of a transport error as Go does.
-pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
+fn describe(error: &(dyn Error + 'static)) -> String {
     let cause = root_cause(error);
     match cause.downcast_ref::<io::Error>() {
         Some(io) if io.kind() == ErrorKind::UnexpectedEof => "unexpected EOF".to_owned(),

@@ -7,22 +7,12 @@ use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use tokio::net::TcpStream;
 use tower::ServiceExt as _;
 
+use super::error::TunnelError;
 use super::{ClientConfig, is_loopback};
 
 /// `None` for one that cannot be used. Calls then fail, rather than go around it.
 #[derive(Clone)]
 pub(super) struct Proxy(Option<Intercept>);
-
-/// The proxy is unsupported or unreachable, or has refused the tunnel. The prefix is Go's.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum TunnelError {
-    #[error("proxyconnect tcp: {proxy}: {}", super::error::describe(.source.as_ref()))]
-    Failed { proxy: Uri, source: tower::BoxError },
-    #[error(
-        "proxyconnect tcp: only http:// proxies are supported: name another, or list the host in NO_PROXY"
-    )]
-    Unsupported,
-}
 
 impl Proxy {
     /// Returns the proxy for a URL. `variable` reads the environment, which never applies to loopback or a Service.

@@ -6,12 +6,12 @@ use super::{GROUP, REQUESTS, subject};
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
 use crate::fault::Result;
+use crate::user::MASTERS;
 
 /// The plugin's name.
 pub const NAME: &str = "CertificateSubjectRestriction";
 
 const SIGNER: &str = "kubernetes.io/kube-apiserver-client";
-const MASTERS: &str = "system:masters";
 
 /// The `CertificateSubjectRestriction` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]

@@ -7,9 +7,10 @@ use api::status::text::quote;
 use serde_json::Value;
 
 use super::PREFIX;
-use super::checks::{Pod, reasons, violations};
+use super::checks::{reasons, violations};
 use super::config::{Configured, MODES};
 use super::policy::{Level, Policy, Rules};
+use super::violation::Pod;
 use crate::admission::plugin::Lookup;
 use crate::admission::request::{Operation, Request};
 use crate::admission::unstructured;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::baseline;
-use super::checks::{Found, Pod, describe_containers, found, join, join_set, plural, setters};
+use super::violation::{Found, Pod, describe_containers, found, join, join_set, plural, setters};
 use crate::admission::unstructured;
 
 /// The volume types that the level `restricted` allows.

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::authn::User;
-use crate::authz::builtin::MASTERS;
 use crate::authz::quote::{quoted, quoted_list};
 use crate::authz::{Attributes, Authorizer};
+use crate::user::MASTERS;
 
 use super::covers::{compacted, subrule_count, uncovered};
 use super::{GROUP, RoleRef, Rule, Rules};

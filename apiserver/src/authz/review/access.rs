@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 use super::selectors::Selectors;
 use super::validation::{validate_local, validate_metadata, validate_spec};
 use super::{ReviewError, texts, with_status};
-use crate::authz::chain::Verdict;
-use crate::authz::{Attributes, Decision, FieldRequirement};
+use crate::authz::{Attributes, Decision, FieldRequirement, Verdict};
 use crate::user::User;
 
 /// Whose access is reviewed.

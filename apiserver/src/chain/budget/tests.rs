@@ -3,7 +3,7 @@ use super::*;
 #[test]
 fn budget_limits_only_large_bodies() {
     let budget = Budget::default();
-    let largest = crate::chain::body::BYTES_MAX;
+    let largest = super::MAX_BODY_BYTES;
     let mut all: Vec<Held> = (0..32).map(|_| budget.held()).collect();
     for held in &mut all {
         held.grow(largest / 2).unwrap();
