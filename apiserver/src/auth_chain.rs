@@ -92,7 +92,7 @@ impl Lookup for Found {
     }
 
     fn node(&self, name: &str) -> Option<Referent> {
-        self.referent("minions", name)
+        self.referent(keys::NODES, name)
     }
 }
 

@@ -40,6 +40,46 @@ pub struct ServedResource {
     pub custom: Option<Custom>,
     /// The storage version of a built-in kind, if it is another version with different fields.
     pub kept_as: Option<&'static str>,
+    pub(crate) built_in: Option<BuiltIn>,
+}
+
+/// The built-in kinds that some verb treats specially.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BuiltIn {
+    Deployment,
+    EndpointSlice,
+    Endpoints,
+    Event,
+    Lease,
+    MutatingPolicyBinding,
+    Node,
+    Pod,
+    ReplicaSet,
+    ServiceAccount,
+    ValidatingPolicyBinding,
+}
+
+impl BuiltIn {
+    fn of(resource: &Resource) -> Option<Self> {
+        Some(match (&*resource.group, &*resource.plural) {
+            ("", "endpoints") => Self::Endpoints,
+            ("" | "events.k8s.io", "events") => Self::Event,
+            ("", "nodes") => Self::Node,
+            ("", "pods") => Self::Pod,
+            ("", "serviceaccounts") => Self::ServiceAccount,
+            ("admissionregistration.k8s.io", "mutatingadmissionpolicybindings") => {
+                Self::MutatingPolicyBinding
+            }
+            ("admissionregistration.k8s.io", "validatingadmissionpolicybindings") => {
+                Self::ValidatingPolicyBinding
+            }
+            ("apps", "deployments") => Self::Deployment,
+            ("apps", "replicasets") => Self::ReplicaSet,
+            ("coordination.k8s.io", "leases") => Self::Lease,
+            ("discovery.k8s.io", "endpointslices") => Self::EndpointSlice,
+            _ => return None,
+        })
+    }
 }
 
 impl Deref for ServedResource {
@@ -62,6 +102,7 @@ impl ServedResource {
             printer: Printer::builtin(&resource.group, &resource.kind),
             custom: None,
             kept_as: versions::storage_version(&kind.api_version(), &kind.kind),
+            built_in: BuiltIn::of(&resource),
             resource,
         }
     }
@@ -81,8 +122,14 @@ impl ServedResource {
             printer,
             custom: Some(custom),
             kept_as: None,
+            built_in: None,
             resource: Arc::new(resource),
         }
+    }
+
+    /// Whether its objects are of this built-in kind.
+    pub(crate) fn is(&self, kind: BuiltIn) -> bool {
+        self.built_in == Some(kind)
     }
 
     /// Whether cached JSON can be served without conversion.

@@ -6,9 +6,8 @@ use serde_json::Value;
 
 use crate::cache::{Cache, Decompressor};
 use crate::object;
+use crate::storage::keys;
 
-/// The storage key prefix of Services.
-pub(crate) const SERVICES: &str = "services/specs";
 /// The storage key prefix of EndpointSlices.
 pub(crate) const SLICES: &str = "endpointslices";
 /// The label by which they name their Service.
@@ -37,7 +36,9 @@ pub(crate) fn resolve(
 
 /// Returns a cached Service.
 pub(crate) fn service(cache: &Cache, namespace: &str, name: &str) -> Option<Value> {
-    let entry = cache.bucket(SERVICES).get(&format!("{namespace}/{name}"))?;
+    let entry = cache
+        .bucket(keys::SERVICES)
+        .get(&format!("{namespace}/{name}"))?;
     entry.tree().ok()
 }
 

@@ -21,7 +21,8 @@ use crate::cache::{Cache, Entry};
 use crate::connect::authority;
 use crate::object::time;
 use crate::server::Server;
-use crate::service_resolver::{SERVICE, SERVICES, SLICES};
+use crate::service_resolver::{SERVICE, SLICES};
+use crate::storage::keys;
 
 /// The interval between probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
@@ -57,7 +58,7 @@ pub(super) async fn run(
     let mut backoff = Backoff::new(INITIAL_BACKOFF, PROBE_INTERVAL);
     loop {
         // Subscribe before probing, so that no change is missed.
-        let mut changes = [SERVICES, SLICES].map(|prefix| {
+        let mut changes = [keys::SERVICES, SLICES].map(|prefix| {
             let snapshot = cache.snapshot(prefix);
             cache.bucket(prefix).follow_on(&snapshot)
         });

@@ -28,6 +28,7 @@ use crate::flags::Flags;
 use crate::flags::auth::AuthFlags;
 use crate::object;
 use crate::serve::Peer;
+use crate::storage::keys;
 use crate::tokens::legacy;
 
 /// How many Secrets may wait for their last-used label. One that does not fit is labelled at its token's next use.
@@ -189,7 +190,7 @@ impl TokenAuthenticators {
             let key = format!("{namespace}/{}", text(name));
             view.load(resource, &key).await?;
         }
-        Ok(view.load("minions", text(&bound["node"]["name"])).await?)
+        Ok(view.load(keys::NODES, text(&bound["node"]["name"])).await?)
     }
 
     fn bootstrap_secret(&self, token: &str) -> Option<String> {

@@ -8,17 +8,17 @@ use serde_json::Value;
 
 use super::object::PackInput;
 use super::{Cache, Entry, Object};
-use crate::storage::Stored;
+use crate::storage::{Stored, keys};
 
 /// The resources that are written most. Their objects are read back as they were written; debug builds check that.
 const RESOURCES: [&str; 7] = [
     "pods",
     "leases",
     "endpointslices",
-    "services/endpoints",
+    keys::ENDPOINTS,
     "replicasets",
     "deployments",
-    "minions",
+    keys::NODES,
 ];
 /// Limits the memory left behind by writes whose outcome is never known.
 const MAX_WRITES: usize = 256;

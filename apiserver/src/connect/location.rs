@@ -11,6 +11,7 @@ use crate::cache::{Cache, Wait};
 use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
+use crate::storage::keys;
 
 /// How the backend's certificate is verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,10 +120,10 @@ pub(super) async fn refresh(cache: &Cache, info: &Info) -> Result<()> {
     };
     let key = format!("{}/{name}", info.namespace);
     match &*info.resource {
-        "nodes" => view.load("minions", name).await?,
+        "nodes" => view.load(keys::NODES, name).await?,
         "services" => {
-            view.load("services/specs", &key).await?;
-            view.load("services/endpoints", &key).await?;
+            view.load(keys::SERVICES, &key).await?;
+            view.load(keys::ENDPOINTS, &key).await?;
             let endpoints = find_endpoints(cache, &info.namespace, name).unwrap_or_default();
             let subsets = items(&endpoints["subsets"]).iter();
             let addresses: Vec<&Value> = subsets.flat_map(|it| items(&it["addresses"])).collect();
@@ -136,7 +137,7 @@ pub(super) async fn refresh(cache: &Cache, info: &Info) -> Result<()> {
             view.load("pods", &key).await?;
             let pod = find(cache, "pods", "pods", &info.namespace, name)?;
             let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
-            view.load("minions", node).await?;
+            view.load(keys::NODES, node).await?;
         }
     }
     Ok(())
@@ -160,12 +161,12 @@ fn find(
 }
 
 fn find_endpoints(cache: &Cache, namespace: &str, name: &str) -> Result<Value> {
-    find(cache, "services/endpoints", "endpoints", namespace, name)
+    find(cache, keys::ENDPOINTS, "endpoints", namespace, name)
 }
 
 /// The kubelet of a node.
 pub(super) fn kubelet(cache: &Cache, address_types: &[String], name: &str) -> Result<Location> {
-    let node = find(cache, "minions", "nodes", "", name)?;
+    let node = find(cache, keys::NODES, "nodes", "", name)?;
     let host = preferred(&node, address_types).ok_or_else(|| {
         super::transport_error(format!(
             "no preferred addresses found; known addresses: {}",
@@ -297,7 +298,7 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
         |name: &str| Status::unavailable(format!("no endpoints available for service {name:?}"));
     let mut named = port.to_owned();
     if let Ok(number) = port.parse::<i64>() {
-        let service = find(cache, "services/specs", "services", &info.namespace, name)?;
+        let service = find(cache, keys::SERVICES, "services", &info.namespace, name)?;
         let ports = service["spec"]["ports"].as_array();
         let found = ports
             .into_iter()

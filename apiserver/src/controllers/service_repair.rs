@@ -12,6 +12,7 @@ use crate::fault::Result;
 use crate::kind::service::{addresses, held, ports};
 use crate::retry::Retry;
 use crate::server::{Gvr, Server};
+use crate::storage::keys;
 
 /// The time between two passes; the same as in Kubernetes.
 const INTERVAL: Duration = Duration::from_secs(180);
@@ -50,7 +51,7 @@ pub(super) async fn keep(server: &Server) {
 async fn allocate(server: &Server, ip: &str, service: &Entry) -> Result<()> {
     let cache = &server.cache;
     let is_current = cache
-        .bucket("services/specs")
+        .bucket(keys::SERVICES)
         .get(&service.key)
         .is_some_and(|now| now.revision == service.revision);
     let is_missing = is_current && cache.bucket("ipaddresses").get(ip).is_none();
@@ -73,7 +74,7 @@ async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
     cache.catch_up().await?;
     let mut used = HashSet::new();
     let services: Vec<_> = cache
-        .snapshot("services/specs")
+        .snapshot(keys::SERVICES)
         .from("", "")
         .cloned()
         .collect();

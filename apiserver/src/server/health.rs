@@ -14,6 +14,7 @@ use crate::chain::reply::{self, error_text as text};
 use crate::fault::Result;
 use crate::health::{NODE_COUNT_HEADER, Step};
 use crate::serve::Body;
+use crate::storage::keys;
 use crate::user::User;
 
 /// The timeout of the etcd health check.
@@ -83,7 +84,7 @@ const CHECKS: &[(&str, Check, bool)] = &[
 /// Tells a node the size of the cluster, by which it paces its probes, and the instance that it follows.
 pub(super) fn add_node_headers(server: &Server, user: &User, response: &mut Response<Body>) {
     if user.is_in("system:nodes") {
-        let count = server.cache.bucket("minions").len();
+        let count = server.cache.bucket(keys::NODES).len();
         let headers = response.headers_mut();
         headers.insert(NODE_COUNT_HEADER, count.into());
         if let Some(instance) = &server.shared.kubelets.instance {

@@ -12,6 +12,7 @@ use crate::authn::User;
 use crate::fault::{Result, Status};
 use crate::revocation::IsRevoked;
 use crate::serve::{Body, Peer};
+use crate::storage::keys;
 
 impl Server {
     pub(super) async fn accept_tunnel(
@@ -31,7 +32,7 @@ impl Server {
             ));
         };
         let (cache, name, stop) = (self.cache.clone(), node.to_owned(), self.stop.clone());
-        let is_registered = move || cache.bucket("minions").object(&name).is_some();
+        let is_registered = move || cache.bucket(keys::NODES).object(&name).is_some();
         if !is_registered() {
             // Usual at a node's first start, so it must not count as a server error.
             return Err(Status::bad_request(format!(

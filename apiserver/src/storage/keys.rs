@@ -4,6 +4,11 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
+// Resource prefixes that are not the plural of their resource.
+pub(crate) const ENDPOINTS: &str = "services/endpoints";
+pub(crate) const NODES: &str = "minions";
+pub(crate) const SERVICES: &str = "services/specs";
+
 /// Returns the part of a key that identifies a resource, without leading or trailing slash.
 ///
 /// A few resources have legacy prefixes (Kubernetes' `SpecialDefaultResourcePrefixes`). Events share one prefix in both
@@ -12,9 +17,9 @@ use std::sync::LazyLock;
 pub fn resource_prefix(group: &str, resource: &str) -> String {
     match (group, resource) {
         ("", "replicationcontrollers") => "controllers".to_owned(),
-        ("", "endpoints") => "services/endpoints".to_owned(),
-        ("", "services") => "services/specs".to_owned(),
-        ("", "nodes") => "minions".to_owned(),
+        ("", "endpoints") => ENDPOINTS.to_owned(),
+        ("", "services") => SERVICES.to_owned(),
+        ("", "nodes") => NODES.to_owned(),
         ("networking.k8s.io", "ingresses") => "ingress".to_owned(),
         ("apiextensions.k8s.io" | "apiregistration.k8s.io", _) => format!("{group}/{resource}"),
         (group, resource) if is_builtin(group) => resource.to_owned(),

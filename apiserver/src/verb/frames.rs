@@ -14,7 +14,7 @@ use crate::cache::encodings::{Encodings, Framing};
 use crate::cache::{Bucket, Decompressor, Entry, Event, Object};
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::fault::Result;
-use crate::registry::ServedResource;
+use crate::registry::{BuiltIn, ServedResource};
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::storage::encoding::seal;
@@ -238,7 +238,7 @@ impl Framer for Frames {
     fn current_frame(&mut self, kind: Kind, event: &Event, bucket: &Bucket) -> Option<Bytes> {
         let endpoint = &self.endpoint;
         // No other kind keeps its protobuf, so their watchers need not take the bucket's lock.
-        if endpoint.folder != "pods" || !response::is_cached_protobuf(endpoint, self.accepted) {
+        if !endpoint.is(BuiltIn::Pod) || !response::is_cached_protobuf(endpoint, self.accepted) {
             return None;
         }
         let current = bucket.object(&event.object.key);

@@ -22,6 +22,7 @@ use crate::cache::{Cache, Object, Snapshot};
 use crate::chain::budget::Held;
 use crate::custom::Converter;
 use crate::fault::{Result, Status};
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::response::{self, Page, Remainder};
 use crate::serve::Body;
@@ -55,7 +56,7 @@ pub(crate) fn options(ctx: &RequestContext) -> Result<(ListOptions, Selector)> {
 
 /// Whether Kubernetes reads this resource from its watch cache, which behaves slightly differently from its storage.
 pub(super) fn is_cached_upstream(ctx: &RequestContext) -> bool {
-    ctx.endpoint.folder != "events"
+    !ctx.endpoint.is(BuiltIn::Event)
 }
 
 /// [`freshness::uncached`] for a list. Where Kubernetes reads etcd directly, it does not suggest retrying a future

@@ -7,6 +7,7 @@ use crate::authn::User;
 use crate::cache::{Cache, Wait};
 use crate::custom::STORAGE_PREFIX;
 use crate::fault::{Result, Status};
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::storage::encoding;
 
@@ -36,7 +37,7 @@ pub(crate) async fn check_impersonation(
 
 /// Leader election and the heartbeats of nodes must outlast a lag, so the cached rules decide on them.
 pub(super) fn is_lease_renewal(ctx: &RequestContext) -> bool {
-    ctx.endpoint.folder == "leases" && matches!(ctx.info.verb, "get" | "update" | "patch")
+    ctx.endpoint.is(BuiltIn::Lease) && matches!(ctx.info.verb, "get" | "update" | "patch")
 }
 
 /// Finds out whether the cache lags, and then [checks the permissions](check_permissions) of a proxied request.

@@ -5,6 +5,7 @@ use api::selector::{FieldSelector, LabelSelector};
 use super::options::ListOptions;
 use crate::cache::{Cache, Entry, FieldValue, Object, Snapshot, View, has_prefix};
 use crate::fault::{Result, Status};
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 
 /// The namespace, label selector and field selector of a list or watch.
@@ -76,7 +77,7 @@ impl Selector {
     /// Returns the node that a selector of pods requires.
     pub(super) fn node(&self, ctx: &RequestContext) -> Option<FieldValue> {
         let node = self.required(ctx, "spec.nodeName");
-        node.filter(|it| ctx.endpoint.folder == "pods" && !it.value.is_empty())
+        node.filter(|it| ctx.endpoint.is(BuiltIn::Pod) && !it.value.is_empty())
     }
 
     /// Returns the field by which a watcher with this selector is indexed.

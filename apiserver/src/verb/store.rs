@@ -17,6 +17,7 @@ use crate::admission::Operation;
 use crate::cache::{Cache, Entry, Object, Wait, set_revision};
 use crate::fault::{Result, Status};
 use crate::object;
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::storage::{Current, Outcome, StoreError, Stored, Turn, encoding};
 
@@ -178,9 +179,9 @@ pub(super) async fn send(
 
 /// Identifies the sender of a write that may wait to share a commit. Leader election never waits.
 fn background_sender(ctx: &RequestContext) -> Option<&str> {
-    match (&*ctx.endpoint.folder, &*ctx.info.namespace) {
-        ("events", _) => Some(&ctx.user.name),
-        ("leases", "kube-node-lease") => Some(&ctx.info.name),
+    match (ctx.endpoint.built_in?, &*ctx.info.namespace) {
+        (BuiltIn::Event, _) => Some(&ctx.user.name),
+        (BuiltIn::Lease, "kube-node-lease") => Some(&ctx.info.name),
         _ => None,
     }
 }

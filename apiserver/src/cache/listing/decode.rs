@@ -7,10 +7,10 @@ use api::versions::stored::Series;
 use crate::cache::object::{PackInput, Packer};
 use crate::cache::shape::ShapesGuard;
 use crate::cache::{Cache, Entry, Object, set_revision};
-use crate::storage::{Stored, encoding};
+use crate::storage::{Stored, encoding, keys};
 
 /// The resources whose objects mostly resemble their neighbours in key order.
-const SIMILAR_RESOURCES: [&str; 2] = ["pods", "minions"];
+const SIMILAR_RESOURCES: [&str; 2] = ["pods", keys::NODES];
 
 /// Decodes values in key order, and returns each with its resource prefix. Each is packed at once, so that a large
 /// store is never in memory uncompressed.

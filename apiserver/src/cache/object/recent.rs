@@ -9,17 +9,18 @@ use serde_json::Value;
 use crate::cache::pod_row::PodRow;
 use crate::cache::{Entry, protobuf};
 use crate::storage::encoding::seal;
+use crate::storage::keys;
 
 /// The prefixes of the resources that are packed: they grow with the cluster, and the server seldom scans them itself.
 const PACKED_RESOURCES: [&str; 9] = [
     "pods",
-    "minions",
+    keys::NODES,
     "replicasets",
     "deployments",
     "statefulsets",
     "controllerrevisions",
     "jobs",
-    "services/endpoints",
+    keys::ENDPOINTS,
     "endpointslices",
 ];
 

@@ -25,8 +25,8 @@ const SLICES: Gvr<'_> = Gvr::new("discovery.k8s.io", "v1", "endpointslices");
 /// The cache folders and keys of the objects.
 pub(super) const WATCHED: [(&str, &str); 4] = [
     ("servicecidrs", NAME),
-    ("services/specs", KEY),
-    ("services/endpoints", KEY),
+    (keys::SERVICES, KEY),
+    (keys::ENDPOINTS, KEY),
     ("endpointslices", KEY),
 ];
 

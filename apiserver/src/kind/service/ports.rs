@@ -16,7 +16,7 @@ use super::held_ports;
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-use crate::storage::{Current, Store, Stored, encoding};
+use crate::storage::{Current, Store, Stored, encoding, keys};
 
 const KEY: &str = "ranges/servicenodeports";
 
@@ -178,7 +178,7 @@ pub(crate) async fn change(
 /// Returns the node ports that existing Services use.
 pub(crate) fn of_services(cache: &Cache, range: &RangeInclusive<u16>) -> Bitmap {
     let mut bitmap = Bitmap::default();
-    let snapshot = cache.snapshot("services/specs");
+    let snapshot = cache.snapshot(keys::SERVICES);
     for service in snapshot.from("", "").filter_map(|entry| entry.tree().ok()) {
         for port in held_ports(&service["spec"]) {
             if range.contains(&port) {

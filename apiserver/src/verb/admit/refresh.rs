@@ -6,7 +6,9 @@ use serde_json::Value;
 use crate::cache::{Cache, Wait};
 use crate::fault::Result;
 use crate::kind;
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
+use crate::storage::keys;
 use crate::verb::outdated;
 
 /// Refreshes the request's namespace with its limits, and the objects that `body` refers to. `body` may be null.
@@ -68,8 +70,8 @@ pub(in crate::verb) async fn refresh_for_access_check(
 fn references(ctx: &RequestContext, spec: &Value) -> Vec<(&'static str, String)> {
     let namespaced = |name: &str| format!("{}/{name}", ctx.info.namespace);
     let named = |field: &str| text(&spec[field]).to_owned();
-    match (&*ctx.endpoint.folder, &*ctx.info.subresource) {
-        ("pods", "") => {
+    match (ctx.endpoint.built_in, &*ctx.info.subresource) {
+        (Some(BuiltIn::Pod), "") => {
             let account = spec["serviceAccountName"].as_str().unwrap_or("default");
             vec![
                 ("serviceaccounts", namespaced(account)),
@@ -77,19 +79,19 @@ fn references(ctx: &RequestContext, spec: &Value) -> Vec<(&'static str, String)>
                 ("runtimeclasses", named("runtimeClassName")),
             ]
         }
-        ("serviceaccounts", "token") => {
+        (Some(BuiltIn::ServiceAccount), "token") => {
             let name = text(&spec["boundObjectRef"]["name"]);
             match text(&spec["boundObjectRef"]["kind"]) {
                 "Pod" => vec![("pods", namespaced(name))],
                 "Secret" => vec![("secrets", namespaced(name))],
-                "Node" => vec![("minions", name.to_owned())],
+                "Node" => vec![(keys::NODES, name.to_owned())],
                 _ => Vec::new(),
             }
         }
-        ("validatingadmissionpolicybindings", _) => {
+        (Some(BuiltIn::ValidatingPolicyBinding), _) => {
             vec![("validatingadmissionpolicies", named("policyName"))]
         }
-        ("mutatingadmissionpolicybindings", _) => {
+        (Some(BuiltIn::MutatingPolicyBinding), _) => {
             vec![("mutatingadmissionpolicies", named("policyName"))]
         }
         _ => Vec::new(),

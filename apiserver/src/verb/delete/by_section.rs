@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::{check_preconditions, step, with_grace_period};
 use crate::cache::Cache;
 use crate::fault::Result;
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::storage::is_store_full;
@@ -26,7 +27,7 @@ pub(super) async fn delete_pod(
     admission: &Admission<'_>,
     options: &Options,
 ) -> Result<Progress> {
-    if ctx.endpoint.folder != "pods" || options.is_dry || options.orphans.is_some() {
+    if !ctx.endpoint.is(BuiltIn::Pod) || options.is_dry || options.orphans.is_some() {
         return Ok(Progress::None);
     }
     let Some(attempt) = Attempt::begin(cache, ctx, admission) else {

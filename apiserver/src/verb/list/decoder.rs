@@ -7,7 +7,7 @@ use api::wire::envelope::MAGIC;
 use memchr::memmem::Finder;
 
 use crate::cache::{Cache, Entry};
-use crate::registry::ServedResource;
+use crate::registry::{BuiltIn, ServedResource};
 use crate::request_context::RequestContext;
 use crate::storage::{Stored, encoding};
 use crate::verb::selector::Selector;
@@ -30,7 +30,7 @@ impl Decoder {
         let scope = only.as_ref().unwrap_or(&selector.prefix);
         let mut required = Vec::new();
         // All selectable fields of an Event are strings without a default.
-        if resource.folder == "events" {
+        if resource.is(BuiltIn::Event) {
             let labels = resource.selectable.labels();
             let values = labels.filter_map(|label| selector.fields.exact(label));
             required.extend(values.map(|value| Finder::new(value).into_owned()));

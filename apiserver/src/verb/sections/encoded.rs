@@ -9,6 +9,7 @@ use crate::cache::{Cache, Entry, protobuf, set_revision};
 use crate::chain::media::Encoding;
 use crate::excerpt::{self, Omitted};
 use crate::fault::{Result, Status};
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
@@ -68,7 +69,7 @@ impl Encoded {
             selectable.values(&self.shown),
             selectable.values(&whole.shown)
         );
-        if ctx.endpoint.folder == "pods"
+        if ctx.endpoint.is(BuiltIn::Pod)
             && let Ok(options) = response::table_options(ctx, "v1", false)
         {
             let cells = |pod| ctx.endpoint.printer.single_row(pod, None, options)["cells"].take();

@@ -9,6 +9,7 @@ use super::encoded::{Encoded, Version};
 use crate::cache::Cache;
 use crate::excerpt::{Item, Omitted};
 use crate::fault::{Result, Status};
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
@@ -95,11 +96,11 @@ impl Created {
 impl SpecFields {
     /// Sets the `managedFields` of a new object, except those that it returns.
     pub(in crate::verb) fn track(ctx: &RequestContext, object: &mut Value) -> Result<Self> {
-        let text = match (&*ctx.endpoint.folder, ctx.shared.has_short_paths) {
-            ("pods", true) => managed_fields::with(ctx, None, |request| {
+        let text = match (ctx.endpoint.built_in, ctx.shared.has_short_paths) {
+            (Some(BuiltIn::Pod), true) => managed_fields::with(ctx, None, |request| {
                 api::apply::create_with_encoded_spec(request, object)
             })?,
-            ("pods", false) => {
+            (Some(BuiltIn::Pod), false) => {
                 super::count_fallback(ctx, "disabled");
                 None
             }

@@ -13,6 +13,7 @@ use crate::cache::Cache;
 use crate::chain::media::Encoding;
 use crate::excerpt::Outline;
 use crate::fault::Result;
+use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::verb::admit::Admission;
 use crate::verb::decode;
@@ -39,11 +40,11 @@ pub(super) async fn replace(
     admission: &Admission<'_>,
     body: &Bytes,
 ) -> Result<Option<Version>> {
-    let section = match (&*ctx.endpoint.folder, &*ctx.info.subresource) {
-        ("deployments" | "replicasets", "status") => Section::WorkloadStatus,
-        ("endpointslices", "") => Section::Addresses(&addresses::OF_SLICE),
-        ("services/endpoints", "") => Section::Addresses(&addresses::OF_ENDPOINTS),
-        ("leases", "") => Section::RenewTime,
+    let section = match (ctx.endpoint.built_in, &*ctx.info.subresource) {
+        (Some(BuiltIn::Deployment | BuiltIn::ReplicaSet), "status") => Section::WorkloadStatus,
+        (Some(BuiltIn::EndpointSlice), "") => Section::Addresses(&addresses::OF_SLICE),
+        (Some(BuiltIn::Endpoints), "") => Section::Addresses(&addresses::OF_ENDPOINTS),
+        (Some(BuiltIn::Lease), "") => Section::RenewTime,
         _ => return Ok(None),
     };
     let is_readable =
@@ -118,15 +119,11 @@ fn patch_outline(ctx: &RequestContext, edit: &Edit<'_>) -> Option<Outline> {
     if !is_within(patch, &["metadata", "status"]) || !keeps_metadata {
         return None;
     }
-    match &*ctx.endpoint.folder {
-        "pods" => Some(outlines::POD_STATUS),
-        "deployments" | "replicasets" => Some(outlines::WORKLOAD_STATUS),
-        "minions"
-            if is_within(
-                &patch["status"],
-                &["$setElementOrder/conditions", "conditions"],
-            ) =>
-        {
+    let conditions = ["$setElementOrder/conditions", "conditions"];
+    match ctx.endpoint.built_in? {
+        BuiltIn::Pod => Some(outlines::POD_STATUS),
+        BuiltIn::Deployment | BuiltIn::ReplicaSet => Some(outlines::WORKLOAD_STATUS),
+        BuiltIn::Node if is_within(&patch["status"], &conditions) => {
             Some(outlines::NODE_CONDITIONS)
         }
         _ => None,
