@@ -59,7 +59,9 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
         Ok(pod)
     };
     if let Some(attempt) = Attempt::begin(cache, own, &admission)
-        && let Some(encoded) = attempt.edit(outlines::POD, |pod| decide(Some(pod.clone())).ok())
+        && let Some(encoded) = attempt.edit(outlines::POD, |pod| {
+            attempt.or_give_up(decide(Some(pod.clone())))
+        })
         && attempt.commit(encoded).await?.is_some()
     {
         return Ok(created(ctx));

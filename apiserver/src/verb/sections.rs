@@ -8,6 +8,7 @@ mod encoded;
 mod managers;
 pub(super) mod outlines;
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -98,6 +99,14 @@ impl<'a> Attempt<'a> {
         })
     }
 
+    /// Returns the result of a step. A failure is only logged: the verb meets it again on the whole object, and reports it.
+    pub(super) fn or_give_up<T, E: Display>(&self, step: std::result::Result<T, E>) -> Option<T> {
+        if let Err(error) = &step {
+            tracing::debug!(key = %self.key, %error, "failed to write by section");
+        }
+        step.ok()
+    }
+
     /// The cached JSON, as in [`Entry::bare`]. It is empty if the object cannot be decoded.
     pub(super) fn cached_json(&self) -> &[u8] {
         self.entry.bare.as_deref().unwrap_or_default()
@@ -139,7 +148,8 @@ impl<'a> Attempt<'a> {
             return None;
         }
         managers::realign(&mut excerpt.omitted, &excerpt.found.object, &new)?;
-        Encoded::new(self.ctx, new, &excerpt.omitted, excerpt.message.as_deref())
+        let former = excerpt.message.as_deref();
+        self.or_give_up(Encoded::new(self.ctx, new, &excerpt.omitted, former))
     }
 
     /// All steps up to the commit, for a decision that does not wait.

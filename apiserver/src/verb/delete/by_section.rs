@@ -35,7 +35,7 @@ pub(super) async fn delete_pod(
     };
     let mut is_final = false;
     let mark = |pod: &Value| {
-        check_preconditions(ctx, &ctx.info.name, pod, options).ok()?;
+        attempt.or_give_up(check_preconditions(ctx, &ctx.info.name, pod, options))?;
         let Step::Mark {
             object,
             then_delete,
@@ -43,7 +43,7 @@ pub(super) async fn delete_pod(
         else {
             return None;
         };
-        admission.delete(&ctx.info.name, pod).ok()?;
+        attempt.or_give_up(admission.delete(&ctx.info.name, pod))?;
         is_final = then_delete;
         (object != *pod).then_some(object)
     };

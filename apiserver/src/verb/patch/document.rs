@@ -85,7 +85,7 @@ impl<'a> Document<'a> {
     }
 
     /// As [`Document::apply`] without `managedFields`, and without printing and decoding the result. `None` unless
-    /// the object is of a built-in kind and there is nothing to report.
+    /// the object is of a built-in kind and there is nothing to report: [`Document::apply`] words every failure.
     fn apply_if_clean(
         &self,
         ctx: &RequestContext,

@@ -1,6 +1,6 @@
 //! The bytes of a write by section, which serve the store, the watch cache and the response.
 
-use api::wire::envelope;
+use api::wire::{DecodeError, envelope};
 use bytes::Bytes;
 use http::{Response, StatusCode};
 use serde_json::Value;
@@ -13,7 +13,8 @@ use crate::registry::BuiltIn;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
-use crate::storage::{StoreError, encoding};
+use crate::storage::StoreError;
+use crate::storage::encoding::{self, EncodeError};
 use crate::verb::store;
 
 /// An object that is about to be written.
@@ -31,29 +32,45 @@ pub(in crate::verb) struct Version {
     value: Bytes,
 }
 
+/// Why an excerpt and its omitted parts make no object.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::verb) enum JoinError {
+    #[error(transparent)]
+    Encode(#[from] EncodeError),
+    #[error(transparent)]
+    Envelope(#[from] DecodeError),
+    #[error("the omitted parts do not fit the excerpt")]
+    Mismatch,
+}
+
 impl Encoded {
-    /// Returns `None` if the omitted parts do not fit. `former` is the message that has them.
+    /// Joins an excerpt and its omitted parts. `former` is the message that has those.
     pub(in crate::verb) fn new(
         ctx: &RequestContext,
         mut shown: Value,
         omitted: &Omitted<'_>,
         former: Option<&[u8]>,
-    ) -> Option<Self> {
-        let mut value = encoding::encode(&mut shown, true).ok()?;
+    ) -> std::result::Result<Self, JoinError> {
+        let mut value = encoding::encode(&mut shown, true)?;
         if !matches!(omitted, Omitted::Nothing) {
-            let (_, id) = ctx.endpoint.schema()?;
-            let sealed = envelope::split(&value).ok()?;
-            let message = excerpt::join_protobuf(id, &shown, omitted, sealed.raw, former)?;
+            let (_, id) = ctx.endpoint.schema().ok_or(JoinError::Mismatch)?;
+            let sealed = envelope::split(&value)?;
+            let message = excerpt::join_protobuf(id, &shown, omitted, sealed.raw, former);
+            let message = message.ok_or(JoinError::Mismatch)?;
             value = envelope::join(sealed.api_version, sealed.kind, &message).into();
         }
         set_revision(&mut shown, 0);
-        let members = shown.as_object_mut()?;
+        // The cache keeps the JSON without these two.
+        let members = shown.as_object_mut().ok_or(JoinError::Mismatch)?;
         let type_meta = ["apiVersion", "kind"].map(|name| members.remove_entry(name));
-        let json = excerpt::join_json(&shown, omitted)?.into();
-        shown
-            .as_object_mut()?
-            .extend(type_meta.into_iter().flatten());
-        Some(Self { shown, json, value })
+        let json = excerpt::join_json(&shown, omitted).ok_or(JoinError::Mismatch)?;
+        let members = shown.as_object_mut().ok_or(JoinError::Mismatch)?;
+        members.extend(type_meta.into_iter().flatten());
+        Ok(Self {
+            shown,
+            json: json.into(),
+            value,
+        })
     }
 
     /// Panics unless the whole object has the same bytes, and looks the same to selectors and in a `Table`.

@@ -154,7 +154,7 @@ impl SpecFields {
             .within("metadata");
         let reference = cfg!(debug_assertions).then(|| pod.clone());
         let encoded = Encoded::new(ctx, pod, &omitted, None);
-        let encoded = encoded.ok_or_else(|| Status::internal("failed to encode the pod"))?;
+        let encoded = encoded.map_err(Status::internal)?;
         if let Some(mut whole) = reference {
             whole["metadata"]["managedFields"] = original()?["metadata"]["managedFields"].take();
             encoded.assert_same(ctx, whole);

@@ -139,7 +139,7 @@ async fn replace_status(attempt: &Attempt<'_>, body: &[u8]) -> Option<Encoded> {
     }
     let body = [&body[..spec.start], b"{}", &body[spec.end..]].concat();
     let body = Bytes::from(body);
-    let replacement = Replacement::decode(attempt.ctx, &body).ok()?;
+    let replacement = attempt.or_give_up(Replacement::decode(attempt.ctx, &body))?;
     if !replacement.has_metadata_of(&excerpt.found.object) {
         return None;
     }
@@ -161,8 +161,8 @@ async fn replace_addresses(
 }
 
 async fn decide_replacement(attempt: &Attempt<'_>, found: &Found, body: &Bytes) -> Option<Value> {
-    let edit = Edit::Replace(Replacement::decode(attempt.ctx, body).ok()?);
-    decide(attempt, found, &edit).await
+    let replacement = attempt.or_give_up(Replacement::decode(attempt.ctx, body))?;
+    decide(attempt, found, &Edit::Replace(replacement)).await
 }
 
 /// Returns the object to write, unless the update does anything else. None of these kinds has an allocator.
@@ -173,9 +173,8 @@ async fn decide(attempt: &Attempt<'_>, found: &Found, edit: &Edit<'_>) -> Option
         admission,
         ..
     } = attempt;
-    let new = admit(cache, ctx, admission, found, edit, &mut Value::Null)
-        .await
-        .ok()?;
+    let admitted = admit(cache, ctx, admission, found, edit, &mut Value::Null).await;
+    let new = attempt.or_give_up(admitted)?;
     match conclude(cache, ctx, found, new, &mut None) {
         Change::Write(new) if admission.needs_charge(&new, Some(&found.object)) == Ok(false) => {
             Some(new)

@@ -48,15 +48,16 @@ pub(super) fn renew(attempt: &Attempt<'_>, body: &Bytes) -> Option<Encoded> {
     if let Some(entries) = object::metadata(&mut new).get_mut("managedFields") {
         update_manager(attempt.ctx, entries)?;
     }
-    attempt.admission.admit(&mut new, Some(old)).ok()?;
-    attempt.admission.validate(Some(&new), Some(old)).ok()?;
+    attempt.or_give_up(attempt.admission.admit(&mut new, Some(old)))?;
+    attempt.or_give_up(attempt.admission.validate(Some(&new), Some(old)))?;
     attempt.encode(excerpt, new)
 }
 
 fn read(attempt: &Attempt<'_>, old: &Value, body: &Bytes) -> Option<Value> {
     let ctx = attempt.ctx;
     if decode::encoding(ctx) != Ok(Encoding::Json) {
-        return decode::object(ctx, body, &Expected::of(ctx).ok()?).ok();
+        let expected = attempt.or_give_up(Expected::of(ctx))?;
+        return attempt.or_give_up(decode::object(ctx, body, &expected));
     }
     if old["metadata"]["managedFields"].is_null()
         && let Some(time) = heartbeat_time(attempt.cached_json(), body)
@@ -68,7 +69,7 @@ fn read(attempt: &Attempt<'_>, old: &Value, body: &Bytes) -> Option<Value> {
     }
     // A renewal repeats the stored kind and defaults.
     let (schema, id) = ctx.endpoint.schema()?;
-    let read = json::read(schema, id, body).ok()?;
+    let read = attempt.or_give_up(json::read(schema, id, body))?;
     crate::audit::request_object(&read.value);
     read.problems.is_empty().then_some(read.value)
 }
