@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::apps::v1::ReplicaSet;
-use k8s_openapi::api::core::v1::ReplicationController;
 use reconcile::Controller;
 
 use crate::attach_detach::AttachDetach;
@@ -20,7 +18,7 @@ use crate::endpoint_slice::EndpointSlices;
 use crate::endpoint_slice_mirroring::EndpointSliceMirroring;
 use crate::endpoints::EndpointsController;
 use crate::ephemeral_volume::EphemeralVolumes;
-use crate::garbage::SharedGarbageCollector;
+use crate::garbage::GarbageCollector;
 use crate::job::Jobs;
 use crate::namespace::Namespaces;
 use crate::node_ipam::{NodeIpam, Range};
@@ -83,14 +81,14 @@ pub(crate) fn all_with(
     settings: Settings,
     approves: bool,
 ) -> Vec<(&'static str, Arc<dyn Controller>)> {
-    let informers = &SharedInformers::compact_only();
+    let informers = &SharedInformers::with_one_interner();
     let resource_claims = &SharedInformer::default();
     let grace = settings.namespace_grace;
     let mut all: Vec<(&'static str, Arc<dyn Controller>)> = vec![
         ("namespace-controller", Arc::new(Namespaces { grace })),
         (
             "generic-garbage-collector",
-            Arc::new(SharedGarbageCollector::new(informers)),
+            Arc::new(GarbageCollector::new(informers)),
         ),
         ("service-account-controller", Arc::new(ServiceAccounts)),
         (
@@ -102,11 +100,11 @@ pub(crate) fn all_with(
         ("ttl-after-finished-controller", Arc::new(TtlAfterFinished)),
         (
             "replicaset-controller",
-            Arc::new(Replicas::<ReplicaSet>::new(informers)),
+            Arc::new(Replicas::new(informers, &informers.replica_sets)),
         ),
         (
             "replication-controller",
-            Arc::new(Replicas::<ReplicationController>::new(informers)),
+            Arc::new(Replicas::new(informers, &informers.replication_controllers)),
         ),
         (
             "deployment-controller",

@@ -91,7 +91,7 @@ impl AttachDetach {
     fn decide(&self, events: &Recorder, tracked: &mut Tracked) -> (Vec<Action>, Next) {
         let now = Instant::now();
         let cluster = Cluster {
-            pods: self.informers.pod_summaries().with_claims(),
+            pods: self.informers.pods.with_claims(),
             claims: self.informers.claims.values(),
             volumes: self.informers.volumes.values(),
             nodes: self.informers.nodes.values(),
@@ -161,7 +161,7 @@ impl Controller for AttachDetach {
             nodes,
             ..
         } = &self.informers;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         // A cluster without CSI volumes needs nothing else.
         let needed = Arc::new(Notify::new());
         let is_csi = |it: &PersistentVolume| it.spec.as_ref().is_some_and(|it| it.csi.is_some());

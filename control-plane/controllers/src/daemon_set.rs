@@ -76,7 +76,7 @@ impl Controller for DaemonSets {
             nodes,
             ..
         } = &self.informers;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("daemonset"));
         let enqueue_batched = {
             let queue = queue.clone();
@@ -182,7 +182,7 @@ impl Sync<'_> {
         }
         let history = self.history(&set, spec, &selector).await?;
         let hash = history::hash(&history.current).to_owned();
-        let informer = self.informers.pod_summaries();
+        let informer = &self.informers.pods;
         let pods = adoption::claim_selected(&self.client, &*set, informer, &selector).await?;
         let nodes = self.informers.nodes.values();
         let now = Timestamp::now();
@@ -326,8 +326,7 @@ impl Sync<'_> {
         hash: &str,
         plan: PodActions,
     ) -> Result<(), Error> {
-        let (client, informer, events) =
-            (&self.client, &self.informers.pod_summaries(), &self.events);
+        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let template = fit::template(set, spec, hash);
         let nodes: Vec<String> = plan.create.into_iter().take(BURST).collect();
         let created = pods::slow_start(nodes.len(), async |at| {

@@ -65,9 +65,9 @@ impl Controller for Deployments {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let deployments = self.informers.deployments.workloads();
-        let replica_sets = self.informers.replica_sets.workloads();
-        let pods = self.informers.pod_summaries();
+        let deployments = &self.informers.deployments;
+        let replica_sets = &self.informers.replica_sets;
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("deployment"));
         let add = queue.clone();
         let _deployments = deployments.listen(&client, move |change| add.add(change.key.clone()));

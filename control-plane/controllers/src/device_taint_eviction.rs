@@ -53,7 +53,7 @@ pub(crate) struct DeviceTaintEviction {
 impl DeviceTaintEviction {
     pub(crate) fn new(informers: &SharedInformers, claims: &SharedInformer<Claim>) -> Self {
         Self {
-            pods: informers.pod_summaries().clone(),
+            pods: informers.pods.clone(),
             claims: claims.clone(),
         }
     }

@@ -72,10 +72,7 @@ impl Controller for Disruption {
             deployments,
             ..
         } = &self.informers;
-        let pods = self.informers.pod_summaries();
-        let deployments = deployments.workloads();
-        let replica_sets = replica_sets.workloads();
-        let replication_controllers = replication_controllers.workloads();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("disruption"));
         let add = queue.clone();
         let _budgets = budgets.listen(&client, move |change| {
@@ -156,10 +153,7 @@ impl Sync<'_> {
             return Ok(Next::Done);
         };
         let selector = selector(&budget);
-        let pods = self
-            .informers
-            .pod_summaries()
-            .matching(&key.namespace, &selector.0);
+        let pods = self.informers.pods.matching(&key.namespace, &selector.0);
         if pods.is_empty() {
             self.events.record(
                 &*budget,
@@ -241,21 +235,17 @@ impl Sync<'_> {
         let (uid, name) = (owner.uid.clone(), owner.name.as_str());
         let size = match owner.kind.as_str() {
             "ReplicaSet" => {
-                let found = self
-                    .informers
-                    .replica_sets
-                    .workloads()
-                    .find(namespace, name);
+                let found = self.informers.replica_sets.find(namespace, name);
                 found.map(|set| {
                     let above = owner::controller_key::<Deployment>(set.metadata());
-                    match above.and_then(|key| self.informers.deployments.workloads().get(&key)) {
+                    match above.and_then(|key| self.informers.deployments.get(&key)) {
                         Some(it) => (it.metadata().uid.to_owned(), it.outline.spec.replicas),
                         None => (uid.clone(), set.outline.spec.replicas),
                     }
                 })
             }
             "ReplicationController" => {
-                let controllers = self.informers.replication_controllers.workloads();
+                let controllers = &self.informers.replication_controllers;
                 let found = controllers.find(namespace, name);
                 found.map(|it| {
                     (
@@ -295,7 +285,7 @@ impl Sync<'_> {
 
     /// Resets a stale `DisruptionTarget` condition.
     async fn reset_stale_condition(&self, key: Key) -> Result<Next, Error> {
-        let Some(pod) = self.informers.pod_summaries().get(&key) else {
+        let Some(pod) = self.informers.pods.get(&key) else {
             return Ok(Next::Done);
         };
         match stale_in(&pod, Timestamp::now()) {
@@ -304,15 +294,7 @@ impl Sync<'_> {
             Some(_) => {}
         }
         let condition = Some(("DisruptionTarget", "False", "", ""));
-        match pods::set_condition(
-            &self.client,
-            self.informers.pod_summaries(),
-            &pod,
-            condition,
-            None,
-        )
-        .await
-        {
+        match pods::set_condition(&self.client, &self.informers.pods, &pod, condition, None).await {
             Err(error) if !error.is_not_found() => Err(error),
             Ok(_) | Err(_) => Ok(Next::Done),
         }

@@ -66,8 +66,8 @@ impl Sync<'_> {
         let SharedInformers {
             services, nodes, ..
         } = &self.informers;
-        let slices = self.informers.slices.packed();
-        let pods = self.informers.pod_summaries();
+        let slices = &self.informers.slices;
+        let pods = &self.informers.pods;
         // The slices of a service that is gone are collected as its dependents.
         let Some(service) = services.get(&key) else {
             return Ok(Next::Done);
@@ -131,8 +131,8 @@ impl Controller for EndpointSlices {
         let SharedInformers {
             services, nodes, ..
         } = &self.informers;
-        let slices = self.informers.slices.packed();
-        let pods = self.informers.pod_summaries();
+        let slices = &self.informers.slices;
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("endpoint_slice"));
         let add = queue.clone();
         // The Services whose hints depend on all nodes.

@@ -59,8 +59,8 @@ impl EndpointSliceMirroring {
         key: Key,
     ) -> Result<Next, Error> {
         let services = &self.informers.services;
-        let endpoints = self.informers.endpoints.packed();
-        let slices = self.informers.slices.packed();
+        let endpoints = &self.informers.endpoints;
+        let slices = &self.informers.slices;
         let existing = pack::existing(slices, &key, MANAGER)?;
         services.check_decodable(|it| Key::of(it) == key)?;
         endpoints.check_decodable(|it| Key::of(it) == key)?;
@@ -100,8 +100,8 @@ impl Controller for EndpointSliceMirroring {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let services = &self.informers.services;
-        let endpoints = self.informers.endpoints.packed();
-        let slices = self.informers.slices.packed();
+        let endpoints = &self.informers.endpoints;
+        let slices = &self.informers.slices;
         let queue = Arc::new(Queue::default().named("endpoint_slice_mirroring"));
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));

@@ -61,7 +61,7 @@ struct Sync<'a> {
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
         let client = &self.client;
-        let informer = self.informers.endpoints.packed();
+        let informer = &self.informers.endpoints;
         let known = informer.get(&key);
         let Some(service) = self.informers.services.get(&key) else {
             self.informers
@@ -78,10 +78,7 @@ impl Sync<'_> {
         let Some(selector) = selector(&service) else {
             return Ok(Next::Done);
         };
-        let pods = self
-            .informers
-            .pod_summaries()
-            .selected_by(&key.namespace, selector);
+        let pods = self.informers.pods.selected_by(&key.namespace, selector);
         let known = known.map(|it| it.unpack()).transpose()?;
         let wanted = endpoints(&service, known.as_ref(), subsets::build(&service, &pods));
         let (written, reason, what) = match &known {
@@ -127,8 +124,8 @@ impl Controller for EndpointsController {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let services = &self.informers.services;
-        let endpoints = self.informers.endpoints.packed();
-        let pods = self.informers.pod_summaries();
+        let endpoints = &self.informers.endpoints;
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("endpoint"));
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));

@@ -40,7 +40,7 @@ impl EphemeralVolumes {
     }
 
     async fn sync(&self, client: &Client, events: &Recorder, key: Key) -> Result<Next, Error> {
-        let pod = self.informers.pod_summaries().get(&key);
+        let pod = self.informers.pods.get(&key);
         let Some(pod) = pod.filter(|pod| pod.deletion_timestamp.is_none()) else {
             return Ok(Next::Done);
         };
@@ -114,7 +114,7 @@ impl Controller for EphemeralVolumes {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let claims = &self.informers.claims;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("ephemeral_volume"));
         let add = queue.clone();
         let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {

@@ -39,38 +39,25 @@ const WORKERS: usize = 20;
 /// The capacity of the queue of invalid ownerReferences to report; further ones are dropped.
 const REPORTS: usize = 100;
 
-/// The garbage collector controller, with informers of its own.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct GarbageCollector;
-
-#[async_trait]
-impl Controller for GarbageCollector {
-    fn name(&self) -> &'static str {
-        "garbage-collector-controller"
-    }
-
-    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let collector = SharedGarbageCollector::new(&SharedInformers::compact_only());
-        collector.run(client, stop).await
-    }
-}
-
-/// The garbage collector on the informers of the other controllers.
-pub(crate) struct SharedGarbageCollector {
+/// The garbage collector controller.
+#[derive(Debug)]
+pub struct GarbageCollector {
     informers: SharedInformers,
 }
 
-impl SharedGarbageCollector {
-    pub(crate) fn new(informers: &SharedInformers) -> Self {
+impl GarbageCollector {
+    /// Creates the controller on the shared informers.
+    #[must_use]
+    pub fn new(informers: &SharedInformers) -> Self {
         let informers = informers.clone();
         Self { informers }
     }
 }
 
 #[async_trait]
-impl Controller for SharedGarbageCollector {
+impl Controller for GarbageCollector {
     fn name(&self) -> &'static str {
-        GarbageCollector.name()
+        "garbage-collector-controller"
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {

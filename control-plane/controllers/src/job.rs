@@ -72,7 +72,7 @@ impl Controller for Jobs {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let jobs = &self.informers.jobs;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("job"));
         let (add, all) = (queue.clone(), pods.clone());
         let _jobs = jobs.listen(&client, move |change: &Change<Job>| {
@@ -179,7 +179,7 @@ impl Sync<'_> {
         let done = self.apply(&job, actions).await;
         let pods = self
             .informers
-            .pod_summaries()
+            .pods
             .controlled_by(&key.namespace, job.metadata.uid.as_deref());
         // A pod that has failed meanwhile is released below.
         backoff(&pods);
@@ -212,7 +212,7 @@ impl Sync<'_> {
 
     async fn claim(&self, job: &Job) -> Result<Vec<Arc<PodSummary>>, Error> {
         let selector = Selector::new(job.spec.as_ref().and_then(|spec| spec.selector.as_ref()));
-        let informer = &self.informers.pod_summaries();
+        let informer = &self.informers.pods;
         let namespace = job.namespace().unwrap_or_default();
         let all = informer.claimable_by(&namespace, job.metadata.uid.as_deref(), &selector);
         let matches = |pod: &PodSummary| selector.matches(pod);
@@ -221,8 +221,7 @@ impl Sync<'_> {
     }
 
     async fn apply(&self, job: &Job, actions: PodActions) -> Result<(), Error> {
-        let (client, informer, events) =
-            (&self.client, &self.informers.pod_summaries(), &self.events);
+        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
         let deletions = actions.delete.iter().map(|pod| async {
             if actions.is_uncounted {
                 self.release(pod).await?;
@@ -244,7 +243,7 @@ impl Sync<'_> {
 
     /// Removes the tracking finalizer from a pod whose Job is finished, deleted, or no longer tracks it.
     async fn release_orphan(&self, key: Key) -> Result<Next, Error> {
-        let Some(pod) = self.informers.pod_summaries().get(&key) else {
+        let Some(pod) = self.informers.pods.get(&key) else {
             return Ok(Next::Done);
         };
         let of = owner::controller_key::<Job>(pod.metadata());
@@ -268,12 +267,7 @@ impl Sync<'_> {
         if owner::controller(pod.metadata()).is_none() {
             patch["metadata"]["resourceVersion"] = pod.resource_version.as_str().into();
         }
-        match self
-            .informers
-            .pod_summaries()
-            .patch(&self.client, pod, &patch)
-            .await
-        {
+        match self.informers.pods.patch(&self.client, pod, &patch).await {
             Err(error) if !error.is_not_found() => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }

@@ -121,7 +121,7 @@ impl NodeIpam {
             .iter()
             .flat_map(|it| it.addresses.iter().flatten());
         let hosts: Vec<IpAddr> = hosts.filter_map(|it| it.address.parse().ok()).collect();
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let mut left = LeftBehind::default();
         for pod in unallocated.iter().flat_map(|name| pods.on_node(name)) {
             // Those of `hostNetwork` pods may lie in the cluster CIDR too.
@@ -172,10 +172,10 @@ impl Controller for NodeIpam {
         let counts = pod_counts.clone();
         let _pods = self
             .informers
-            .pod_summaries()
+            .pods
             .listen(&client, move |change| counts.update(change));
         self.informers.nodes.synced().await;
-        self.informers.pod_summaries().synced().await;
+        self.informers.pods.synced().await;
         let events = Recorder::new(&client, "cidrAllocator");
         let keys = || {
             resync::names(

@@ -85,7 +85,7 @@ impl Controller for NodeLifecycle {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers { nodes, leases, .. } = &self.informers;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("node_lifecycle_controller"));
         let add = queue.clone();
         let _nodes = nodes.listen(&client, move |change| add.add(change.key.name.clone()));

@@ -67,11 +67,8 @@ impl Controller for PodGc {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let _nodes = self.informers.nodes.keep(&client);
-        let _pods = self.informers.pod_summaries().keep(&client);
-        tokio::join!(
-            self.informers.nodes.synced(),
-            self.informers.pod_summaries().synced()
-        );
+        let _pods = self.informers.pods.keep(&client);
+        tokio::join!(self.informers.nodes.synced(), self.informers.pods.synced());
         let failures = FailureLog::default();
         let mut missing: HashMap<String, Instant> = HashMap::new();
         until(&stop, async {
@@ -92,7 +89,7 @@ impl PodGc {
         missing: &mut HashMap<String, Instant>,
         failures: &FailureLog,
     ) {
-        let all = self.informers.pod_summaries().values();
+        let all = self.informers.pods.values();
         let node = |name: &str| self.informers.nodes.find("", name);
         let mut lost: HashSet<&str> = all.iter().map(|pod| pods::node(pod)).collect();
         lost.retain(|name| !name.is_empty() && node(name).is_none());
@@ -120,7 +117,7 @@ impl PodGc {
         pod: &PodSummary,
         cause: Cause,
     ) -> Result<(), Error> {
-        let informer = &self.informers.pod_summaries();
+        let informer = &self.informers.pods;
         if !pods::is_finished(pod) {
             let message = "PodGC: node no longer exists";
             let condition = ("DisruptionTarget", "True", "DeletionByPodGC", message);

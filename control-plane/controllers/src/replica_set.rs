@@ -40,17 +40,16 @@ const BURST: usize = 500;
 /// The controller for ReplicaSets or ReplicationControllers.
 #[derive(Debug)]
 pub struct Replicas<K> {
-    informers: SharedInformers,
+    pods: SharedInformer<PodSummary>,
     owners: SharedInformer<Workload<K>>,
 }
 
 impl<K: Replicated> Replicas<K> {
     /// Creates the controller on the shared informers.
-    #[must_use]
-    pub fn new(informers: &SharedInformers) -> Self {
+    pub(crate) fn new(informers: &SharedInformers, owners: &SharedInformer<Workload<K>>) -> Self {
         Self {
-            informers: informers.clone(),
-            owners: K::informer(informers).workloads().clone(),
+            pods: informers.pods.clone(),
+            owners: owners.clone(),
         }
     }
 }
@@ -75,24 +74,18 @@ impl<K: Replicated> Controller for Replicas<K> {
             }
         });
         let (add, owners, batcher) = (queue.clone(), self.owners.clone(), Batcher::default());
-        let _pods = self
-            .informers
-            .pod_summaries()
-            .listen(&client, move |change| {
-                enqueue_owners(change, &owners, &batcher, &add)
-            });
+        let _pods = self.pods.listen(&client, move |change| {
+            enqueue_owners(change, &owners, &batcher, &add)
+        });
         let sync = Sync {
             events: Recorder::new(&client, K::SOURCE),
-            informers: &self.informers,
+            pods: &self.pods,
             owners: &self.owners,
             terminating: Mutex::default(),
             pacer: Pacer::default(),
             client,
         };
-        tokio::join!(
-            self.owners.synced(),
-            self.informers.pod_summaries().synced()
-        );
+        tokio::join!(self.owners.synced(), self.pods.synced());
         queue.move_to_backlog(|key| {
             let set = self.owners.get(key).map(|it| it.outline.as_set());
             set.is_some_and(|it| {
@@ -148,7 +141,7 @@ fn siblings<K: Replicated>(
 struct Sync<'a, K> {
     client: Client,
     events: Recorder,
-    informers: &'a SharedInformers,
+    pods: &'a SharedInformer<PodSummary>,
     owners: &'a SharedInformer<Workload<K>>,
     /// The UIDs of the owners whose namespace is terminating, where no pod can be created any more.
     terminating: Mutex<HashMap<Key, Option<String>>>,
@@ -166,7 +159,7 @@ impl<K: Replicated> Sync<'_, K> {
         let uid = set.metadata.uid.as_deref();
         let selector = Selector::new(Some(&set.spec.selector));
         let matches = |pod: &PodSummary| selector.matches(pod);
-        let informer = self.informers.pod_summaries();
+        let informer = self.pods;
         let mut claimable = informer.claimable_by(&key.namespace, uid, &selector);
         claimable.retain(|pod| pods::is_active(pod));
         let claimed =
@@ -228,8 +221,7 @@ impl<K: Replicated> Sync<'_, K> {
         set: &ReplicaSet,
         active: &[Arc<PodSummary>],
     ) -> Result<(), Error> {
-        let (client, informer, events) =
-            (&self.client, &self.informers.pod_summaries(), &self.events);
+        let (client, informer, events) = (&self.client, self.pods, &self.events);
         let owner = &*workload.outline;
         let wanted = set.spec.replicas.unwrap_or(1);
         let wanted = usize::try_from(wanted).unwrap_or_default();
@@ -276,7 +268,7 @@ impl<K: Replicated> Sync<'_, K> {
             .iter()
             .map(|it| it.metadata())
             .chain([workload.metadata()]);
-        let informer = self.informers.pod_summaries();
+        let informer = self.pods;
         let all = sets.flat_map(|set| informer.controlled_by(set.namespace, Some(set.uid)));
         all.filter(|pod| pods::is_active(pod)).collect()
     }

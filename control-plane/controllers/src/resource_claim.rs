@@ -51,7 +51,7 @@ enum Item {
 impl ResourceClaims {
     pub(crate) fn new(informers: &SharedInformers, claims: &SharedInformer<Claim>) -> Self {
         Self {
-            pods: informers.pod_summaries().clone(),
+            pods: informers.pods.clone(),
             claims: claims.clone(),
         }
     }

@@ -14,17 +14,15 @@
 //! An object that cannot be decoded keeps its last decoded state. If it has none it is missing from the cache, so
 //! a controller calls [`SharedInformer::check_decodable`] before it treats a missing object as deleted.
 
-mod compact;
 mod index;
 #[cfg(test)]
 mod tests;
 mod write;
 
-use std::any::Any;
 use std::collections::HashSet;
 use std::convert::Infallible;
 use std::fmt::Debug;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use containment::Unit;
 use jiff::Timestamp;
@@ -63,7 +61,6 @@ impl<K> Change<K> {
 }
 
 type Listener<K> = Arc<dyn Fn(&Change<K>) + Send + Sync>;
-type KeepWhole = Box<dyn Fn(&Client) -> Option<Subscription> + Send + Sync>;
 
 /// The write-through cache of all objects of kind `K`. Clones share it.
 pub struct SharedInformer<K>(Arc<Inner<K>>);
@@ -74,10 +71,6 @@ struct Inner<K> {
     listeners: Mutex<Listeners<K>>,
     synced: watch::Sender<bool>,
     interner: Arc<Interner>,
-    /// The informer of the kind's [compact] form. It is here because `SharedInformers` cannot get more fields.
-    compact: OnceLock<Box<dyn Any + Send + Sync>>,
-    /// In the informer of a compact form: subscribes to the whole objects, if another program may read them.
-    keep_whole: OnceLock<KeepWhole>,
 }
 
 struct Objects<K> {
@@ -128,7 +121,7 @@ impl<K> Default for SharedInformer<K> {
 }
 
 impl<K> SharedInformer<K> {
-    fn with_interner(interner: Arc<Interner>) -> Self {
+    pub(crate) fn with_interner(interner: Arc<Interner>) -> Self {
         Self(Arc::new(Inner {
             objects: RwLock::default(),
             listeners: Mutex::new(Listeners {
@@ -138,8 +131,6 @@ impl<K> SharedInformer<K> {
             }),
             synced: watch::Sender::new(false),
             interner,
-            compact: OnceLock::new(),
-            keep_whole: OnceLock::new(),
         }))
     }
 }
@@ -161,7 +152,6 @@ impl<K: Object> SharedInformer<K> {
         client: &Client,
         listener: impl Fn(&Change<K>) + Send + Sync + 'static,
     ) -> Subscription {
-        let whole = self.0.keep_whole.get().and_then(|keep| keep(client));
         let mut listeners = self.0.listeners.lock();
         for object in self.values() {
             let (key, old, new) = (object.metadata().key(), None, Some(object));
@@ -178,10 +168,7 @@ impl<K: Object> SharedInformer<K> {
             listeners.list_watch_task = Some(list_watch_task.abort_handle());
         }
         let informer = self.clone();
-        Subscription(Some(Box::new(move || {
-            informer.unsubscribe(number);
-            drop(whole);
-        })))
+        Subscription(Some(Box::new(move || informer.unsubscribe(number))))
     }
 
     /// Keeps the cache in sync without a listener.

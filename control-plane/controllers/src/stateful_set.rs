@@ -68,7 +68,7 @@ impl Controller for StatefulSets {
             claims,
             ..
         } = &self.informers;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("statefulset"));
         let add = queue.clone();
         let _sets = stateful_sets.listen(&client, move |change| add.add(change.key.clone()));
@@ -156,7 +156,7 @@ impl Sync<'_> {
         let done = self.apply(&set, steps).await;
         let pods = self
             .informers
-            .pod_summaries()
+            .pods
             .controlled_by(&key.namespace, set.metadata.uid.as_deref());
         let status = StatefulSetView::new(&set, revisions, &pods, now).status();
         let delay = self.report(&set, status).await?;
@@ -232,7 +232,7 @@ impl Sync<'_> {
         set: &StatefulSet,
         selector: &Selector,
     ) -> Result<Vec<Arc<PodSummary>>, Error> {
-        let informer = &self.informers.pod_summaries();
+        let informer = &self.informers.pods;
         let namespace = set.namespace().unwrap_or_default();
         let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref(), selector);
         let matches = |pod: &PodSummary| {
@@ -257,7 +257,7 @@ impl Sync<'_> {
                 if !self.prepare_claims(set, pod.metadata()).await? {
                     return Ok(());
                 }
-                let created = self.informers.pod_summaries().create(&self.client, pod).await;
+                let created = self.informers.pods.create(&self.client, pod).await;
                 self.record_event(set, "create", &pod.name_any(), created.map(drop))
             }
             PodAction::Delete(pod) => {
@@ -265,7 +265,8 @@ impl Sync<'_> {
                     return Ok(());
                 }
                 let deleted = self
-                    .informers.pod_summaries()
+                    .informers
+                    .pods
                     .delete(&self.client, &**pod, Grace::Own)
                     .await;
                 self.record_event(set, "delete", &pod.name, deleted)
@@ -286,7 +287,7 @@ impl Sync<'_> {
         pod.metadata.resource_version = Some(cached.resource_version.clone());
         pod.metadata.managed_fields = None;
         pod::correct(set, &mut pod);
-        let informer = self.informers.pod_summaries();
+        let informer = &self.informers.pods;
         informer.replace(&self.client, &pod).await.map(drop)
     }
 

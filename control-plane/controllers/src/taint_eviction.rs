@@ -57,7 +57,7 @@ impl Controller for TaintEviction {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let nodes = &self.informers.nodes;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("noexec_taint_pod"));
         let (add, all) = (queue.clone(), nodes.clone());
         let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
@@ -114,7 +114,7 @@ impl Eviction<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
         let pod = self
             .informers
-            .pod_summaries()
+            .pods
             .get(&key)
             .filter(|pod| pod.deletion_timestamp.is_none());
         let node = pod
@@ -165,7 +165,7 @@ impl Eviction<'_> {
         let reason = "DeletionByTaintManager";
         let message = "Taint manager: deleting due to NoExecute taint";
         let condition = Some(("DisruptionTarget", "True", reason, message));
-        let informer = &self.informers.pod_summaries();
+        let informer = &self.informers.pods;
         let ended = match pods::set_condition(&self.client, informer, &pod, condition, None).await {
             Ok(pod) => informer.delete(&self.client, &pod, Grace::Own).await,
             Err(error) => Err(error),

@@ -111,19 +111,16 @@ impl Controller for VolumeBinder {
             }
         });
         let add = queue.clone();
-        let _pods = self
-            .informers
-            .pod_summaries()
-            .listen(&client, move |change| {
-                if let (None, Some(pod)) = (&change.old, &change.new)
-                    && pods::node(pod).is_empty()
-                {
-                    for name in pods::claim_names(pod) {
-                        let namespace = change.key.namespace.clone();
-                        add.add_after(Work::Claim(Key { namespace, name }), SCHEDULING_DELAY);
-                    }
+        let _pods = self.informers.pods.listen(&client, move |change| {
+            if let (None, Some(pod)) = (&change.old, &change.new)
+                && pods::node(pod).is_empty()
+            {
+                for name in pods::claim_names(pod) {
+                    let namespace = change.key.namespace.clone();
+                    add.add_after(Work::Claim(Key { namespace, name }), SCHEDULING_DELAY);
                 }
-            });
+            }
+        });
         tokio::join!(claims.synced(), volumes.synced(), classes.synced());
         let sync = Sync {
             events: Recorder::new(&client, "persistentvolume-controller"),

@@ -56,7 +56,7 @@ impl ClaimProtection {
         };
         let is_protected = claim.finalizers().iter().any(|it| it == CLAIM);
         if is_protected && claim.metadata.deletion_timestamp.is_some() {
-            let pods = &self.informers.pod_summaries();
+            let pods = &self.informers.pods;
             pods.check_decodable(|it| it.namespace == claim.metadata.namespace)?;
             if pods.of_claim(&key).iter().any(|pod| uses(pod, &claim)) {
                 return Ok(Next::Done);
@@ -154,7 +154,7 @@ impl Controller for ClaimProtection {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let claims = &self.informers.claims;
-        let pods = self.informers.pod_summaries();
+        let pods = &self.informers.pods;
         let queue = Arc::new(Queue::default().named("pvcprotection"));
         let add = queue.clone();
         let _claims = claims.listen(&client, move |change: &Change<PersistentVolumeClaim>| {

@@ -6,13 +6,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::any::TypeId;
 use std::sync::{Arc, OnceLock};
 
 use api::wire::json::span;
 use jiff::Timestamp;
-use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
-use k8s_openapi::api::core::v1::{PodSpec, ReplicationController};
+use k8s_openapi::api::core::v1::PodSpec;
 use reconcile::{Error, decode};
 use sha2::{Digest as _, Sha256};
 
@@ -22,7 +20,7 @@ use crate::object::{self, Kind, Metadata, Object};
 /// One version of a workload.
 #[derive(Clone, Debug)]
 pub(crate) struct Workload<K> {
-    /// The object without `spec.template.spec`; the whole object if its type is not [built in](is_built_in).
+    /// The object without `spec.template.spec`.
     pub(crate) outline: Arc<K>,
     /// The text of `spec`, with the pod spec cut out at `pod_spec_start`.
     spec: Interned<()>,
@@ -70,16 +68,6 @@ impl<K: Kind> Workload<K> {
     }
 }
 
-/// Another program's `Replicated` type may read or change its pod spec in any of its methods.
-fn is_built_in<K: Kind>() -> bool {
-    let built_in = [
-        TypeId::of::<Deployment>(),
-        TypeId::of::<ReplicaSet>(),
-        TypeId::of::<ReplicationController>(),
-    ];
-    built_in.contains(&TypeId::of::<K>())
-}
-
 impl<K: Kind> Object for Workload<K> {
     type Kind = K;
 
@@ -88,12 +76,12 @@ impl<K: Kind> Object for Workload<K> {
         let spec_json = &json[spec.clone()];
         let pod_spec = span::find(spec_json.as_bytes(), &["template", "spec"]);
         let outline: K = match &pod_spec {
-            Some(pod_spec) if is_built_in::<K>() => {
+            Some(pod_spec) => {
                 let before = &json[..spec.start + pod_spec.start];
                 let after = &json[spec.start + pod_spec.end..];
                 decode::without_managed_fields(&[before, "null", after].concat())?
             }
-            _ => decode::without_managed_fields(json)?,
+            None => decode::without_managed_fields(json)?,
         };
         let pod_spec = pod_spec.unwrap_or_default();
         let around = [&spec_json[..pod_spec.start], &spec_json[pod_spec.end..]];

@@ -13,6 +13,7 @@ use controllers::namespace::Namespaces;
 use controllers::resource_quota::ResourceQuotas;
 use controllers::root_ca::RootCa;
 use controllers::service_account::ServiceAccounts;
+use controllers::shared_informers::SharedInformers;
 use controllers::ttl_after_finished::TtlAfterFinished;
 use harness::{DEADLINE, eventually_async, wait_for_async};
 use kube::{Client, Config};
@@ -81,7 +82,7 @@ async fn controllers_reconcile_against_a_real_server() {
         Arc::new(Namespaces {
             grace: Duration::ZERO,
         }),
-        Arc::new(GarbageCollector),
+        Arc::new(GarbageCollector::new(&SharedInformers::default())),
         Arc::new(ServiceAccounts),
         Arc::new(RootCa::new("certificates")),
         Arc::new(ClusterRoleAggregation),

@@ -33,11 +33,11 @@ impl Collector {
     pub(super) fn source(&self, resource: &Resource) -> Option<&dyn Source> {
         let informers = &self.informers;
         let sources: [&dyn Source; 7] = [
-            informers.pod_summaries(),
-            informers.deployments.workloads(),
-            informers.replica_sets.workloads(),
-            informers.slices.packed(),
-            informers.endpoints.packed(),
+            &informers.pods,
+            &informers.deployments,
+            &informers.replica_sets,
+            &informers.slices,
+            &informers.endpoints,
             // No controller deletes these, so their deletion is never assumed.
             &informers.nodes,
             &informers.leases,

@@ -211,7 +211,7 @@ impl<'a> Monitor<'a> {
 
     /// Marks a node's pods as not ready, so that Services stop routing to them.
     async fn mark_pods(&self, node: &str) -> Result<(), Error> {
-        let informer = &self.informers.pod_summaries();
+        let informer = &self.informers.pods;
         for pod in informer.on_node(node) {
             if !pods::is_ready(&pod) {
                 continue;

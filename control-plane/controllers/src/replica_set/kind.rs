@@ -8,8 +8,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
-use crate::shared_informer::{Kind, SharedInformer};
-use crate::shared_informers::SharedInformers;
+use crate::shared_informer::Kind;
 
 /// A kind that runs a number of identical pods. It is reconciled as a `ReplicaSet`.
 pub trait Replicated: Kind {
@@ -22,8 +21,6 @@ pub trait Replicated: Kind {
     /// Whether the status has `terminatingReplicas`.
     const TELLS_TERMINATING: bool;
 
-    /// The informer of the objects.
-    fn informer(informers: &SharedInformers) -> SharedInformer<Self>;
     /// The object as a `ReplicaSet`.
     fn as_set(&self) -> ReplicaSet;
     /// The selector of its pods.
@@ -40,10 +37,6 @@ impl Replicated for ReplicaSet {
     const QUEUE: &'static str = "replicaset";
     const SOURCE: &'static str = "replicaset-controller";
     const TELLS_TERMINATING: bool = true;
-
-    fn informer(informers: &SharedInformers) -> SharedInformer<Self> {
-        informers.replica_sets.clone()
-    }
 
     fn as_set(&self) -> ReplicaSet {
         self.clone()
@@ -67,10 +60,6 @@ impl Replicated for ReplicationController {
     const QUEUE: &'static str = "replicationmanager";
     const SOURCE: &'static str = "replication-controller";
     const TELLS_TERMINATING: bool = false;
-
-    fn informer(informers: &SharedInformers) -> SharedInformer<Self> {
-        informers.replication_controllers.clone()
-    }
 
     fn as_set(&self) -> ReplicaSet {
         let spec = self.spec.clone().unwrap_or_default();

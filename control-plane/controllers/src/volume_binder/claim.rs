@@ -143,10 +143,7 @@ impl Sync<'_> {
 
     /// Emits an Event that says whether a claim waits for a pod, or for the scheduler.
     fn report_delay(&self, claim: &PersistentVolumeClaim) {
-        let users = self
-            .informers
-            .pod_summaries()
-            .of_claim(&claim.metadata().key());
+        let users = self.informers.pods.of_claim(&claim.metadata().key());
         let consumer = users.iter().find(|pod| pods::node(pod).is_empty());
         let (reason, message) = match consumer.map(|pod| pod.name.clone()) {
             Some(pod) => (

@@ -1,4 +1,4 @@
-use k8s_openapi::api::apps::v1::DaemonSet;
+use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 
 use super::*;
 
@@ -27,13 +27,6 @@ fn the_pod_spec_is_decoded_on_demand() {
         error.starts_with("ReplicaSet s cannot be decoded"),
         "{error}"
     );
-}
-
-#[test]
-fn another_type_keeps_its_pod_spec() {
-    let json = format!(r#"{{"metadata":{{}},"spec":{}}}"#, spec(r#"{"name":"c"}"#));
-    let other = Workload::<DaemonSet>::decode(&json, &Interner::default()).unwrap();
-    assert!(other.outline.spec.template.spec.is_some());
 }
 
 #[test]

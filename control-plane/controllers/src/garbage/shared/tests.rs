@@ -67,8 +67,9 @@ async fn first_write(pod_spec: Value, delay: Duration) -> String {
             response
         }
     });
+    let collector = GarbageCollector::new(&SharedInformers::default());
     tokio::select! {
-        ended = GarbageCollector.run(client, CancellationToken::new()) => panic!("{ended:?}"),
+        ended = collector.run(client, CancellationToken::new()) => panic!("{ended:?}"),
         first = tokio::time::timeout(Duration::from_secs(200), written.recv()) => first.unwrap().unwrap(),
     }
 }
