@@ -1,6 +1,6 @@
 //! A builder for nftables rules, from matches and actions.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::expression::{Change, Comparison, Epilogue, Header, LookupResult, Prologue};
@@ -377,33 +377,20 @@ impl Rule {
     /// DNAT to an address and port.
     #[must_use]
     pub fn dnat(self, target: SocketAddr) -> Self {
-        self.nat(false, target.ip(), Some(target.port()))
-    }
-
-    /// SNAT to an address.
-    #[must_use]
-    pub fn snat(self, source: IpAddr) -> Self {
-        self.nat(true, source, None)
-    }
-
-    fn nat(self, source: bool, address: IpAddr, port: Option<u16>) -> Self {
-        let next = FIRST.after(address_length(address.is_ipv6()));
+        let port = FIRST.after(address_length(target.is_ipv6()));
         let rule = self.step(Expression::Constant {
             to: FIRST,
-            value: address.into(),
+            value: target.ip().into(),
         });
-        let rule = match port {
-            Some(port) => rule.step(Expression::Constant {
-                to: next,
-                value: port.into(),
-            }),
-            None => rule,
-        };
+        let rule = rule.step(Expression::Constant {
+            to: port,
+            value: target.port().into(),
+        });
         rule.step(Expression::Nat {
-            source,
-            ipv6: address.is_ipv6(),
+            source: false,
+            ipv6: target.is_ipv6(),
             address: Some(FIRST),
-            port: port.map(|_| next),
+            port: Some(port),
         })
     }
 

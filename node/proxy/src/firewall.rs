@@ -16,7 +16,7 @@ mod survey;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -55,7 +55,7 @@ const ADDRESS_TABLES: &str = "pintle-addresses-";
 pub struct Firewall {
     /// The bridge that local pods are attached to.
     pub interface: String,
-    /// The pod CIDR of the whole cluster, unless [`Firewall::run_for`] is given others.
+    /// The pod CIDR of the whole cluster, for warnings.
     pub cluster_cidr: Prefix,
     /// A directory that is emptied at boot; it records what was added to firewalld.
     pub state_dir: PathBuf,
@@ -94,50 +94,24 @@ struct Progress {
 }
 
 impl Firewall {
-    /// Keeps the exceptions in place until `stop`. They stay afterwards, as the pods do.
-    pub async fn run(self, stop: CancellationToken) {
-        let none = watch::channel(BTreeSet::new()).1;
-        self.run_with_servers(none, stop).await;
-    }
-
-    /// As [`Firewall::run`], and allows `servers` as it does the other nodes. Nodes are known through the API server,
-    /// which needs the servers' stores to reach each other first.
-    pub async fn run_with_servers(
-        self,
-        servers: watch::Receiver<BTreeSet<Ipv4Addr>>,
-        stop: CancellationToken,
-    ) {
-        let current = move || -> BTreeSet<IpAddr> {
-            servers.borrow().iter().copied().map(IpAddr::V4).collect()
-        };
-        self.maintain(&[self.cluster_cidr], current, stop).await;
-    }
-
-    /// As [`Firewall::run_with_servers`], for pod CIDRs and machines of either IP family.
-    pub async fn run_for(
+    /// Keeps the exceptions for the pod CIDRs `cluster` in place until `stop`. They stay afterwards, as the pods do.
+    ///
+    /// `machines` are allowed as the other nodes are. Nodes are known through the API server, which needs the servers'
+    /// stores to reach each other first.
+    pub async fn run(
         self,
         cluster: Vec<Prefix>,
         machines: watch::Receiver<BTreeSet<IpAddr>>,
-        stop: CancellationToken,
-    ) {
-        let current = move || machines.borrow().clone();
-        self.maintain(&cluster, current, stop).await;
-    }
-
-    async fn maintain(
-        &self,
-        cluster: &[Prefix],
-        machines: impl Fn() -> BTreeSet<IpAddr>,
         stop: CancellationToken,
     ) {
         let reconciling = async {
             let (mut progress, mut failures) = (Progress::default(), 0);
             for poll in 0_u64.. {
                 if failures < QUIET_FAILURES || poll % BACKOFF_POLLS == 0 {
-                    let current = machines();
+                    let current = machines.borrow().clone();
                     let slow = poll % SLOW_POLLS == 0 || current != progress.servers;
                     progress.servers = current;
-                    match self.poll(cluster, &mut progress, slow).await {
+                    match self.poll(&cluster, &mut progress, slow).await {
                         Ok(()) => failures = 0,
                         Err(error) => {
                             progress.generation = None;

@@ -86,7 +86,7 @@ impl Controller for Proxy {
 }
 
 /// A proxy that has a DNS server in its process.
-struct WithLocalDns(Proxy, watch::Receiver<Option<LocalDns>>, Option<Reserved>);
+struct WithLocalDns(Proxy, watch::Receiver<Option<LocalDns>>, Reserved);
 
 #[async_trait]
 impl Controller for WithLocalDns {
@@ -96,27 +96,21 @@ impl Controller for WithLocalDns {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         self.0
-            .serve(client, stop, self.1.clone(), self.2.clone())
+            .serve(client, stop, self.1.clone(), Some(self.2.clone()))
             .await
     }
 }
 
 impl Proxy {
-    /// This proxy, with the `kube-dns` Service leading to the server in `dns` while there is one.
-    #[must_use]
-    pub fn with_local_dns(self, dns: watch::Receiver<Option<LocalDns>>) -> impl Controller {
-        WithLocalDns(self, dns, None)
-    }
-
-    /// As [`Self::with_local_dns`]. Unlike in Kubernetes, no external address of a Service gets what is `reserved`, or a
-    /// port that a program on a node listens on.
+    /// This proxy, with the `kube-dns` Service leading to the server in `dns` while there is one. Unlike in Kubernetes,
+    /// no external address of a Service gets what is `reserved`, or a port that a program on a node listens on.
     #[must_use]
     pub fn guarded(
         self,
         dns: watch::Receiver<Option<LocalDns>>,
         reserved: Reserved,
     ) -> impl Controller {
-        WithLocalDns(self, dns, Some(reserved))
+        WithLocalDns(self, dns, reserved)
     }
 
     async fn serve(

@@ -51,6 +51,10 @@ type Conflicts = BTreeSet<(String, Conflict)>;
 pub struct PodRoutes {
     /// The name of this node, which needs no route to itself.
     pub node: String,
+    /// The cluster CIDRs. Pod CIDRs outside them get no route.
+    pub cluster: Vec<Prefix>,
+    /// A limit for the MTU of the VXLAN devices.
+    pub max_mtu: Option<u16>,
 }
 
 /// Removes our routes that have a gateway, and the VXLAN devices.
@@ -91,54 +95,6 @@ impl Controller for PodRoutes {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.maintain(client, stop, &[], None).await
-    }
-}
-
-/// Routes that stay within the cluster CIDR.
-struct Within {
-    routes: PodRoutes,
-    cluster: Vec<Prefix>,
-    max_mtu: Option<u16>,
-}
-
-#[async_trait]
-impl Controller for Within {
-    fn name(&self) -> &'static str {
-        self.routes.name()
-    }
-
-    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.routes
-            .maintain(client, stop, &self.cluster, self.max_mtu)
-            .await
-    }
-}
-
-impl PodRoutes {
-    /// These routes, without those to pod CIDRs outside `cluster`.
-    #[must_use]
-    pub fn within(self, cluster: Vec<Prefix>) -> impl Controller {
-        self.with_limits(cluster, None)
-    }
-
-    /// As [`Self::within`], with a limit for the MTU of the VXLAN devices.
-    #[must_use]
-    pub fn with_limits(self, cluster: Vec<Prefix>, max_mtu: Option<u16>) -> impl Controller {
-        Within {
-            routes: self,
-            cluster,
-            max_mtu,
-        }
-    }
-
-    async fn maintain(
-        &self,
-        client: Client,
-        stop: CancellationToken,
-        cluster: &[Prefix],
-        max_mtu: Option<u16>,
-    ) -> Result<(), Error> {
         let nodes = Store::default();
         let changed = Notify::new();
         let failures = reconcile::FailureLog::default();
@@ -147,10 +103,10 @@ impl PodRoutes {
         });
         let syncing = async {
             nodes.synced().await;
-            let mut kernel = Kernel::with_max_mtu(max_mtu);
+            let mut kernel = Kernel::with_max_mtu(self.max_mtu);
             let mut reported = Conflicts::new();
             loop {
-                let (wanted, conflicts) = Topology::of(&self.node, cluster, &nodes);
+                let (wanted, conflicts) = Topology::of(&self.node, &self.cluster, &nodes);
                 for (node, error) in conflicts.difference(&reported) {
                     tracing::warn!(node, %error, "failed to route to the pods of node");
                 }

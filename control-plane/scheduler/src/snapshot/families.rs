@@ -48,11 +48,6 @@ impl Families {
             .filter(move |(family, _)| family.namespace == namespace)
     }
 
-    /// The families that have affinity or anti-affinity terms.
-    pub fn with_affinity(&self) -> impl Iterator<Item = (&Family, &[(usize, u32)])> {
-        self.all().filter(|(family, _)| !family.terms.is_empty())
-    }
-
     /// The families of a namespace that a selector matches.
     pub(crate) fn selected(
         &self,

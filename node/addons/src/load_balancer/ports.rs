@@ -27,34 +27,19 @@ const MAX_CAUSE_BYTES: usize = 16 << 10;
 pub struct PortHolder {
     /// The node's address.
     pub address: IpAddr,
+    /// Its address of the other IP family.
+    pub secondary_address: Option<IpAddr>,
     /// The ports of Pintle itself, which it may not have opened yet.
     pub reserved_ports: Vec<u16>,
     /// Receives the report.
     pub annotations: NodeAnnotations,
+    /// The holder takes only the ports that these give it, since it shares them with the gateway.
+    pub owners: HostPorts,
 }
 
-/// A holder that shares the node's ports with the gateway.
-struct WithOwners(PortHolder, HostPorts, Option<IpAddr>);
-
 impl PortHolder {
-    /// This holder, which takes only the ports that `owners` gives it.
-    #[must_use]
-    pub fn with_owners(self, owners: HostPorts) -> impl Controller {
-        self.with_secondary(owners, None)
-    }
-
-    /// As [`Self::with_owners`], and also holds the ports at the node's address of the other IP family.
-    #[must_use]
-    pub fn with_secondary(self, owners: HostPorts, secondary: Option<IpAddr>) -> impl Controller {
-        WithOwners(self, owners, secondary)
-    }
-
-    async fn hold(
-        &self,
-        client: Client,
-        owners: &HostPorts,
-        secondary: Option<IpAddr>,
-    ) -> Result<(), Error> {
+    async fn hold(&self, client: Client) -> Result<(), Error> {
+        let owners = &self.owners;
         let changes = Changes::default();
         let extract = |service| Some(Balancer::of(service)).filter(|it| !it.is_foreign);
         let services = changes.watch(
@@ -93,7 +78,7 @@ impl PortHolder {
                 if held.contains_key(port) {
                     owners.confirm(port, claimant);
                 } else {
-                    match owners.claim(port, claimant, || self.bind_all(port, secondary)) {
+                    match owners.claim(port, claimant, || self.bind_all(port)) {
                         Ok(socket) => drop(held.insert(port.to_owned(), socket)),
                         Err(error) => cause = error.to_string(),
                     }
@@ -111,9 +96,12 @@ impl PortHolder {
         }
     }
 
-    fn bind_all(&self, port: &str, secondary: Option<IpAddr>) -> io::Result<Vec<OwnedFd>> {
+    fn bind_all(&self, port: &str) -> io::Result<Vec<OwnedFd>> {
         let mut sockets = Vec::from_iter(self.bind(self.address, port)?);
-        match secondary.map_or(Ok(None), |ip| self.bind(ip, port)) {
+        match self
+            .secondary_address
+            .map_or(Ok(None), |ip| self.bind(ip, port))
+        {
             // A lost address of one family does not cost the other its load balancers.
             Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {}
             bound => sockets.extend(bound?),
@@ -146,18 +134,7 @@ impl Controller for PortHolder {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, self.hold(client, &HostPorts::default(), None)).await
-    }
-}
-
-#[async_trait]
-impl Controller for WithOwners {
-    fn name(&self) -> &'static str {
-        self.0.name()
-    }
-
-    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, self.0.hold(client, &self.1, self.2)).await
+        until(&stop, self.hold(client)).await
     }
 }
 

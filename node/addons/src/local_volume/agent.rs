@@ -9,7 +9,6 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use kube::{Api, Client};
-use parking_lot::Mutex;
 use reconcile::{Controller, Error, FailureLog, informer, run::until};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -34,9 +33,6 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30 * 60);
 /// Up to this age, in seconds, a PV that appears without the pending annotation may be new.
 const MAX_LEGACY_AGE: u64 = 300;
 
-/// The directories of the pods that each PV was prepared for.
-type Users = Arc<Mutex<BTreeMap<String, BTreeSet<PathBuf>>>>;
-
 /// The agent of one node.
 pub struct VolumeAgent {
     node: String,
@@ -44,34 +40,12 @@ pub struct VolumeAgent {
     shared: Shared,
     guard: Guard,
     sweeper: Sweeper,
-    /// Only if no settings say what is mounted.
-    users: Option<Users>,
 }
 
 impl VolumeAgent {
-    /// An agent that keeps deleted volumes for a day and measures none. `directory` holds the volumes, and is created
-    /// with the first one.
+    /// `directory` holds the volumes, and is created with the first one.
     #[must_use]
-    pub fn new(node: String, directory: PathBuf, annotations: NodeAnnotations) -> Self {
-        let users = Users::default();
-        let known = users.clone();
-        let settings = AgentSettings {
-            trash_retention: Duration::from_secs(24 * 60 * 60),
-            is_mounted: Arc::new(move |name| {
-                let pods = known.lock().get(name).cloned().unwrap_or_default();
-                pods.iter().any(|it| it.exists())
-            }),
-            disk_usage: |_| Err(std::io::ErrorKind::Unsupported.into()),
-        };
-        Self {
-            users: Some(users),
-            ..Self::with_settings(node, directory, annotations, settings)
-        }
-    }
-
-    /// As [`new`](Self::new), with settings.
-    #[must_use]
-    pub fn with_settings(
+    pub fn new(
         node: String,
         directory: PathBuf,
         annotations: NodeAnnotations,
@@ -89,29 +63,21 @@ impl VolumeAgent {
             node,
             annotations,
             shared,
-            users: None,
         }
     }
 
-    /// Mounts a volume for the pod whose directory is `user`, and returns its path. `None` for the volumes of others.
+    /// Mounts a volume for a pod, and returns its path. `None` for the volumes of others.
     ///
     /// # Errors
     /// If the volume cannot be used now. The text becomes the pod's Event.
-    pub async fn prepare(
-        &self,
-        volume: &PersistentVolume,
-        user: PathBuf,
-    ) -> Result<Option<PathBuf>, VolumeError> {
+    pub async fn prepare(&self, volume: &PersistentVolume) -> Result<Option<PathBuf>, VolumeError> {
         let Some(volume) = Volume::of(volume.clone()) else {
             return Ok(None);
         };
         if volume.node != self.node {
             return Err(VolumeError::Elsewhere(volume.node));
         }
-        let (directory, name) = (
-            volume.directory.clone(),
-            volume.record.persistent_volume.clone(),
-        );
+        let directory = volume.directory.clone();
         if volume.is_pending {
             self.await_creation(&directory).await?;
         }
@@ -126,11 +92,6 @@ impl VolumeAgent {
         });
         let path = prepared.await?;
         self.shared.update(&directory, |status| status.mounts += 1);
-        if let Some(users) = &self.users {
-            let mut users = users.lock();
-            users.retain(|_, pods| pods.iter().any(|it| it.exists()));
-            users.entry(name).or_default().insert(user);
-        }
         Ok(Some(path))
     }
 
