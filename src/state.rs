@@ -5,6 +5,7 @@ pub(crate) mod certificates;
 pub(crate) mod cluster_record;
 pub(crate) mod config;
 pub(crate) mod data_dir;
+pub(crate) mod document;
 pub(crate) mod key_digests;
 pub(crate) mod release;
 pub(crate) mod settings;

@@ -10,18 +10,15 @@ mod check;
 mod components;
 mod containerd;
 mod flags;
-mod item;
 mod kubeadm;
 mod networking;
 mod nodes;
 mod patch;
-mod problem;
 mod registration;
 mod resources;
 #[cfg(test)]
 mod tests;
 mod warnings;
-mod yaml;
 
 use std::fs::File;
 use std::io;
@@ -30,12 +27,13 @@ use std::path::Path;
 use anyhow::{Context, anyhow};
 
 use self::flags::{Flag, Flags, Role};
-use self::item::{Content, Item};
-use self::problem::{Problem, Result};
 use self::warnings::Warnings;
 use super::note;
 use super::plan::{self, Plan};
 use super::registry::RegistryFlags;
+use crate::state::document::item::{Content, Item};
+use crate::state::document::problem::{Problem, Result};
+use crate::state::document::yaml;
 
 const FIELDS: &str = "kind apiVersion name nodes networking featureGates runtimeConfig kubeadmConfigPatches \
      kubeadmConfigPatchesJSON6902 containerdConfigPatches containerdConfigPatchesJSON6902 cpus memory extraMounts \
@@ -95,16 +93,7 @@ fn registry(field: &Item) -> Result<RegistryFlags> {
 
 /// The file's only document, without the fields that begin with `x-`, which are a place for anchors.
 fn document(bytes: &[u8]) -> Result<Item> {
-    let text = crate::state::config::decode(bytes);
-    let source = Item::new(
-        "",
-        1,
-        Content::Block {
-            text,
-            first_line: 1,
-        },
-    );
-    match &yaml::documents(&source)?[..] {
+    match &yaml::read(bytes)?[..] {
         [] => Err(Problem::new(1, "the file is empty")),
         [root] => {
             let fields = root

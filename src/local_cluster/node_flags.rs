@@ -3,12 +3,14 @@
 #[cfg(test)]
 mod tests;
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::state::{Cluster, Node, Spec};
 use super::{node_files, node_links};
 use crate::state::config;
 use crate::state::config::unparsed::{effective, files_of, given};
+use crate::state::document::yaml;
 use crate::state::settings::addons::Addon;
 use crate::state::settings::addons::replaced::{RECORD, Replaced};
 
@@ -64,7 +66,8 @@ pub(crate) fn paths_in(arguments: &[String], working_dir: &Path) -> Vec<PathBuf>
     let mut files = files_of(arguments, working_dir);
     files.extend(kubelet_file(arguments, working_dir));
     for file in files {
-        let text = config::read_text(&file).unwrap_or_default();
+        let bytes = File::open(&file).and_then(osutil::fs::read_settings);
+        let text = yaml::decode(&bytes.unwrap_or_default());
         let uncommented = text.lines().filter_map(|line| line.split('#').next());
         let words = uncommented.flat_map(|it| it.split(|letter: char| SEPARATORS.contains(letter)));
         let words = words.filter(|it| !it.is_empty());

@@ -8,9 +8,6 @@ mod file;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unparsed;
-mod yaml;
-
-pub(crate) use yaml::{decode, read as read_text};
 
 use std::ffi::OsString;
 use std::fs;
@@ -119,20 +116,16 @@ pub(crate) fn files(matches: &ArgMatches) -> Vec<PathBuf> {
 
 /// The values of one key in a file, unchecked. A file that cannot be read has none: [`apply`] reports that.
 pub(crate) fn peek(path: &Path, key: &str) -> Vec<String> {
-    let text = yaml::read(path).unwrap_or_default();
-    let entries = yaml::parse(&text).unwrap_or_default();
-    match entries.into_iter().find(|(name, _)| name == key) {
-        Some((_, yaml::Entry::Scalar(value))) => vec![value],
-        Some((_, yaml::Entry::List(values))) => values,
-        _ => Vec::new(),
-    }
+    let entries = file::entries(path).unwrap_or_default();
+    let entry = entries.iter().find(|it| it.key == key);
+    let texts = entry.and_then(file::texts).unwrap_or_default();
+    texts.into_iter().map(str::to_owned).collect()
 }
 
 /// The keys of a file, unchecked as in [`peek`].
 pub(crate) fn peek_keys(path: &Path) -> Vec<String> {
-    let text = yaml::read(path).unwrap_or_default();
-    let entries = yaml::parse(&text).unwrap_or_default();
-    entries.into_iter().map(|(key, _)| key).collect()
+    let entries = file::entries(path).unwrap_or_default();
+    entries.into_iter().map(|it| it.key).collect()
 }
 
 /// The text of a config file that stands for the flags in `matches`, with absolute paths.

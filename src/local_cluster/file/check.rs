@@ -7,14 +7,14 @@ use anyhow::{anyhow, ensure};
 use clap::{Args as _, FromArgMatches as _};
 
 use super::flags::{Flag, Flags, Role};
-use super::item::{Content, Item};
-use super::problem::{Problem, Result};
 use super::warnings::Warnings;
 use crate::host::ip_family::{Family, PerFamily};
 use crate::local_cluster::mounts::DATA_DIR;
 use crate::local_cluster::network::IpFamily;
 use crate::local_cluster::state::Mount;
 use crate::running::up_flags::UpFlags;
+use crate::state::document::item::{Content, Item};
+use crate::state::document::problem::{Problem, Result};
 use crate::state::settings::network::flags::Host;
 use crate::state::settings::role_args;
 

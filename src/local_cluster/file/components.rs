@@ -1,10 +1,10 @@
 //! Turns the fields of a `KubeletConfiguration` and a `KubeProxyConfiguration` into the flags that mean the same.
 
 use super::flags::{Flags, Role};
-use super::item::{Content, Item, is_among};
-use super::problem::Result;
 use super::registration;
 use super::warnings::Warnings;
+use crate::state::document::item::{Content, Item, is_among};
+use crate::state::document::problem::Result;
 
 /// The kubelet's fields whose flag has the same words.
 const KUBELET_FIELDS: &str = "address allowedUnsafeSysctls cgroupDriver cgroupRoot containerLogMaxFiles \

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use toml::de::{DeTable, DeValue};
 
 use super::flags::{Flags, Role};
-use super::item::{Content, Item};
 use super::patch;
-use super::problem::{Problem, Result};
 use super::warnings::Warnings;
+use crate::state::document::item::{Content, Item};
+use crate::state::document::problem::{Problem, Result};
 
 const HOSTS_DIR: &str = "/etc/containerd/certs.d";
 const NO_SANDBOX: &str =

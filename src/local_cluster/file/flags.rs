@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::item::{Content, Item};
+use crate::state::document::item::{Content, Item};
 
 /// The part of Pintle that takes a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

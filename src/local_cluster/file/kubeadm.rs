@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use super::flags::{Flags, Role};
-use super::item::{Content, Item, is_among};
 use super::patch::Patch;
-use super::problem::Result;
 use super::warnings::Warnings;
 use super::{components, registration};
+use crate::state::document::item::{Content, Item, is_among};
+use crate::state::document::problem::Result;
 
 const NO_KUBEADM: &str = "Pintle runs no kubeadm, and has no such setting";
 /// Flags whose values add to those of the file's own fields.

@@ -3,13 +3,13 @@
 use nftables::Prefix;
 
 use super::flags::{Flags, Role};
-use super::item::Item;
-use super::problem::Result;
 use super::warnings::Warnings;
 use super::{components, resources};
 use crate::host::machine::overlap;
 use crate::local_cluster::network::IpFamily;
 use crate::local_cluster::plan::Plan;
+use crate::state::document::item::Item;
+use crate::state::document::problem::Result;
 use crate::state::settings::service_cidr::ServiceCidr;
 
 const FIELDS: &str = "ipFamily apiServerAddress apiServerPort podSubnet serviceSubnet disableDefaultCNI \

@@ -5,14 +5,14 @@
 
 use super::check::Check;
 use super::flags::{Flags, Role};
-use super::item::{Content, Item};
 use super::kubeadm::Translator;
 use super::patch::{self, Patch};
-use super::problem::Result;
 use super::warnings::Warnings;
 use super::{registration, resources};
 use crate::local_cluster::plan::{MAX_WORKERS, Plan, PlannedNode};
 use crate::local_cluster::state::{MAX_SERVERS, Mount};
+use crate::state::document::item::{Content, Item};
+use crate::state::document::problem::Result;
 
 const FIELDS: &str = "role image labels taints cpus memory extraMounts extraPortMappings kubeadmConfigPatches \
      kubeadmConfigPatchesJSON6902";

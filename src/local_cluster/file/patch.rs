@@ -1,8 +1,8 @@
 //! The patches in a cluster file. A JSON patch that adds values is read as the merge patch that does the same.
 
-use super::item::{Content, Item};
-use super::problem::Result;
-use super::yaml::{self, DEPTH_MAX};
+use crate::state::document::item::{Content, Item};
+use crate::state::document::problem::Result;
+use crate::state::document::yaml::{self, DEPTH_MAX};
 
 const KINDS: &str = "ClusterConfiguration InitConfiguration JoinConfiguration KubeletConfiguration KubeProxyConfiguration";
 

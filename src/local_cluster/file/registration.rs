@@ -4,9 +4,9 @@ use api::validate::name;
 use apiserver::admission::node_restriction::is_forbidden_label;
 
 use super::flags::{Flag, Flags, Role};
-use super::item::{Item, is_among};
-use super::problem::{Problem, Result};
 use super::warnings::Warnings;
+use crate::state::document::item::{Item, is_among};
+use crate::state::document::problem::{Problem, Result};
 
 const LABELS: &str = "node-labels";
 pub(super) const TAINTS: &str = "register-with-taints";

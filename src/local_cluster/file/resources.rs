@@ -3,12 +3,12 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
-use super::item::Item;
-use super::problem::Result;
 use super::warnings::Warnings;
 use crate::local_cluster::addresses::{Protocol, Published};
 use crate::local_cluster::mounts;
 use crate::local_cluster::state::{Mount, Propagation, Size};
+use crate::state::document::item::Item;
+use crate::state::document::problem::Result;
 
 /// Where projects mount their registry logins. On a node, that directory is a link which a mount would displace.
 const KUBELET_LOGINS: &str = "/var/lib/kubelet/config.json";

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use super::item::{Item, is_among};
-use super::problem::{Problem, Result};
+use crate::state::document::item::{Item, is_among};
+use crate::state::document::problem::{Problem, Result};
 
 /// The flags and fields that protect something, each with the values at which nothing is lost without them.
 #[rustfmt::skip]

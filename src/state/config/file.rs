@@ -1,15 +1,19 @@
 //! The meaning of a config file: each key is checked against the flag of that name.
+//!
+//! Scalars keep their text, as on a command line: `1.10` and `0123` do not turn into numbers.
 
 use std::error::Error as _;
 use std::ffi::{OsStr, OsString};
+use std::fs::File;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::{Arg, ArgAction, Command, ValueHint};
 use serde_norway::Value;
 
-use super::yaml::{self, Entry};
 use super::{ID, flag_of};
+use crate::state::document::item::{Content, Item};
+use crate::state::document::yaml;
 
 /// A valid key, and the values of its flag. A switch that is off has none.
 #[derive(Debug)]
@@ -20,29 +24,41 @@ pub(super) struct Setting {
 
 /// Reads a file for the subcommand `name` of `root`: `up` or `join`.
 pub(super) fn read(path: &Path, root: &Command, name: &str) -> anyhow::Result<Vec<Setting>> {
+    let entries = entries(path)?;
+    let absolute =
+        std::path::absolute(path).with_context(|| format!("failed to find {}", path.display()))?;
+    let setting = |entry: Item| -> anyhow::Result<Setting> {
+        let values = flag(root, name, &entry.key)
+            .and_then(|arg| values(arg, &entry, osutil::fs::parent(&absolute)))
+            .with_context(|| format!("{}:{}", path.display(), entry.line))?;
+        let key = entry.key;
+        Ok(Setting { key, values })
+    };
+    entries.into_iter().map(setting).collect()
+}
+
+/// The entries of a file in their order, with unchecked keys and values.
+pub(super) fn entries(path: &Path) -> anyhow::Result<Vec<Item>> {
     let shown = path.display();
-    let failed = || format!("failed to read the config file {shown}");
-    let text = yaml::read(path).with_context(failed)?;
-    let entries =
-        yaml::parse(&text).with_context(|| format!("{shown} is not a valid config file"))?;
-    let absolute = std::path::absolute(path).with_context(failed)?;
-    let mut settings: Vec<Setting> = Vec::new();
-    for (key, entry) in entries {
-        let earlier = settings.iter().filter(|it| it.key == key).count();
-        let values = match earlier {
-            0 => flag(root, name, &key)
-                .and_then(|arg| values(arg, entry, osutil::fs::parent(&absolute))),
-            _ => Err(anyhow!(
-                "duplicate key {key:?}: keep one, with a list if the flag is repeatable"
-            )),
-        };
-        let values = values.with_context(|| match line_of(&text, &key, earlier) {
-            Some(line) => format!("{shown}:{line}"),
-            None => shown.to_string(),
-        })?;
-        settings.push(Setting { key, values });
-    }
-    Ok(settings)
+    let bytes = File::open(path).and_then(osutil::fs::read_settings);
+    let bytes = bytes.with_context(|| format!("failed to read the config file {shown}"))?;
+    let entries = yaml::read(&bytes).and_then(|documents| match &documents[..] {
+        [] => Ok(Vec::new()),
+        [root] => root.entries().map(<[Item]>::to_vec),
+        [_, second, ..] => {
+            Err(second.mistake("a second document begins here: repeat --config instead"))
+        }
+    });
+    entries.map_err(|problem| anyhow!("{shown}:{problem}"))
+}
+
+/// An entry's scalar, or those of its list. `None` if it has a mapping, or an empty or nested item.
+pub(super) fn texts(entry: &Item) -> Option<Vec<&str>> {
+    let items = entry.list().unwrap_or(std::slice::from_ref(entry));
+    let texts = items
+        .iter()
+        .map(|it| it.text().ok().filter(|_| !it.is_null()));
+    texts.collect()
 }
 
 /// The value that [`read`] turns back into these values of a flag.
@@ -104,7 +120,7 @@ fn flag<'a>(root: &'a Command, name: &str, key: &str) -> anyhow::Result<&'a Arg>
 }
 
 /// A relative path starts at `directory`, so that all commands find the same file.
-fn values(arg: &Arg, entry: Entry, directory: &Path) -> anyhow::Result<Vec<OsString>> {
+fn values(arg: &Arg, entry: &Item, directory: &Path) -> anyhow::Result<Vec<OsString>> {
     let key = arg.get_long().unwrap_or_default();
     let is_switch = !arg.get_action().takes_values();
     let expected = match (is_switch, is_list(arg)) {
@@ -112,31 +128,30 @@ fn values(arg: &Arg, entry: Entry, directory: &Path) -> anyhow::Result<Vec<OsStr
         (false, true) => "a string or a list of strings",
         (false, false) => "one value",
     };
-    let texts = match entry {
-        Entry::Scalar(text) if is_switch => {
+    let Some(texts) = texts(entry) else {
+        bail!("key {key:?} takes {expected}, not a mapping or an empty or nested item")
+    };
+    match (&entry.content, &texts[..]) {
+        (Content::Null, _) => ensure!(
+            is_list(arg),
+            "key {key:?} has no value: it takes {expected}"
+        ),
+        (Content::List(_), _) => ensure!(is_list(arg), "key {key:?} takes {expected}, not a list"),
+        (_, [text]) if is_switch => {
             return match text.trim().to_lowercase().as_str() {
                 "true" | "yes" | "on" => Ok(vec!["true".into()]),
                 "false" | "no" | "off" => Ok(Vec::new()),
                 _ => bail!("key {key:?} takes {expected}, not {text:?}"),
             };
         }
-        Entry::Scalar(text) => vec![text],
-        Entry::List(texts) if is_list(arg) => texts,
-        Entry::Empty if is_list(arg) => Vec::new(),
-        Entry::Empty => bail!("key {key:?} has no value: it takes {expected}"),
-        Entry::List(_) => bail!("key {key:?} takes {expected}, not a list"),
-        Entry::Nested => {
-            bail!("key {key:?} takes {expected}, not a mapping or an empty or nested item")
-        }
-    };
-    let value = |text: &String| -> anyhow::Result<OsString> {
-        // A block scalar ends with a line break.
-        let text = text.trim_end_matches('\n');
+        _ => {}
+    }
+    let value = |text: &str| -> anyhow::Result<OsString> {
         ensure!(
             !text.contains('\u{fffd}'),
             "key {key:?} is not UTF-8: save the file in that encoding"
         );
-        check(arg, text).map_err(|cause| anyhow!("invalid value for key {key:?}: {cause}"))?;
+        check(arg, text).with_context(|| format!("invalid value for key {key:?}"))?;
         if !is_path(arg) {
             return Ok(text.into());
         }
@@ -146,11 +161,11 @@ fn values(arg: &Arg, entry: Entry, directory: &Path) -> anyhow::Result<Vec<OsStr
         );
         Ok(directory.join(text).into())
     };
-    texts.iter().map(value).collect()
+    texts.into_iter().map(value).collect()
 }
 
 /// Runs the flag's own value parser. The message leaves the value out, as that may be a secret.
-fn check(arg: &Arg, text: &str) -> Result<(), String> {
+fn check(arg: &Arg, text: &str) -> anyhow::Result<()> {
     let alone = Arg::new("value")
         .long("value")
         .action(ArgAction::Append)
@@ -165,11 +180,11 @@ fn check(arg: &Arg, text: &str) -> Result<(), String> {
     };
     let choices = arg.get_possible_values();
     let choices: Vec<&str> = choices.iter().map(|choice| choice.get_name()).collect();
-    Err(match error.source() {
-        Some(cause) => cause.to_string(),
-        None if choices.is_empty() => "it is empty".to_owned(),
-        None => format!("expected one of {}", choices.join(", ")),
-    })
+    match error.source() {
+        Some(cause) => bail!("{cause}"),
+        None if choices.is_empty() => bail!("it is empty"),
+        None => bail!("expected one of {}", choices.join(", ")),
+    }
 }
 
 fn is_list(arg: &Arg) -> bool {
@@ -181,14 +196,4 @@ fn is_path(arg: &Arg) -> bool {
         arg.get_value_hint(),
         ValueHint::AnyPath | ValueHint::FilePath | ValueHint::DirPath
     )
-}
-
-/// The number of the line that has a key, skipping `earlier` occurrences.
-fn line_of(text: &str, key: &str, earlier: usize) -> Option<usize> {
-    let has_key = |line: &str| {
-        let (name, _) = line.split_once(':').unwrap_or_default();
-        name.trim().trim_matches(['"', '\'']) == key
-    };
-    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| has_key(line));
-    lines.nth(earlier).map(|(number, _)| number)
 }

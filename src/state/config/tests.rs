@@ -70,6 +70,13 @@ fn a_file_reads_the_same_however_it_is_written() {
             assert_eq!(found, "7443 true 1.10 a.example b.example", "{content:?}");
         }
     }
+    for text in ["0644", "no", "1e3", "2024_01"] {
+        let content = format!("node-name: {text}");
+        assert_eq!(
+            read("up --config FILE", content.as_bytes(), "node_name"),
+            text
+        );
+    }
     assert_eq!(read("up --config FILE", b"# nothing\n", "api_port"), "6443");
     assert_eq!(
         read("up --config FILE", b"no-node: false\ntls-san:", "no_node"),
@@ -113,7 +120,10 @@ fn a_mistake_is_reported_with_file_line_and_key() {
             "dataDir: x",
             ":1: unknown key \"dataDir\": the nearest valid key is \"data-dir\"",
         ),
-        ("tls-san: a\n\ntls-san: b", ":3: duplicate key \"tls-san\""),
+        (
+            "tls-san: a\n\ntls-san: b",
+            ":3: tls-san: line 1 has set it already",
+        ),
         (
             "api-port: many",
             ":1: invalid value for key \"api-port\": invalid digit",
@@ -135,11 +145,12 @@ fn a_mistake_is_reported_with_file_line_and_key() {
         ("data-dir: ~/x", ":1: key \"data-dir\" starts with ~"),
         ("server: x", ":1: key \"server\" is a flag of `pintle join`"),
         ("config: x", ":1: key \"config\" is not allowed"),
-        ("api-port=1", " is not a valid config file: expected lines"),
         (
-            "api-port: 1\n---\nno-node: true",
-            " is not a valid config file",
+            "no-node: true\n\tapi-port: 1",
+            ":2: invalid YAML: indent with spaces",
         ),
+        ("api-port=1", ":1: expected fields"),
+        ("api-port: 1\n---\nno-node: true", ":3: a second document"),
     ] {
         let error = read("up --config FILE", content.as_bytes(), "api_port");
         assert!(
@@ -171,7 +182,7 @@ fn a_file_beyond_the_limits_is_refused() {
     );
     for (content, expected) in [
         ("#".repeat(256 << 10), "smaller than 256 KiB"),
-        (aliases, "excessive aliasing"),
+        (aliases, "the aliases expand to too much"),
     ] {
         let error = read("up --config FILE", content.as_bytes(), "");
         assert!(error.contains(expected), "{error}");

@@ -17,6 +17,7 @@ use store::config::NoticeLevel;
 use unenforced::Warnings;
 
 pub(crate) use self::refused::refusal;
+use crate::state::document::yaml;
 
 /// Flags of kube-apiserver whose values add to Pintle's, which nodes and service accounts depend on.
 const ADDITIVE: [&str; 2] = ["enable-admission-plugins", "service-account-key-file"];
@@ -254,16 +255,16 @@ impl NodeArgs {
         })
     }
 
-    /// The content of the kubelet's `--config` file; null without one. It is read as YAML 1.2, so that a file of a released
-    /// version replaces the same flags.
-    fn kubelet_file(&self) -> anyhow::Result<serde_norway::Value> {
+    /// The content of the kubelet's `--config` file; null without one.
+    fn kubelet_file(&self) -> anyhow::Result<serde_json::Value> {
         let config = self.kubelet_arg.iter().find(|arg| arg.name == "config");
         let Some(path) = config.and_then(|arg| arg.value.as_deref()) else {
-            return Ok(serde_norway::Value::Null);
+            return Ok(serde_json::Value::Null);
         };
         let failed = || format!("--kubelet-arg: failed to read {path}");
-        let text = crate::state::config::read_text(path.as_ref()).with_context(failed)?;
-        serde_norway::from_str(&text).with_context(failed)
+        let bytes = std::fs::File::open(path).and_then(osutil::fs::read_settings);
+        let text = yaml::decode(&bytes.with_context(failed)?);
+        Ok(goyaml::read(text.as_bytes()).with_context(failed)?.value)
     }
 }
 
@@ -295,13 +296,13 @@ impl fmt::Display for RoleArg {
 }
 
 /// With `mergeDefaultEvictionSettings`, the flag that lays the file's hard thresholds over Pintle's defaults.
-fn merged_thresholds(own: &[String], file: &serde_norway::Value) -> Option<String> {
+fn merged_thresholds(own: &[String], file: &serde_json::Value) -> Option<String> {
     let mut flag = own
         .iter()
         .find(|it| name_of(it) == "eviction-hard")?
         .clone();
-    for (signal, threshold) in file["evictionHard"].as_mapping()? {
-        flag += &format!(",{}<{}", signal.as_str()?, threshold.as_str()?);
+    for (signal, threshold) in file["evictionHard"].as_object()? {
+        flag += &format!(",{signal}<{}", threshold.as_str()?);
     }
     file["mergeDefaultEvictionSettings"]
         .as_bool()?

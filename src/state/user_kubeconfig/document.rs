@@ -3,6 +3,8 @@
 
 use serde_json::{Value, json};
 
+use crate::state::document::yaml;
+
 /// The lists of named entries.
 const LISTS: [&str; 3] = ["clusters", "contexts", "users"];
 /// What the names of Pintle's clusters and users begin with.
@@ -13,8 +15,10 @@ pub(super) const PREFIX: &str = "pintle-";
 pub(crate) enum Invalid {
     #[error(transparent)]
     Syntax(#[from] goyaml::Error),
-    #[error(transparent)]
-    Ambiguous(#[from] serde_norway::Error),
+    #[error("{0}")]
+    DuplicateKey(String),
+    #[error("line {0}: a second document begins here, which kubectl ignores")]
+    SecondDocument(usize),
     #[error("it is not a mapping of kind Config")]
     Kind,
     #[error("`{0}` is not a list of named entries")]
@@ -36,9 +40,15 @@ pub(super) struct Document(Value);
 impl Document {
     /// An empty text is an empty kubeconfig.
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, Invalid> {
-        let mut root = goyaml::read(bytes)?.value;
+        let read = goyaml::read(bytes)?;
         // kubectl ignores a second document and the first of two equal keys, which a rewrite would lose.
-        serde_norway::from_str::<serde_norway::Value>(&crate::state::config::decode(bytes))?;
+        if let Some(message) = read.duplicates.into_iter().next() {
+            return Err(Invalid::DuplicateKey(message));
+        }
+        if let Some(line) = yaml::first_ignored_line(&yaml::decode(bytes)) {
+            return Err(Invalid::SecondDocument(line));
+        }
+        let mut root = read.value;
         if root.is_null() {
             root = json!({"apiVersion": "v1", "kind": "Config"});
         }

@@ -75,6 +75,8 @@ fn a_damaged_file_or_a_foreign_context_is_refused_and_left_alone() {
         "kind: Pod",
         "users: []\nusers: []",
         "users: []\n---\nusers: []",
+        "  users: []\nclusters: []",
+        "{\"users\": []}\n{\"clusters\": []}",
         OTHERS,
     ] {
         let (directory, file) = file_with(text);

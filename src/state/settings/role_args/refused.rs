@@ -75,24 +75,14 @@ pub(crate) fn refusal(role: &str, name: &str) -> Option<&'static str> {
 }
 
 /// Fails on the first field of the kubelet's `--config` file that cannot be honored here.
-pub(super) fn check_kubelet_file(file: &serde_norway::Value) -> anyhow::Result<()> {
+pub(super) fn check_kubelet_file(file: &serde_json::Value) -> anyhow::Result<()> {
     // Generated files spell out the defaults.
-    let is_set = |value: &serde_norway::Value| {
-        !value.is_null() && value.as_str() != Some("") && !is_true(value)
+    let is_set = |value: &serde_json::Value| {
+        !value.is_null() && value.as_str() != Some("") && value.as_bool() != Some(true)
     };
     let mut fields = KUBELET_FIELDS.iter();
     match fields.find(|field| file.get(**field).is_some_and(is_set)) {
         Some(field) => bail!("--kubelet-arg: config field {field} is set by Pintle: remove it"),
         None => Ok(()),
-    }
-}
-
-/// Whether a value is `true`, or a word such as `yes` that the kubelet reads as that.
-fn is_true(value: &serde_norway::Value) -> bool {
-    match value.as_str() {
-        Some(word) => {
-            goyaml::read(word.as_bytes()).is_ok_and(|it| it.value.as_bool() == Some(true))
-        }
-        None => value.as_bool() == Some(true),
     }
 }

@@ -8,12 +8,38 @@ use super::item::{Content, Item};
 use super::problem::{Problem, Result};
 
 /// Bounds the recursion.
-pub(super) const DEPTH_MAX: usize = 32;
+pub(crate) const DEPTH_MAX: usize = 32;
 /// The bytes that aliases may expand to.
 const ALIASED_BYTES_MAX: usize = 4 << 20;
 
+/// Reads the documents of a file, without the empty ones.
+pub(crate) fn read(bytes: &[u8]) -> Result<Vec<Item>> {
+    let (text, first_line) = (decode(bytes), 1);
+    documents(&Item::new("", 1, Content::Block { text, first_line }))
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte-order mark. Invalid bytes, which are harmless in comments, become U+FFFD.
+pub(crate) fn decode(bytes: &[u8]) -> String {
+    let (text, ..) = encoding_rs::UTF_8.decode(bytes);
+    text.replace("\r\n", "\n").replace('\r', "\n")
+}
+
+/// The first line, from 1, that a reader of one document skips: after a marker, or after the root has ended.
+pub(crate) fn first_ignored_line(text: &str) -> Option<usize> {
+    let lines = Vec::from_iter(text.lines());
+    let end = document_length(&lines);
+    let mut content = (1..)
+        .zip(lines)
+        .filter(|(_, line)| has_content(line) && !is_marker(line));
+    let (start, first) = content.clone().next()?;
+    let ends_root = |line: &str| indentation(line) < indentation(first) || line.starts_with('{');
+    let ignored =
+        content.find(|(number, line)| *number > end || (*number > start && ends_root(line)));
+    ignored.map(|(number, _)| number)
+}
+
 /// Reads the documents in a text, without the empty ones.
-pub(super) fn documents(source: &Item) -> Result<Vec<Item>> {
+pub(crate) fn documents(source: &Item) -> Result<Vec<Item>> {
     let lines: Vec<&str> = source.text()?.lines().collect();
     let mut documents = Vec::new();
     let mut start = 0;
@@ -54,6 +80,14 @@ fn document_length(lines: &[&str]) -> usize {
 
 fn has_content(line: &str) -> bool {
     !line.trim().is_empty() && !line.trim().starts_with(['#', '%'])
+}
+
+fn is_marker(line: &str) -> bool {
+    line.starts_with("---") || line.starts_with("...")
+}
+
+fn indentation(line: &str) -> usize {
+    line.len() - line.trim_start().len()
 }
 
 struct Reader<'a> {
@@ -137,6 +171,7 @@ impl Reader<'_> {
     fn mapping(&mut self, depth: usize) -> Result<Content> {
         let mut entries: Vec<Item> = Vec::new();
         let mut merged = Vec::new();
+        let mut lines = HashMap::new();
         while let Some(key) = self.item("", depth)? {
             let Some(mut entry) = self.item(key.text()?, depth)? else {
                 break;
@@ -146,14 +181,14 @@ impl Reader<'_> {
                 for mapping in entry.list().unwrap_or(std::slice::from_ref(&entry)) {
                     merged.extend_from_slice(mapping.entries()?);
                 }
-            } else if let Some(first) = entries.iter().find(|it| it.key == entry.key) {
-                return Err(entry.mistake(format_args!("line {} has set it already", first.line)));
+            } else if let Some(first) = lines.insert(entry.key.clone(), entry.line) {
+                return Err(entry.mistake(format_args!("line {first} has set it already")));
             } else {
                 entries.push(entry);
             }
         }
         for entry in merged {
-            if entries.iter().all(|it| it.key != entry.key) {
+            if lines.insert(entry.key.clone(), entry.line).is_none() {
                 entries.push(entry);
             }
         }
@@ -176,8 +211,6 @@ impl Reader<'_> {
 
     /// Refuses a line that is indented less than the first. The parser takes it for the end of the document.
     fn check_indentation(&self, root: &Item) -> Result<()> {
-        let indentation = |line: &str| line.len() - line.trim_start().len();
-        let is_marker = |line: &str| line.starts_with("---") || line.starts_with("...");
         let lines = self.lines.iter().enumerate().skip(self.start);
         let mut lines = lines.filter(|(_, line)| has_content(line) && !is_marker(line));
         let first = lines.next().map_or("", |(_, line)| *line);

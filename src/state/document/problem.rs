@@ -1,20 +1,20 @@
-//! What is wrong with a cluster file, or has no effect.
+//! What is wrong with a document, or has no effect.
 
 use std::fmt::Display;
 
 /// A mistake or a warning.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[error("{line}: {message}")]
-pub(super) struct Problem {
+pub(crate) struct Problem {
     /// Counted from 1.
-    pub(super) line: usize,
-    pub(super) message: String,
+    pub(crate) line: usize,
+    pub(crate) message: String,
 }
 
-pub(super) type Result<T> = std::result::Result<T, Problem>;
+pub(crate) type Result<T> = std::result::Result<T, Problem>;
 
 impl Problem {
-    pub(super) fn new(line: usize, message: impl Display) -> Self {
+    pub(crate) fn new(line: usize, message: impl Display) -> Self {
         Self {
             line,
             message: message.to_string(),

@@ -10,15 +10,15 @@ use super::problem::{Problem, Result};
 const LIKENESS_MIN: f64 = 0.6;
 
 #[derive(Clone, Debug)]
-pub(super) struct Item {
+pub(crate) struct Item {
     /// Its key, or that of the list which it is in.
-    pub(super) key: String,
-    pub(super) line: usize,
-    pub(super) content: Content,
+    pub(crate) key: String,
+    pub(crate) line: usize,
+    pub(crate) content: Content,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Content {
+pub(crate) enum Content {
     Null,
     Text(String),
     /// A literal block scalar, whose lines are lines of the file.
@@ -31,7 +31,7 @@ pub(super) enum Content {
 }
 
 impl Item {
-    pub(super) fn new(key: &str, line: usize, content: Content) -> Self {
+    pub(crate) fn new(key: &str, line: usize, content: Content) -> Self {
         Self {
             key: key.to_owned(),
             line,
@@ -39,19 +39,19 @@ impl Item {
         }
     }
 
-    pub(super) fn mistake(&self, cause: impl Display) -> Problem {
+    pub(crate) fn mistake(&self, cause: impl Display) -> Problem {
         if self.key.is_empty() {
             return Problem::new(self.line, cause);
         }
         Problem::new(self.line, format_args!("{}: {cause}", self.key))
     }
 
-    pub(super) fn is_null(&self) -> bool {
+    pub(crate) fn is_null(&self) -> bool {
         matches!(self.content, Content::Null)
     }
 
     /// Compares all but the lines.
-    pub(super) fn has_same_value(&self, other: &Self) -> bool {
+    pub(crate) fn has_same_value(&self, other: &Self) -> bool {
         let mut pairs = self.children().iter().zip(other.children());
         self.key == other.key
             && self.text().ok() == other.text().ok()
@@ -60,21 +60,21 @@ impl Item {
     }
 
     /// The items of a list or the entries of a mapping. A scalar has none.
-    pub(super) fn children(&self) -> &[Self] {
+    pub(crate) fn children(&self) -> &[Self] {
         match &self.content {
             Content::List(children) | Content::Map(children) => children,
             _ => &[],
         }
     }
 
-    pub(super) fn list(&self) -> Result<&[Self]> {
+    pub(crate) fn list(&self) -> Result<&[Self]> {
         match self.content {
             Content::List(_) | Content::Null => Ok(self.children()),
             _ => Err(self.mistake("expected a list, whose items begin with `- `")),
         }
     }
 
-    pub(super) fn entries(&self) -> Result<&[Self]> {
+    pub(crate) fn entries(&self) -> Result<&[Self]> {
         match self.content {
             Content::Map(_) | Content::Null => Ok(self.children()),
             _ => Err(self.mistake("expected fields, each as `name: value`")),
@@ -82,7 +82,7 @@ impl Item {
     }
 
     /// Checks that this is a mapping with only the `known` keys, which are separated by spaces.
-    pub(super) fn check_fields(&self, known: &str) -> Result<()> {
+    pub(crate) fn check_fields(&self, known: &str) -> Result<()> {
         let mut entries = self.entries()?.iter();
         let Some(unknown) = entries.find(|it| !is_among(&it.key, known)) else {
             return Ok(());
@@ -103,19 +103,19 @@ impl Item {
     }
 
     /// A field, unless it is missing, null or an empty string.
-    pub(super) fn get(&self, key: &str) -> Option<&Self> {
+    pub(crate) fn get(&self, key: &str) -> Option<&Self> {
         let field = self.entries().ok()?.iter().find(|it| it.key == key);
         field.filter(|it| it.text() != Ok(""))
     }
 
-    pub(super) fn require(&self, key: &str) -> Result<&Self> {
+    pub(crate) fn require(&self, key: &str) -> Result<&Self> {
         self.entries()?;
         self.get(key)
             .ok_or_else(|| self.mistake(format_args!("the field {key} is missing")))
     }
 
     /// The value of an optional field.
-    pub(super) fn read<T>(
+    pub(crate) fn read<T>(
         &self,
         key: &str,
         read: impl Fn(&Self) -> Result<T>,
@@ -124,21 +124,21 @@ impl Item {
     }
 
     /// The items of an optional field.
-    pub(super) fn list_at(&self, key: &str) -> Result<&[Self]> {
+    pub(crate) fn list_at(&self, key: &str) -> Result<&[Self]> {
         self.get(key).map_or(Ok(&[]), Self::list)
     }
 
     /// The entries of an optional field.
-    pub(super) fn entries_at(&self, key: &str) -> Result<&[Self]> {
+    pub(crate) fn entries_at(&self, key: &str) -> Result<&[Self]> {
         self.get(key).map_or(Ok(&[]), Self::entries)
     }
 
     /// Whether an optional field is true.
-    pub(super) fn is_on(&self, key: &str) -> Result<bool> {
+    pub(crate) fn is_on(&self, key: &str) -> Result<bool> {
         self.get(key).map_or(Ok(false), Self::boolean)
     }
 
-    pub(super) fn text(&self) -> Result<&str> {
+    pub(crate) fn text(&self) -> Result<&str> {
         match &self.content {
             Content::Null => Ok(""),
             Content::Text(text) | Content::Block { text, .. } => Ok(text.trim_end_matches('\n')),
@@ -147,18 +147,18 @@ impl Item {
     }
 
     /// The line of the file that has a line of this text, which is counted from 0.
-    pub(super) fn line_within(&self, index: usize) -> usize {
+    pub(crate) fn line_within(&self, index: usize) -> usize {
         match self.content {
             Content::Block { first_line, .. } => first_line + index,
             _ => self.line,
         }
     }
 
-    pub(super) fn parse<T: FromStr<Err: Display>>(&self) -> Result<T> {
+    pub(crate) fn parse<T: FromStr<Err: Display>>(&self) -> Result<T> {
         self.parse_with(str::parse)
     }
 
-    pub(super) fn parse_with<T, E: Display>(
+    pub(crate) fn parse_with<T, E: Display>(
         &self,
         parse: impl Fn(&str) -> std::result::Result<T, E>,
     ) -> Result<T> {
@@ -166,7 +166,7 @@ impl Item {
         parse(text).map_err(|error| self.mistake(format_args!("invalid value {text:?}: {error}")))
     }
 
-    pub(super) fn boolean(&self) -> Result<bool> {
+    pub(crate) fn boolean(&self) -> Result<bool> {
         self.parse_with(|text| match text.to_lowercase().as_str() {
             "true" | "yes" | "y" | "on" => Ok(true),
             "false" | "no" | "n" | "off" => Ok(false),
@@ -175,7 +175,7 @@ impl Item {
     }
 
     /// The one of the `choices` that this is, in any case. They are separated by spaces.
-    pub(super) fn one_of(&self, choices: &'static str) -> Result<&'static str> {
+    pub(crate) fn one_of(&self, choices: &'static str) -> Result<&'static str> {
         self.parse_with(|text| {
             let found = choices.split(' ').find(|it| it.eq_ignore_ascii_case(text));
             found.ok_or_else(|| format!("expected {}", choices.replace(' ', " or ")))
@@ -184,6 +184,6 @@ impl Item {
 }
 
 /// Whether a word is in a list that is separated by spaces.
-pub(super) fn is_among(word: &str, list: &str) -> bool {
+pub(crate) fn is_among(word: &str, list: &str) -> bool {
     list.split(' ').any(|it| it == word)
 }
