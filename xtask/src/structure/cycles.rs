@@ -22,7 +22,7 @@ pub(super) fn find(imports: &[Import], parent: &[String]) -> Vec<String> {
 pub(super) fn largest(imports: &[Import]) -> Vec<String> {
     let ancestors = imports
         .iter()
-        .flat_map(|it| (0..it.from.len()).map(|depth| &it.from[..depth]));
+        .flat_map(|it| (0..it.from.len()).map(move |depth| &it.from[..depth]));
     let groups = BTreeSet::from_iter(ancestors)
         .into_iter()
         .map(|parent| largest_in(&graph(imports, parent)));
