@@ -339,15 +339,9 @@ impl Server {
         let user = self
             .impersonated(user, &info, &query, &parts.headers)
             .await?;
-        let _permit = match self
-            .enter(
-                (&parts.method, &info, &query),
-                &user,
-                node.as_deref(),
-                &mut findings.schema,
-            )
-            .await
-        {
+        let request = (&parts.method, &info, &query);
+        let schema = &mut findings.schema;
+        let _permit = match self.enter(request, &user, node.as_deref(), schema).await {
             Ok(permit) => permit,
             Err(retry_after) => {
                 let labels = self.request_labels(&parts, &query, &info);
@@ -374,32 +368,7 @@ impl Server {
             return Box::pin(responding).await;
         }
         if !info.is_resource {
-            if let Some((name, check)) = crate::health::named(&info.path) {
-                let mut response = Box::pin(health::respond(self, name, check, &query)).await?;
-                health::add_node_headers(self, &user, &mut response);
-                return Ok(response);
-            }
-            if matches!(&*info.path, "/metrics" | "/metrics/slis") {
-                return self.scrape(&info.path, &query).await;
-            }
-            if let Some(published) = &self.shared.gate.published
-                && let Some(found) = published.respond(&parts)
-            {
-                return Ok(found);
-            }
-            if let Some(dump) = self.dump_flow_control(&info, &query) {
-                return Ok(dump);
-            }
-            if index::is_index(&info.path) {
-                return Ok(index::respond(
-                    &served,
-                    self.shared.gate.published.is_some(),
-                ));
-            }
-            if swagger::is_aggregated(&served, &info.path) {
-                return swagger::respond(&self.cache, &served, &parts.headers).await;
-            }
-            return documents::respond(&served, &parts, &info);
+            return Box::pin(self.serve_path(&user, &parts, &info, &query, &served)).await;
         }
         let switches = &self.shared.runtime_config;
         if !switches.is_enabled(&info.group, &info.version, &info.resource) {
@@ -412,40 +381,12 @@ impl Server {
             _ => return documents::not_found(&served, &info.group),
         };
         route::check(&info, &parts, &endpoint, warnings)?;
-        let part = endpoint.subresource(&info.subresource);
-        if part.is_some() && connect::is_proxied(&info.resource, &info.subresource) {
-            if info.verb == "get" && connect::is_stream(&info.resource, &info.subresource) {
-                // Browsers open streams by GET, but read access must not allow running commands.
-                let creating = Info {
-                    verb: "create",
-                    ..info.clone()
-                };
-                self.authorize(&user, &creating, &query).await?;
-            }
-            let (headers, shared) = (http::HeaderMap::new(), self.shared.clone());
-            let mut ctx = request_context(info, query, user, endpoint, headers, shared)?;
-            Box::pin(outdated::check_proxied(&self.cache, &ctx)).await?;
-            if ctx.info.subresource != "log" {
-                let admitted = Box::pin(admit::connect(&self.cache, &ctx)).await;
-                warnings.append(ctx.warnings.get_mut());
-                ctx.query = admitted?.unwrap_or(ctx.query);
-            }
-            let request = connect::Request {
-                info: &ctx.info,
-                query: &ctx.query,
-                parts,
-            };
-            let responding = connect::handle(&self.cache, &self.shared.kubelets, request, body);
-            return Box::pin(responding).await;
+        let is_served = endpoint.subresource(&info.subresource).is_some();
+        if is_served && connect::is_proxied(&info.resource, &info.subresource) {
+            let request = (user, info, query);
+            return Box::pin(self.proxy(request, endpoint, parts, body, warnings)).await;
         }
-        let ctx = Arc::new(request_context(
-            info,
-            query,
-            user,
-            endpoint,
-            parts.headers,
-            self.shared.clone(),
-        )?);
+        let ctx = Arc::new(self.context(info, query, user, endpoint, parts.headers)?);
         let is_large = AtomicBool::new(false);
         // Boxed, so that a request that still waits in the filters does not hold the memory of the largest verb.
         let mut verb = Box::pin(self.verb(&ctx, body, &is_large));
@@ -459,6 +400,97 @@ impl Server {
             Some(is_revoked) => Ok(outcome?.map(|body| revocation::until(is_revoked, body))),
             None => outcome,
         }
+    }
+
+    /// Serves a path that names no resource, such as `/healthz` or a discovery document.
+    async fn serve_path(
+        &self,
+        user: &User,
+        parts: &Parts,
+        info: &Info,
+        query: &Query,
+        served: &Arc<Served>,
+    ) -> Result<Response<Body>> {
+        if let Some((name, check)) = crate::health::named(&info.path) {
+            let mut response = Box::pin(health::respond(self, name, check, query)).await?;
+            health::add_node_headers(self, user, &mut response);
+            return Ok(response);
+        }
+        if matches!(&*info.path, "/metrics" | "/metrics/slis") {
+            return self.scrape(&info.path, query).await;
+        }
+        if let Some(published) = &self.shared.gate.published
+            && let Some(found) = published.respond(parts)
+        {
+            return Ok(found);
+        }
+        if let Some(dump) = self.dump_flow_control(info, query) {
+            return Ok(dump);
+        }
+        if index::is_index(&info.path) {
+            return Ok(index::respond(served, self.shared.gate.published.is_some()));
+        }
+        if swagger::is_aggregated(served, &info.path) {
+            return swagger::respond(&self.cache, served, &parts.headers).await;
+        }
+        documents::respond(served, parts, info)
+    }
+
+    /// Serves a subresource that is proxied to a kubelet, a pod or a Service.
+    async fn proxy(
+        &self,
+        (user, info, query): (User, Info, Query),
+        endpoint: Arc<ServedResource>,
+        parts: Parts,
+        body: &mut RequestBody,
+        warnings: &mut Vec<String>,
+    ) -> Result<Response<Body>> {
+        if info.verb == "get" && connect::is_stream(&info.resource, &info.subresource) {
+            // Browsers open streams by GET, but read access must not allow running commands.
+            let creating = Info {
+                verb: "create",
+                ..info.clone()
+            };
+            self.authorize(&user, &creating, &query).await?;
+        }
+        let mut ctx = self.context(info, query, user, endpoint, http::HeaderMap::new())?;
+        outdated::check_proxied(&self.cache, &ctx).await?;
+        if ctx.info.subresource != "log" {
+            let admitted = admit::connect(&self.cache, &ctx).await;
+            warnings.append(ctx.warnings.get_mut());
+            ctx.query = admitted?.unwrap_or(ctx.query);
+        }
+        let request = connect::Request {
+            info: &ctx.info,
+            query: &ctx.query,
+            parts,
+        };
+        connect::handle(&self.cache, &self.shared.kubelets, request, body).await
+    }
+
+    fn context(
+        &self,
+        info: Info,
+        query: Query,
+        user: User,
+        endpoint: Arc<ServedResource>,
+        headers: http::HeaderMap,
+    ) -> Result<RequestContext> {
+        let part = endpoint.subresource(&info.subresource).cloned();
+        let accepted = route::negotiate(&info, &headers, &endpoint)?;
+        Ok(RequestContext {
+            info,
+            query,
+            user,
+            endpoint,
+            part,
+            accepted,
+            headers,
+            now: Timestamp::now(),
+            warnings: parking_lot::Mutex::default(),
+            shared: self.shared.clone(),
+            own_verbs: own::VERBS,
+        })
     }
 
     /// Serves `/metrics` and `/metrics/slis`.
@@ -610,29 +642,4 @@ fn stored_size(cache: &Cache, ctx: &RequestContext) -> usize {
     }
     let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
     entry.map_or(0, |entry| entry.size())
-}
-
-fn request_context(
-    info: Info,
-    query: Query,
-    user: User,
-    endpoint: Arc<ServedResource>,
-    headers: http::HeaderMap,
-    shared: Arc<Shared>,
-) -> Result<RequestContext> {
-    let part = endpoint.subresource(&info.subresource).cloned();
-    let accepted = route::negotiate(&info, &headers, &endpoint)?;
-    Ok(RequestContext {
-        info,
-        query,
-        user,
-        endpoint,
-        part,
-        accepted,
-        headers,
-        now: Timestamp::now(),
-        warnings: parking_lot::Mutex::default(),
-        shared,
-        own_verbs: own::VERBS,
-    })
 }

@@ -152,6 +152,18 @@ struct Watch<F> {
     is_over: bool,
 }
 
+/// The fields of a [`Watch`] that depend on where it begins.
+#[derive(Default)]
+struct Start {
+    direct: Option<Box<Direct>>,
+    resumable: Option<Resumable>,
+    initial: VecDeque<Object>,
+    held: Option<Held>,
+    unread: Option<Pages>,
+    initial_end: Option<i64>,
+    too_old: Option<Expired>,
+}
+
 /// Begins to watch a collection.
 ///
 /// # Errors
@@ -165,6 +177,70 @@ pub(crate) async fn watch<F: Framer>(
     timeout: Duration,
     stop: signal::Receiver<bool>,
 ) -> Result<impl Stream<Item = Bytes> + Send + use<F>> {
+    let (mut cursor, mut start) = begin(cache, ctx, options, &selector).await?;
+    let definition = Definition::of(ctx);
+    if definition.is_retired() {
+        // The objects and the cursor may already be those of the next definition.
+        start.initial.clear();
+        start.initial_end = None;
+        start.resumable = None;
+        start.too_old = Some(Expired {
+            asked: cursor.reached(0),
+            oldest: cache.revision(),
+        });
+    }
+    let mut end = Instant::now() + timeout.min(MAX_TIMEOUT);
+    if start.resumable.is_some() {
+        end = pacing::align(end);
+    }
+    let mut next_bookmark = Instant::now() + BOOKMARK_INTERVAL;
+    let key = selector.only(ctx.endpoint.namespaced).map(FieldValue::key);
+    if let Some(field) = key.or_else(|| selector.indexed_field(ctx)) {
+        cursor.narrow(field);
+        if start.resumable.is_some() {
+            // Its token is enough to resume it.
+            next_bookmark = end;
+        }
+    }
+    let pacer = Pacer::new(Pace::of(&ctx.user, &ctx.info, start.resumable.is_some()));
+    // Boxed, since the stream would otherwise have space for two copies.
+    let watch = Box::new(Watch {
+        cache: cache.clone(),
+        selector,
+        converter: EventConverter::of(ctx),
+        framer,
+        cursor,
+        direct: start.direct,
+        definition,
+        resumable: start.resumable,
+        pacer,
+        outbox: Outbox::default(),
+        initial: start.initial,
+        held: start.held,
+        unread: start.unread,
+        initial_end: start.initial_end,
+        bookmarks: options.bookmarks,
+        next_bookmark,
+        end,
+        stop,
+        too_old: start.too_old,
+        is_over: false,
+    });
+    let confirmation = watch.resumable.as_ref().map(Resumable::frame);
+    let frames = stream::unfold(watch, |mut watch| async {
+        let frames = watch.next().await?;
+        Some((frames, watch))
+    });
+    Ok(stream::iter(confirmation).chain(frames))
+}
+
+/// Finds where a watch begins: after a list of the store, after a snapshot of the cache, or at a requested revision.
+async fn begin(
+    cache: &Arc<Cache>,
+    ctx: &RequestContext,
+    options: &ListOptions,
+    selector: &Selector,
+) -> Result<(Cursor, Start)> {
     let bucket = cache.bucket(&ctx.endpoint.folder);
     let wants_initial = match (options.initial, options.version) {
         (Some(initial), _) => initial,
@@ -173,18 +249,12 @@ pub(crate) async fn watch<F: Framer>(
         (None, _) => false,
     };
     let has_initial_end = options.initial == Some(true) && options.bookmarks;
-    let mut initial = VecDeque::new();
-    let mut initial_end = None;
-    let mut held = None;
-    let mut unread = None;
-    let mut direct = None;
-    let mut too_old = None;
-    let mut resumable = None;
     let uncached = match options.version {
         Version::NotOlder(_) | Version::Exact(_) if !wants_initial => None,
         version => freshness::uncached(cache, ctx, version).await?,
     };
-    let mut cursor = if let Some(revision) = uncached.filter(|_| wants_initial) {
+    let mut start = Start::default();
+    let cursor = if let Some(revision) = uncached.filter(|_| wants_initial) {
         cache.filled().await;
         let revision = revision.max(cache.revision());
         let cursor = bucket.follow(revision);
@@ -195,30 +265,32 @@ pub(crate) async fn watch<F: Framer>(
             next: String::new(),
             ..options.clone()
         };
-        let page = Box::pin(read_page(cache, ctx, &listing, &selector)).await?;
+        let page = Box::pin(read_page(cache, ctx, &listing, selector)).await?;
         if !page.next.is_empty() {
-            unread = Some(later_pages(cache, ctx, &selector, &page));
+            start.unread = Some(later_pages(cache, ctx, selector, &page));
         }
-        initial.extend(page.items);
-        held = page.held;
-        direct = Direct::after(cache, ctx, &selector, revision);
-        initial_end = has_initial_end.then_some(revision);
+        start.initial.extend(page.items);
+        start.held = page.held;
+        start.direct = Direct::after(cache, ctx, selector, revision);
+        start.initial_end = has_initial_end.then_some(revision);
         cursor
     } else if wants_initial {
         let (snapshot, prefix) = selector.candidates(cache, ctx);
         let all = snapshot.range(&prefix, "");
         if let Some(converter) = convert::converter(ctx) {
             let all = all.filter_map(Object::as_plain).cloned().collect();
-            let matching = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
-            initial.extend(Box::pin(matching).await?.into_iter().map(Object::Plain));
+            let matching = convert::matching(cache, ctx, converter, selector, all, usize::MAX);
+            start
+                .initial
+                .extend(Box::pin(matching).await?.into_iter().map(Object::Plain));
         } else {
             let is_everything = selector.is_everything();
             let matching = all.filter(|it| is_everything || selector.matches_object(it));
-            initial.extend(matching.cloned());
+            start.initial.extend(matching.cloned());
         }
-        initial.shrink_to_fit();
-        held = Some(reserve(ctx, initial.len())?);
-        initial_end = has_initial_end.then_some(snapshot.revision);
+        start.initial.shrink_to_fit();
+        start.held = Some(reserve(ctx, start.initial.len())?);
+        start.initial_end = has_initial_end.then_some(snapshot.revision);
         bucket.follow_on(&snapshot)
     } else {
         let from = match options.version {
@@ -226,76 +298,23 @@ pub(crate) async fn watch<F: Framer>(
             Version::Latest | Version::Any => uncached.unwrap_or_else(|| cache.revision()),
         };
         cache.filled().await;
-        direct = Direct::after(cache, ctx, &selector, from);
-        if direct.is_some() {
+        start.direct = Direct::after(cache, ctx, selector, from);
+        if start.direct.is_some() {
             bucket.follow_on(&cache.snapshot(&ctx.endpoint.folder))
         } else if let Some(request) = resume::Request::parse(ctx)? {
-            let started = Resumable::start(cache, ctx, options, &selector, request, from);
+            let started = Resumable::start(cache, ctx, options, selector, request, from);
             let (state, cursor) = Box::pin(started).await?;
-            resumable = Some(state);
+            start.resumable = Some(state);
             cursor
         } else {
             // An ERROR event and not an HTTP status, as in Kubernetes: some clients list again only after the event.
             bucket.follow(from).unwrap_or_else(|expired| {
-                too_old = Some(expired);
+                start.too_old = Some(expired);
                 bucket.follow_on(&cache.snapshot(&ctx.endpoint.folder))
             })
         }
     };
-    let definition = Definition::of(ctx);
-    if definition.is_retired() {
-        // The objects and the cursor may already be those of the next definition.
-        initial.clear();
-        initial_end = None;
-        resumable = None;
-        too_old = Some(Expired {
-            asked: cursor.reached(0),
-            oldest: cache.revision(),
-        });
-    }
-    let mut end = Instant::now() + timeout.min(MAX_TIMEOUT);
-    if resumable.is_some() {
-        end = pacing::align(end);
-    }
-    let mut next_bookmark = Instant::now() + BOOKMARK_INTERVAL;
-    let key = selector.only(ctx.endpoint.namespaced).map(FieldValue::key);
-    if let Some(field) = key.or_else(|| selector.indexed_field(ctx)) {
-        cursor.narrow(field);
-        if resumable.is_some() {
-            // Its token is enough to resume it.
-            next_bookmark = end;
-        }
-    }
-    let pacer = Pacer::new(Pace::of(&ctx.user, &ctx.info, resumable.is_some()));
-    // Boxed, since the stream would otherwise have space for two copies.
-    let watch = Box::new(Watch {
-        cache: cache.clone(),
-        selector,
-        converter: EventConverter::of(ctx),
-        framer,
-        cursor,
-        direct,
-        definition,
-        resumable,
-        pacer,
-        outbox: Outbox::default(),
-        initial,
-        held,
-        unread,
-        initial_end,
-        bookmarks: options.bookmarks,
-        next_bookmark,
-        end,
-        stop,
-        too_old,
-        is_over: false,
-    });
-    let confirmation = watch.resumable.as_ref().map(Resumable::frame);
-    let frames = stream::unfold(watch, |mut watch| async {
-        let frames = watch.next().await?;
-        Some((frames, watch))
-    });
-    Ok(stream::iter(confirmation).chain(frames))
+    Ok((cursor, start))
 }
 
 impl<F: Framer> Watch<F> {
