@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{Either, join_all};
-use prometheus::{IntCounter, IntCounterVec, Opts, Registry};
+use prometheus::{IntCounter, IntCounterVec};
 use serde_json::Value;
 
 use self::backend::{Backend, Output};
@@ -34,6 +34,7 @@ use crate::authn::User;
 use crate::config_file::ConfigError;
 use crate::fault::{Result, Status};
 use crate::flags::audit::AuditFlags;
+use crate::metric_table::MetricTable;
 
 /// How long shutdown waits for buffered events to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,7 +56,7 @@ impl Auditor {
     /// Loads the policy and starts the backends. Returns `None` unless there are both.
     pub(crate) fn new(
         flags: &AuditFlags,
-        registry: &Registry,
+        metrics: &MetricTable,
     ) -> std::result::Result<Option<Self>, Box<dyn std::error::Error + Send + Sync>> {
         let policy = flags.policy_file().map(Policy::load).transpose();
         let policy =
@@ -63,21 +64,8 @@ impl Auditor {
         let Some(policy) = policy.filter(|_| flags.has_backend()) else {
             return Ok(None);
         };
-        let counters = |name: &str, help: &str, label: &str| {
-            let counters = IntCounterVec::new(Opts::new(name, help), &[label])?;
-            registry.register(Box::new(counters.clone()))?;
-            prometheus::Result::Ok(counters)
-        };
-        let counter = |name: &str, help: &str| {
-            let counter = IntCounter::new(name, help)?;
-            registry.register(Box::new(counter.clone()))?;
-            prometheus::Result::Ok(counter)
-        };
-        let lost = counters(
-            "apiserver_audit_error_total",
-            "Audit events that were lost, by backend.",
-            "plugin",
-        )?;
+        let help = "Audit events that were lost, by backend.";
+        let lost = metrics.counters("apiserver_audit_error_total", &["plugin"], help);
         let mut backends = Vec::new();
         if let Some(path) = flags.log_path() {
             let output = Output::log(path, flags)?;
@@ -90,19 +78,19 @@ impl Auditor {
         Ok(Some(Self {
             policy,
             backends,
-            events: counter(
+            events: metrics.counter(
                 "apiserver_audit_event_total",
                 "Audit events sent to the backends.",
-            )?,
-            levels: counters(
+            ),
+            levels: metrics.counters(
                 "apiserver_audit_level_total",
+                &["level"],
                 "Requests by the level that the audit policy gave them.",
-                "level",
-            )?,
-            rejected: counter(
+            ),
+            rejected: metrics.counter(
                 "apiserver_audit_requests_rejected_total",
                 "Requests that failed because their audit event was lost.",
-            )?,
+            ),
         }))
     }
 

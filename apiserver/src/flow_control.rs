@@ -32,6 +32,7 @@ use self::metrics::Metrics;
 pub(crate) use self::schema::Schema;
 use crate::authn::User;
 use crate::chain::info::Info;
+use crate::metric_table::MetricTable;
 use crate::object;
 
 /// The name of the mandatory FlowSchema and priority level for requests that nothing else matches.
@@ -54,14 +55,14 @@ struct Config {
 
 impl FlowControl {
     /// Creates flow control with only the mandatory objects.
-    pub(crate) fn new(seats: usize, registry: &prometheus::Registry) -> prometheus::Result<Self> {
+    pub(crate) fn new(seats: usize, table: &MetricTable) -> Self {
         let flow_control = Self {
             seats,
-            metrics: Metrics::new(registry)?,
+            metrics: Metrics::new(table),
             config: RwLock::default(),
         };
         flow_control.configure(&[], &[]);
-        Ok(flow_control)
+        flow_control
     }
 
     /// Returns the FlowSchema of a request.

@@ -35,6 +35,7 @@ pub mod instance;
 pub mod issuer;
 pub mod kind;
 pub mod local;
+mod metric_table;
 pub mod metrics;
 pub mod node_feed;
 pub mod object;

@@ -10,15 +10,16 @@ mod request;
 
 use std::sync::Arc;
 
-use prometheus::core::Collector;
-use prometheus::{IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder};
+use prometheus::{IntCounterVec, IntGaugeVec, TextEncoder};
 use telemetry::health::HealthMetrics;
+use telemetry::registry::register;
 use telemetry::targets::Host;
 
 pub use crate::storage::timings::{Operation, Timings};
 pub use request::{RequestLabels, Requests, Running};
 
 use crate::cache::Cache;
+use crate::metric_table::MetricTable;
 use crate::registry::Served;
 
 /// The content type of `/metrics`.
@@ -33,7 +34,7 @@ const SECONDS: [f64; 23] = [
 /// The server's metrics and their registry.
 #[derive(Debug)]
 pub struct Metrics {
-    registry: Registry,
+    pub(crate) table: MetricTable,
     /// The request metrics.
     pub requests: Requests,
     /// The metrics of etcd requests.
@@ -48,73 +49,33 @@ pub struct Metrics {
     process: process::Process,
 }
 
-/// Adds metrics to a registry.
-struct Register(Registry);
-
-impl Register {
-    fn add<C: Collector + Clone + 'static>(
-        &self,
-        result: prometheus::Result<C>,
-    ) -> prometheus::Result<C> {
-        let result = result?;
-        self.0.register(Box::new(result.clone()))?;
-        Ok(result)
-    }
-
-    fn gauges(&self, name: &str, help: &str, labels: &[&str]) -> prometheus::Result<IntGaugeVec> {
-        self.add(IntGaugeVec::new(Opts::new(name, help), labels))
+impl Default for Metrics {
+    #[rustfmt::skip]
+    fn default() -> Self {
+        let table = MetricTable::default();
+        let _ = register(&table.0, Ok(crate::authn::expiration::SECONDS_LEFT.clone()));
+        add_build_info(&table);
+        Self {
+            requests: Requests::new(&table),
+            store: Arc::new(Timings::new(&table, &SECONDS)),
+            webhooks: crate::webhook_endpoint::Metrics::new(&table),
+            aggregator: aggregator::Aggregator::new(&table),
+            health: HealthMetrics::default(),
+            process: process::Process::new(&table),
+            section_fallbacks: table.counters("pintle_apiserver_section_fallbacks_total", &["reason"],
+                "Writes of a kind that can go by section which processed the whole object, by reason."),
+            writes_by_section: table.counters("pintle_apiserver_writes_by_section_total", &["resource"],
+                "Writes that did not process the whole object, by resource."),
+            objects: table.gauges("apiserver_storage_objects", &["resource"],
+                "Number of stored objects, by resource."),
+            resources: table.gauges("apiserver_resource_objects", &["group", "resource"],
+                "Number of stored objects, by group and resource."),
+            table,
+        }
     }
 }
 
 impl Metrics {
-    /// Creates and registers all metrics.
-    ///
-    /// # Errors
-    /// Two metrics have the same name.
-    pub fn new() -> prometheus::Result<Self> {
-        let register = Register(Registry::new());
-        let result = Self {
-            requests: Requests::new(&register)?,
-            store: Arc::new(Timings::new(&register.0, &SECONDS)?),
-            webhooks: crate::webhook_endpoint::Metrics::new(&register.0)?,
-            aggregator: aggregator::Aggregator::new(&register)?,
-            health: HealthMetrics::default(),
-            section_fallbacks: register.add(IntCounterVec::new(
-                Opts::new(
-                    "pintle_apiserver_section_fallbacks_total",
-                    "Writes of a kind that can go by section which processed the whole object, by reason.",
-                ),
-                &["reason"],
-            ))?,
-            writes_by_section: register.add(IntCounterVec::new(
-                Opts::new(
-                    "pintle_apiserver_writes_by_section_total",
-                    "Writes that did not process the whole object, by resource.",
-                ),
-                &["resource"],
-            ))?,
-            objects: register.gauges(
-                "apiserver_storage_objects",
-                "Number of stored objects, by resource.",
-                &["resource"],
-            )?,
-            resources: register.gauges(
-                "apiserver_resource_objects",
-                "Number of stored objects, by group and resource.",
-                &["group", "resource"],
-            )?,
-            process: process::Process::new(&register)?,
-            registry: register.0.clone(),
-        };
-        register.add(Ok(crate::authn::expiration::SECONDS_LEFT.clone()))?;
-        build(&register)?;
-        Ok(result)
-    }
-
-    pub(crate) fn registry(&self) -> &Registry {
-        &self.registry
-    }
-
     /// Renders all metrics in the Prometheus text format, with current object counts.
     ///
     /// # Errors
@@ -136,7 +97,7 @@ impl Metrics {
                 .set(count);
         }
         let mut text = String::with_capacity(256 * 1024);
-        TextEncoder::new().encode_utf8(&self.registry.gather(), &mut text)?;
+        TextEncoder::new().encode_utf8(&self.table.0.gather(), &mut text)?;
         // A kubelet in this process exports those of the node, which would otherwise be counted twice.
         let mut components = prometheus::gather();
         components.retain(|family| Host::ApiServer.exports(family.name()));
@@ -145,39 +106,24 @@ impl Metrics {
     }
 }
 
-/// Registers `kubernetes_build_info`.
-fn build(register: &Register) -> prometheus::Result<()> {
-    let labels = [
-        "build_date",
-        "compiler",
-        "git_commit",
-        "git_tree_state",
-        "git_version",
-        "go_version",
-        "major",
-        "minor",
-        "platform",
+/// Registers `kubernetes_build_info`, with the values of `/version`.
+fn add_build_info(table: &MetricTable) {
+    let fields = [
+        ("build_date", "buildDate"),
+        ("compiler", "compiler"),
+        ("git_commit", "gitCommit"),
+        ("git_tree_state", "gitTreeState"),
+        ("git_version", "gitVersion"),
+        ("go_version", "goVersion"),
+        ("major", "major"),
+        ("minor", "minor"),
+        ("platform", "platform"),
     ];
-    let info = register.gauges(
-        "kubernetes_build_info",
-        "Build and version information, as labels. The value is always 1.",
-        &labels,
-    )?;
+    let help = "Build and version information, as labels. The value is always 1.";
+    let info = table.gauges("kubernetes_build_info", &fields.map(|it| it.0), help);
     let version = crate::documents::version();
-    let text = |key: &str| version[key].as_str().unwrap_or_default().to_owned();
-    let values = [
-        text("buildDate"),
-        text("compiler"),
-        text("gitCommit"),
-        text("gitTreeState"),
-        text("gitVersion"),
-        text("goVersion"),
-        text("major"),
-        text("minor"),
-        text("platform"),
-    ];
+    let values = fields.map(|it| version[it.1].as_str().unwrap_or_default());
     info.with_label_values(&values).set(1);
-    Ok(())
 }
 
 #[cfg(test)]

@@ -210,8 +210,8 @@ async fn serve_until_stopped(
         prefix = prefix::resolve(Store::new(route.clone()), &options.flags.etcd_prefix) => prefix,
         _ = stopped.wait_for(|stopped| *stopped) => return Ok(()),
     };
-    let metrics = Metrics::new()?;
-    let production = production::Production::new(&mut options, metrics.registry()).await?;
+    let metrics = Metrics::default();
+    let production = production::Production::new(&mut options, &metrics.table).await?;
     let flags = options.flags;
     let store = Store::measured(route, metrics.store.clone())
         .with_local_txn(options.local_txn)

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use prometheus::core::Collector;
 use prometheus::{
-    GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
-    IntGaugeVec, Opts, Registry,
+    GaugeVec, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
 };
 
 use super::borrowing::Claim;
+use crate::metric_table::MetricTable;
 
 const SECONDS: [f64; 13] = [
     0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0,
@@ -37,8 +36,8 @@ pub(super) struct Metrics {
     rejected: IntCounterVec,
     waited: HistogramVec,
     executed: HistogramVec,
-    of_schemas: Vec<IntGaugeVec>,
-    of_levels: Vec<GaugeVec>,
+    of_schemas: [IntGaugeVec; 4],
+    of_levels: [GaugeVec; 6],
 }
 
 /// The series of one FlowSchema, looked up once.
@@ -55,42 +54,23 @@ pub(super) struct Series {
 }
 
 impl Metrics {
-    pub(super) fn new(registry: &Registry) -> prometheus::Result<Self> {
+    #[rustfmt::skip]
+    pub(super) fn new(table: &MetricTable) -> Self {
         const LABELS: [&str; 2] = ["flow_schema", "priority_level"];
-        let opts =
-            |name: &str, help: &str| Opts::new(format!("apiserver_flowcontrol_{name}"), help);
-        let histogram = |name: &str, help: &str, label: &str| {
-            let opts = HistogramOpts::from(opts(name, help)).buckets(SECONDS.to_vec());
-            add(
-                registry,
-                HistogramVec::new(opts, &[LABELS[0], LABELS[1], label]),
-            )
-        };
-        let dispatched = opts("dispatched_requests_total", "Requests that got seats.");
-        let rejected = opts("rejected_requests_total", "Requests that got no seats.");
-        let rejected = IntCounterVec::new(rejected, &[LABELS[0], LABELS[1], "reason"]);
-        let of_schemas = SCHEMA_GAUGES
-            .iter()
-            .map(|(name, help)| add(registry, IntGaugeVec::new(opts(name, help), &LABELS)));
-        let of_levels = LEVEL_GAUGES
-            .iter()
-            .map(|(name, help)| add(registry, GaugeVec::new(opts(name, help), &LABELS[1..])));
-        Ok(Self {
-            dispatched: add(registry, IntCounterVec::new(dispatched, &LABELS))?,
-            rejected: add(registry, rejected)?,
-            waited: histogram(
-                "request_wait_duration_seconds",
-                "Time that requests waited for seats.",
-                "execute",
-            )?,
-            executed: histogram(
-                "request_execution_seconds",
-                "Time that requests held seats.",
-                "type",
-            )?,
-            of_schemas: of_schemas.collect::<Result<_, _>>()?,
-            of_levels: of_levels.collect::<Result<_, _>>()?,
-        })
+        let name = |name: &str| format!("apiserver_flowcontrol_{name}");
+        let with = |label: &'static str| [LABELS[0], LABELS[1], label];
+        Self {
+            dispatched: table.counters(&name("dispatched_requests_total"), &LABELS,
+                "Requests that got seats."),
+            rejected: table.counters(&name("rejected_requests_total"), &with("reason"),
+                "Requests that got no seats."),
+            waited: table.histograms(&name("request_wait_duration_seconds"), &with("execute"), &SECONDS,
+                "Time that requests waited for seats."),
+            executed: table.histograms(&name("request_execution_seconds"), &with("type"), &SECONDS,
+                "Time that requests held seats."),
+            of_schemas: SCHEMA_GAUGES.map(|it| table.gauges(&name(it.0), &LABELS, it.1)),
+            of_levels: LEVEL_GAUGES.map(|it| table.float_gauges(&name(it.0), &LABELS[1..], it.1)),
+        }
     }
 
     pub(super) fn series(&self, schema: &str, level: &str) -> Series {
@@ -164,13 +144,4 @@ impl Series {
     fn with<'a>(&'a self, label: &'a str) -> [&'a str; 3] {
         [&self.labels[0], &self.labels[1], label]
     }
-}
-
-fn add<C: Collector + Clone + 'static>(
-    registry: &Registry,
-    collector: prometheus::Result<C>,
-) -> prometheus::Result<C> {
-    let collector = collector?;
-    registry.register(Box::new(collector.clone()))?;
-    Ok(collector)
 }

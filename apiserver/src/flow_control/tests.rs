@@ -11,6 +11,7 @@ use super::level::Backoff;
 use super::queues::{Overflow, Queues};
 use super::*;
 use crate::chain::info::ListQuery;
+use crate::metric_table::MetricTable;
 
 fn queuing<T>(limit: usize) -> Queues<T> {
     let overflow = Overflow::Queue {
@@ -22,7 +23,7 @@ fn queuing<T>(limit: usize) -> Queues<T> {
 }
 
 fn defaults(seats: usize) -> FlowControl {
-    let flow_control = FlowControl::new(seats, &prometheus::Registry::new()).unwrap();
+    let flow_control = FlowControl::new(seats, &MetricTable::default());
     flow_control.configure(&bootstrap::levels(), &bootstrap::schemas());
     flow_control
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use prometheus::{IntCounterVec, IntGaugeVec, Opts};
+use prometheus::{IntCounterVec, IntGaugeVec};
 
-use super::Register;
+use crate::metric_table::MetricTable;
 
 #[derive(Debug)]
 pub(crate) struct Aggregator {
@@ -16,20 +16,15 @@ pub(crate) struct Aggregator {
 }
 
 impl Aggregator {
-    pub(super) fn new(register: &Register) -> prometheus::Result<Self> {
-        let outages = Opts::new(
-            "aggregator_unavailable_apiservice_total",
-            "Times that an APIService has stopped being available.",
-        );
-        Ok(Self {
-            unavailable: register.gauges(
-                "aggregator_unavailable_apiservice",
-                "1 while an APIService is not available.",
-                &["name"],
-            )?,
-            outages: register.add(IntCounterVec::new(outages, &["name", "reason"]))?,
+    #[rustfmt::skip]
+    pub(super) fn new(table: &MetricTable) -> Self {
+        Self {
+            unavailable: table.gauges("aggregator_unavailable_apiservice", &["name"],
+                "1 while an APIService is not available."),
+            outages: table.counters("aggregator_unavailable_apiservice_total", &["name", "reason"],
+                "Times that an APIService has stopped being available."),
             known: Mutex::default(),
-        })
+        }
     }
 
     /// Takes the name of every APIService, and the reason if it is unavailable.

@@ -2,8 +2,9 @@
 
 use osutil::process::{self, Stat};
 use prometheus::{Counter, Gauge, IntGauge};
+use telemetry::registry::register;
 
-use super::Register;
+use crate::metric_table::MetricTable;
 
 #[derive(Debug)]
 pub(super) struct Process {
@@ -15,26 +16,19 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub(super) fn new(register: &Register) -> prometheus::Result<Self> {
-        let gauge = |name: &str, help: &str| register.add(IntGauge::new(name, help));
-        let start = register.add(Gauge::new(
-            "process_start_time_seconds",
-            "Start time of the process, in seconds since the Unix epoch.",
-        ))?;
+    #[rustfmt::skip]
+    pub(super) fn new(table: &MetricTable) -> Self {
+        let start = register(&table.0, Gauge::new("process_start_time_seconds",
+            "Start time of the process, in seconds since the Unix epoch."));
         start.set(process::start_time().unwrap_or_default().as_secs_f64());
-        Ok(Self {
-            cpu_seconds: register.add(Counter::new(
-                "process_cpu_seconds_total",
-                "CPU time used by the process, in seconds.",
-            ))?,
-            resident_bytes: gauge("process_resident_memory_bytes", "Resident memory in bytes.")?,
-            virtual_bytes: gauge("process_virtual_memory_bytes", "Virtual memory in bytes.")?,
-            open_files: gauge(
-                "process_open_fds",
-                "File descriptors that this process has open.",
-            )?,
-            files_max: gauge("process_max_fds", "Limit on open file descriptors.")?,
-        })
+        Self {
+            cpu_seconds: register(&table.0, Counter::new("process_cpu_seconds_total",
+                "CPU time used by the process, in seconds.")),
+            resident_bytes: table.gauge("process_resident_memory_bytes", "Resident memory in bytes."),
+            virtual_bytes: table.gauge("process_virtual_memory_bytes", "Virtual memory in bytes."),
+            open_files: table.gauge("process_open_fds", "File descriptors that this process has open."),
+            files_max: table.gauge("process_max_fds", "Limit on open file descriptors."),
+        }
     }
 
     /// Refreshes all process metrics. One that cannot be read keeps its value.

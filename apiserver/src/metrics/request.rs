@@ -3,12 +3,11 @@
 use std::time::Instant;
 
 use http::Method;
-use prometheus::{
-    HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
-};
+use prometheus::{HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
-use super::{Register, SECONDS};
+use super::SECONDS;
 use crate::chain::info::Info;
+use crate::metric_table::MetricTable;
 
 /// The labels of the request metrics.
 const LABELS: [&str; 8] = [
@@ -176,56 +175,27 @@ impl Drop for Running {
 }
 
 impl Requests {
-    pub(super) fn new(register: &Register) -> prometheus::Result<Self> {
-        let counted = [&["code"], LABELS.as_slice()].concat();
-        let seconds = HistogramOpts::new(
-            "apiserver_request_duration_seconds",
-            "Request latency in seconds.",
-        );
-        let sli_seconds = HistogramOpts::new(
-            "apiserver_request_sli_duration_seconds",
-            "Request latency in seconds, without the waits for admission webhooks and flow control.",
-        );
-        let inflight = register.gauges(
-            "apiserver_current_inflight_requests",
-            "Number of requests in flight.",
-            &["request_kind"],
-        )?;
-        let counters = |name: &str, help: &str, labels: &[&str]| {
-            register.add(IntCounterVec::new(Opts::new(name, help), labels))
-        };
-        Ok(Self {
-            count: counters(
-                "apiserver_request_total",
-                "Total number of completed requests.",
-                &counted,
-            )?,
-            seconds: register.add(HistogramVec::new(
-                seconds.buckets(SECONDS.to_vec()),
-                &LABELS,
-            ))?,
-            sli_seconds: register.add(HistogramVec::new(
-                sli_seconds.buckets(SECONDS[2..].to_vec()),
-                &LONG_LABELS,
-            ))?,
-            terminations: counters(
-                "apiserver_request_terminations_total",
-                "Requests that were rejected for overload, or timed out.",
-                &[&["code"], LONG_LABELS.as_slice()].concat(),
-            )?,
+    #[rustfmt::skip]
+    pub(super) fn new(table: &MetricTable) -> Self {
+        let with_code = |labels: &[&'static str]| [&["code"], labels].concat();
+        let inflight = table.gauges("apiserver_current_inflight_requests", &["request_kind"],
+            "Number of requests in flight.");
+        Self {
             mutating: inflight.with_label_values(&["mutating"]),
             reading: inflight.with_label_values(&["readOnly"]),
-            long: register.gauges(
-                "apiserver_longrunning_requests",
-                "Number of active long-running requests, such as watches and streams.",
-                &LONG_LABELS,
-            )?,
-            watched: counters(
-                "apiserver_watch_events_total",
-                "Total number of events sent to watch clients.",
-                &["group", "resource", "version"],
-            )?,
-        })
+            count: table.counters("apiserver_request_total", &with_code(&LABELS),
+                "Total number of completed requests."),
+            seconds: table.histograms("apiserver_request_duration_seconds", &LABELS, &SECONDS,
+                "Request latency in seconds."),
+            sli_seconds: table.histograms("apiserver_request_sli_duration_seconds", &LONG_LABELS, &SECONDS[2..],
+                "Request latency in seconds, without the waits for admission webhooks and flow control."),
+            terminations: table.counters("apiserver_request_terminations_total", &with_code(&LONG_LABELS),
+                "Requests that were rejected for overload, or timed out."),
+            long: table.gauges("apiserver_longrunning_requests", &LONG_LABELS,
+                "Number of active long-running requests, such as watches and streams."),
+            watched: table.counters("apiserver_watch_events_total", &["group", "resource", "version"],
+                "Total number of events sent to watch clients."),
+        }
     }
 
     /// Counts a request as in flight for as long as the returned guard is held.

@@ -10,7 +10,7 @@ use crate::chain::info::{Info, ListQuery};
 
 fn rendered(metrics: &Metrics) -> String {
     let mut text = String::new();
-    let families = metrics.registry.gather();
+    let families = metrics.table.0.gather();
     TextEncoder::new()
         .encode_utf8(&families, &mut text)
         .unwrap();
@@ -19,7 +19,7 @@ fn rendered(metrics: &Metrics) -> String {
 
 #[test]
 fn requests_have_upstreams_labels() {
-    let metrics = Metrics::new().unwrap();
+    let metrics = Metrics::default();
     let path = "/apis/apps/v1/namespaces/a/deployments";
     let info = Info::read(&Method::GET, path, ListQuery::default());
     let labels = RequestLabels::resource(&info, false, false);
@@ -51,7 +51,7 @@ fn requests_have_upstreams_labels() {
 
 #[test]
 fn counts_requests_in_flight() {
-    let metrics = Metrics::new().unwrap();
+    let metrics = Metrics::default();
     let gauge = |count: u8| {
         format!("apiserver_current_inflight_requests{{request_kind=\"mutating\"}} {count}")
     };
@@ -63,7 +63,7 @@ fn counts_requests_in_flight() {
 
 #[test]
 fn etcd_requests_are_labelled_by_resource() {
-    let metrics = Metrics::new().unwrap();
+    let metrics = Metrics::default();
     let now = Instant::now();
     metrics.store.ended(
         Operation::Create,
@@ -90,7 +90,7 @@ fn etcd_requests_are_labelled_by_resource() {
 #[tokio::test]
 async fn the_sli_leaves_out_waits_and_counts_parallel_ones_once() {
     use crate::wait_time;
-    let metrics = Metrics::new().unwrap();
+    let metrics = Metrics::default();
     let info = Info::read(&Method::POST, "/api/v1/namespaces", ListQuery::default());
     let start = Instant::now();
     let at = |hours: u64| start + std::time::Duration::from_secs(hours * 3600);
@@ -110,7 +110,7 @@ async fn the_sli_leaves_out_waits_and_counts_parallel_ones_once() {
 
 #[test]
 fn api_service_outage_counts_once_and_deletion_removes_its_gauge() {
-    let metrics = Metrics::new().unwrap();
+    let metrics = Metrics::default();
     for reason in [Some("Down"), None, Some("Down"), Some("Down")] {
         metrics.aggregator.update([("v1.a", reason)].into_iter());
     }

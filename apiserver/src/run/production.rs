@@ -11,6 +11,7 @@ use crate::controllers::{flow_control, identity_lease};
 use crate::feature_gates::FeatureGates;
 use crate::flags::Options;
 use crate::flow_control::FlowControl;
+use crate::metric_table::MetricTable;
 use crate::runtime_config::RuntimeConfig;
 use crate::server::{Filters, Gvr, Server};
 use crate::storage::Encryption;
@@ -52,10 +53,7 @@ pub(super) fn check(options: &Options, warnings: &mut Warnings) {
 
 impl Production {
     /// Loads the configuration files. A feature gate may disable an admission plugin in `options`.
-    pub(super) async fn new(
-        options: &mut Options,
-        registry: &prometheus::Registry,
-    ) -> Result<Self, Failure> {
+    pub(super) async fn new(options: &mut Options, metrics: &MetricTable) -> Result<Self, Failure> {
         let (flags, own) = (&mut options.flags, &options.production);
         // `check` has reported the warnings.
         let gates = FeatureGates::parse(&flags.feature_gates, |_, _| ());
@@ -79,7 +77,7 @@ impl Production {
         let seats = flags.max_requests_inflight;
         let seats = seats.saturating_add(flags.max_mutating_requests_inflight);
         let flow_control = (own.enable_priority_and_fairness && serves_flow_control)
-            .then(|| FlowControl::new(seats.min(u32::MAX as usize), registry));
+            .then(|| FlowControl::new(seats.min(u32::MAX as usize), metrics));
         Ok(Self {
             loops: Loops {
                 reloaded: encryption.clone().filter(|_| reloads),
@@ -88,8 +86,8 @@ impl Production {
             encryption,
             runtime_config,
             filters: Filters {
-                auditor: Auditor::new(&own.audit, registry)?.map(Arc::new),
-                flow_control: flow_control.transpose()?,
+                auditor: Auditor::new(&own.audit, metrics)?.map(Arc::new),
+                flow_control,
                 gates,
                 is_bootstrapping: serves_flow_control.into(),
             },

@@ -2,9 +2,10 @@
 
 use std::time::Instant;
 
-use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
+use prometheus::{HistogramVec, IntCounterVec};
 
 use super::keys;
+use crate::metric_table::MetricTable;
 
 /// The type of an etcd request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,25 +42,15 @@ pub struct Timings {
 }
 
 impl Timings {
-    pub(crate) fn new(registry: &Registry, buckets: &[f64]) -> prometheus::Result<Self> {
+    #[rustfmt::skip]
+    pub(crate) fn new(table: &MetricTable, buckets: &[f64]) -> Self {
         let labels = ["group", "operation", "resource"];
-        let seconds = HistogramOpts::new(
-            "etcd_request_duration_seconds",
-            "Latency of etcd requests in seconds.",
-        );
-        let counters = |name: &str, help: &str| IntCounterVec::new(Opts::new(name, help), &labels);
-        let timings = Self {
-            seconds: HistogramVec::new(seconds.buckets(buckets.to_vec()), &labels)?,
-            count: counters("etcd_requests_total", "Total number of etcd requests.")?,
-            errors: counters(
-                "etcd_request_errors_total",
-                "Total number of failed etcd requests.",
-            )?,
-        };
-        registry.register(Box::new(timings.seconds.clone()))?;
-        registry.register(Box::new(timings.count.clone()))?;
-        registry.register(Box::new(timings.errors.clone()))?;
-        Ok(timings)
+        Self {
+            seconds: table.histograms("etcd_request_duration_seconds", &labels, buckets,
+                "Latency of etcd requests in seconds."),
+            count: table.counters("etcd_requests_total", &labels, "Total number of etcd requests."),
+            errors: table.counters("etcd_request_errors_total", &labels, "Total number of failed etcd requests."),
+        }
     }
 
     /// Records a completed request for a key, or for a range that starts with it.

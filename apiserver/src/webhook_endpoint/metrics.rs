@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
+use prometheus::{HistogramVec, IntCounterVec};
+
+use crate::metric_table::MetricTable;
 
 const ADMISSION_SECONDS: [f64; 8] = [0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0];
 const CONVERSION_SECONDS: [f64; 15] = [
@@ -32,50 +34,28 @@ pub(crate) enum AdmissionOutcome {
 }
 
 impl Metrics {
-    pub(crate) fn new(registry: &Registry) -> prometheus::Result<Self> {
-        let counters = |name: &str, help: &str, labels: &[&str]| {
-            let result = IntCounterVec::new(Opts::new(name, help), labels)?;
-            registry.register(Box::new(result.clone())).map(|()| result)
-        };
-        let histograms = |name: &str, help: &str, buckets: &[f64], labels: &[&str]| {
-            let options = HistogramOpts::new(name, help).buckets(buckets.to_vec());
-            let result = HistogramVec::new(options, labels)?;
-            registry.register(Box::new(result.clone())).map(|()| result)
-        };
-        Ok(Self {
-            admission_seconds: histograms(
-                "apiserver_admission_webhook_admission_duration_seconds",
-                "Duration of admission webhook calls.",
-                &ADMISSION_SECONDS,
-                &["name", "type", "operation", "rejected"],
-            )?,
-            admissions: counters(
-                "apiserver_admission_webhook_request_total",
-                "Admission webhook calls, by outcome.",
+    #[rustfmt::skip]
+    pub(crate) fn new(table: &MetricTable) -> Self {
+        Self {
+            admission_seconds: table.histograms("apiserver_admission_webhook_admission_duration_seconds",
+                &["name", "type", "operation", "rejected"], &ADMISSION_SECONDS,
+                "Duration of admission webhook calls."),
+            admissions: table.counters("apiserver_admission_webhook_request_total",
                 &["name", "type", "operation", "code", "rejected"],
-            )?,
-            rejections: counters(
-                "apiserver_admission_webhook_rejection_count",
-                "Requests rejected because an admission webhook denied them or failed.",
+                "Admission webhook calls, by outcome."),
+            rejections: table.counters("apiserver_admission_webhook_rejection_count",
                 &["name", "type", "operation", "error_type", "rejection_code"],
-            )?,
-            failed_open: counters(
-                "apiserver_admission_webhook_fail_open_count",
-                "Failed admission webhook calls that the failure policy ignored.",
+                "Requests rejected because an admission webhook denied them or failed."),
+            failed_open: table.counters("apiserver_admission_webhook_fail_open_count",
                 &["name", "type"],
-            )?,
-            conversion_seconds: histograms(
-                "apiserver_conversion_webhook_duration_seconds",
-                "Duration of conversion webhook calls.",
-                &CONVERSION_SECONDS,
+                "Failed admission webhook calls that the failure policy ignored."),
+            conversion_seconds: table.histograms("apiserver_conversion_webhook_duration_seconds",
+                &["result", "failure_type"], &CONVERSION_SECONDS,
+                "Duration of conversion webhook calls."),
+            conversions: table.counters("apiserver_conversion_webhook_request_total",
                 &["result", "failure_type"],
-            )?,
-            conversions: counters(
-                "apiserver_conversion_webhook_request_total",
-                "Conversion webhook calls, by outcome.",
-                &["result", "failure_type"],
-            )?,
-        })
+                "Conversion webhook calls, by outcome."),
+        }
     }
 
     /// Records a call of an admission webhook, which is identified by its name, its type and the operation.
