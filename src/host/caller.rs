@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 use std::{env, fs, io};
 
+use procfs::process::Process;
 use rustix::process::{Gid, Uid, geteuid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
@@ -72,8 +72,8 @@ impl Caller {
             .filter(|caller| field("Uid:") == [caller.uid; 4])
             .ok_or_else(|| io::Error::other("it does not belong to the user who ran sudo"))?;
         caller.groups = field("Groups:");
-        let environment = fs::read(format!("/proc/{pid}/environ"))?;
-        caller.environment = Some(parse_environment(&environment));
+        let environment = Process::new(pid.cast_signed()).and_then(|it| it.environ());
+        caller.environment = Some(environment.map_err(io::Error::other)?.into_iter().collect());
         Ok(caller)
     }
 
@@ -177,14 +177,6 @@ fn number(variable: &str) -> Option<u32> {
 fn numbers(text: &str) -> Vec<u32> {
     let words = text.split_whitespace();
     words.filter_map(|word| word.parse().ok()).collect()
-}
-
-fn parse_environment(bytes: &[u8]) -> BTreeMap<OsString, OsString> {
-    let variables = bytes.split(|byte| *byte == 0).filter_map(|entry| {
-        let mut parts = entry.splitn(2, |byte| *byte == b'=').map(OsStr::from_bytes);
-        Some((parts.next()?.to_owned(), parts.next()?.to_owned()))
-    });
-    variables.collect()
 }
 
 #[cfg(test)]

@@ -3,6 +3,10 @@
 pub(crate) mod cgroup;
 pub(crate) mod init;
 
+use std::ffi::OsStr;
+
+use procfs::process::Process;
+
 /// Set for the commands that `pintle rootless` runs.
 pub(crate) const ROOTLESS: &str = "PINTLE_IN_ROOTLESS";
 
@@ -13,7 +17,6 @@ pub(crate) fn is_rootless() -> bool {
 
 /// Whether another process is in those namespaces, and this one is not.
 pub(crate) fn is_apart_in_rootless(pid: u32) -> bool {
-    let environment = std::fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-    let mut variables = environment.split(|byte| *byte == 0);
-    !is_rootless() && variables.any(|variable| variable.starts_with(ROOTLESS.as_bytes()))
+    let environment = Process::new(pid.cast_signed()).and_then(|it| it.environ());
+    !is_rootless() && environment.is_ok_and(|it| it.contains_key(OsStr::new(ROOTLESS)))
 }

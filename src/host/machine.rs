@@ -7,6 +7,8 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use nftables::Prefix;
+use procfs::FromRead as _;
+use procfs::net::{RouteEntries, RouteEntry};
 
 use crate::host::ip_family::Family;
 
@@ -100,19 +102,23 @@ pub(crate) fn has_network() -> bool {
 
 /// The IPv4 routes of the main table; none if they cannot be read.
 pub(crate) fn routes() -> Vec<Route> {
-    let table = std::fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default();
-    let parse = |line: &str| {
-        // Addresses are in network byte order, printed as native integers.
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let number = |index: usize| u32::from_str_radix(fields.get(index)?, 16).ok();
-        let address = Ipv4Addr::from(number(1)?.to_ne_bytes());
+    let table = RouteEntries::from_file("/proc/thread-self/net/route");
+    let route = |entry: RouteEntry| {
         Some(Route {
-            network: Prefix::new(address.into(), number(7)?.count_ones() as u8).ok()?,
-            interface: (*fields.first()?).to_owned(),
-            has_gateway: number(2)? != 0,
+            network: Prefix::new(
+                entry.destination.into(),
+                entry.mask.to_bits().count_ones() as u8,
+            )
+            .ok()?,
+            interface: entry.iface,
+            has_gateway: !entry.gateway.is_unspecified(),
         })
     };
-    table.lines().filter_map(parse).collect()
+    table
+        .into_iter()
+        .flat_map(|it| it.0)
+        .filter_map(route)
+        .collect()
 }
 
 /// Checks that this machine can run pods, and prepares the cgroup of a container for them.

@@ -55,11 +55,11 @@ impl Process {
 
 /// The PID, the start time and the boot, which no later process has in common with this one. None for a zombie.
 fn identity(pid: u32) -> Option<String> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    let (state, started) = (*fields.first()?, fields.get(19)?);
+    let stat = procfs::process::Process::new(pid.cast_signed())
+        .and_then(|it| it.stat())
+        .ok()?;
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-    (!matches!(state, "Z" | "X")).then(|| format!("{pid} {started} {boot}"))
+    (!matches!(stat.state, 'Z' | 'X')).then(|| format!("{pid} {} {boot}", stat.starttime))
 }
 
 /// Runs `work` on a thread of its own, which may change its namespaces. It can open sockets and start processes for

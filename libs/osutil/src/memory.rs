@@ -18,6 +18,7 @@ pub fn limit() -> u64 {
 /// The bytes of this process that the kernel cannot reclaim; 0 without `/proc`.
 #[must_use]
 pub fn used() -> u64 {
+    // procfs refuses the shorter `status` of gVisor.
     let status = read_to_string("/proc/self/status").unwrap_or_default();
     let line = status
         .lines()

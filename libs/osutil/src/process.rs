@@ -6,6 +6,7 @@ mod tests;
 use std::fs;
 use std::time::Duration;
 
+use procfs::FromRead as _;
 use rustix::process::{Resource, getrlimit};
 
 /// A sample of `/proc/<pid>/stat`.
@@ -33,7 +34,16 @@ impl Stat {
     /// Samples a process: an ID, or `self`.
     #[must_use]
     pub fn of(process: &str) -> Option<Self> {
-        Self::parse(&fs::read_to_string(format!("/proc/{process}/stat")).ok()?)
+        let stat = procfs::process::Stat::from_file(format!("/proc/{process}/stat")).ok()?;
+        let per_second = u32::try_from(procfs::ticks_per_second()).ok()?;
+        let time = |ticks| Duration::from_secs(ticks).checked_div(per_second);
+        Some(Self {
+            cpu: time(stat.utime + stat.stime)?,
+            threads: stat.num_threads.unsigned_abs(),
+            started_after_boot: time(stat.starttime)?,
+            virtual_bytes: stat.vsize,
+            resident_bytes: stat.rss * procfs::page_size(),
+        })
     }
 
     /// Time from boot to the start of the process.
@@ -41,31 +51,13 @@ impl Stat {
     pub fn started_after_boot(&self) -> Duration {
         self.started_after_boot
     }
-
-    fn parse(text: &str) -> Option<Self> {
-        // Field 2 is the command name in parentheses, which may itself contain spaces and parentheses.
-        let (_, rest) = text.rsplit_once(')')?;
-        let fields: Vec<&str> = rest.split_whitespace().collect();
-        // Numbered as in proc_pid_stat(5).
-        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-        let per_second = u32::try_from(rustix::param::clock_ticks_per_second()).ok()?;
-        let time = |ticks| Duration::from_secs(ticks).checked_div(per_second);
-        Some(Self {
-            cpu: time(field(14)? + field(15)?)?,
-            threads: field(20)?,
-            started_after_boot: time(field(22)?)?,
-            virtual_bytes: field(23)?,
-            resident_bytes: field(24)? * rustix::param::page_size() as u64,
-        })
-    }
 }
 
 /// When the process started, as time since the Unix epoch.
 #[must_use]
 pub fn start_time() -> Option<Duration> {
-    let text = fs::read_to_string("/proc/stat").ok()?;
-    let boot = text.lines().find_map(|line| line.strip_prefix("btime "))?;
-    Some(Duration::from_secs(boot.trim().parse().ok()?) + Stat::read()?.started_after_boot)
+    let boot = Duration::from_secs(procfs::boot_time_secs().ok()?);
+    Some(boot + Stat::read()?.started_after_boot)
 }
 
 /// The number of open file descriptors.
@@ -89,12 +81,10 @@ pub fn max_virtual_bytes() -> u64 {
 /// Bytes received and sent on all interfaces of the process's network namespace.
 #[must_use]
 pub fn network_bytes() -> Option<(u64, u64)> {
-    let text = fs::read_to_string("/proc/self/net/dev").ok()?;
     let (mut received, mut sent) = (0_u64, 0_u64);
-    for (_, counters) in text.lines().filter_map(|line| line.split_once(':')) {
-        let counter = |at| counters.split_whitespace().nth(at)?.parse().ok();
-        received = received.saturating_add(counter(0).unwrap_or(0));
-        sent = sent.saturating_add(counter(8).unwrap_or(0));
+    for device in procfs::net::dev_status().ok()?.values() {
+        received = received.saturating_add(device.recv_bytes);
+        sent = sent.saturating_add(device.sent_bytes);
     }
     Some((received, sent))
 }

@@ -10,6 +10,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::Context;
+use procfs::process::{Process, all_processes};
 use rustix::mount::{MountPropagationFlags, mount_change};
 use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, kill_process, wait};
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
@@ -125,21 +126,10 @@ fn share_mounts() {
 
 /// Whether another `pintle` runs that has entered the PID namespace from outside, and so has no parent in it.
 fn has_entered_command() -> bool {
-    let Ok(name) = fs::read_to_string("/proc/self/comm") else {
+    let Ok(own) = Process::myself().and_then(|it| it.stat()) else {
         return false;
     };
-    let name = format!("Name:\t{name}");
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let is_other = |pid: u32| pid > 1;
-    processes
-        .filter(|entry| {
-            let pid = entry.file_name().to_str().and_then(|it| it.parse().ok());
-            pid.is_some_and(is_other)
-        })
-        .filter_map(|entry| fs::read_to_string(entry.path().join("status")).ok())
-        .any(|status| {
-            status.starts_with(&name)
-                && status.contains("\nPPid:\t0\n")
-                && !status.contains("\nState:\tZ")
-        })
+    let processes = all_processes().into_iter().flatten().flatten();
+    let mut stats = processes.filter_map(|it| it.stat().ok());
+    stats.any(|it| it.pid > 1 && it.ppid == 0 && it.comm == own.comm && it.state != 'Z')
 }

@@ -1,6 +1,7 @@
 //! Restarts a running server or node the way it was started: by systemd, by a given command, or as a plain process with
 //! the same arguments, environment, directory and output. That works with the binary of every release.
 
+use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::os::unix::ffi::OsStrExt as _;
@@ -10,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, bail, ensure};
+use procfs::process::{Process, Stat};
 use serde::{Deserialize, Serialize};
 
 use super::{Machine, systemctl};
@@ -56,7 +58,7 @@ enum Way {
 
 struct Plain {
     arguments: Vec<OsString>,
-    environment: Vec<OsString>,
+    environment: HashMap<OsString, OsString>,
     directory: PathBuf,
     /// Standard output and standard error, if they can be opened.
     output: [Option<File>; 2],
@@ -88,19 +90,21 @@ impl Launch {
         };
         let process = PathBuf::from(format!("/proc/{pid}"));
         let failed = || format!("failed to examine process {pid}");
-        let link = fs::read_link(process.join("exe")).with_context(failed)?;
+        let handle = Process::new(pid.cast_signed()).with_context(failed)?;
+        let stat = handle.stat().with_context(failed)?;
+        let link = handle.exe().with_context(failed)?;
         let name = link.as_os_str().as_bytes();
         let executable = PathBuf::from(OsStr::from_bytes(
             name.strip_suffix(b" (deleted)").unwrap_or(name),
         ));
         ensure!(
-            shares("pid", &process) && !has_init_as_parent(&process, pid),
+            shares("pid", &process) && !has_init_as_parent(&stat),
             "pintle runs in a container or a local cluster: give that the new binary, and restart it"
         );
         let way = match (restart_command, unit(pid)) {
             (Some(command), _) => Way::Shell(command),
             (None, Some(unit)) => Way::Unit(unit),
-            (None, None) => Way::Plain(Plain::of(&process).with_context(failed)?),
+            (None, None) => Way::Plain(Plain::of(&process, &handle).with_context(failed)?),
         };
         let has_node = machine.runs_node().with_context(failed)?;
         Ok(Some(Self {
@@ -187,7 +191,7 @@ impl Launch {
 }
 
 impl Plain {
-    fn of(process: &Path) -> anyhow::Result<Self> {
+    fn of(process: &Path, handle: &Process) -> anyhow::Result<Self> {
         ensure!(
             ["net", "mnt", "user"]
                 .iter()
@@ -195,42 +199,27 @@ impl Plain {
                 && fs::metadata(process)?.uid() == rustix::process::geteuid().as_raw(),
             "it runs as another user or in other namespaces: pass --restart-command"
         );
-        let parent = parent(process)
-            .and_then(|it| fs::read_to_string(it.join("comm")).ok())
-            .unwrap_or_default();
+        let parent = parent_name(&handle.stat()?);
         ensure!(
-            !SUPERVISORS.contains(&parent.trim()),
-            "{} supervises it: pass --restart-command",
-            parent.trim()
+            !SUPERVISORS.contains(&&*parent),
+            "{parent} supervises it: pass --restart-command"
         );
-        let words = |name: &str| {
-            let bytes = fs::read(process.join(name))?;
-            let words = bytes
-                .strip_suffix(b"\0")
-                .unwrap_or(&bytes)
-                .split(|byte| *byte == 0);
-            std::io::Result::Ok(Vec::from_iter(
-                words.map(|it| OsStr::from_bytes(it).to_owned()),
-            ))
-        };
+        // procfs drops empty arguments, and refuses those that are not UTF-8.
+        let bytes = fs::read(process.join("cmdline"))?;
+        let words = bytes
+            .strip_suffix(b"\0")
+            .unwrap_or(&bytes)
+            .split(|byte| *byte == 0);
         Ok(Self {
-            arguments: words("cmdline")?,
-            environment: words("environ")?,
-            directory: fs::read_link(process.join("cwd"))?,
+            arguments: words.map(|it| OsStr::from_bytes(it).to_owned()).collect(),
+            environment: handle.environ()?,
+            directory: handle.cwd()?,
             output: ["fd/1", "fd/2"]
                 .map(|name| File::options().append(true).open(process.join(name)).ok()),
         })
     }
 
     fn spawn(&self, executable: &Path) -> std::io::Result<Child> {
-        let variables = self.environment.iter().filter_map(|entry| {
-            let bytes = entry.as_bytes();
-            let at = bytes.iter().position(|byte| *byte == b'=')?;
-            Some((
-                OsStr::from_bytes(&bytes[..at]),
-                OsStr::from_bytes(&bytes[at + 1..]),
-            ))
-        });
         let output = |index: usize| {
             self.output[index]
                 .as_ref()
@@ -241,7 +230,7 @@ impl Plain {
             .arg0(&self.arguments[0])
             .args(&self.arguments[1..])
             .env_clear()
-            .envs(variables)
+            .envs(&self.environment)
             .current_dir(&self.directory)
             .stdin(Stdio::null())
             .stdout(output(0)?)
@@ -309,29 +298,14 @@ fn shares(kind: &str, process: &Path) -> bool {
 
 /// Whether its parent is a process 1 that would end with it, as in a container. A shell only adopts a process that leads
 /// a group of its own.
-fn has_init_as_parent(process: &Path, pid: u32) -> bool {
-    let command = |process: &Path| {
-        fs::read_to_string(process.join("comm"))
-            .unwrap_or_default()
-            .trim()
-            .to_owned()
-    };
-    let Some(init) = parent(process)
-        .filter(|it| it.ends_with("1"))
-        .map(|it| command(&it))
-    else {
-        return false;
-    };
-    let pid = i32::try_from(pid)
-        .ok()
-        .and_then(rustix::process::Pid::from_raw);
-    let leads_group = rustix::process::getpgid(pid).ok() == pid;
-    INITS.contains(&&*init)
-        || (!leads_group && (SHELLS.contains(&&*init) || init == command(process)))
+fn has_init_as_parent(own: &Stat) -> bool {
+    let init = parent_name(own);
+    let ends_with_child = SHELLS.contains(&&*init) || init == own.comm;
+    own.ppid == 1 && (INITS.contains(&&*init) || (own.pgrp != own.pid && ends_with_child))
 }
 
-fn parent(process: &Path) -> Option<PathBuf> {
-    let status = fs::read_to_string(process.join("status")).ok()?;
-    let pid = status.lines().find_map(|line| line.strip_prefix("PPid:"))?;
-    Some(Path::new("/proc").join(pid.trim()))
+/// Empty if it cannot be read.
+fn parent_name(child: &Stat) -> String {
+    let parent = Process::new(child.ppid).and_then(|it| it.stat());
+    parent.map(|it| it.comm).unwrap_or_default()
 }
