@@ -4,20 +4,20 @@ use serde_json::{Map, Value};
 
 /// Returns a string field of the metadata; empty if it is missing.
 #[must_use]
-pub fn text<'a>(object: &'a Value, field: &str) -> &'a str {
+pub fn metadata_str<'a>(object: &'a Value, field: &str) -> &'a str {
     object["metadata"][field].as_str().unwrap_or_default()
 }
 
 /// The object's name.
 #[must_use]
 pub fn name(object: &Value) -> &str {
-    text(object, "name")
+    metadata_str(object, "name")
 }
 
 /// The object's namespace; empty if it has none.
 #[must_use]
 pub fn namespace(object: &Value) -> &str {
-    text(object, "namespace")
+    metadata_str(object, "namespace")
 }
 
 /// Whether the object is being deleted.

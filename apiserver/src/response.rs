@@ -97,7 +97,7 @@ pub(crate) fn written(
 ) -> Result<Response<Body>> {
     let endpoint = &ctx.endpoint;
     let is_plain = (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Json, Form::Plain);
-    let text = |field| crate::object::text(written, field);
+    let text = |field| crate::object::metadata_str(written, field);
     if is_plain
         && endpoint.shows_bytes()
         && !ctx.query.is_dry_run()

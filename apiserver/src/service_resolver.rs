@@ -1,6 +1,7 @@
 //! Service resolver: the host and port at which the Service of an APIService or a webhook is reached (Kubernetes'
 //! `ResolveCluster` and `ResolveEndpoint`).
 
+use api::validate::tree::items;
 use rand::seq::IteratorRandom as _;
 use serde_json::Value;
 
@@ -51,10 +52,6 @@ pub(crate) fn slices(cache: &Cache, namespace: &str, name: &str) -> Vec<Value> {
     let mut decompressor = Decompressor::default();
     own.filter_map(|slice| slice.entry(&mut decompressor).tree().ok())
         .collect()
-}
-
-fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[][..], Vec::as_slice)
 }
 
 fn number(value: &Value) -> Option<u16> {

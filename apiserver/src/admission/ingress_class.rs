@@ -37,7 +37,7 @@ impl Plugin for DefaultIngressClass {
         if let Some(class) = newest(&classes) {
             let name = object::name(class).into();
             unstructured::set(
-                unstructured::field(object, "spec"),
+                unstructured::field_mut(object, "spec"),
                 "ingressClassName",
                 Some(name),
             );

@@ -3,6 +3,7 @@
 //! A kubelet is identified as the user `system:node:<name>` in the group `system:nodes`.
 
 use api::status::text::quote;
+use api::validate::tree;
 use serde_json::Value;
 
 use super::certificates;
@@ -131,7 +132,7 @@ fn claim_status(ctx: &NodeRequest<'_>) -> Result<()> {
             ("status", &of_status[..]),
         ] {
             for field in fields {
-                unstructured::set(unstructured::field(&mut claim, section), field, None);
+                unstructured::set(unstructured::field_mut(&mut claim, section), field, None);
             }
         }
         claim
@@ -151,8 +152,7 @@ fn claim_status(ctx: &NodeRequest<'_>) -> Result<()> {
 fn difference(old: &Value, new: &Value) -> String {
     let mut names = Vec::new();
     for section in ["metadata", "spec", "status"] {
-        let fields =
-            unstructured::entries(&old[section]).chain(unstructured::entries(&new[section]));
+        let fields = tree::map(&old[section]).chain(tree::map(&new[section]));
         let differ = fields.filter(|(name, _)| old[section].get(name) != new[section].get(name));
         names.extend(differ.map(|(name, _)| format!("{section}.{name}")));
     }

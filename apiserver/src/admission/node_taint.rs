@@ -30,7 +30,7 @@ impl Plugin for TaintNodesByCondition {
             return Ok(());
         }
         let is_ours = |taint: &Value| taint["key"] == NOT_READY && taint["effect"] == "NoSchedule";
-        let taints = unstructured::list(unstructured::field(object, "spec"), "taints");
+        let taints = unstructured::list_mut(unstructured::field_mut(object, "spec"), "taints");
         if !taints.iter().any(is_ours) {
             taints.push(json!({"key": NOT_READY, "effect": "NoSchedule"}));
         }

@@ -1,5 +1,6 @@
 //! `PodTopologyLabels` admission plugin: copies a node's topology labels to the pods bound to it.
 
+use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -33,9 +34,9 @@ impl Plugin for PodTopologyLabels {
             return Ok(());
         }
         let node = match request.subresource {
-            "" => unstructured::text(&object["spec"]["nodeName"]),
+            "" => tree::text(&object["spec"]["nodeName"]),
             "binding" if object["target"]["kind"] == "Node" => {
-                unstructured::text(&object["target"]["name"])
+                tree::text(&object["target"]["name"])
             }
             _ => "",
         };
@@ -44,7 +45,8 @@ impl Plugin for PodTopologyLabels {
         }
         for (key, value) in LABELS.map(|key| (key, lookup.node_label(node, key))) {
             if let Some(value) = value {
-                let labels = unstructured::map(unstructured::field(object, "metadata"), "labels");
+                let labels =
+                    unstructured::map_mut(unstructured::field_mut(object, "metadata"), "labels");
                 labels.insert(key.to_owned(), value.into());
             }
         }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -41,7 +42,7 @@ impl Plugin for Priority {
                     let kept = &request.previous()["spec"][field];
                     if object["spec"][field].is_null() && !kept.is_null() {
                         unstructured::set(
-                            unstructured::field(object, "spec"),
+                            unstructured::field_mut(object, "spec"),
                             field,
                             Some(kept.clone()),
                         );
@@ -88,7 +89,7 @@ fn default_class(lookup: &dyn Lookup) -> Option<Arc<Value>> {
 
 /// Sets the priority and preemption policy of a new pod.
 fn fill(request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-    let named = unstructured::text(&pod["spec"]["priorityClassName"]).to_owned();
+    let named = tree::text(&pod["spec"]["priorityClassName"]).to_owned();
     let class = if named.is_empty() {
         default_class(lookup)
     } else {
@@ -125,7 +126,7 @@ fn fill(request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<(
         );
         return Err(request.forbidden(Some(pod), why));
     }
-    let spec = unstructured::field(pod, "spec");
+    let spec = unstructured::field_mut(pod, "spec");
     unstructured::set(spec, "priority", Some(computed.into()));
     let name = (!name.is_empty()).then(|| name.into());
     unstructured::set(spec, "priorityClassName", name);

@@ -139,7 +139,7 @@ impl<'a> Request<'a> {
         let names = [
             self.name,
             object::name(object),
-            object::text(object, "generateName"),
+            object::metadata_str(object, "generateName"),
         ];
         let name = names.into_iter().find(|name| !name.is_empty());
         Status::forbidden(self.group, self.resource, name.unwrap_or("Unknown"), why)

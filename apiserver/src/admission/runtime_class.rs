@@ -1,6 +1,7 @@
 //! `RuntimeClass` admission plugin: applies a RuntimeClass's overhead, node selector and tolerations to its pods.
 
 use api::resource_list;
+use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -39,12 +40,12 @@ impl Plugin for RuntimeClass {
         if class["overhead"].is_object() {
             let fixed = &class["overhead"]["podFixed"];
             let own = &object["spec"]["overhead"];
-            let has_own = unstructured::entries(own).next().is_some();
+            let has_own = tree::map(own).next().is_some();
             if has_own && !resource_list::equal(own, fixed) {
                 return Err(request.forbidden(Some(object), OTHER_OVERHEAD));
             }
             let fixed = fixed.is_object().then(|| fixed.clone());
-            unstructured::set(unstructured::field(object, "spec"), "overhead", fixed);
+            unstructured::set(unstructured::field_mut(object, "spec"), "overhead", fixed);
         }
         if class["scheduling"].is_object() {
             schedule(request, object, &class["scheduling"])?;
@@ -90,27 +91,32 @@ fn class_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<O
 
 /// Merges the RuntimeClass's node selector and tolerations into the pod.
 fn schedule(request: &Request<'_>, object: &mut Value, scheduling: &Value) -> Result<()> {
-    for (key, wanted) in unstructured::entries(&scheduling["nodeSelector"]) {
+    for (key, wanted) in tree::map(&scheduling["nodeSelector"]) {
         let own = &object["spec"]["nodeSelector"][key];
         if !own.is_null() && own != wanted {
-            let (own, wanted) = (unstructured::text(own), unstructured::text(wanted));
+            let (own, wanted) = (tree::text(own), tree::text(wanted));
             let why = format!(
                 "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {wanted}; \
                  pod.spec.nodeSelector[{key}] = {own}"
             );
             return Err(request.forbidden(Some(object), why));
         }
-        let selector = unstructured::map(unstructured::field(object, "spec"), "nodeSelector");
+        let selector =
+            unstructured::map_mut(unstructured::field_mut(object, "spec"), "nodeSelector");
         selector.insert(key.clone(), wanted.clone());
     }
-    let own = unstructured::items(&object["spec"]["tolerations"]);
+    let own = tree::items(&object["spec"]["tolerations"]).iter();
     let all: Vec<Value> = own
-        .chain(unstructured::items(&scheduling["tolerations"]))
+        .chain(tree::items(&scheduling["tolerations"]).iter())
         .cloned()
         .collect();
     let merged = merge(&all);
     let merged = (!merged.is_empty()).then(|| merged.into());
-    unstructured::set(unstructured::field(object, "spec"), "tolerations", merged);
+    unstructured::set(
+        unstructured::field_mut(object, "spec"),
+        "tolerations",
+        merged,
+    );
     Ok(())
 }
 
@@ -133,8 +139,8 @@ pub(super) fn covers(by: &Value, one: &Value) -> bool {
     if by == one {
         return true;
     }
-    let covering = |key: &str| unstructured::text(&by[key]);
-    let other = |key: &str| unstructured::text(&one[key]);
+    let covering = |key: &str| tree::text(&by[key]);
+    let other = |key: &str| tree::text(&one[key]);
     let takes_all_keys = covering("key").is_empty() && covering("operator") == "Exists";
     if covering("key") != other("key") && !takes_all_keys {
         return false;

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use api::status::Reason;
+use api::validate::tree;
 use serde_json::{Value, json};
 
 use super::plugin::{Lookup, Plugin};
@@ -61,24 +62,21 @@ impl Plugin for ServiceAccount {
         if unstructured::annotation(object, MIRROR).is_some() {
             return self.validate(request, Some(object), lookup);
         }
-        let spec = unstructured::field(object, "spec");
-        if unstructured::text(&spec["serviceAccountName"]).is_empty() {
+        let spec = unstructured::field_mut(object, "spec");
+        if tree::text(&spec["serviceAccountName"]).is_empty() {
             unstructured::set(spec, "serviceAccountName", Some(DEFAULT.into()));
             unstructured::set(spec, "serviceAccount", Some(DEFAULT.into()));
         }
         let account = account_of(request, object, lookup)?;
-        let spec = unstructured::field(object, "spec");
+        let spec = unstructured::field_mut(object, "spec");
         let automount = [&*spec, &*account].map(|of| of["automountServiceAccountToken"].as_bool());
         if automount.into_iter().flatten().next().unwrap_or(true) {
             self.mount(spec);
         }
-        if unstructured::items(&spec["imagePullSecrets"])
-            .next()
-            .is_none()
-        {
-            let secrets = unstructured::items(&account["imagePullSecrets"]);
+        if tree::items(&spec["imagePullSecrets"]).is_empty() {
+            let secrets = tree::items(&account["imagePullSecrets"]).iter();
             let secrets: Vec<Value> = secrets
-                .map(|secret| json!({"name": unstructured::text(&secret["name"])}))
+                .map(|secret| json!({"name": tree::text(&secret["name"])}))
                 .collect();
             let secrets = (!secrets.is_empty()).then(|| secrets.into());
             unstructured::set(spec, "imagePullSecrets", secrets);
@@ -104,7 +102,7 @@ impl Plugin for ServiceAccount {
             let error = mirror_pod_error(pod);
             return error.map_or(Ok(()), |why| Err(request.forbidden(object, why)));
         }
-        if unstructured::text(&pod["spec"]["serviceAccountName"]).is_empty() {
+        if tree::text(&pod["spec"]["serviceAccountName"]).is_empty() {
             let why = format!(
                 "no service account specified for pod {}/{}",
                 request.namespace,
@@ -126,7 +124,7 @@ impl Plugin for ServiceAccount {
 }
 
 fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Arc<Value>> {
-    let name = unstructured::text(&pod["spec"]["serviceAccountName"]);
+    let name = tree::text(&pod["spec"]["serviceAccountName"]);
     let namespace = request.namespace;
     let found = lookup.get_shared("", "serviceaccounts", namespace, name);
     found.ok_or_else(|| {
@@ -142,8 +140,9 @@ fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result
 impl ServiceAccount {
     /// Mounts the token in each container that has no mount at that path.
     fn mount(&self, spec: &mut Value) {
-        let found = unstructured::items(&spec["volumes"])
-            .map(|volume| unstructured::text(&volume["name"]))
+        let found = tree::items(&spec["volumes"])
+            .iter()
+            .map(|volume| tree::text(&volume["name"]))
             .find(|name| name.starts_with(VOLUME))
             .map(ToOwned::to_owned);
         let has_volume = found.is_some();
@@ -151,20 +150,21 @@ impl ServiceAccount {
         let mut is_used = false;
         for field in ["initContainers", "containers"] {
             for container in unstructured::items_mut(spec, field) {
-                let exists = unstructured::items(&container["volumeMounts"])
+                let exists = tree::items(&container["volumeMounts"])
+                    .iter()
                     .any(|mount| mount["mountPath"] == MOUNT_PATH);
                 if exists {
                     continue;
                 }
                 let mount = json!({"name": &name, "readOnly": true, "mountPath": MOUNT_PATH});
-                unstructured::list(container, "volumeMounts").push(mount);
+                unstructured::list_mut(container, "volumeMounts").push(mount);
                 is_used = true;
             }
         }
         if is_used && !has_volume {
             // `json!` would copy the subtree.
             let volume = Value::from_iter([("name", name.into()), ("projected", token_volume())]);
-            unstructured::list(spec, "volumes").push(volume);
+            unstructured::list_mut(spec, "volumes").push(volume);
         }
     }
 }
@@ -190,15 +190,14 @@ fn token_volume() -> Value {
 /// Returns an error message if a mirror pod references a service account, a token or a Secret.
 fn mirror_pod_error(pod: &Value) -> Option<&'static str> {
     let spec = &pod["spec"];
-    if !unstructured::text(&spec["serviceAccountName"]).is_empty() {
+    if !tree::text(&spec["serviceAccountName"]).is_empty() {
         return Some("a mirror pod may not reference service accounts");
     }
     if references::has_secrets(spec) {
         return Some("a mirror pod may not reference secrets");
     }
-    let volumes = unstructured::items(&spec["volumes"]);
-    let mut sources =
-        volumes.flat_map(|volume| unstructured::items(&volume["projected"]["sources"]));
+    let volumes = tree::items(&spec["volumes"]).iter();
+    let mut sources = volumes.flat_map(|volume| tree::items(&volume["projected"]["sources"]));
     let has_token = sources.any(|source| source["serviceAccountToken"].is_object());
     has_token.then_some("a mirror pod may not use ServiceAccountToken volume projections")
 }
@@ -207,9 +206,8 @@ fn mirror_pod_error(pod: &Value) -> Option<&'static str> {
 fn limit(pod: &Value, account: &Value, is_ephemeral: bool) -> Option<String> {
     let spec = &pod["spec"];
     let named = |field: &str| -> HashSet<&str> {
-        let all = unstructured::items(&account[field]);
-        all.map(|secret| unstructured::text(&secret["name"]))
-            .collect()
+        let all = tree::items(&account[field]).iter();
+        all.map(|secret| tree::text(&secret["name"])).collect()
     };
     let mountable = named("secrets");
     let end = format!(
@@ -220,9 +218,10 @@ fn limit(pod: &Value, account: &Value, is_ephemeral: bool) -> Option<String> {
         let within = &spec["ephemeralContainers"];
         return limit_containers(within, "ephemeral container", &mountable, &end);
     }
-    let volumes =
-        unstructured::items(&spec["volumes"]).filter(|volume| volume["secret"].is_object());
-    let mut secrets = volumes.map(|volume| unstructured::text(&volume["secret"]["secretName"]));
+    let volumes = tree::items(&spec["volumes"])
+        .iter()
+        .filter(|volume| volume["secret"].is_object());
+    let mut secrets = volumes.map(|volume| tree::text(&volume["secret"]["secretName"]));
     if let Some(secret) = secrets.find(|secret| !mountable.contains(secret)) {
         return Some(format!(
             "volume with secret.secretName=\"{secret}\" {end} secret"
@@ -237,8 +236,8 @@ fn limit(pod: &Value, account: &Value, is_ephemeral: bool) -> Option<String> {
         }
     }
     let pullable = named("imagePullSecrets");
-    let refs = unstructured::items(&spec["imagePullSecrets"]).enumerate();
-    let mut refs = refs.map(|(at, secret)| (at, unstructured::text(&secret["name"])));
+    let refs = tree::items(&spec["imagePullSecrets"]).iter().enumerate();
+    let mut refs = refs.map(|(at, secret)| (at, tree::text(&secret["name"])));
     let (at, secret) = refs.find(|(_, secret)| !pullable.contains(secret))?;
     Some(format!(
         "imagePullSecrets[{at}].name=\"{secret}\" {end} imagePullSecret"
@@ -251,21 +250,21 @@ fn limit_containers(
     mountable: &HashSet<&str>,
     end: &str,
 ) -> Option<String> {
-    for container in unstructured::items(containers) {
-        let name = unstructured::text(&container["name"]);
-        for env in unstructured::items(&container["env"]) {
+    for container in tree::items(containers) {
+        let name = tree::text(&container["name"]);
+        for env in tree::items(&container["env"]) {
             let key = &env["valueFrom"]["secretKeyRef"];
-            let secret = unstructured::text(&key["name"]);
+            let secret = tree::text(&key["name"]);
             if key.is_object() && !mountable.contains(secret) {
-                let env = unstructured::text(&env["name"]);
+                let env = tree::text(&env["name"]);
                 return Some(format!(
                     "{description} {name} with envVar {env} referencing secret.secretName=\"{secret}\" {end} \
                      secret"
                 ));
             }
         }
-        for from in unstructured::items(&container["envFrom"]) {
-            let secret = unstructured::text(&from["secretRef"]["name"]);
+        for from in tree::items(&container["envFrom"]) {
+            let secret = tree::text(&from["secretRef"]["name"]);
             if from["secretRef"].is_object() && !mountable.contains(secret) {
                 return Some(format!(
                     "{description} {name} with envFrom referencing secret.secretName=\"{secret}\" {end} secret"

@@ -46,7 +46,7 @@ impl Plugin for DefaultStorageClass {
         if let Some(class) = newest(&classes) {
             let name = object::name(class).into();
             unstructured::set(
-                unstructured::field(object, "spec"),
+                unstructured::field_mut(object, "spec"),
                 "storageClassName",
                 Some(name),
             );
@@ -59,7 +59,7 @@ impl Plugin for DefaultStorageClass {
 pub(super) fn newest(objects: &[Value]) -> Option<&Value> {
     objects.iter().min_by(|a, b| {
         let created_at = |of: &Value| -> Option<jiff::Timestamp> {
-            object::text(of, "creationTimestamp").parse().ok()
+            object::metadata_str(of, "creationTimestamp").parse().ok()
         };
         let by_name = || object::name(a).cmp(object::name(b));
         created_at(b).cmp(&created_at(a)).then_with(by_name)

@@ -46,7 +46,8 @@ impl Plugin for DefaultTolerationSeconds {
         if !request.is_main_resource("", "pods") {
             return Ok(());
         }
-        let tolerations = unstructured::list(unstructured::field(object, "spec"), "tolerations");
+        let tolerations =
+            unstructured::list_mut(unstructured::field_mut(object, "spec"), "tolerations");
         let tolerates =
             |of: &Value, key: &str| Toleration::from_json(of).applies_to(key, "NoExecute");
         let wanted = [(NOT_READY, self.not_ready), (UNREACHABLE, self.unreachable)];

@@ -1,29 +1,14 @@
-//! Accessors for unstructured objects (`serde_json::Value`) that tolerate missing and mistyped fields.
+//! Edits of unstructured objects (`serde_json::Value`) that tolerate missing and mistyped fields. The readers of plain
+//! values are in [`api::validate::tree`].
 
 use serde_json::{Map, Value};
 
 /// The value of a missing field.
 pub static NULL: Value = Value::Null;
 
-/// Returns a string value; empty for any other type.
-#[must_use]
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// Iterates over a list; empty for any other type.
-pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-/// Iterates over a map in key order; empty for any other type.
-pub fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
-}
-
 /// Returns the map at a key. A missing value, or one of another type, is replaced by an empty map.
-pub fn map<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
-    let found = field(within, key);
+pub fn map_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
+    let found = field_mut(within, key);
     if !found.is_object() {
         *found = Value::Object(Map::new());
     }
@@ -33,8 +18,8 @@ pub fn map<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
 }
 
 /// Returns the list at a key. A missing value, or one of another type, is replaced by an empty list.
-pub fn list<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
-    let found = field(within, key);
+pub fn list_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
+    let found = field_mut(within, key);
     if !found.is_array() {
         *found = Value::Array(Vec::new());
     }
@@ -44,7 +29,7 @@ pub fn list<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
 }
 
 /// Returns the value at a key, inserting `null` if it is missing. `within` is replaced if it is not a map.
-pub fn field<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
+pub fn field_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
     if !within.is_object() {
         *within = Value::Object(Map::new());
     }
@@ -56,7 +41,7 @@ pub fn field<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
 /// Sets a field, or removes it if `value` is `None`.
 pub fn set(within: &mut Value, key: &str, value: Option<Value>) {
     match value {
-        Some(value) => *field(within, key) = value,
+        Some(value) => *field_mut(within, key) = value,
         None => {
             if let Some(map) = within.as_object_mut() {
                 map.remove(key);
@@ -85,8 +70,8 @@ pub fn label<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
 
 /// Adds a finalizer, unless the object already has it.
 pub fn add_finalizer(object: &mut Value, finalizer: &str) {
-    let metadata = field(object, "metadata");
-    let list = list(metadata, "finalizers");
+    let metadata = field_mut(object, "metadata");
+    let list = list_mut(metadata, "finalizers");
     if !list.iter().any(|found| found == finalizer) {
         list.push(finalizer.into());
     }

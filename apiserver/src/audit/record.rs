@@ -193,7 +193,7 @@ impl Record {
             return;
         }
         for field in ["namespace", "name", "uid", "resourceVersion"] {
-            let value = crate::object::text(object, field);
+            let value = crate::object::metadata_str(object, field);
             fill(&mut event.object_ref, field, value);
         }
         if let Some(verdict) = state

@@ -221,7 +221,7 @@ impl TokenAuthenticators {
             let _ = self.used.try_send(UsedSecret {
                 namespace: object::namespace(secret).to_owned(),
                 name: object::name(secret).to_owned(),
-                uid: object::text(secret, "uid").to_owned(),
+                uid: object::metadata_str(secret, "uid").to_owned(),
                 day,
             });
         }

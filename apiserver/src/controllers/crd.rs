@@ -93,7 +93,7 @@ async fn follow(server: &Arc<Server>) {
                 is_done = false;
             }
             if cleanup::is_due(&definition) {
-                let uid = object::text(&definition, "uid").to_owned();
+                let uid = object::metadata_str(&definition, "uid").to_owned();
                 let start = || cleaning.spawn(cleanup::run(server.clone(), definition));
                 cleanup_by_uid.entry(uid).or_insert_with(start);
             }
@@ -112,7 +112,8 @@ impl State {
         let now = time(Timestamp::now());
         let mut unsettled = self.decode_unsettled(snapshot, epoch);
         // The oldest wins a name conflict, and among equals the first by name.
-        unsettled.sort_by_cached_key(|(_, it)| object::text(it, "creationTimestamp").to_owned());
+        unsettled
+            .sort_by_cached_key(|(_, it)| object::metadata_str(it, "creationTimestamp").to_owned());
         let mut reconciled = Vec::new();
         for (revision, mut definition) in unsettled {
             let others: Vec<&Value> = self.known.values().map(|it| &it.names).collect();
@@ -205,7 +206,7 @@ fn names(definition: &Value) -> Value {
 
 /// Writes a CRD's desired status, unless the CRD has changed meanwhile.
 async fn write_status(server: &Server, definition: &Value) -> Result<()> {
-    let revision = object::text(definition, "resourceVersion");
+    let revision = object::metadata_str(definition, "resourceVersion");
     server
         .change_own(
             Gvr::new(GROUP, "v1", PLURAL),
@@ -213,7 +214,7 @@ async fn write_status(server: &Server, definition: &Value) -> Result<()> {
             object::name(definition),
             "status",
             |found| {
-                if object::text(found, "resourceVersion") == revision {
+                if object::metadata_str(found, "resourceVersion") == revision {
                     found["status"] = definition["status"].clone();
                 }
             },

@@ -23,7 +23,7 @@ pub(crate) async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
         }) = server.shared().gate.next_used_secret().await
         {
             let label = |secret: &mut Value| {
-                if object::text(secret, "uid") == uid {
+                if object::metadata_str(secret, "uid") == uid {
                     secret["metadata"]["labels"][LAST_USED] = day.as_str().into();
                 }
             };

@@ -80,7 +80,7 @@ impl Schema {
     ) -> Result<Self, serde_json::Error> {
         let (name, spec) = (object::name(schema), &schema["spec"]);
         let header = |name: &'static str, of: &Value| {
-            let uid = HeaderValue::from_str(object::text(of, "uid"));
+            let uid = HeaderValue::from_str(object::metadata_str(of, "uid"));
             let uid = uid.unwrap_or(HeaderValue::from_static(""));
             (HeaderName::from_static(name), uid)
         };

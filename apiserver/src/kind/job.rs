@@ -41,7 +41,7 @@ pub fn select(job: &mut Value) {
     if !spec.is_object() || spec["manualSelector"] == true {
         return;
     }
-    let text = |field: &str| Value::from(crate::object::text(job, field));
+    let text = |field: &str| Value::from(crate::object::metadata_str(job, field));
     let (name, uid) = (text("name"), text("uid"));
     let template = &mut job["spec"]["template"];
     if template.is_null() {

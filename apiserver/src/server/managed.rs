@@ -54,7 +54,7 @@ impl Server {
             }
             Write::Delete => {
                 ctx.info.verb = "delete";
-                let version = object::text(object, "resourceVersion");
+                let version = object::metadata_str(object, "resourceVersion");
                 let options = json!({"preconditions": {"resourceVersion": version}});
                 delete::delete(cache, &ctx, &options.to_string().into()).await
             }

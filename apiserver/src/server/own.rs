@@ -198,7 +198,7 @@ impl Server {
         let name = object::name(object);
         let ctx = self.own_context(resource, object::namespace(object), name);
         let options = Options {
-            uid: Some(object::text(object, "uid").to_owned()),
+            uid: Some(object::metadata_str(object, "uid").to_owned()),
             ..Options::default()
         };
         match delete::remove(&self.cache, &ctx, &ctx.rest(), name, &options).await {

@@ -101,7 +101,7 @@ impl Batch {
                     continue;
                 }
             }
-            unwritten.insert(crate::object::text(quota, "uid").to_owned());
+            unwritten.insert(crate::object::metadata_str(quota, "uid").to_owned());
         }
         Ok(unwritten)
     }

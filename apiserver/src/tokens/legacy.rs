@@ -61,7 +61,7 @@ pub(crate) fn check_objects(
             "ServiceAccount {namespace}/{name} has been deleted"
         ));
     }
-    match object::text(account, "uid") {
+    match object::metadata_str(account, "uid") {
         found if found == *uid => Ok(()),
         found => Err(format!(
             "ServiceAccount UID ({found}) does not match claim ({uid})"

@@ -73,7 +73,7 @@ impl Configuration {
             (Some(report), FieldValidation::Warn) => decode::warn(ctx, report),
             _ => {}
         }
-        let uid = object::text(&new, "uid");
+        let uid = object::metadata_str(&new, "uid");
         if live.is_none() && !uid.is_empty() {
             let why = format!(
                 "uid mismatch: the provided object specified uid {uid}, and no existing object was found"

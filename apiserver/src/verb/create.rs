@@ -133,8 +133,8 @@ async fn admit_and_store(
         .spec_fields
         .show_if_read(ctx, &admission, &mut object)?;
     admission.mutate_new(&mut object, source.original).await?;
-    let is_generated =
-        object::name(&object).is_empty() && !object::text(&object, "generateName").is_empty();
+    let is_generated = object::name(&object).is_empty()
+        && !object::metadata_str(&object, "generateName").is_empty();
     // A name conflict must not call the mutating webhooks again.
     let mutated = (is_generated && admission.is_dynamic()).then(|| object.clone());
     let mut tries = 1;
@@ -143,8 +143,10 @@ async fn admit_and_store(
         strategy::match_namespace(ctx, &mut object)?;
         set_system_fields(ctx, &mut object);
         if is_generated {
-            let name =
-                (kind::of(&ctx.endpoint).generate_name)(object::text(&object, "generateName"));
+            let name = (kind::of(&ctx.endpoint).generate_name)(object::metadata_str(
+                &object,
+                "generateName",
+            ));
             object::set(&mut object, "name", Some(name.into()));
         }
         match create_named(cache, ctx, &admission, object, &source).await {

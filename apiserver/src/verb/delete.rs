@@ -60,7 +60,7 @@ pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
         Progress::None => remove_if(cache, ctx, target, &options, Some(&admission)).await?,
     };
     if written.is_deleted && !kind::of(endpoint).deletion.returns_object {
-        let uid = object::text(&written.object, "uid");
+        let uid = object::metadata_str(&written.object, "uid");
         let status = Status::deleted(&endpoint.group, &endpoint.plural, name, uid).to_value();
         return Ok(response::encoded(200, ctx.accepted.encoding, &status));
     }
@@ -233,7 +233,7 @@ async fn remove_marked(
     // A dry run has not stored the timestamp.
     if !ctx.query.is_dry_run() {
         let mut options = options.clone();
-        options.uid = Some(object::text(&marked, "uid").to_owned());
+        options.uid = Some(object::metadata_str(&marked, "uid").to_owned());
         options.revision = None;
         match Box::pin(write_step(cache, ctx, target, &options, None)).await {
             Ok((second, _)) => return Ok(second),
@@ -268,7 +268,7 @@ async fn write_step(
         let change = async {
             let not_found = || Status::not_found(&endpoint.group, &endpoint.plural, name);
             let stored = &attempts.found().ok_or_else(not_found)?.object;
-            if uid.is_some_and(|uid| uid != object::text(stored, "uid")) {
+            if uid.is_some_and(|uid| uid != object::metadata_str(stored, "uid")) {
                 return Err(not_found());
             }
             check_preconditions(ctx, name, stored, options)?;

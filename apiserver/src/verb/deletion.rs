@@ -64,14 +64,14 @@ pub enum PreconditionError {
 /// # Errors
 /// A UID or resource version precondition is not met.
 pub fn check(current: &Value, options: &Options) -> Result<(), PreconditionError> {
-    let found = object::text(current, "uid");
+    let found = object::metadata_str(current, "uid");
     if let Some(asked) = options.uid.as_ref().filter(|asked| *asked != found) {
         return Err(PreconditionError::Uid {
             asked: asked.clone(),
             found: found.to_owned(),
         });
     }
-    let found = object::text(current, "resourceVersion");
+    let found = object::metadata_str(current, "resourceVersion");
     if let Some(asked) = options.revision.as_ref().filter(|asked| *asked != found) {
         return Err(PreconditionError::Revision {
             asked: asked.clone(),
@@ -146,7 +146,9 @@ fn grace(
         let Some(requested) = requested.filter(|requested| *requested < running) else {
             return Grace::Pending;
         };
-        let end: Option<Timestamp> = object::text(marked, "deletionTimestamp").parse().ok();
+        let end: Option<Timestamp> = object::metadata_str(marked, "deletionTimestamp")
+            .parse()
+            .ok();
         let shorter = end.and_then(|end| end.checked_add(seconds(requested - running)).ok());
         let (end, period) = match shorter {
             Some(end) if end >= now => (end, requested),
@@ -186,7 +188,9 @@ fn mark(object: &mut Value, now: Timestamp) {
     if !object::is_deleting(object) {
         bump(object);
     }
-    let end: Option<Timestamp> = object::text(object, "deletionTimestamp").parse().ok();
+    let end: Option<Timestamp> = object::metadata_str(object, "deletionTimestamp")
+        .parse()
+        .ok();
     let end = end.filter(|end| *end <= now).unwrap_or(now);
     set_marks(object, end, 0);
 }

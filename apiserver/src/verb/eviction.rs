@@ -71,7 +71,7 @@ pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         if is_pinned {
             options.revision = Some(found.revision.to_string());
         }
-        let uid = object::text(&found.object, "uid");
+        let uid = object::metadata_str(&found.object, "uid");
         let is_addressed = options.uid.as_ref().is_none_or(|it| it == uid);
         match disrupt(cache, ctx, options).await {
             // The pod has changed, so the budget is consulted again.
@@ -97,7 +97,7 @@ async fn disrupt(cache: &Cache, ctx: &RequestContext, mut options: Options) -> R
     });
     let marked = marked.await?.object;
     if let Some(revision) = &mut options.revision {
-        object::text(&marked, "resourceVersion").clone_into(revision);
+        object::metadata_str(&marked, "resourceVersion").clone_into(revision);
     }
     // The eviction has passed admission, which does not see the deletion.
     delete::remove_admitted(cache, ctx, &relative_key, name, &options).await?;

@@ -114,7 +114,7 @@ pub(super) async fn charge_new(
 
 fn exists(ctx: &RequestContext, new: &Value, stored: Option<&Stored>) -> Status {
     let (endpoint, name) = (&ctx.endpoint, object::name(new));
-    let mut status = match object::text(new, "generateName") {
+    let mut status = match object::metadata_str(new, "generateName") {
         "" => Status::already_exists(&endpoint.group, &endpoint.plural, name),
         _ => Status::generate_name_conflict(&endpoint.group, &endpoint.plural, name, 1),
     };

@@ -104,7 +104,7 @@ pub(super) fn before_create(cache: &Cache, ctx: &RequestContext, new: &mut Value
 pub(super) fn check_replaces(ctx: &RequestContext, new: &mut Value, old: &Value) -> Result<()> {
     let strategy = kind::of(&ctx.endpoint);
     (strategy.authorize)(ctx, new, Some(old))?;
-    let stored = object::text(old, "resourceVersion");
+    let stored = object::metadata_str(old, "resourceVersion");
     match resource_version(new)? {
         0 if strategy.unconditional_update => {}
         0 => {
@@ -170,7 +170,7 @@ pub(super) fn before_update(
 
 /// Parses an object's resource version; 0 if it has none.
 pub(super) fn resource_version(object: &Value) -> Result<u64> {
-    let text = object::text(object, "resourceVersion");
+    let text = object::metadata_str(object, "resourceVersion");
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
     match text.parse() {
         _ if text.is_empty() => Ok(0),
@@ -196,7 +196,10 @@ pub(super) fn check_precondition(
     sent: &Value,
     stored: &Value,
 ) -> Result<()> {
-    let (sent, stored) = (object::text(sent, field), object::text(stored, field));
+    let (sent, stored) = (
+        object::metadata_str(sent, field),
+        object::metadata_str(stored, field),
+    );
     if sent.is_empty() || sent == stored {
         return Ok(());
     }

@@ -209,7 +209,7 @@ impl Attributes<'_> {
 
     /// Builds a 403. An object without a name is identified by its `generateName`, or else as `Unknown`.
     pub(crate) fn forbidden(&self, object: &Value, why: impl fmt::Display) -> Status {
-        let generated = object::text(object, "generateName");
+        let generated = object::metadata_str(object, "generateName");
         let mut names = [self.name, object::name(object), generated].into_iter();
         let name = names.find(|name| !name.is_empty()).unwrap_or("Unknown");
         Status::forbidden(&self.resource.group, &self.resource.plural, name, why)

@@ -3,6 +3,7 @@
 
 use api::status::Reason;
 use api::status::text::quote;
+use api::validate::tree;
 use serde_json::Value;
 
 use super::token::permission_check;
@@ -21,7 +22,7 @@ const SIGNERS: [&str; 2] = [
 /// Checks that a CSR for a kubelet signer has the node's own name as its subject.
 pub(super) fn signing(ctx: &NodeRequest<'_>) -> Result<()> {
     let spec = &ctx.object["spec"];
-    let signer = unstructured::text(&spec["signerName"]);
+    let signer = tree::text(&spec["signerName"]);
     if ctx.request.operation != Operation::Create || !SIGNERS.contains(&signer) {
         return Ok(());
     }
@@ -48,7 +49,7 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
         return ctx.forbid(format!("unexpected subresource {subresource}"));
     }
     let spec = &ctx.object["spec"];
-    let spec_field = |field: &str| unstructured::text(&spec[field]);
+    let spec_field = |field: &str| tree::text(&spec[field]);
     let qualified = |name: &str| quote(&format!("{}/{name}", request.namespace));
     let named = quote(spec_field("nodeName"));
     if spec_field("nodeName") != ctx.node {
@@ -74,22 +75,22 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
     let description = format!("node {named}");
     let node = found("", "nodes", "node", "", "nodeName", description)?;
     let pod_name = qualified(spec_field("podName"));
-    if object::text(&node, "uid") != spec_field("nodeUID") {
+    if object::metadata_str(&node, "uid") != spec_field("nodeUID") {
         return fail(format!(
             "PodCertificateRequest for pod {pod_name} names node UID {}, inconsistent with the running \
              node ({})",
             quote(spec_field("nodeUID")),
-            quote(object::text(&node, "uid"))
+            quote(object::metadata_str(&node, "uid"))
         ));
     }
     let description = format!("pod {pod_name}");
     let pod = found("", "pods", "pod", request.namespace, "podName", description)?;
-    if object::text(&pod, "uid") != spec_field("podUID") {
+    if object::metadata_str(&pod, "uid") != spec_field("podUID") {
         return fail(format!(
             "PodCertificateRequest for pod {pod_name} contains pod UID ({}) which differs from running \
              pod {}",
             quote(spec_field("podUID")),
-            quote(object::text(&pod, "uid"))
+            quote(object::metadata_str(&pod, "uid"))
         ));
     }
     if pod["spec"]["nodeName"] != spec_field("nodeName") {
@@ -101,7 +102,7 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
         return ctx.forbid(format!("pod {pod_name} is a mirror pod"));
     }
     let account = spec_field("serviceAccountName");
-    let running = unstructured::text(&pod["spec"]["serviceAccountName"]);
+    let running = tree::text(&pod["spec"]["serviceAccountName"]);
     if account != running {
         return ctx.forbid(format!(
             "PodCertificateRequest for pod {pod_name} contains serviceAccountName ({}) that differs \
@@ -115,7 +116,10 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
     let kind = "serviceaccount";
     let field = "serviceAccountName";
     let found = found("", "serviceaccounts", kind, namespace, field, description)?;
-    let (requested, actual) = (spec_field("serviceAccountUID"), object::text(&found, "uid"));
+    let (requested, actual) = (
+        spec_field("serviceAccountUID"),
+        object::metadata_str(&found, "uid"),
+    );
     if requested != actual {
         return fail(format!(
             "PodCertificateRequest for pod {pod_name} names service account UID {}, which differs from \
@@ -128,16 +132,15 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
 }
 
 fn by_signer(ctx: &NodeRequest<'_>, pod: &Value, pod_name: &str) -> Result<()> {
-    let signer = unstructured::text(&ctx.object["spec"]["signerName"]);
-    let volumes = unstructured::items(&pod["spec"]["volumes"]);
-    let mut sources =
-        volumes.flat_map(|volume| unstructured::items(&volume["projected"]["sources"]));
+    let signer = tree::text(&ctx.object["spec"]["signerName"]);
+    let volumes = tree::items(&pod["spec"]["volumes"]).iter();
+    let mut sources = volumes.flat_map(|volume| tree::items(&volume["projected"]["sources"]));
     if sources.any(|source| source["podCertificate"]["signerName"] == signer) {
         return Ok(());
     }
     let resource = signer.replace('/', ":");
     let verb = "request-serviceaccounts-podcertificate-signer";
-    let account = unstructured::text(&ctx.object["spec"]["serviceAccountName"]);
+    let account = tree::text(&ctx.object["spec"]["serviceAccountName"]);
     if (ctx.request.may)(&permission_check(ctx, verb, &resource, account)) {
         return Ok(());
     }

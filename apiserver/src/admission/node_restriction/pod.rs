@@ -2,6 +2,7 @@
 //! only its own pods.
 
 use api::status::text::quote;
+use api::validate::tree;
 use serde_json::Value;
 
 use super::NodeRequest;
@@ -50,7 +51,9 @@ fn create(ctx: &NodeRequest<'_>) -> Result<()> {
             "node {node} can only create pods with spec.nodeName set to itself"
         ));
     }
-    let owners: Vec<&Value> = unstructured::items(&pod["metadata"]["ownerReferences"]).collect();
+    let owners: Vec<&Value> = tree::items(&pod["metadata"]["ownerReferences"])
+        .iter()
+        .collect();
     match owners.as_slice() {
         [owner] => owned(ctx, owner)?,
         [] => {
@@ -99,8 +102,8 @@ fn owned(ctx: &NodeRequest<'_>, owner: &Value) -> Result<()> {
     let found = found.ok_or_else(|| Status::not_found("", "node", ctx.node))?;
     // As in Kubernetes, "expected" is the UID in the reference and "got" is the Node's.
     let (expected, got) = (
-        unstructured::text(&owner["uid"]),
-        object::text(&found, "uid"),
+        tree::text(&owner["uid"]),
+        object::metadata_str(&found, "uid"),
     );
     if expected == got {
         return Ok(());
@@ -121,9 +124,7 @@ pub(super) fn status(ctx: &NodeRequest<'_>) -> Result<()> {
             "node {node} can only update pod status for pods with spec.nodeName set to itself"
         ));
     }
-    if !unstructured::entries(&old["metadata"]["labels"])
-        .eq(unstructured::entries(&new["metadata"]["labels"]))
-    {
+    if !tree::map(&old["metadata"]["labels"]).eq(tree::map(&new["metadata"]["labels"])) {
         return ctx.forbid(format!(
             "node {node} cannot update labels through pod status"
         ));

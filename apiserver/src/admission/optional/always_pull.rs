@@ -5,6 +5,7 @@ use std::collections::HashSet;
 
 use api::status::Reason;
 use api::status::field::{Error, Path};
+use api::validate::tree;
 use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
@@ -34,7 +35,7 @@ impl Plugin for AlwaysPullImages {
         if !is_applicable(request, object) {
             return Ok(());
         }
-        let spec = unstructured::field(object, "spec");
+        let spec = unstructured::field_mut(object, "spec");
         for field in CONTAINERS {
             for container in unstructured::items_mut(spec, field) {
                 unstructured::set(container, "imagePullPolicy", Some("Always".into()));
@@ -42,7 +43,7 @@ impl Plugin for AlwaysPullImages {
         }
         for volume in unstructured::items_mut(spec, "volumes") {
             if volume["image"].is_object() {
-                let image = unstructured::field(volume, "image");
+                let image = unstructured::field_mut(volume, "image");
                 unstructured::set(image, "pullPolicy", Some("Always".into()));
             }
         }
@@ -71,8 +72,8 @@ impl Plugin for AlwaysPullImages {
 fn is_applicable(request: &Request<'_>, pod: &Value) -> bool {
     fn images(pod: &Value) -> impl Iterator<Item = &str> {
         let all = CONTAINERS.iter();
-        let all = all.flat_map(|field| unstructured::items(&pod["spec"][*field]));
-        all.map(|container| unstructured::text(&container["image"]))
+        let all = all.flat_map(|field| tree::items(&pod["spec"][*field]));
+        all.map(|container| tree::text(&container["image"]))
     }
     if !request.is_main_resource("", "pods") {
         return false;
@@ -86,13 +87,13 @@ fn errors(spec: &Value) -> Vec<Error> {
     let root = Path::new("spec");
     let mut check = |path: &Path<'_>, policy: &Value| {
         if policy != "Always" {
-            let policy = unstructured::text(policy);
+            let policy = tree::text(policy);
             errors.push(Error::not_supported(path, policy, ["Always"]));
         }
     };
     for field in CONTAINERS {
         let list = root.child(field);
-        for (at, container) in unstructured::items(&spec[field]).enumerate() {
+        for (at, container) in tree::items(&spec[field]).iter().enumerate() {
             let item = list.index(at);
             check(
                 &item.child("imagePullPolicy"),
@@ -101,7 +102,7 @@ fn errors(spec: &Value) -> Vec<Error> {
         }
     }
     let list = root.child("volumes");
-    for (at, volume) in unstructured::items(&spec["volumes"]).enumerate() {
+    for (at, volume) in tree::items(&spec["volumes"]).iter().enumerate() {
         if volume["image"].is_object() {
             let item = list.index(at);
             let image = item.child("image");

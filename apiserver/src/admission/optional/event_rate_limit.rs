@@ -3,6 +3,7 @@
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Instant;
 
+use api::validate::tree::text;
 use failures::TokenBucket;
 use lru::LruCache;
 use parking_lot::Mutex;
@@ -11,7 +12,6 @@ use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
-use crate::admission::unstructured::text;
 use crate::config_file::{self, ConfigError};
 use crate::fault::{Result, Status};
 

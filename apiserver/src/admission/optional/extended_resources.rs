@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use api::validate::tree;
 use serde_json::{Value, json};
 
 use crate::admission::plugin::{Lookup, Plugin};
@@ -31,8 +32,8 @@ impl Plugin for ExtendedResourceToleration {
             return Ok(());
         }
         let containers = ["containers", "initContainers"].iter();
-        let containers = containers.flat_map(|field| unstructured::items(&object["spec"][*field]));
-        let names = containers.flat_map(|it| unstructured::entries(&it["resources"]["requests"]));
+        let containers = containers.flat_map(|field| tree::items(&object["spec"][*field]));
+        let names = containers.flat_map(|it| tree::map(&it["resources"]["requests"]));
         let names: BTreeSet<String> = names
             .map(|(name, _)| name.clone())
             .filter(|name| is_extended(name))
@@ -41,12 +42,13 @@ impl Plugin for ExtendedResourceToleration {
             let ours = json!({"key": name, "operator": "Exists", "effect": "NoSchedule"});
             let is_same = |found: &Value| {
                 let fields = ["key", "operator", "effect", "value"];
-                let text = |of: &Value, field: &str| unstructured::text(&of[field]).to_owned();
+                let text = |of: &Value, field: &str| tree::text(&of[field]).to_owned();
                 fields
                     .iter()
                     .all(|field| text(found, field) == text(&ours, field))
             };
-            let list = unstructured::list(unstructured::field(object, "spec"), "tolerations");
+            let list =
+                unstructured::list_mut(unstructured::field_mut(object, "spec"), "tolerations");
             let mut exists = false;
             for found in list.iter_mut().filter(|found| is_same(found)) {
                 found.clone_from(&ours);

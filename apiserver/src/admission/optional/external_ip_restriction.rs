@@ -3,11 +3,11 @@
 
 use std::collections::HashSet;
 
+use api::validate::tree::{items, text};
 use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, PermissionCheck, Request};
-use crate::admission::unstructured::{items, text};
 use crate::fault::Result;
 
 pub(in crate::admission) const NAME: &str = "ExternalIPRestriction";
@@ -34,7 +34,9 @@ impl Plugin for ExternalIpRestriction {
             return Ok(());
         };
         let has_new_port = !ports(service).is_subset(&ports(request.previous()));
-        let old = items(&request.previous()["spec"]["externalIPs"]).filter(|_| !has_new_port);
+        let old = items(&request.previous()["spec"]["externalIPs"])
+            .iter()
+            .filter(|_| !has_new_port);
         let old: HashSet<&str> = old.map(text).collect();
         let may_use = |address: &str| {
             (request.may)(&PermissionCheck {
@@ -47,7 +49,7 @@ impl Plugin for ExternalIpRestriction {
                 name: address,
             })
         };
-        let mut addresses = items(&service["spec"]["externalIPs"]).map(text);
+        let mut addresses = items(&service["spec"]["externalIPs"]).iter().map(text);
         let Some(refused) = addresses.find(|it| !old.contains(it) && !may_use(it)) else {
             return Ok(());
         };
@@ -60,7 +62,7 @@ impl Plugin for ExternalIpRestriction {
 }
 
 fn ports(service: &Value) -> HashSet<(Option<u64>, &str)> {
-    let ports = items(&service["spec"]["ports"]);
+    let ports = items(&service["spec"]["ports"]).iter();
     ports
         .map(|it| (it["port"].as_u64(), text(&it["protocol"])))
         .collect()

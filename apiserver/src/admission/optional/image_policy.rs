@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use api::validate::tree::items;
+use api::validate::tree::map;
 use futures::future::BoxFuture;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -13,7 +14,6 @@ use serde_json::{Map, Value, json};
 use crate::admission::config::Config;
 use crate::admission::dynamic::{Attributes, DynamicPlugin, Scope};
 use crate::admission::request::Operation;
-use crate::admission::unstructured::entries;
 use crate::annotations;
 use crate::cache::Cache;
 use crate::config_file::ConfigError;
@@ -174,7 +174,7 @@ fn image_review(request: &Attributes<'_>, pod: &Value) -> Value {
         .map(|container| json!({"image": container["image"]}))
         .collect();
     let mut spec = json!({"containers": containers, "namespace": request.namespace});
-    let annotations = entries(&pod["metadata"]["annotations"])
+    let annotations = map(&pod["metadata"]["annotations"])
         .filter(|(key, _)| key.contains(".image-policy.k8s.io/"));
     let annotations: Map<String, Value> = annotations
         .map(|(key, value)| (key.clone(), value.clone()))

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use api::status::Reason;
 use api::validate::name;
+use api::validate::tree::map;
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin, namespace_of};
 use crate::admission::request::{Operation, Request};
-use crate::admission::unstructured::{self, annotation, entries};
+use crate::admission::unstructured::{self, annotation};
 use crate::config_file::ConfigError;
 use crate::fault::{Result, Status};
 use crate::object;
@@ -62,7 +63,7 @@ impl PodNodeSelector {
             Some(text) => parse(text).map_err(|error| Status::failure(Reason::Unknown, error))?,
             None => self.default.clone(),
         };
-        let mut own = entries(&pod["spec"]["nodeSelector"]);
+        let mut own = map(&pod["spec"]["nodeSelector"]);
         if own.any(|(key, value)| selector.get(key).is_some_and(|wanted| value != wanted)) {
             return Err(forbidden(
                 pod,
@@ -85,7 +86,7 @@ impl Plugin for PodNodeSelector {
     fn admit(&self, request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         if request.is_main_resource("", "pods") {
             for (key, value) in self.of_namespace(request, pod, lookup)? {
-                unstructured::map(unstructured::field(pod, "spec"), "nodeSelector")
+                unstructured::map_mut(unstructured::field_mut(pod, "spec"), "nodeSelector")
                     .insert(key, value.into());
             }
         }
@@ -109,7 +110,7 @@ impl Plugin for PodNodeSelector {
         else {
             return Ok(());
         };
-        let mut own = entries(&pod["spec"]["nodeSelector"]);
+        let mut own = map(&pod["spec"]["nodeSelector"]);
         match own.all(|(key, value)| allowed.get(key).is_some_and(|allowed| value == allowed)) {
             true => Ok(()),
             false => Err(forbidden(

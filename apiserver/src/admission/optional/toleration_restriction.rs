@@ -2,13 +2,14 @@
 
 use api::status::Reason;
 use api::validate::pod::qos_class;
+use api::validate::tree::items;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::admission::plugin::{Lookup, Plugin, namespace_of};
 use crate::admission::request::{Operation, Request};
 use crate::admission::runtime_class::{covers, merge};
-use crate::admission::unstructured::{self, annotation, items};
+use crate::admission::unstructured::{self, annotation};
 use crate::config_file::{self, ConfigError};
 use crate::fault::{Result, Status};
 
@@ -74,7 +75,8 @@ impl Plugin for PodTolerationRestriction {
             added.push(json!({"key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule"}));
         }
         if !added.is_empty() {
-            let tolerations = unstructured::list(unstructured::field(pod, "spec"), "tolerations");
+            let tolerations =
+                unstructured::list_mut(unstructured::field_mut(pod, "spec"), "tolerations");
             tolerations.append(&mut added);
             *tolerations = merge(tolerations);
         }
@@ -96,7 +98,7 @@ impl Plugin for PodTolerationRestriction {
         };
         let is_allowed =
             |toleration: &Value| allowed.iter().any(|allowed| covers(allowed, toleration));
-        if allowed.is_empty() || items(&pod["spec"]["tolerations"]).all(is_allowed) {
+        if allowed.is_empty() || items(&pod["spec"]["tolerations"]).iter().all(is_allowed) {
             return Ok(());
         }
         Err(Status::failure(

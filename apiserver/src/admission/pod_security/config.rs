@@ -1,11 +1,11 @@
 //! `PodSecurityConfiguration`: the policy of namespaces without labels, and exemptions.
 
+use api::validate::tree::text;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{PREFIX, Policy};
 use crate::admission::request::Request;
-use crate::admission::unstructured::text;
 use crate::config_file::{self, ConfigError};
 
 const VERSIONS: [&str; 3] = [

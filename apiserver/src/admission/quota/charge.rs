@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use api::quota::{Evaluator, extended};
 use api::resource_list::{self, ResourceList};
+use api::validate::tree;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -132,7 +133,7 @@ impl Evaluation<'_> {
     }
 
     fn takes(&self, quota: &Value, object: &Value) -> bool {
-        let mut hard = unstructured::entries(&quota["status"]["hard"]);
+        let mut hard = tree::map(&quota["status"]["hard"]);
         hard.any(|(name, _)| self.tracks(name)) && self.evaluator.is_in_scope(quota, object)
     }
 
@@ -143,7 +144,7 @@ impl Evaluation<'_> {
         }
         let name = object::name(quota);
         let status = &quota["status"];
-        let hard = unstructured::entries(&status["hard"]).map(|(name, _)| name.clone());
+        let hard = tree::map(&status["hard"]).map(|(name, _)| name.clone());
         let restricted: Vec<String> = hard.filter(|name| self.tracks(name)).collect();
         if let Some(lack) = self.evaluator.missing_resources(self.object, &restricted) {
             return Err(self.forbidden(format!("failed quota: {name}: {lack}")));
@@ -177,7 +178,7 @@ impl Evaluation<'_> {
                     "unable to get previous usage since prior version of object was not found",
                 ));
             };
-            let is_stored = !object::text(old, "resourceVersion").is_empty();
+            let is_stored = !object::metadata_str(old, "resourceVersion").is_empty();
             if is_stored && self.takes(quota, old) {
                 for (name, before) in self.evaluator.usage(old, self.now) {
                     if let Some(amount) = added.get_mut(&name) {
@@ -223,7 +224,7 @@ impl Evaluation<'_> {
         Ok(Some(Charge {
             namespace: object::namespace(quota).to_owned(),
             name: object::name(quota).to_owned(),
-            resource_version: object::text(quota, "resourceVersion").to_owned(),
+            resource_version: object::metadata_str(quota, "resourceVersion").to_owned(),
             status,
         }))
     }

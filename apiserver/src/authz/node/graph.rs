@@ -9,9 +9,10 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use api::validate::tree::text;
 use serde_json::Value;
 
-use super::references::{claims, config_maps, resource_claims, secrets, secrets_of_volume, text};
+use super::references::{claims, config_maps, resource_claims, secrets, secrets_of_volume};
 
 /// The annotation of mirror pods.
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
@@ -74,7 +75,7 @@ impl Graph {
     pub fn put(&mut self, kind: &str, namespace: &str, name: &str, object: &Value) {
         self.remove(kind, namespace, name);
         let spec = &object["spec"];
-        let node = text(spec, "nodeName");
+        let node = text(&spec["nodeName"]);
         match kind {
             "Pod" if !node.is_empty() => self.put_pod(namespace, name, object),
             "PersistentVolume" if spec["claimRef"].is_object() => self.put_volume(name, spec),
@@ -143,7 +144,7 @@ impl Graph {
         };
         // A node can create mirror pods, so they must not grant it access to anything.
         if pod["metadata"]["annotations"].get(MIRROR).is_none() {
-            let account = text(spec, "serviceAccountName");
+            let account = text(&spec["serviceAccountName"]);
             if !account.is_empty() {
                 add(Kind::ServiceAccount, vec![account]);
             }
@@ -153,7 +154,7 @@ impl Graph {
             let claims = claims(name, spec);
             add(Kind::Claim, claims.iter().map(String::as_str).collect());
         }
-        let node: Arc<str> = text(spec, "nodeName").into();
+        let node: Arc<str> = text(&spec["nodeName"]).into();
         let references = names
             .into_iter()
             .map(|(kind, name)| self.link((kind, namespace.to_owned(), name), &node))
@@ -199,7 +200,7 @@ impl Graph {
             let volumes = self.by_secret.entry(secret.clone()).or_default();
             volumes.insert(name.to_owned());
         }
-        let claim = own((text(claim, "namespace"), text(claim, "name")));
+        let claim = own((text(&claim["namespace"]), text(&claim["name"])));
         self.volumes
             .insert(name.to_owned(), Volume { claim, secrets });
     }

@@ -1,6 +1,7 @@
 //! Reconciles RBAC roles and bindings with the bootstrap policy, keeping what users added (Kubernetes'
 //! `rbac/reconciliation`, without the removal of extra permissions and subjects).
 
+use api::validate::tree::items;
 use serde_json::{Map, Value};
 
 use super::covers::uncovered;
@@ -69,9 +70,9 @@ fn add_subjects(new: &mut Value, existing: &Value, wanted: &Value) {
             found.unwrap_or_default().to_owned()
         })
     };
-    let known: Vec<_> = list(existing, "subjects").iter().map(part).collect();
+    let known: Vec<_> = items(&existing["subjects"]).iter().map(part).collect();
     let mut missing: Vec<Value> = Vec::new();
-    for subject in list(wanted, "subjects") {
+    for subject in items(&wanted["subjects"]) {
         if !known.contains(&part(subject)) && !missing.contains(subject) {
             missing.push(subject.clone());
         }
@@ -92,7 +93,7 @@ fn add_aggregation(new: &mut Value, existing: &Value, wanted: &Value) {
         }
         (_, true) => {
             let selectors =
-                |role: &Value| list(&role["aggregationRule"], "clusterRoleSelectors").to_vec();
+                |role: &Value| items(&role["aggregationRule"]["clusterRoleSelectors"]).to_vec();
             let known = selectors(existing);
             let missing = selectors(wanted);
             let missing: Vec<Value> = missing
@@ -109,11 +110,6 @@ fn add_aggregation(new: &mut Value, existing: &Value, wanted: &Value) {
         }
         (false, false) => {}
     }
-}
-
-fn list<'a>(object: &'a Value, key: &str) -> &'a [Value] {
-    let found = object.get(key).and_then(Value::as_array);
-    found.map_or(&[], Vec::as_slice)
 }
 
 fn extend(object: &mut Value, key: &str, more: Vec<Value>) {

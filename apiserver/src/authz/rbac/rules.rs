@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use api::validate::tree::text;
 use serde_json::Value;
 
 use crate::authn::{SERVICE_ACCOUNT_PREFIX, User};
@@ -28,9 +29,9 @@ impl RoleRef {
     pub fn of(binding: &Value) -> Self {
         let role = &binding["roleRef"];
         Self {
-            group: text(role, "apiGroup"),
-            kind: text(role, "kind"),
-            name: text(role, "name"),
+            group: text(&role["apiGroup"]).to_owned(),
+            kind: text(&role["kind"]).to_owned(),
+            name: text(&role["name"]).to_owned(),
         }
     }
 }
@@ -288,14 +289,14 @@ fn allowed(namespace: &str, name: &str, binding: &Binding, user: &User) -> Strin
 }
 
 fn subject_of(subject: &Value, of_binding: &str) -> Option<Subject> {
-    let name = text(subject, "name");
-    let kind = text(subject, "kind");
+    let name = text(&subject["name"]).to_owned();
+    let kind = text(&subject["kind"]).to_owned();
     let (identity, description) = match kind.as_str() {
         "User" => (SubjectKey::User(name.clone()), quoted(&name)),
         "Group" => (SubjectKey::Group(name.clone()), quoted(&name)),
         "ServiceAccount" => {
-            let namespace = match text(subject, "namespace") {
-                own if own.is_empty() => of_binding.to_owned(),
+            let namespace = match text(&subject["namespace"]) {
+                "" => of_binding,
                 own => own,
             };
             // A service account without a namespace matches no user.
@@ -323,9 +324,4 @@ fn key(kind: &str, namespace: &str, name: &str) -> Key {
         namespace
     };
     (namespace.to_owned(), name.to_owned())
-}
-
-fn text(value: &Value, key: &str) -> String {
-    let found = value.get(key).and_then(Value::as_str);
-    found.unwrap_or_default().to_owned()
 }

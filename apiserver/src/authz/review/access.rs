@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 
 use api::selector::Requirement;
+use api::validate::tree::text;
 use serde_json::{Value, json};
 
 use super::selectors::Selectors;
@@ -70,9 +71,9 @@ impl<'a> AccessReview<'a> {
         let spec = &self.review["spec"];
         let (resource, path) = (&spec["resourceAttributes"], &spec["nonResourceAttributes"]);
         if !resource.is_object() {
-            return Attributes::of_path(&self.user, text(path, "verb"), text(path, "path"));
+            return Attributes::of_path(&self.user, text(&path["verb"]), text(&path["path"]));
         }
-        let field = |key: &str| text(resource, key);
+        let field = |key: &str| text(&resource[key]);
         Attributes {
             namespace: field("namespace"),
             version: Some(field("version"))
@@ -106,15 +107,11 @@ impl<'a> AccessReview<'a> {
     }
 }
 
-fn text<'a>(object: &'a Value, key: &str) -> &'a str {
-    object[key].as_str().unwrap_or_default()
-}
-
 fn named_user(spec: &Value) -> User {
     let extra = spec["extra"].as_object().into_iter().flatten();
     User {
-        name: text(spec, "user").to_owned(),
-        uid: text(spec, "uid").to_owned(),
+        name: text(&spec["user"]).to_owned(),
+        uid: text(&spec["uid"]).to_owned(),
         groups: texts(&spec["groups"]),
         extra: extra
             .map(|(key, values)| (key.clone(), texts(values)))

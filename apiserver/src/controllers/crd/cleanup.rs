@@ -42,11 +42,14 @@ async fn finish(server: &Server, definition: &Value) -> Result<()> {
     // The spec may have changed since the last attempt.
     let current = check_still_due(&server.cache, definition).await?;
     let definition = &current.tree().map_err(Status::internal)?;
-    let (name, uid) = (object::name(definition), object::text(definition, "uid"));
+    let (name, uid) = (
+        object::name(definition),
+        object::metadata_str(definition, "uid"),
+    );
     let definitions = Gvr::new(GROUP, "v1", PLURAL);
     let terminating = |at: Termination| {
         move |found: &mut Value| {
-            if object::text(found, "uid") == uid {
+            if object::metadata_str(found, "uid") == uid {
                 let now = time(Timestamp::now());
                 found["status"] = crd::terminating(&found["status"], at, &now);
             }
@@ -67,7 +70,7 @@ async fn finish(server: &Server, definition: &Value) -> Result<()> {
             .await?;
     }
     let release = |found: &mut Value| {
-        if object::text(found, "uid") == uid {
+        if object::metadata_str(found, "uid") == uid {
             let others = object::finalizers(found).filter(|it| *it != FINALIZER);
             let others = others.map(str::to_owned).collect();
             object::set_finalizers(found, others);
@@ -112,7 +115,7 @@ async fn check_still_due(cache: &Cache, definition: &Value) -> Result<Arc<Entry>
     let metadata = entry.as_ref().and_then(|it| it.metadata_json());
     let metadata = metadata.and_then(|it| serde_json::from_str::<Value>(it).ok());
     let current = json!({"metadata": metadata});
-    let is_same = object::text(&current, "uid") == object::text(definition, "uid");
+    let is_same = object::metadata_str(&current, "uid") == object::metadata_str(definition, "uid");
     let entry = entry.filter(|_| is_same && is_due(&current));
     entry.ok_or_else(|| Status::not_found(GROUP, PLURAL, name))
 }

@@ -47,7 +47,7 @@ impl Resources {
             _ => {}
         }
         Self {
-            uid: object::text(definition, "uid").into(),
+            uid: object::metadata_str(definition, "uid").into(),
             generation: definition["metadata"]["generation"].clone(),
             spec: definition["spec"].to_string().into(),
             names: definition["status"]["acceptedNames"].clone(),
@@ -73,7 +73,7 @@ impl Resources {
 
     fn has_shape_of(&self, definition: &Value) -> bool {
         let spec = definition["spec"].to_string();
-        *self.uid == *object::text(definition, "uid")
+        *self.uid == *object::metadata_str(definition, "uid")
             && self.generation == definition["metadata"]["generation"]
             && self.names == definition["status"]["acceptedNames"]
             && *self.spec == spec

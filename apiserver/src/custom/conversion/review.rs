@@ -143,8 +143,8 @@ fn accept(original: &Value, converted: &RawValue, to: &str) -> Result<Value, Str
     }
     for (what, field) in [("name", "name"), ("namespace", "namespace"), ("UID", "uid")] {
         let (expected, found) = (
-            object::text(original, field),
-            object::text(&converted, field),
+            object::metadata_str(original, field),
+            object::metadata_str(&converted, field),
         );
         if found != expected {
             return Err(format!(

@@ -88,7 +88,7 @@ impl Admission<'_> {
             };
             let mut amount = used(&charge.status);
             resource_list::saturating_sub(&mut amount, &used(&unpaid["status"]));
-            let uid = object::text(unpaid, "uid");
+            let uid = object::metadata_str(unpaid, "uid");
             if paid.get(uid) != Some(&amount) {
                 quota["status"] = charge.status.clone();
                 added.insert(uid.to_owned(), amount);
@@ -118,7 +118,7 @@ fn used(status: &Value) -> ResourceList {
 
 fn without_paid(quota: &Value, paid: &Amounts) -> Value {
     let mut quota = quota.clone();
-    if let Some(amount) = paid.get(object::text(&quota, "uid")) {
+    if let Some(amount) = paid.get(object::metadata_str(&quota, "uid")) {
         let mut usage = used(&quota["status"]);
         for (name, total) in &mut usage {
             if let Some(part) = amount.get(name).filter(|part| **part <= *total) {

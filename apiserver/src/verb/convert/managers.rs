@@ -81,7 +81,9 @@ impl Versions for Conversions<'_> {
             return Ok(None);
         };
         // The empty object that stands for one that does not exist yet is the same in every version.
-        if object::name(object).is_empty() && object::text(object, "generateName").is_empty() {
+        if object::name(object).is_empty()
+            && object::metadata_str(object, "generateName").is_empty()
+        {
             return Ok(Some((Cow::Borrowed(object), id)));
         }
         let mut cached = self.cached.iter();

@@ -8,6 +8,7 @@ mod isolation;
 use std::collections::BTreeSet;
 
 use api::ingress::CONTROLLER;
+use api::validate::tree::items;
 use nginxcompat::permissions::{
     HOST_OWNERS, PORT_OWNERS, Permissions, PortOwners, Refusal, SHARE_HOSTS_WITH, SHARED_HOSTS,
     service_named,
@@ -16,8 +17,9 @@ use nginxcompat::{Options, value};
 use serde_json::Value;
 
 use self::isolation::Isolation;
+use super::strings;
 use crate::admission::Lookup;
-use crate::object::{self, text};
+use crate::object;
 
 /// Each is a response header.
 const WARNINGS_MAX: usize = 20;
@@ -95,7 +97,7 @@ impl<'a> Site<'a> {
     fn of_gateway(&self, gateway: &Value) -> Option<Vec<String>> {
         self.is_served(gateway).then_some(())?;
         let user = format!("Gateway/{}/{}", self.namespace, object::name(gateway));
-        let listeners = items(&gateway["spec"]["listeners"]);
+        let listeners = items(&gateway["spec"]["listeners"]).iter();
         let ports = listeners.filter_map(|it| it["port"].as_u64()?.try_into().ok());
         Some(messages(&self.check_ports(&user, ports)))
     }
@@ -135,14 +137,16 @@ impl<'a> Site<'a> {
 
     /// The names of a route's Services in its own namespace.
     fn backends<'v>(&'v self, route: &'v Value) -> impl Iterator<Item = &'v str> {
-        let references = items(&route["spec"]["rules"]).flat_map(|it| items(&it["backendRefs"]));
+        let references = items(&route["spec"]["rules"])
+            .iter()
+            .flat_map(|it| items(&it["backendRefs"]));
         let own = references.filter(|it| self.namespace_of(it) == self.namespace);
         own.filter_map(|it| it["name"].as_str())
     }
 
     /// Whether a route has a parent that the built-in gateway serves.
     fn is_attached(&self, route: &Value) -> bool {
-        items(&route["spec"]["parentRefs"]).any(|parent| {
+        items(&route["spec"]["parentRefs"]).iter().any(|parent| {
             let (namespace, name) = (self.namespace_of(parent), parent["name"].as_str());
             let gateway =
                 name.and_then(|it| self.lookup.get(GATEWAY_API, "gateways", namespace, it));
@@ -230,7 +234,7 @@ impl<'a> Site<'a> {
         let recorded = recorded.find(|it| it.0 == host).map(|it| it.1);
         let owner = claims.iter().min_by_key(|it| {
             let is_recorded = Some(object::namespace(it)) == recorded;
-            (!is_recorded, text(it, "creationTimestamp"))
+            (!is_recorded, object::metadata_str(it, "creationTimestamp"))
         })?;
         let mut own = claims
             .iter()
@@ -245,9 +249,12 @@ impl<'a> Site<'a> {
     /// is not named, since the user may not be allowed to see it.
     fn wide_rule(&self, ingress: &Value) -> Option<String> {
         let is_closed = |suffix: &str, other: &Value| {
-            let leaves_paths =
-                |rule: &&Value| !items(&rule["http"]["paths"]).any(|it| it["path"] == "/");
-            let rules = items(&other["spec"]["rules"]).filter(leaves_paths);
+            let leaves_paths = |rule: &&Value| {
+                !items(&rule["http"]["paths"])
+                    .iter()
+                    .any(|it| it["path"] == "/")
+            };
+            let rules = items(&other["spec"]["rules"]).iter().filter(leaves_paths);
             let mut covered = rules.filter_map(|it| it["host"].as_str());
             other["spec"]["defaultBackend"].is_null()
                 && covered.any(|it| it.ends_with(suffix) && !self.is_open(other, it))
@@ -300,7 +307,9 @@ impl<'a> Site<'a> {
 
 /// Whether an Ingress has only authentik's path.
 fn is_outpost(ingress: &Value) -> bool {
-    let paths = items(&ingress["spec"]["rules"]).flat_map(|it| items(&it["http"]["paths"]));
+    let paths = items(&ingress["spec"]["rules"])
+        .iter()
+        .flat_map(|it| items(&it["http"]["paths"]));
     let paths = Vec::from_iter(paths.map(|it| it["path"].as_str().unwrap_or_default()));
     !paths.is_empty()
         && paths
@@ -310,7 +319,7 @@ fn is_outpost(ingress: &Value) -> bool {
 
 /// The hosts of an Ingress's rules. The empty one stands for all.
 fn hosts(ingress: &Value) -> Vec<&str> {
-    let rules = items(&ingress["spec"]["rules"]);
+    let rules = items(&ingress["spec"]["rules"]).iter();
     let hosts: Vec<_> = rules
         .map(|it| it["host"].as_str().unwrap_or_default())
         .collect();
@@ -319,7 +328,9 @@ fn hosts(ingress: &Value) -> Vec<&str> {
 
 /// The names of an Ingress's Services.
 fn services(ingress: &Value) -> impl Iterator<Item = &str> {
-    let paths = items(&ingress["spec"]["rules"]).flat_map(|it| items(&it["http"]["paths"]));
+    let paths = items(&ingress["spec"]["rules"])
+        .iter()
+        .flat_map(|it| items(&it["http"]["paths"]));
     let backends = paths.map(|it| &it["backend"]);
     backends
         .chain([&ingress["spec"]["defaultBackend"]])
@@ -334,13 +345,4 @@ fn messages(refusals: &[Refusal]) -> Vec<String> {
 fn annotation<'v>(object: &'v Value, key: &'static str) -> impl Iterator<Item = &'v str> {
     let text = object["metadata"]["annotations"][key].as_str();
     value::items(text.unwrap_or_default())
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-fn strings(map: &Value) -> impl Iterator<Item = (&str, &str)> {
-    let entries = map.as_object().into_iter().flatten();
-    entries.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
 }

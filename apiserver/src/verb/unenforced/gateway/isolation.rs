@@ -5,6 +5,7 @@
 
 use api::ingress::GATEWAY_LABEL;
 use api::selector::LabelSelector;
+use api::validate::tree::items;
 use serde_json::{Value, json};
 
 use crate::admission::Lookup;
@@ -25,7 +26,11 @@ impl<'a> Isolation<'a> {
         let mut policies = lookup.list("networking.k8s.io", "networkpolicies", namespace);
         policies.retain(|it| written.map(object::name) != Some(object::name(it)));
         policies.extend(written.cloned());
-        policies.retain(|it| items(&it["spec"]["policyTypes"]).any(|it| it == "Ingress"));
+        policies.retain(|it| {
+            items(&it["spec"]["policyTypes"])
+                .iter()
+                .any(|it| it == "Ingress")
+        });
         Self {
             lookup,
             namespace,
@@ -82,13 +87,9 @@ impl<'a> Isolation<'a> {
                     &json!({GATEWAY_LABEL.0: GATEWAY_LABEL.1}),
                 )
         };
-        items(&policy["spec"]["ingress"]).any(|rule| {
-            let mut peers = items(&rule["from"]).peekable();
+        items(&policy["spec"]["ingress"]).iter().any(|rule| {
+            let mut peers = items(&rule["from"]).iter().peekable();
             peers.peek().is_none() || peers.any(|it| !it["ipBlock"].is_null() || is_gateway(it))
         })
     }
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }
