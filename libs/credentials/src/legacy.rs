@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::TokenError;
+
 /// The issuer of all legacy tokens.
 pub const ISSUER: &str = "kubernetes/serviceaccount";
 
@@ -28,10 +30,10 @@ impl<'a> Claims<'a> {
     ///
     /// # Errors
     /// A claim is missing, or the subject is not the ServiceAccount. The messages match Kubernetes.
-    pub fn of(payload: &'a Value) -> Result<Self, String> {
+    pub fn of(payload: &'a Value) -> Result<Self, TokenError> {
         let claim = |key: &str, name: &str| {
             let value = payload[key].as_str().filter(|value| !value.is_empty());
-            value.ok_or_else(|| format!("{name} claim is missing"))
+            value.ok_or_else(|| TokenError::Invalid(format!("{name} claim is missing")))
         };
         let subject = claim("sub", "sub")?;
         let claims = Self {
@@ -42,7 +44,7 @@ impl<'a> Claims<'a> {
         };
         match subject == claims.subject() {
             true => Ok(claims),
-            false => Err("sub claim is invalid".to_owned()),
+            false => Err(TokenError::Invalid("sub claim is invalid".to_owned())),
         }
     }
 

@@ -9,8 +9,8 @@ use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::Target;
 use crate::preface::{PrefaceDetector, PrefaceError};
+use crate::{Error, Target};
 
 /// How long one attempt to connect may take (gRPC's minimum).
 const ATTEMPT_MAX: Duration = Duration::from_secs(20);
@@ -61,12 +61,10 @@ impl Connection {
         target: &Target,
         tls: Option<&tls::Client>,
         pings: Pings,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Error> {
         match timeout(ATTEMPT_MAX, open(target, tls, pings)).await {
             Ok(outcome) => outcome,
-            Err(_) => Err(format!(
-                "transport: Error while dialing: {target:?}: i/o timeout"
-            )),
+            Err(_) => Err(Error::GrpcDial(format!("{target:?}: i/o timeout").into())),
         }
     }
 }
@@ -75,11 +73,10 @@ async fn open(
     target: &Target,
     tls: Option<&tls::Client>,
     pings: Pings,
-) -> Result<Connection, String> {
+) -> Result<Connection, Error> {
     let socket = target.connect(tls).await?;
     let uri = target.uri(tls.is_some());
-    let undialled =
-        |error: tonic::transport::Error| format!("transport: Error while dialing: {error}");
+    let undialled = |error: tonic::transport::Error| Error::GrpcDial(error.into());
     let endpoint = Endpoint::from_shared(uri).map_err(undialled)?;
     let endpoint = endpoint
         .http2_keep_alive_interval(pings.interval.max(KEEPALIVE_MIN))
@@ -101,7 +98,7 @@ async fn open(
         Box::pin(endpoint.connect_with_connector(connector));
     let channel = connecting.await.map_err(undialled)?;
     let first_frame = first_frame.await.unwrap_or(Err(PrefaceError::Closed));
-    first_frame.map_err(|error| format!("error reading server preface: {error}"))?;
+    first_frame.map_err(Error::Preface)?;
     Ok(Connection {
         channel,
         target: target.clone(),

@@ -3,8 +3,6 @@
 //! The caller dials, so it controls timeouts, TLS and the text of dial errors. The connection closes when the response
 //! body ends or is dropped. After a 101 response, [`hyper::upgrade::on`] takes it over.
 
-use std::error::Error;
-
 use bytes::Bytes;
 use http::header::HOST;
 use http::{Request, Response};
@@ -14,7 +12,7 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::Target;
+use crate::{Error, Target};
 
 /// Go has no such limit, and hyper reserves room for this many in each response.
 const RESPONSE_HEADERS_MAX: usize = 1000;
@@ -31,7 +29,7 @@ pub async fn send<T, B>(io: T, request: Request<B>) -> hyper::Result<Response<In
 where
     T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     B: Body<Data = Bytes> + Send + 'static,
-    B::Error: Error + Send + Sync,
+    B::Error: std::error::Error + Send + Sync,
 {
     let (mut sender, connection) = http1::Builder::new()
         .max_headers(RESPONSE_HEADERS_MAX)
@@ -47,12 +45,13 @@ where
 ///
 /// # Errors
 /// The server is unreachable, or its response is malformed.
-pub async fn get(target: &Target, tls: Option<&tls::Client>, path: &str) -> Result<Bytes, String> {
+pub async fn get(target: &Target, tls: Option<&tls::Client>, path: &str) -> Result<Bytes, Error> {
     let stream = target.stream(tls).await?;
     let request = Request::get(path)
         .header(HOST, "etcd")
         .body(Empty::<Bytes>::new())
-        .map_err(|error| error.to_string())?;
+        .map_err(|error| Error::Http(error.into()))?;
     let body = async { send(stream, request).await?.into_body().collect().await };
-    Ok(body.await.map_err(|error| error.to_string())?.to_bytes())
+    let body = body.await.map_err(|error| Error::Http(error.into()))?;
+    Ok(body.to_bytes())
 }

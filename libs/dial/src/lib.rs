@@ -9,6 +9,7 @@
 //! first endpoint decides for all. Error messages match those of the Go client.
 
 mod connection;
+mod error;
 pub mod http;
 pub mod preface;
 pub mod srv;
@@ -16,6 +17,7 @@ mod target;
 pub mod tcp;
 
 pub use connection::{Connection, Pings, peer};
+pub use error::Error;
 pub use target::{ReadWrite, Stream, Target};
 
 use std::io;

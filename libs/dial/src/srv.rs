@@ -4,6 +4,8 @@
 use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::RData;
 
+use crate::Error;
+
 /// The target of an SRV record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Server {
@@ -44,11 +46,11 @@ pub fn service(base: &str, suffix: &str, scheme: &str) -> String {
 ///
 /// # Errors
 /// There are records of neither kind.
-pub async fn clients(domain: &str, suffix: &str) -> Result<Vec<Server>, String> {
+pub async fn clients(domain: &str, suffix: &str) -> Result<Vec<Server>, Error> {
     let secure = of("https", &service("etcd-client", suffix, "https"), domain).await;
     let plain = of("http", &service("etcd-client", suffix, "http"), domain).await;
     match (secure, plain) {
-        (Err(secure), Err(plain)) => Err(format!("dns lookup errors: {secure} and {plain}")),
+        (Err(secure), Err(plain)) => Err(Error::BothSrv(Box::new(secure), Box::new(plain))),
         (secure, plain) => Ok([secure.unwrap_or_default(), plain.unwrap_or_default()].concat()),
     }
 }
@@ -57,9 +59,9 @@ pub async fn clients(domain: &str, suffix: &str) -> Result<Vec<Server>, String> 
 ///
 /// # Errors
 /// The lookup failed or found no records.
-pub async fn of(scheme: &'static str, service: &str, domain: &str) -> Result<Vec<Server>, String> {
+pub async fn of(scheme: &'static str, service: &str, domain: &str) -> Result<Vec<Server>, Error> {
     let name = format!("_{service}._tcp.{}", domain.trim_end_matches('.'));
-    let failed = |error: &dyn std::fmt::Display| format!("lookup {name}: {error}");
+    let failed = |error: &dyn std::fmt::Display| Error::Srv(name.clone(), error.to_string());
     let resolver = TokioResolver::builder_tokio().map_err(|error| failed(&error))?;
     let resolver = resolver.build().map_err(|error| failed(&error))?;
     // The trailing dot disables the resolver's search domains.

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixStream;
 
-use crate::os_error;
+use crate::Error;
 
 /// Where to connect to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,18 +57,16 @@ impl Target {
     }
 
     /// Connects, and performs the TLS handshake if `tls` is given.
-    pub(crate) async fn connect(&self, tls: Option<&tls::Client>) -> Result<Socket, String> {
+    pub(crate) async fn connect(&self, tls: Option<&tls::Client>) -> Result<Socket, Error> {
         let socket = self.dial().await;
-        let socket = socket.map_err(|error| format!("transport: Error while dialing: {error}"))?;
+        let socket = socket.map_err(|error| Error::GrpcDial(Box::new(error)))?;
         let Some(tls) = tls else { return Ok(socket) };
         match tls.connect(self.host(), socket.stream).await {
             Ok(stream) => Ok(Socket {
                 stream: Box::pin(stream),
                 ..socket
             }),
-            Err(error) => Err(format!(
-                "transport: authentication handshake failed: {error}"
-            )),
+            Err(error) => Err(Error::GrpcHandshake(error)),
         }
     }
 
@@ -76,24 +74,24 @@ impl Target {
     ///
     /// # Errors
     /// Dialing or the handshake failed. The message is that of the Go client.
-    pub async fn stream(&self, tls: Option<&tls::Client>) -> Result<Stream, String> {
+    pub async fn stream(&self, tls: Option<&tls::Client>) -> Result<Stream, Error> {
         let socket = self.dial().await?;
         let Some(tls) = tls else {
             return Ok(socket.stream);
         };
         match tls.connect_http1(self.host(), socket.stream).await {
             Ok(stream) => Ok(Box::pin(stream)),
-            Err(error) => Err(format!("authentication handshake failed: {error}")),
+            Err(error) => Err(Error::Handshake(error)),
         }
     }
 
-    async fn dial(&self) -> Result<Socket, String> {
+    async fn dial(&self) -> Result<Socket, Error> {
         match self {
             Self::Tcp(address) => tcp(address).await,
             Self::Unix(path) => {
                 let connected = UnixStream::connect(path).await;
-                let stream = connected
-                    .map_err(|e| format!("dial unix {path}: connect: {}", os_error(&e)))?;
+                let stream =
+                    connected.map_err(|error| Error::Connect("unix", path.clone(), error))?;
                 Ok(Socket {
                     remote: path.clone(),
                     local: String::new(),
@@ -113,29 +111,31 @@ impl Target {
     }
 }
 
-async fn tcp(address: &str) -> Result<Socket, String> {
+async fn tcp(address: &str) -> Result<Socket, Error> {
     let Some((host, port)) = address.rsplit_once(':') else {
-        return Err(format!(
-            "dial tcp: address {address}: missing port in address"
+        return Err(Error::Address(
+            address.to_owned(),
+            "missing port in address",
         ));
     };
     if !address.starts_with('[') && host.contains(':') {
-        return Err(format!(
-            "dial tcp: address {address}: too many colons in address"
+        return Err(Error::Address(
+            address.to_owned(),
+            "too many colons in address",
         ));
     }
     match port.parse::<u32>() {
         Ok(number) if number > u32::from(u16::MAX) => {
-            return Err(format!("dial tcp: address {port}: invalid port"));
+            return Err(Error::Address(port.to_owned(), "invalid port"));
         }
         Ok(_) => {}
-        Err(_) => return Err(format!("dial tcp: lookup tcp/{port}: unknown port")),
+        Err(_) => return Err(Error::Lookup(format!("tcp/{port}"), "unknown port")),
     }
-    let no_host = || format!("dial tcp: lookup {host}: no such host");
+    let no_host = || Error::Lookup(host.to_owned(), "no such host");
     let found = tokio::net::lookup_host(address).await;
     let stream = crate::tcp::connect(found.map_err(|_| no_host())?, None).await;
     let stream = stream.map_err(|failure| match failure {
-        Some((address, error)) => format!("dial tcp {address}: connect: {}", os_error(&error)),
+        Some((address, error)) => Error::Connect("tcp", address.to_string(), error),
         None => no_host(),
     })?;
     // Requests are small and wait for their responses.

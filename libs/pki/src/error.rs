@@ -48,6 +48,23 @@ pub enum PkiError {
     },
 }
 
+/// Why a PEM text does not hold what it should. The messages hold nothing of a key.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PemError {
+    /// The parser's complaint about a certificate.
+    #[error("{0}")]
+    Malformed(String),
+    /// The first block has this label.
+    #[error("found {0} instead of a certificate")]
+    NoCertificate(String),
+    /// No block is a private key that the signer takes.
+    #[error(
+        "no supported private key: expected an unencrypted RSA key of 2048 to 4096 bits, an ECDSA key on P-256 or \
+         P-384, or an Ed25519 key, in PEM"
+    )]
+    NoKey,
+}
+
 impl PkiError {
     pub(crate) fn read(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();

@@ -7,6 +7,8 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
+use crate::PemError;
+
 /// The tolerated clock skew between machines.
 pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 const END: &str = "-----END CERTIFICATE-----";
@@ -32,8 +34,8 @@ impl CertificateInfo {
     /// Parses the first certificate in a PEM text.
     ///
     /// # Errors
-    /// A message, if the text does not start with a certificate.
-    pub fn of(pem: &str) -> Result<Self, String> {
+    /// The text does not start with a certificate.
+    pub fn of(pem: &str) -> Result<Self, PemError> {
         parsed(pem, |certificate| {
             let subject = certificate.subject();
             let first = |mut found: Box<dyn Iterator<Item = String> + '_>| found.next();
@@ -60,7 +62,7 @@ impl CertificateInfo {
             hosts.sort_unstable();
             addresses.sort_unstable();
             let validity = certificate.validity();
-            Ok(Self {
+            Self {
                 common_name: common_name.unwrap_or_default(),
                 organization,
                 hosts,
@@ -69,7 +71,7 @@ impl CertificateInfo {
                 from: time(validity.not_before.timestamp()),
                 until: time(validity.not_after.timestamp()),
                 public_key: certificate.public_key().raw.to_vec(),
-            })
+            }
         })
     }
 
@@ -115,27 +117,21 @@ pub fn certificates(bundle: &str) -> impl Iterator<Item = &str> {
 #[must_use]
 pub fn is_signed(pem: &str, authority: &str) -> bool {
     let by = |authority: X509Certificate<'_>| {
-        parsed(pem, |certificate| {
-            let key = Some(authority.public_key());
-            certificate
-                .verify_signature(key)
-                .map_err(|why| why.to_string())
-        })
+        let key = Some(authority.public_key());
+        parsed(pem, |it| it.verify_signature(key).is_ok()) == Ok(true)
     };
-    parsed(authority, by).is_ok()
+    parsed(authority, by) == Ok(true)
 }
 
-fn parsed<T>(
-    pem: &str,
-    with: impl FnOnce(X509Certificate<'_>) -> Result<T, String>,
-) -> Result<T, String> {
-    let (_, pem) = parse_x509_pem(pem.as_bytes()).map_err(|why| why.to_string())?;
+fn parsed<T>(pem: &str, with: impl FnOnce(X509Certificate<'_>) -> T) -> Result<T, PemError> {
+    let (_, pem) =
+        parse_x509_pem(pem.as_bytes()).map_err(|why| PemError::Malformed(why.to_string()))?;
     if pem.label != "CERTIFICATE" {
-        return Err(format!("found {} instead of a certificate", pem.label));
+        return Err(PemError::NoCertificate(pem.label));
     }
-    let (_, certificate) =
-        X509Certificate::from_der(&pem.contents).map_err(|why| why.to_string())?;
-    with(certificate)
+    let (_, certificate) = X509Certificate::from_der(&pem.contents)
+        .map_err(|why| PemError::Malformed(why.to_string()))?;
+    Ok(with(certificate))
 }
 
 fn time(seconds: i64) -> SystemTime {

@@ -8,6 +8,8 @@ use rcgen::KeyPair;
 use x509_parser::pem::Pem;
 use yasna::models::ObjectIdentifier;
 
+use crate::{PemError, PkiError};
+
 const RSA: &[u64] = &[1, 2, 840, 113_549, 1, 1, 1];
 const ECDSA: &[u64] = &[1, 2, 840, 10_045, 2, 1];
 /// P-256 and P-384.
@@ -17,7 +19,7 @@ const CURVES: [&[u64]; 2] = [&[1, 2, 840, 10_045, 3, 1, 7], &[1, 3, 132, 0, 34]]
 ///
 /// # Errors
 /// There is no supported key. The message holds nothing of the text.
-pub fn to_pkcs8(pem: &str) -> Result<String, String> {
+pub fn to_pkcs8(pem: &str) -> Result<String, PemError> {
     parse(pem).map(|key| key.serialize_pem())
 }
 
@@ -38,8 +40,8 @@ pub fn to_sec1(pem: &str) -> String {
 ///
 /// # Errors
 /// The system has no randomness.
-pub fn generate_key() -> Result<String, crate::PkiError> {
-    let key = KeyPair::generate().map_err(crate::PkiError::make("a private key"))?;
+pub fn generate_key() -> Result<String, PkiError> {
+    let key = KeyPair::generate().map_err(PkiError::make("a private key"))?;
     Ok(key.serialize_pem())
 }
 
@@ -47,12 +49,12 @@ pub fn generate_key() -> Result<String, crate::PkiError> {
 ///
 /// # Errors
 /// As [`to_pkcs8`].
-pub fn public_key(pem: &str) -> Result<String, String> {
+pub fn public_key(pem: &str) -> Result<String, PemError> {
     parse(pem).map(|key| key.public_key_pem())
 }
 
 /// Loads the first private key of a PEM text.
-pub(crate) fn parse(pem: &str) -> Result<KeyPair, String> {
+pub(crate) fn parse(pem: &str) -> Result<KeyPair, PemError> {
     let mut blocks = Pem::iter_from_buffer(pem.as_bytes()).map_while(Result::ok);
     let block = blocks.find(|block| block.label.ends_with("PRIVATE KEY"));
     let key = block.and_then(|block| {
@@ -65,11 +67,7 @@ pub(crate) fn parse(pem: &str) -> Result<KeyPair, String> {
         let load = |der: &Vec<u8>| KeyPair::try_from(der.as_slice()).ok();
         candidates.iter().find_map(load)
     });
-    key.ok_or_else(|| {
-        "no supported private key: expected an unencrypted RSA key of 2048 to 4096 bits, an ECDSA key on P-256 or \
-         P-384, or an Ed25519 key, in PEM"
-            .to_owned()
-    })
+    key.ok_or(PemError::NoKey)
 }
 
 /// Builds a `PrivateKeyInfo` (RFC 5208).

@@ -28,9 +28,8 @@ mod successor;
 
 pub use authority::reissue_ca;
 pub use ensure::{Pki, SigningKey, ensure, ensure_with_lifetime};
-pub use error::PkiError;
-pub use inspect::certificate_pem;
-pub use inspect::{CertificateInfo, certificates, is_signed};
+pub use error::{PemError, PkiError};
+pub use inspect::{CertificateInfo, certificate_pem, certificates, is_signed};
 pub use key::{generate_key, public_key, to_pkcs8, to_sec1};
 pub use kubeconfig::kubeconfig;
 pub use names::Names;

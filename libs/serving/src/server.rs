@@ -57,15 +57,12 @@ impl Port {
     ///
     /// # Errors
     /// A required port cannot be bound.
-    pub async fn bind(
-        address: SocketAddr,
-        setting: &str,
-        is_required: bool,
-    ) -> Result<Self, String> {
+    pub async fn bind(address: SocketAddr, setting: &str, is_required: bool) -> io::Result<Self> {
         match listen(address).await {
             Ok(listener) => Ok(listener.into()),
-            Err(error) if is_required => Err(format!(
-                "failed to listen on {address} ({setting}): {error}"
+            Err(error) if is_required => Err(io::Error::new(
+                error.kind(),
+                format!("failed to listen on {address} ({setting}): {error}"),
             )),
             Err(error) => {
                 tracing::warn!(%address, setting, %error, "failed to listen for health checks or metrics, retrying");

@@ -7,7 +7,7 @@ use rustls::pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use crate::{Error, files};
+use crate::{Error, Rejected, files};
 
 /// The subject's common name; the last of several, as in Go.
 pub(crate) fn common_name(der: &CertificateDer<'_>) -> Option<String> {
@@ -75,17 +75,17 @@ impl Names {
     }
 
     /// Rejects a client whose address no SAN covers. A certificate without SANs is accepted from any address.
-    pub(crate) async fn check(self, remote: IpAddr) -> Result<(), String> {
+    pub(crate) async fn check(self, remote: IpAddr) -> Result<(), Rejected> {
         let remote = remote.to_canonical();
         if self.addresses.is_empty() && self.hosts.is_empty() || self.addresses.contains(&remote) {
             return Ok(());
         }
         if self.hosts.is_empty() {
             let valid: Vec<String> = self.addresses.iter().map(IpAddr::to_string).collect();
-            return Err(format!(
+            return Err(Rejected::Name(format!(
                 "x509: certificate is valid for {}, not {remote}",
                 valid.join(", ")
-            ));
+            )));
         }
         let hosts = self.hosts.clone();
         let lookup = tokio::task::spawn_blocking(move || is_among(remote, &hosts));
@@ -94,10 +94,10 @@ impl Names {
             _ => {
                 let hosts: Vec<String> =
                     self.hosts.iter().map(|host| format!("{host:?}")).collect();
-                Err(format!(
+                Err(Rejected::Name(format!(
                     "tls: \"{remote}\" does not match any of DNSNames [{}]",
                     hosts.join(" ")
-                ))
+                )))
             }
         }
     }

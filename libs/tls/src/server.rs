@@ -161,7 +161,7 @@ impl Server {
         let chain = stream.get_ref().1.peer_certificates();
         match chain.and_then(<[_]>::first) {
             None => Ok(()),
-            Some(leaf) => Names::of(leaf).check(remote).await.map_err(Rejected::Name),
+            Some(leaf) => Names::of(leaf).check(remote).await,
         }
     }
 }

@@ -362,7 +362,8 @@ async fn client_sans_must_cover_the_remote_address() {
         let (cert, _) = authority.sign("named", "named", hosts, 9);
         let chain = files::certificates(&cert).unwrap();
         let remote: IpAddr = remote.parse().unwrap();
-        names::Names::of(&chain[0]).check(remote).await
+        let checked = names::Names::of(&chain[0]).check(remote).await;
+        checked.map_err(|why| why.to_string())
     };
     assert_eq!(check(&[], "10.0.0.1").await, Ok(()));
     assert_eq!(check(&["10.0.0.1"], "10.0.0.1").await, Ok(()));

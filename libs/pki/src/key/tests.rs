@@ -61,7 +61,7 @@ fn other_keys_are_rejected() {
         make("genpkey -algorithm ed25519 -aes128 -pass pass:word"),
         "no key".to_owned(),
     ] {
-        let error = to_pkcs8(&text).unwrap_err();
+        let error = to_pkcs8(&text).unwrap_err().to_string();
         assert!(error.starts_with("no supported private key"), "{error}");
     }
 }
