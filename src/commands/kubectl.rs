@@ -50,7 +50,7 @@ impl Kubectl {
         let line = self.arguments.join(" ".as_ref());
         let call = format!("{:x}", Sha256::digest(line.as_encoded_bytes()));
         let is_called_back = std::env::var(CALL_VARIABLE).is_ok_and(|it| it == call);
-        let program = match !is_called_back && shell::has_program("kubectl") {
+        let program = match !is_called_back && which::which("kubectl").is_ok() {
             true => PathBuf::from("kubectl"),
             false => download::cached(&self.mirror)?,
         };

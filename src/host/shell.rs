@@ -24,9 +24,3 @@ pub(crate) fn sudo_pintle() -> String {
 pub(crate) fn is_under_sudo() -> bool {
     rustix::process::geteuid().is_root() && std::env::var("SUDO_UID").is_ok_and(|uid| uid != "0")
 }
-
-/// Whether `PATH` has a program of this name.
-pub(crate) fn has_program(name: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|dir| dir.join(name).is_file())
-}

@@ -209,10 +209,10 @@ fn config(port: u16) -> Value {
 fn check(owner: &Owner, port: u16) -> Result<PathBuf, Error> {
     check_port(port)?;
     let path = owner.variables.get("PATH").ok_or(Error::NotInstalled)?;
-    let mut candidates = PROGRAMS
+    let found = PROGRAMS
         .iter()
-        .flat_map(|name| std::env::split_paths(path).map(move |directory| directory.join(name)));
-    let found = candidates.find(|file| file.is_absolute() && file.is_file());
+        .filter_map(|name| which::which_in_global(name, Some(path)).ok());
+    let found = found.flatten().find(|file| file.is_absolute());
     found.ok_or(Error::NotInstalled)
 }
 

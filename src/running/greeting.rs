@@ -29,7 +29,7 @@ pub(crate) fn next_steps(url: &str, data_dir: &Path, resource: &str) -> String {
         ),
         false => format!("    {export}\n    kubectl get {resource}"),
     };
-    if !shell::has_program("kubectl") {
+    if which::which("kubectl").is_err() {
         // It asks for sudo itself, and runs kubectl as the user.
         let kubectl = command("kubectl", data_dir);
         let kubectl = kubectl.trim_start_matches("sudo ");

@@ -191,9 +191,7 @@ fn coredns(workspace: &Path, options: &Options) -> anyhow::Result<Option<PathBuf
         return Ok(None);
     }
     let path = crate::conda::path_with(workspace, "coredns", "coredns")?;
-    Ok(std::env::split_paths(&path)
-        .map(|it| it.join("coredns"))
-        .find(|it| it.is_file()))
+    Ok(which::which_in("coredns", Some(path), workspace).ok())
 }
 
 fn existing(path: &Path) -> anyhow::Result<PathBuf> {

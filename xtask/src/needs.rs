@@ -1,9 +1,9 @@
 //! What a task needs of the machine, and does not install by itself.
 
 use std::env;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use rustix::fs::{Access, access};
+use which::which;
 
 /// Fails unless the machine meets all needs of a task, and names those that it does not.
 pub(crate) fn require(task: &str, needs: &[&str]) -> anyhow::Result<()> {
@@ -23,18 +23,14 @@ pub(crate) fn missing(need: &str) -> Option<String> {
         "root" => (!rustix::process::geteuid().is_root()).then(|| need.to_owned()),
         "x86-64" => (env::consts::ARCH != "x86_64").then(|| "an x86-64 machine".to_owned()),
         _ if need.starts_with("kubectl.") => {
-            let kubectl = find_on_path("kubectl").and_then(|link| link.canonicalize().ok());
+            let kubectl = which("kubectl")
+                .ok()
+                .and_then(|link| link.canonicalize().ok());
             let exists = kubectl.is_some_and(|file| file.with_file_name(need).is_file());
             (!exists).then(|| format!("{need} beside kubectl"))
         }
-        program => find_on_path(program)
-            .is_none()
+        program => which(program)
+            .is_err()
             .then(|| format!("{program} on PATH")),
     }
-}
-
-fn find_on_path(program: &str) -> Option<PathBuf> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let mut candidates = env::split_paths(&path).map(|directory| directory.join(program));
-    candidates.find(|file| file.is_file() && access(file, Access::EXEC_OK).is_ok())
 }

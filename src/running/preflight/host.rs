@@ -25,7 +25,7 @@ const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 pub(super) fn privileges(subject: &Subject<'_>) -> Check {
     match machine::check_root() {
         Ok(()) => Check::ok("privileges", "root"),
-        Err(_) if !subject.is_starting && shell::has_program("sudo") => Check::warning(
+        Err(_) if !subject.is_starting && which::which("sudo").is_ok() => Check::warning(
             "privileges",
             format!(
                 "not root: `pintle cluster create dev` asks for sudo itself; `{} doctor` also checks the kernel and the firewall",

@@ -65,9 +65,7 @@ fn describe(process: &str, program: &Path, label: &str) -> String {
 
 /// The OCI runtime of this name on the `PATH`, if Debian's policy runs it in a confined domain.
 fn confined_runtime(name: &str) -> Option<PathBuf> {
-    let directories = std::env::var_os("PATH")?;
-    let mut candidates = std::env::split_paths(&directories).map(|it| it.join(name));
-    let program = candidates.find(|it| it.is_file())?;
+    let program = which::which(name).ok()?;
     (type_of(&label_of(&program)) == Some("container_engine_exec_t")).then_some(program)
 }
 

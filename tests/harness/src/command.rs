@@ -82,14 +82,10 @@ pub(crate) fn run(command: &mut Command, limit: Duration) -> Result<Output, Erro
 /// [`Error::NoTool`] with `hint`, which should name the package to install. A missing toolchain fails the test, because
 /// a skipped test proves nothing.
 pub fn tool(name: &str, hint: &str) -> Result<PathBuf, Error> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path)
-        .map(|dir| dir.join(name))
-        .find(|file| fs::metadata(file).is_ok_and(|found| found.is_file()))
-        .ok_or_else(|| Error::NoTool {
-            name: name.to_owned(),
-            hint: hint.to_owned(),
-        })
+    which::which(name).map_err(|_| Error::NoTool {
+        name: name.to_owned(),
+        hint: hint.to_owned(),
+    })
 }
 
 /// The command line as a person would type it (without quoting).

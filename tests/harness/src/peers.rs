@@ -102,11 +102,7 @@ pub fn path() -> OsString {
 /// The static busybox of [`path`].
 #[must_use]
 pub fn busybox() -> PathBuf {
-    let all = path();
-    let mut candidates = std::env::split_paths(&all).map(|it| it.join("busybox"));
-    candidates
-        .find(|it| it.is_file())
-        .unwrap_or_else(|| "busybox".into())
+    which::which_in("busybox", Some(path()), ".").unwrap_or_else(|_| "busybox".into())
 }
 
 fn directory() -> Result<PathBuf, Error> {
