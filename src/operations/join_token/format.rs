@@ -55,7 +55,7 @@ impl Pin {
 
     /// Whether it is the pin of the first CA of the cluster that has this CA now.
     pub(crate) fn is_first_of(&self, ca: &str) -> bool {
-        let own = String::from_iter(self.0.iter().map(|it| format!("{it:02x}")));
+        let own = data_encoding::HEXLOWER.encode(&self.0);
         crate::state::certificates::cluster_id(ca).is_some_and(|id| own.starts_with(&id))
     }
 
