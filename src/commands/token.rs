@@ -184,7 +184,7 @@ async fn reachable_urls(client: &Client, local: &Config) -> anyhow::Result<Vec<S
     if join_all(checks).await.iter().any(Result::is_ok) {
         return Ok(urls);
     }
-    let url = format::server_url(&local.cluster_url.to_string()).map_err(anyhow::Error::msg)?;
+    let url = format::server_url(&local.cluster_url.to_string())?;
     hint(&format!(
         "The API server is reachable only at {url}. If other machines are to join, start it with --bind-address."
     ));

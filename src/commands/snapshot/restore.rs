@@ -293,14 +293,12 @@ fn parse_replacement(text: &str) -> Result<(String, String), &'static str> {
         .ok_or("expected the names of two nodes, as LOST=NEW")
 }
 
-fn parse_time(text: &str) -> Result<Time, String> {
+fn parse_time(text: &str) -> Result<Time, &'static str> {
     if text == "latest" {
         return Ok(Time::Latest);
     }
     let ago = gocompat::duration::parse_non_negative(text).ok();
     let time = ago.and_then(|ago| Timestamp::now().checked_sub(ago).ok());
-    time.or_else(|| text.parse().ok()).map(Time::At).ok_or_else(|| {
-        "expected a duration such as 10m or 1h30m, a time with its offset such as 2026-01-02T15:04:05Z, or `latest`"
-            .to_owned()
-    })
+    time.or_else(|| text.parse().ok()).map(Time::At).ok_or(
+        "expected a duration such as 10m or 1h30m, a time with its offset such as 2026-01-02T15:04:05Z, or `latest`")
 }

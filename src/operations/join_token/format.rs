@@ -182,21 +182,25 @@ pub(crate) fn id_in(text: &str) -> Option<&str> {
     is_id(id).then_some(id)
 }
 
+/// A text is not the URL of an API server.
+#[derive(Debug, thiserror::Error)]
+#[error("expected an HTTPS URL, such as https://10.0.0.1:6443")]
+pub(crate) struct InvalidUrl;
+
 /// Normalizes the URL of an API server. A bare `host` or `host:port` is completed, with port 6443 by default.
-pub(crate) fn server_url(text: &str) -> Result<String, String> {
-    let expected = || "expected an HTTPS URL, such as https://10.0.0.1:6443".to_owned();
+pub(crate) fn server_url(text: &str) -> Result<String, InvalidUrl> {
     let (text, default_port) = match text.contains("://") {
         true => (text.to_owned(), ""),
         false => (format!("https://{text}"), ":6443"),
     };
-    let uri: http::Uri = text.parse().map_err(|_| expected())?;
-    let authority = uri.authority().ok_or_else(expected)?;
+    let uri: http::Uri = text.parse().map_err(|_| InvalidUrl)?;
+    let authority = uri.authority().ok_or(InvalidUrl)?;
     let has_port = authority.port_u16().is_some();
     let is_plain = !authority.as_str().contains('@')
         && (has_port || authority.as_str() == authority.host())
         && uri.query().is_none();
     if uri.scheme_str() != Some("https") || authority.host().is_empty() || !is_plain {
-        return Err(expected());
+        return Err(InvalidUrl);
     }
     let port = if has_port { "" } else { default_port };
     let path = uri.path().trim_end_matches('/');

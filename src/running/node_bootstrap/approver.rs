@@ -116,7 +116,7 @@ impl Approver {
         }
         let refusal = match Application::parse(&csr) {
             Ok(application) => self.review(client, &csr, &application).await?,
-            Err(refusal) => Some(refusal),
+            Err(denial) => Some(denial.to_string()),
         };
         let (kind, message) = match &refusal {
             Some(refusal) => ("Denied", refusal.as_str()),
@@ -189,8 +189,8 @@ impl Approver {
             },
             removed: record.removed,
         };
-        if let Err(refusal) = application.check(&state) {
-            return Ok(Some(refusal));
+        if let Err(denial) = application.check(&state) {
+            return Ok(Some(denial.to_string()));
         }
         if let Some((id, mut secret)) = token
             && annotation(&secret, ONE_TIME).is_some()

@@ -91,10 +91,12 @@ fn parse_san(text: &str) -> Result<String, &'static str> {
 }
 
 /// Parses `--certificate-lifetime`.
-fn parse_lifetime(text: &str) -> Result<Duration, String> {
-    let lifetime = gocompat::duration::parse_non_negative(text)?;
-    match (MIN_LIFETIME..=MAX_LIFETIME).contains(&lifetime) {
-        true => Ok(lifetime),
-        false => Err("expected a duration from 30s to 87600h (ten years)".to_owned()),
-    }
+fn parse_lifetime(text: &str) -> anyhow::Result<Duration> {
+    let lifetime = gocompat::duration::parse_non_negative(text).map_err(anyhow::Error::msg)?;
+    let is_allowed = (MIN_LIFETIME..=MAX_LIFETIME).contains(&lifetime);
+    anyhow::ensure!(
+        is_allowed,
+        "expected a duration from 30s to 87600h (ten years)"
+    );
+    Ok(lifetime)
 }

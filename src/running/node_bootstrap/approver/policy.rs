@@ -65,16 +65,51 @@ pub(super) struct Application {
     previous: Option<String>,
 }
 
+/// Why a CSR is denied, for the operator of the machine that has sent it.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Denial {
+    #[error("the signer or the usages are not those of a node's certificate")]
+    Kind,
+    #[error("the request has unexpected fields")]
+    Fields,
+    #[error("{0} may not request this certificate")]
+    Requester(String),
+    #[error(
+        "{0:?} is not a valid node name: pass --node-name with lower-case letters, digits, `-` and `.`"
+    )]
+    InvalidName(String),
+    #[error("the node {0} may not request a certificate for other names")]
+    OtherNames(String),
+    #[error(
+        "a node named {0} already exists: pass another --node-name, or, if this machine replaces it, run `kubectl delete node {0}` first"
+    )]
+    NodeExists(String),
+    #[error("the machine at {address} is joining as {name}: pass another --node-name")]
+    Joining { address: String, name: String },
+    #[error("the name {0} belongs to a server or a Service: pass another --node-name")]
+    ReservedName(String),
+    #[error("the address {0} belongs to a server: pass another --node-ip")]
+    ReservedAddress(IpAddr),
+    #[error(
+        "the address {0} is in the cluster's range {1} for pods or Services: pass another --node-ip"
+    )]
+    InRange(IpAddr, Prefix),
+    #[error("{held} belongs to the node {node}, which is Ready: {}", remedy(.held))]
+    HeldByReadyNode { held: String, node: String },
+    #[error("{held} belongs to the node {node}: if that is gone, run `kubectl delete node {node}`; otherwise {}", remedy(.held))]
+    Held { held: String, node: String },
+}
+
 impl Application {
-    /// Checks all that does not depend on the cluster's state. The error is the reason for a denial.
-    pub(super) fn parse(csr: &Value) -> Result<Self, String> {
+    /// Checks all that does not depend on the cluster's state.
+    pub(super) fn parse(csr: &Value) -> Result<Self, Denial> {
         let spec = &csr["spec"];
         let mut kinds = Kind::ALL.into_iter();
         let kind = kinds
             .find(|it| spec["signerName"] == it.signer() && *array(spec, "/usages") == it.usages());
-        let kind = kind.ok_or("the signer or the usages are not those of a node's certificate")?;
+        let kind = kind.ok_or(Denial::Kind)?;
         let pem = STANDARD.decode(text(spec, "/request")).unwrap_or_default();
-        let content = Content::parse(&pem).ok_or("the request has unexpected fields")?;
+        let content = Content::parse(&pem).ok_or(Denial::Fields)?;
         let (user, groups) = (text(spec, "/username"), array(spec, "/groups"));
         let of = |prefix, group: &str| {
             let name = user.strip_prefix(prefix);
@@ -85,11 +120,9 @@ impl Application {
             Some(_) if kind == Kind::Kubelet => content.common_name.strip_prefix(NODE_PREFIX),
             _ => of(NODE_PREFIX, NODES),
         };
-        let node = node.ok_or_else(|| format!("{user} may not request this certificate"))?;
+        let node = node.ok_or_else(|| Denial::Requester(user.to_owned()))?;
         if !is_node_name(node) {
-            return Err(format!(
-                "{node:?} is not a valid node name: pass --node-name with lower-case letters, digits, `-` and `.`"
-            ));
+            return Err(Denial::InvalidName(node.to_owned()));
         }
         let subject = match kind {
             Kind::Proxy => (PROXY_USER.to_owned(), None),
@@ -106,9 +139,7 @@ impl Application {
         if subject != (content.common_name.clone(), content.organization.as_deref())
             || !has_right_names
         {
-            return Err(format!(
-                "the node {node} may not request a certificate for other names"
-            ));
+            return Err(Denial::OtherNames(node.to_owned()));
         }
         let mut addresses = content.addresses;
         if token.is_some() {
@@ -128,26 +159,25 @@ impl Application {
         })
     }
 
-    /// Checks the name and the addresses of a join or of a serving certificate. The error is the reason for a denial.
-    pub(super) fn check(&self, state: &ClusterState) -> Result<(), String> {
+    /// Checks the name and the addresses of a join or of a serving certificate.
+    pub(super) fn check(&self, state: &ClusterState) -> Result<(), Denial> {
         let name = &self.node;
         let is_own = |node: &&Value| text(node, "/metadata/name") == name;
         let taken = match state.nodes.iter().find(is_own) {
             _ if self.token.is_none() => None,
-            Some(node) => (!self.owns(node, state)).then(|| {
-                format!(
-                    "a node named {name} already exists: pass another --node-name, or, if this machine replaces it, \
-                     run `kubectl delete node {name}` first"
-                )
-            }),
+            Some(node) => (!self.owns(node, state)).then(|| Denial::NodeExists(name.clone())),
             None => {
                 let other = state.joining.get(name);
-                let other = other.filter(|other| !self.addresses.iter().any(|it| it.to_string() == **other));
-                other.map(|other| format!("the machine at {other} is joining as {name}: pass another --node-name"))
+                let other = other
+                    .filter(|other| !self.addresses.iter().any(|it| it.to_string() == **other));
+                other.map(|other| Denial::Joining {
+                    address: other.clone(),
+                    name: name.clone(),
+                })
             }
         };
-        if let Some(refusal) = taken {
-            return Err(refusal);
+        if let Some(denial) = taken {
+            return Err(denial);
         }
         let wildcard = name.split_once('.').map(|(_, rest)| format!("*.{rest}"));
         if state.reserved.contains(name)
@@ -155,21 +185,15 @@ impl Application {
             || name.ends_with(".svc")
             || name.contains(".svc.")
         {
-            return Err(format!(
-                "the name {name} belongs to a server or a Service: pass another --node-name"
-            ));
+            return Err(Denial::ReservedName(name.clone()));
         }
         let mut claims = vec![name.clone()];
         for address in self.addresses.iter().map(IpAddr::to_canonical) {
             if address.is_loopback() || state.reserved.contains(&address.to_string()) {
-                return Err(format!(
-                    "the address {address} belongs to a server: pass another --node-ip"
-                ));
+                return Err(Denial::ReservedAddress(address));
             }
             if let Some(range) = state.ranges.iter().find(|it| it.contains(address)) {
-                return Err(format!(
-                    "the address {address} is in the cluster's range {range} for pods or Services: pass another --node-ip"
-                ));
+                return Err(Denial::InRange(address, *range));
             }
             claims.push(address.to_string());
         }
@@ -207,21 +231,24 @@ impl Application {
     }
 }
 
-/// The denial of a name or address that `node` has. Machines behind different NATs often have the same address.
-fn conflict(held: &str, node: &Value) -> String {
-    let other = text(node, "/metadata/name");
-    let change = if held.parse::<IpAddr>().is_ok() {
-        "give this machine another address, also behind another NAT, and pass it as --node-ip"
-    } else {
-        "pass another --node-name"
-    };
+/// The denial of a name or address that `node` has.
+fn conflict(held: &str, node: &Value) -> Denial {
     let mut conditions = array(node, "/status/conditions").iter();
-    if conditions.any(|it| it["type"] == "Ready" && it["status"] == "True") {
-        return format!("{held} belongs to the node {other}, which is Ready: {change}");
+    let (held, node) = (held.to_owned(), text(node, "/metadata/name").to_owned());
+    match conditions.any(|it| it["type"] == "Ready" && it["status"] == "True") {
+        true => Denial::HeldByReadyNode { held, node },
+        false => Denial::Held { held, node },
     }
-    format!(
-        "{held} belongs to the node {other}: if that is gone, run `kubectl delete node {other}`; otherwise {change}"
-    )
+}
+
+/// Machines behind different NATs often have the same address.
+fn remedy(held: &str) -> &'static str {
+    match held.parse::<IpAddr>() {
+        Ok(_) => {
+            "give this machine another address, also behind another NAT, and pass it as --node-ip"
+        }
+        Err(_) => "pass another --node-name",
+    }
 }
 
 /// All that a PKCS #10 request may have.

@@ -46,7 +46,7 @@ fn state(ca: &str, created: &str) -> ClusterState {
 
 fn verdict(csr: &Value, state: &ClusterState) -> String {
     let checked = Application::parse(csr).and_then(|it| it.check(state));
-    checked.err().unwrap_or_else(|| "approved".to_owned())
+    checked.map_or_else(|denial| denial.to_string(), |()| "approved".to_owned())
 }
 
 #[test]
