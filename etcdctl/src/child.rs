@@ -14,17 +14,28 @@ use crate::exit::Failure;
 use crate::io::ChildOutput;
 use crate::session::Context;
 
+/// Why a command does not start.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotStarted {
+    #[error("exec: no command")]
+    NoCommand,
+    #[error("exec: {}: executable file not found in $PATH", quote(.0))]
+    NotFound(Vec<u8>),
+    #[error("fork/exec {}: {}", String::from_utf8_lossy(.name), dial::os_error(.why))]
+    Exec { name: Vec<u8>, why: std::io::Error },
+}
+
 /// Runs `command` to completion with extra environment variables. The inner error is a failure to start it.
 pub(crate) fn run(
     context: &mut Context<'_>,
     command: &[Vec<u8>],
     variables: &[(&str, OsString)],
-) -> Result<Result<ExitStatus, String>, Failure> {
+) -> Result<Result<ExitStatus, NotStarted>, Failure> {
     context.io.stdout.flush()?;
     let finished = context.runtime.block_on(async {
         let child = start(context.env, context.io.child_output, command, variables)?;
         let output = child.wait_with_output().await;
-        output.map_err(|why| not_started(command, &why))
+        output.map_err(|why| not_started(command, why))
     });
     match finished {
         Ok(output) => {
@@ -42,9 +53,9 @@ pub(crate) fn start(
     output: ChildOutput,
     command: &[Vec<u8>],
     variables: &[(&str, OsString)],
-) -> Result<Child, String> {
+) -> Result<Child, NotStarted> {
     let [name, arguments @ ..] = command else {
-        return Err("exec: no command".to_owned());
+        return Err(NotStarted::NoCommand);
     };
     let stream = || match output {
         ChildOutput::Inherit => Stdio::inherit(),
@@ -59,21 +70,15 @@ pub(crate) fn start(
         .stdin(Stdio::null())
         .stdout(stream())
         .stderr(stream());
-    child.spawn().map_err(|why| not_started(command, &why))
+    child.spawn().map_err(|why| not_started(command, why))
 }
 
-/// Describes a failure to start `command` as Go does.
-pub(crate) fn not_started(command: &[Vec<u8>], why: &std::io::Error) -> String {
-    let name = command.first().map(Vec::as_slice).unwrap_or_default();
+/// Classifies a failure to start `command` as Go does.
+pub(crate) fn not_started(command: &[Vec<u8>], why: std::io::Error) -> NotStarted {
+    let name = command.first().cloned().unwrap_or_default();
     match name.contains(&b'/') {
-        true => {
-            let name = String::from_utf8_lossy(name);
-            format!("fork/exec {name}: {}", dial::os_error(why))
-        }
-        false => {
-            let name = quote(name);
-            format!("exec: {name}: executable file not found in $PATH")
-        }
+        true => NotStarted::Exec { name, why },
+        false => NotStarted::NotFound(name),
     }
 }
 

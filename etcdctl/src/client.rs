@@ -6,6 +6,7 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -107,8 +108,8 @@ impl Client {
     }
 
     /// Reads `/metrics` from the member that answered the last call.
-    pub(crate) async fn metrics(&self) -> Result<String, String> {
-        let live = self.live.as_ref().ok_or("no member is connected")?;
+    pub(crate) async fn metrics(&self) -> anyhow::Result<String> {
+        let live = self.live.as_ref().context("no member is connected")?;
         let response = self.exchange(&live.target, get("/metrics")).await?;
         Ok(String::from_utf8_lossy(response.body()).into_owned())
     }
@@ -118,7 +119,7 @@ impl Client {
         &self,
         endpoint: &str,
         request: HttpRequest,
-    ) -> Result<Response<Bytes>, String> {
+    ) -> anyhow::Result<Response<Bytes>> {
         self.exchange(&endpoints::target(endpoint), request).await
     }
 
@@ -126,25 +127,24 @@ impl Client {
         &self,
         target: &Target,
         mut request: HttpRequest,
-    ) -> Result<Response<Bytes>, String> {
+    ) -> anyhow::Result<Response<Bytes>> {
         let host = match target {
             Target::Tcp(address) => address.as_str(),
             Target::Unix(_) => "localhost",
         };
-        let header = |text: &str| HeaderValue::from_str(text).map_err(|why| why.to_string());
-        request.headers_mut().insert(HOST, header(host)?);
+        request
+            .headers_mut()
+            .insert(HOST, HeaderValue::from_str(host)?);
         let is_v2 = request.uri().path().starts_with("/v2/");
         if let Some(login) = self.credentials().filter(|_| is_v2) {
             let pair = STANDARD.encode(format!("{}:{}", login.name, login.password));
-            let basic = header(&format!("Basic {pair}"))?;
+            let basic = HeaderValue::from_str(&format!("Basic {pair}"))?;
             request.headers_mut().insert(AUTHORIZATION, basic);
         }
-        let stream = target.stream(self.globals.tls.as_ref()).await?;
-        let exchange = async {
-            let (head, body) = dial::http::send(stream, request).await?.into_parts();
-            hyper::Result::Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
-        };
-        exchange.await.map_err(|why| why.to_string())
+        let stream = target.stream(self.globals.tls.as_ref()).await;
+        let stream = stream.map_err(anyhow::Error::msg)?;
+        let (head, body) = dial::http::send(stream, request).await?.into_parts();
+        Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
     }
 
     /// Fetches a token if a user is named; a server without authentication needs none.

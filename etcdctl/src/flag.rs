@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use gocompat::duration;
-use gocompat::flag::FlagSet;
+use gocompat::flag::{self, FlagSet};
 use gocompat::pflag;
 use gocompat::strconv;
 
@@ -98,13 +98,15 @@ pub(crate) enum Value {
 }
 
 impl Value {
-    fn parse(kind: Kind, text: &[u8]) -> Result<Self, String> {
+    fn parse(kind: Kind, text: &[u8]) -> anyhow::Result<Self> {
         Ok(match kind {
             Kind::Bool => Self::Bool(strconv::parse_bool(text)?),
             Kind::Int => Self::Int(strconv::parse_int(text, 0)?),
             Kind::Unsigned => Self::Unsigned(strconv::parse_uint(text, 0)?),
             Kind::Text => Self::Text(text.to_vec()),
-            Kind::Duration => Self::Duration(duration::parse(&String::from_utf8_lossy(text))?),
+            Kind::Duration => {
+                Self::Duration(duration::parse(&lossy(text)).map_err(anyhow::Error::msg)?)
+            }
             Kind::List if text.is_empty() => Self::List(Vec::new()),
             Kind::List => Self::List(text.split(|b| *b == b',').map(<[u8]>::to_vec).collect()),
         })
@@ -142,8 +144,8 @@ impl Parsed {
         }
     }
 
-    /// Parses a command line. Returns the message to print for an unknown or malformed flag.
-    pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), String> {
+    /// Parses a command line.
+    pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), flag::Error> {
         let positional = pflag::parse(self, args)?;
         self.args = positional.args;
         self.dash = positional.dash;
@@ -235,6 +237,7 @@ impl Parsed {
 
 impl FlagSet for Parsed {
     type Flag = &'static Flag;
+    type Error = anyhow::Error;
 
     fn lookup(&self, name: &[u8]) -> Option<Self::Flag> {
         let mut flags = self.flags.iter().copied();
@@ -245,7 +248,7 @@ impl FlagSet for Parsed {
         flag.kind == Kind::Bool
     }
 
-    fn set(&mut self, flag: Self::Flag, text: &[u8]) -> Result<(), String> {
+    fn set(&mut self, flag: Self::Flag, text: &[u8]) -> anyhow::Result<()> {
         let value = Value::parse(flag.kind, text)?;
         let again = self.changed(flag.name);
         match (self.values.get_mut(flag.name), value) {

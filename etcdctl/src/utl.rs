@@ -126,17 +126,17 @@ fn dispatch(arguments: &[Vec<u8>], out: &mut dyn Write, err: &mut dyn Write) -> 
 }
 
 /// Validates the argument count and required flags, with cobra's messages.
-fn check(command: &Command, parsed: &Parsed) -> Result<(), String> {
+fn check(command: &Command, parsed: &Parsed) -> anyhow::Result<()> {
     let missing = command.required.iter().filter(|name| !parsed.changed(name));
     let missing: Vec<String> = missing.map(|name| quote(name.as_bytes())).collect();
     let given = parsed.args.len();
     if let Some(argument_count) = command.argument_count
         && argument_count != given
     {
-        return Err(format!("accepts {argument_count} arg(s), received {given}"));
+        anyhow::bail!("accepts {argument_count} arg(s), received {given}");
     }
     if !missing.is_empty() {
-        return Err(format!("required flag(s) {} not set", missing.join(", ")));
+        anyhow::bail!("required flag(s) {} not set", missing.join(", "));
     }
     Ok(())
 }

@@ -3,10 +3,12 @@
 
 use gocompat::quote::unquote;
 
+use crate::exit::{self, Failure};
+
 /// Splits a line. An invalid `"…"` literal fails with Go's message.
 ///
 /// A quote is special only at the start of a word; an unmatched opening quote is skipped.
-pub(crate) fn split(line: &[u8]) -> Result<Vec<Vec<u8>>, String> {
+pub(crate) fn split(line: &[u8]) -> Result<Vec<Vec<u8>>, Failure> {
     let mut words = Vec::new();
     let mut at = 0;
     while let Some(&first) = line.get(at) {
@@ -15,7 +17,9 @@ pub(crate) fn split(line: &[u8]) -> Result<Vec<Vec<u8>>, String> {
             b'"' => match double_quoted(rest) {
                 Some(len) => {
                     let word = unquote(&rest[..len]);
-                    words.push(word.ok_or("invalid syntax")?);
+                    words.push(
+                        word.ok_or_else(|| Failure::new(exit::INVALID_INPUT, "invalid syntax"))?,
+                    );
                     at += len;
                 }
                 None => at += 1,

@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use std::process::ExitCode;
 use std::sync::Arc;
 use store::etcd::{Failure, Start};
-use store::http::{Access, Alarm, Probe, client_router, metrics_router};
+use store::http::{Access, Alarm, Probe, Unhealthy, client_router, metrics_router};
 use store::metrics::Metrics;
 use store::serve::{Options, Services, run};
 use store::threads::Threads;
@@ -44,7 +44,7 @@ impl Probe for Healthy {
         Some(version::STORAGE.into())
     }
 
-    fn read(&self, _: bool) -> BoxFuture<'_, Result<(), String>> {
+    fn read(&self, _: bool) -> BoxFuture<'_, Result<(), Unhealthy>> {
         Box::pin(async { Ok(()) })
     }
 

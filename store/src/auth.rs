@@ -23,7 +23,7 @@ mod tokens;
 mod users;
 
 pub use caller::Caller;
-pub use error::Error;
+pub use error::{Error, OptionsError};
 pub use jwt::Jwt;
 pub use passwords::Passwords;
 pub use scheme::Scheme;

@@ -18,7 +18,15 @@ pub enum Error {
     /// The discovery service's data is missing or invalid.
     #[error("failed to join discovery cluster ({0})")]
     Service(service::Failed),
-    /// The DNS lookup failed.
+    /// A host has no address.
+    #[error("lookup {address}: {}", dial::os_error(.cause))]
+    Lookup {
+        /// The host with its port.
+        address: String,
+        /// The resolver's error.
+        cause: std::io::Error,
+    },
+    /// No SRV record can be used.
     #[error("{0}")]
     Dns(String),
     /// The SRV records do not include this member.
@@ -53,8 +61,7 @@ pub async fn find(config: &mut Config) -> Result<(), Error> {
         }
         Discovery::Dns { domain, suffix } => {
             let advertised = &config.initial_advertise_peer_urls;
-            let named = dns::members(&config.name, &domain, &suffix, advertised).await;
-            let named = named.map_err(Error::Dns)?;
+            let named = dns::members(&config.name, &domain, &suffix, advertised).await?;
             for node in &named {
                 tracing::info!(node, "got bootstrap from DNS for etcd-server");
             }

@@ -24,7 +24,7 @@ pub mod v2;
 
 pub use access::Access;
 pub use peer::peer_router;
-pub use probe::{Alarm, Probe};
+pub use probe::{Alarm, Probe, Unhealthy};
 
 use crate::metrics::{self, Metrics};
 use crate::version;

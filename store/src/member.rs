@@ -121,7 +121,7 @@ pub enum Error {
     },
     /// `--auth-token` is invalid.
     #[error("{0}")]
-    AuthToken(String),
+    AuthToken(crate::auth::OptionsError),
     /// The sole voter did not become leader in time.
     #[error("no leader after {0:?}")]
     NoLeader(std::time::Duration),

@@ -49,7 +49,7 @@ mod values;
 
 pub use description::{Auth, ConfState, Description, Downgrade, Lease};
 pub use digest::{DIGEST_BYTES, Digest};
-pub use error::Error;
+pub use error::{Error, Violation};
 pub use export::{Records, export};
 pub use hash::hash_kv;
 pub use import::Import;

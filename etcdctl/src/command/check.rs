@@ -84,7 +84,7 @@ fn check_prefix_is_empty(
 }
 
 /// Deletes the test keys and returns the revision of the deletion.
-fn delete(context: &mut Context<'_>, prefix: &[u8]) -> Result<i64, String> {
+fn delete(context: &mut Context<'_>, prefix: &[u8]) -> Result<i64, Failure> {
     let (key, range_end) = span(prefix, None, true, false);
     let request = pb::DeleteRangeRequest {
         key,
@@ -93,7 +93,7 @@ fn delete(context: &mut Context<'_>, prefix: &[u8]) -> Result<i64, String> {
     };
     match context.call(&method::DELETE_RANGE, request, CLEANUP_TIMEOUT) {
         Ok(reply) => Ok(reply.header.map_or(0, |header| header.revision)),
-        Err(why) => Err(status::text(&why)),
+        Err(why) => Err(Failure::new(exit::ERROR, status::text(&why))),
     }
 }
 

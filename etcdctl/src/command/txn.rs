@@ -105,7 +105,7 @@ fn read_line(stdin: &mut dyn BufRead) -> Result<Vec<u8>, Failure> {
 }
 
 fn operation(io: &mut Io, line: &[u8]) -> Result<pb::RequestOp, Failure> {
-    let words = words::split(line).map_err(invalid)?;
+    let words = words::split(line)?;
     let [name, rest @ ..] = words.as_slice() else {
         return Err(invalid("invalid txn compare request: "));
     };

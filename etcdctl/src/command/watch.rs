@@ -73,7 +73,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let arguments = arguments::of_line(&flags, &session.argv, range)?;
     let mut context = session.connect(&mut flags)?;
     let notify = flags.switch("progress-notify");
-    let create = request(&arguments, &flags, notify).map_err(Failure::args)?;
+    let create = request(&arguments, &flags, notify)?;
     let mut watch = Watch::new(context.client.clone(), create);
     loop {
         let client = &mut watch;
@@ -90,9 +90,9 @@ fn request(
     arguments: &Arguments,
     flags: &Parsed,
     progress_notify: bool,
-) -> Result<pb::WatchCreateRequest, String> {
+) -> Result<pb::WatchCreateRequest, Failure> {
     let Some(key) = arguments.range.first() else {
-        return Err(arguments::COUNT.to_owned());
+        return Err(Failure::args(arguments::COUNT));
     };
     // With three arguments or more, etcdctl watches the first key alone.
     let end = arguments
@@ -101,7 +101,9 @@ fn request(
         .filter(|_| arguments.range.len() == 2);
     let prefix = flags.switch("prefix");
     if prefix && end.is_some() {
-        return Err("`range_end` and `--prefix` are mutually exclusive".to_owned());
+        return Err(Failure::args(
+            "`range_end` and `--prefix` are mutually exclusive",
+        ));
     }
     let (key, range_end) = span(key, end, prefix, false);
     Ok(pb::WatchCreateRequest {
@@ -167,7 +169,7 @@ fn run_for(
     ];
     let why = match child::run(context, command, &variables)? {
         Ok(ended) => child::failed(ended),
-        Err(why) => Some(why),
+        Err(why) => Some(why.to_string()),
     };
     let Some(why) = why else {
         return Ok(());
@@ -262,7 +264,7 @@ impl<'a> Interactive<'a> {
     }
 
     fn line(&mut self, line: &[u8]) -> Done {
-        let words = words::split(line).map_err(|why| Failure::new(exit::INVALID_INPUT, why))?;
+        let words = words::split(line)?;
         let shown = lossy(line);
         match words.first().map(Vec::as_slice) {
             None => self.reject(format!(

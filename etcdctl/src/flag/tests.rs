@@ -10,7 +10,7 @@ static FLAGS: [Flag; 5] = [
     Flag::new("endpoints", Kind::List, "a:1", ""),
 ];
 
-fn parse(line: &[&str]) -> Result<Parsed, String> {
+fn parse(line: &[&str]) -> Result<Parsed, flag::Error> {
     let mut parsed = Parsed::new(FLAGS.iter().collect());
     let line: Vec<_> = line.iter().map(|arg| arg.as_bytes().to_vec()).collect();
     parsed.parse(&line)?;
@@ -104,6 +104,6 @@ fn invalid_command_lines_get_a_one_line_error() {
         ),
     ];
     for (line, message) in cases {
-        assert_eq!(parse(line).unwrap_err(), message);
+        assert_eq!(parse(line).unwrap_err().to_string(), message);
     }
 }

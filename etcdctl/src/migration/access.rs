@@ -111,8 +111,8 @@ async fn status_of_3_4(source: &mut Cluster) -> Result<(bool, u64)> {
     source.header().await?;
     let metrics = tokio::time::timeout(CALL_TIMEOUT, source.client.metrics()).await;
     let metrics = metrics
-        .unwrap_or_else(|why| Err(why.to_string()))
-        .map_err(Error::AuthRevision)?;
+        .unwrap_or_else(|why| Err(why.into()))
+        .map_err(|why| Error::AuthRevision(why.to_string()))?;
     let value = metrics
         .lines()
         .find_map(|line| line.strip_prefix("etcd_debugging_auth_revision "));

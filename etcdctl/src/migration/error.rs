@@ -113,7 +113,7 @@ pub(crate) enum Error {
         "failed to ask the source's member at {0} for its clients and v2 keys: {1}; name a URL of it that serves HTTP in \
         --endpoints, remove it if it is dead, or give --leave-clients-behind and --discard-v2-keys, and {RESUME}"
     )]
-    Member(String, String),
+    Member(String, anyhow::Error),
     #[error("failed to make the seed: {0}; when that is resolved, {RESUME}")]
     Seed(#[from] store::snapshot::Error),
     #[error(

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use anyhow::anyhow;
 use futures::future::{join_all, try_join_all};
 use http::StatusCode;
 use proto::etcdserverpb as pb;
@@ -58,7 +59,7 @@ impl Leftovers {
         let pages = join_all(given.iter().map(|at| found.metrics(at))).await;
         for member in &members {
             let is_given =
-                |page: &Result<String, String>| page.as_ref().is_ok_and(|page| is_of(page, member));
+                |page: &anyhow::Result<String>| page.as_ref().is_ok_and(|page| is_of(page, member));
             let endpoint = match pages.iter().position(is_given) {
                 Some(position) => Some(given[position].clone()),
                 None => found.advertised(member).await?,
@@ -68,7 +69,7 @@ impl Leftovers {
         // A cluster that serves has a majority, so these members are not down but out of reach.
         if found.endpoints.len() <= members.iter().filter(|it| !it.is_learner).count() / 2 {
             let why = pages.into_iter().find_map(Result::err);
-            let why = why.unwrap_or_else(|| "most members refuse the connection".to_owned());
+            let why = why.unwrap_or_else(|| anyhow!("most members refuse the connection"));
             return Err(Error::Member(given.join(","), why));
         }
         Ok(found)
@@ -129,8 +130,8 @@ impl Leftovers {
         for url in &member.client_ur_ls {
             let why = match self.metrics(url).await {
                 Ok(page) if is_of(&page, member) => return Ok(Some(url.clone())),
-                Ok(_) => "another member answers".to_owned(),
-                Err(why) if why.ends_with("connection refused") => continue,
+                Ok(_) => anyhow!("another member answers"),
+                Err(why) if why.to_string().ends_with("connection refused") => continue,
                 Err(why) => why,
             };
             outcome = Err(Error::Member(url.clone(), why));
@@ -138,12 +139,12 @@ impl Leftovers {
         outcome
     }
 
-    async fn metrics(&self, endpoint: &str) -> Result<String, String> {
+    async fn metrics(&self, endpoint: &str) -> anyhow::Result<String> {
         let answer = timeout(TIMEOUT, self.client.http(endpoint, client::get("/metrics"))).await;
-        let answer = answer.map_err(|_| "it does not answer")??;
+        let answer = answer.map_err(|_| anyhow!("it does not answer"))??;
         match answer.status() {
             StatusCode::OK => Ok(String::from_utf8_lossy(answer.body()).into_owned()),
-            status => Err(format!("/metrics answers {status}")),
+            status => Err(anyhow!("/metrics answers {status}")),
         }
     }
 }

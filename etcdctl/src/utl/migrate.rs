@@ -8,6 +8,7 @@ use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
+use anyhow::anyhow;
 use gocompat::quote::quote;
 use store::version;
 
@@ -71,22 +72,23 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
 }
 
 /// Parses a version of the form `X.Y`.
-fn parse(target: &str) -> Result<(u64, u64), String> {
+fn parse(target: &str) -> anyhow::Result<(u64, u64)> {
     let shown = quote(target.as_bytes());
-    let invalid = || format!("wrong target version format, expected \"X.Y\", got {shown}");
+    let invalid = || anyhow!("wrong target version format, expected \"X.Y\", got {shown}");
     if target.matches('.').count() != 1 {
         return Err(invalid());
     }
     let (major, minor) = target.split_once('.').ok_or_else(invalid)?;
     let number = |part: &str| {
-        let text = format!("failed to parse target version: {part:?} is not a number");
-        part.parse::<u64>().map_err(|_| text)
+        let number = part.parse::<u64>();
+        number.map_err(|_| anyhow!("failed to parse target version: {part:?} is not a number"))
     };
     let version = (number(major)?, number(minor)?);
     if version < OLDEST {
-        return Err(format!(
+        return Err(anyhow!(
             "target version \"{}.{}\" not supported. Minimal \"3.5\"",
-            version.0, version.1
+            version.0,
+            version.1
         ));
     }
     Ok(version)

@@ -134,7 +134,7 @@ pub(crate) fn execute(args: &[Vec<u8>], env: &Env, io: &mut Io) -> Done {
     if let Err(why) = parsed {
         writeln!(io.stdout, "Incorrect Usage. {why}\n")?;
         help::scope(scope, &mut io.stdout)?;
-        return fault::plain(io, &why);
+        return fault::plain(io, &why.to_string());
     }
     if globals.switch("help") {
         return Ok(help::scope(scope, &mut io.stdout)?);
@@ -185,7 +185,7 @@ fn descend(session: &mut Session<'_>, scope: CommandScope, args: &[Vec<u8>]) -> 
     if let Err(why) = parsed {
         writeln!(session.io.stdout, "Incorrect Usage. {why}\n")?;
         help::scope(scope, &mut session.io.stdout)?;
-        return fault::plain(session.io, &why);
+        return fault::plain(session.io, &why.to_string());
     }
     if flags.switch("help") {
         return Ok(help::scope(scope, &mut session.io.stdout)?);
@@ -202,7 +202,8 @@ fn run(
     let own = command.flags.iter().chain([&flag::HELP]);
     let mut flags = Set::new(own.collect());
     let parsed = flags.parse_mixed(args, command.keeps_dashes);
-    if let Some(why) = parsed.err().or_else(|| flags.doubled()) {
+    let invalid = parsed.err().map(|why| why.to_string());
+    if let Some(why) = invalid.or_else(|| flags.doubled()) {
         writeln!(session.io.stdout, "Incorrect Usage: {why}\n")?;
         help::command(scope, command, &mut session.io.stdout)?;
         return fault::plain(session.io, &why);

@@ -87,7 +87,7 @@ enum Value {
 
 impl Value {
     /// Parses a flag value. The terse error messages match Go's.
-    fn parse(kind: Kind, text: &[u8]) -> Result<Self, &'static str> {
+    fn parse(kind: Kind, text: &[u8]) -> Result<Self, flag::ValueError> {
         Ok(match kind {
             Kind::Switch => Self::Switch(flag::parse_bool(text)?),
             Kind::Int => Self::Int(flag::parse_int(text)?),
@@ -122,8 +122,8 @@ impl Set {
     }
 
     /// Parses flags up to the first positional argument.
-    pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), String> {
-        let rest = flag::parse(self, args).map_err(|error| error.to_string())?;
+    pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), flag::Error> {
+        let rest = flag::parse(self, args)?;
         self.args = rest.to_vec();
         Ok(())
     }
@@ -134,7 +134,7 @@ impl Set {
         &mut self,
         args: &[Vec<u8>],
         keeps_dashes: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), flag::Error> {
         let (mut flags, mut others) = (Vec::new(), Vec::new());
         let mut takes_next = false;
         for (at, arg) in args.iter().enumerate() {
@@ -227,6 +227,7 @@ impl Set {
 impl FlagSet for Set {
     /// The flag, and which of its names was used.
     type Flag = (&'static Flag, &'static str);
+    type Error = flag::ValueError;
 
     fn lookup(&self, name: &[u8]) -> Option<Self::Flag> {
         self.flags.iter().find_map(|flag| {
@@ -239,7 +240,7 @@ impl FlagSet for Set {
         flag.kind == Kind::Switch
     }
 
-    fn set(&mut self, (flag, name): Self::Flag, text: &[u8]) -> Result<(), String> {
+    fn set(&mut self, (flag, name): Self::Flag, text: &[u8]) -> Result<(), Self::Error> {
         let value = Value::parse(flag.kind, text)?;
         self.used.push(name);
         match (self.given.get_mut(flag.name()), value) {

@@ -1,6 +1,6 @@
 //! The global flags of the v2 client, and the `ETCDCTL_*` variables that can replace some of them.
 
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -105,7 +105,7 @@ pub(super) fn endpoints(
     env: &Env,
     io: &mut Io,
     runtime: &Runtime,
-) -> Result<Vec<Url>, String> {
+) -> anyhow::Result<Vec<Url>> {
     let mut found = discovered(globals, env, io, runtime)?;
     if found.is_empty() {
         let sources = [
@@ -133,7 +133,7 @@ pub(super) fn endpoints(
         Url::parse(&url.to_string())
     };
     let urls: Result<Vec<Url>, _> = found.iter().map(complete).collect();
-    urls.map_err(|error| error.to_string())
+    Ok(urls?)
 }
 
 fn discovered(
@@ -141,7 +141,7 @@ fn discovered(
     env: &Env,
     io: &mut Io,
     runtime: &Runtime,
-) -> Result<Vec<String>, String> {
+) -> anyhow::Result<Vec<String>> {
     let Discovery {
         domain,
         allows_insecure,
@@ -150,14 +150,13 @@ fn discovered(
         return Ok(Vec::new());
     }
     let service = from_env(env, "ETCDCTL_DISCOVERY_SRV_NAME");
-    let servers = runtime.block_on(dial::srv::clients(&domain, &service))?;
+    let servers = runtime.block_on(dial::srv::clients(&domain, &service));
     let mut endpoints = Vec::new();
-    for server in servers {
+    for server in servers.map_err(anyhow::Error::msg)? {
         let url = server.url();
         if !allows_insecure && server.scheme == "http" {
             let shown = quote(url.as_bytes());
-            let line = writeln!(io.stderr, "ignoring discovered insecure endpoint {shown}");
-            line.map_err(|why| why.to_string())?;
+            writeln!(io.stderr, "ignoring discovered insecure endpoint {shown}")?;
             continue;
         }
         endpoints.push(url);
@@ -166,7 +165,7 @@ fn discovered(
 }
 
 /// Reads the TLS settings.
-pub(super) fn secure(globals: &Set, env: &Env) -> Result<Secure, String> {
+pub(super) fn secure(globals: &Set, env: &Env) -> Result<Secure, tls::Error> {
     let file = |flag, name| PathBuf::from(text(globals, env, flag, name));
     let discovery = Discovery::read(globals, env);
     let settings = tls::Settings {
@@ -181,7 +180,7 @@ pub(super) fn secure(globals: &Set, env: &Env) -> Result<Secure, String> {
 }
 
 /// Returns the credentials, prompting for a missing password.
-pub(super) fn login(globals: &Set, env: &Env, io: &mut Io) -> Result<Option<Login>, String> {
+pub(super) fn login(globals: &Set, env: &Env, io: &mut Io) -> io::Result<Option<Login>> {
     let mut given = globals.text("username");
     if given.is_empty() {
         let variable = env.get("ETCDCTL_USERNAME");
@@ -199,7 +198,7 @@ pub(super) fn user_and_password(
     given: &[u8],
     prompt: &str,
     io: &mut Io,
-) -> Result<(Vec<u8>, Vec<u8>), String> {
+) -> io::Result<(Vec<u8>, Vec<u8>)> {
     match given.iter().position(|byte| *byte == b':') {
         Some(at) => Ok((given[..at].to_vec(), given[at + 1..].to_vec())),
         None => Ok((given.to_vec(), prompt_password(prompt, io)?)),
@@ -207,8 +206,8 @@ pub(super) fn user_and_password(
 }
 
 /// Prompts for a password, and trims white space.
-pub(super) fn prompt_password(prompt: &str, io: &mut Io) -> Result<Vec<u8>, String> {
-    let typed = password::read_hidden(io, prompt).map_err(|why| why.to_string())?;
+pub(super) fn prompt_password(prompt: &str, io: &mut Io) -> io::Result<Vec<u8>> {
+    let typed = password::read_hidden(io, prompt)?;
     Ok(typed.trim().as_bytes().to_vec())
 }
 

@@ -50,11 +50,11 @@ impl<'a> Session<'a> {
     pub(super) fn client(&mut self) -> Result<Client, Failure> {
         match self.try_client() {
             Ok(client) => Ok(client),
-            Err(why) => fault::plain(self.io, &why),
+            Err(why) => fault::plain(self.io, &why.to_string()),
         }
     }
 
-    fn try_client(&mut self) -> Result<Client, String> {
+    fn try_client(&mut self) -> anyhow::Result<Client> {
         let endpoints = globals::endpoints(&self.globals, self.env, self.io, &self.runtime)?;
         let secure = globals::secure(&self.globals, self.env)?;
         let login = globals::login(&self.globals, self.env, self.io)?;

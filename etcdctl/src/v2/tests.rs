@@ -21,7 +21,7 @@ fn words(line: &str) -> Vec<Vec<u8>> {
 }
 
 /// Returns the positional arguments of a command line.
-fn arguments(line: &str) -> Result<String, String> {
+fn arguments(line: &str) -> Result<String, gocompat::flag::Error> {
     let mut set = Set::new(FLAGS.iter().collect());
     set.parse_mixed(&words(line), false)?;
     let args: Vec<_> = set
@@ -50,7 +50,7 @@ fn flags_may_appear_among_the_arguments() {
     ] {
         assert_eq!(arguments(line).as_deref(), Ok(left), "{line}");
     }
-    let unknown = Err("flag provided but not defined: -x".to_owned());
+    let unknown = Err(gocompat::flag::Error::Undefined("x".to_owned()));
     assert_eq!(arguments("-x k"), unknown);
     // A command for which `--` is significant keeps it in position.
     let mut set = Set::new(FLAGS.iter().collect());

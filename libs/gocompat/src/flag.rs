@@ -16,6 +16,8 @@ use crate::strconv::{self, ErrorKind, NumError};
 pub trait FlagSet {
     /// Identifies a declared flag.
     type Flag: Copy;
+    /// Why a value is invalid.
+    type Error: fmt::Display;
 
     /// Finds a flag by its name, given without dashes.
     fn lookup(&self, name: &[u8]) -> Option<Self::Flag>;
@@ -27,28 +29,30 @@ pub trait FlagSet {
     ///
     /// # Errors
     /// Returns why the value is invalid. The parser adds the flag's name and the value.
-    fn set(&mut self, flag: Self::Flag, value: &[u8]) -> Result<(), String>;
+    fn set(&mut self, flag: Self::Flag, value: &[u8]) -> Result<(), Self::Error>;
 }
 
 /// A rejected command line. It displays as Go's message.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No flag has this name. Go shows the usage instead if it is `h` or `help`.
+    #[error("flag provided but not defined: -{0}")]
     Undefined(String),
     /// Bad syntax, or a missing or invalid value.
+    #[error("{0}")]
     Invalid(String),
 }
 
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Undefined(name) => write!(f, "flag provided but not defined: -{name}"),
-            Self::Invalid(message) => f.write_str(message),
-        }
-    }
+/// A rejected value, of which the `flag` package reports only the kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ValueError {
+    /// It is malformed.
+    #[error("parse error")]
+    Syntax,
+    /// The number does not fit the type.
+    #[error("value out of range")]
+    Range,
 }
-
-impl std::error::Error for Error {}
 
 /// Parses the leading flags of `args` into `flags` and returns the remaining arguments.
 ///
@@ -67,7 +71,7 @@ pub fn parse<'a, A: AsRef<[u8]>>(
             _ => break,
         };
         rest = after;
-        let (name, inline) = split(arg, body).map_err(Error::Invalid)?;
+        let (name, inline) = split(arg, body)?;
         let flag = flags.lookup(name);
         let name = String::from_utf8_lossy(name);
         let flag = flag.ok_or_else(|| Error::Undefined(name.to_string()))?;
@@ -93,12 +97,10 @@ pub fn parse<'a, A: AsRef<[u8]>>(
 }
 
 /// Splits `body`, which is `arg` without its dashes, into the name and the value after the first `=`.
-pub(crate) fn split<'a>(
-    arg: &[u8],
-    body: &'a [u8],
-) -> Result<(&'a [u8], Option<&'a [u8]>), String> {
+pub(crate) fn split<'a>(arg: &[u8], body: &'a [u8]) -> Result<(&'a [u8], Option<&'a [u8]>), Error> {
     if matches!(body.first(), Some(b'-' | b'=')) {
-        return Err(format!("bad flag syntax: {}", String::from_utf8_lossy(arg)));
+        let arg = String::from_utf8_lossy(arg);
+        return Err(Error::Invalid(format!("bad flag syntax: {arg}")));
     }
     Ok(match body.iter().position(|byte| *byte == b'=') {
         Some(at) => (&body[..at], Some(&body[at + 1..])),
@@ -106,13 +108,10 @@ pub(crate) fn split<'a>(
     })
 }
 
-const PARSE_ERROR: &str = "parse error";
-
-/// The `flag` package reports only the kind of a `strconv` error.
-fn terse(error: NumError) -> &'static str {
+fn terse(error: NumError) -> ValueError {
     match error.kind {
-        ErrorKind::Syntax => PARSE_ERROR,
-        ErrorKind::Range => "value out of range",
+        ErrorKind::Syntax => ValueError::Syntax,
+        ErrorKind::Range => ValueError::Range,
     }
 }
 
@@ -120,7 +119,7 @@ fn terse(error: NumError) -> &'static str {
 ///
 /// # Errors
 /// `parse error`.
-pub fn parse_bool(text: &[u8]) -> Result<bool, &'static str> {
+pub fn parse_bool(text: &[u8]) -> Result<bool, ValueError> {
     strconv::parse_bool(text).map_err(terse)
 }
 
@@ -128,7 +127,7 @@ pub fn parse_bool(text: &[u8]) -> Result<bool, &'static str> {
 ///
 /// # Errors
 /// `parse error` or `value out of range`.
-pub fn parse_int(text: &[u8]) -> Result<i64, &'static str> {
+pub fn parse_int(text: &[u8]) -> Result<i64, ValueError> {
     strconv::parse_int(text, 0).map_err(terse)
 }
 
@@ -136,7 +135,7 @@ pub fn parse_int(text: &[u8]) -> Result<i64, &'static str> {
 ///
 /// # Errors
 /// `parse error` or `value out of range`.
-pub fn parse_uint(text: &[u8]) -> Result<u64, &'static str> {
+pub fn parse_uint(text: &[u8]) -> Result<u64, ValueError> {
     strconv::parse_uint(text, 0).map_err(terse)
 }
 
@@ -144,6 +143,6 @@ pub fn parse_uint(text: &[u8]) -> Result<u64, &'static str> {
 ///
 /// # Errors
 /// `parse error`.
-pub fn parse_duration(text: &[u8]) -> Result<i64, &'static str> {
-    crate::duration::parse(&String::from_utf8_lossy(text)).map_err(|_| PARSE_ERROR)
+pub fn parse_duration(text: &[u8]) -> Result<i64, ValueError> {
+    crate::duration::parse(&String::from_utf8_lossy(text)).map_err(|_| ValueError::Syntax)
 }

@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::flag;
+use crate::flag::{self, Error};
 use crate::quote::quote;
 
 /// What pflag's syntax needs beyond [`flag::FlagSet`].
@@ -31,7 +31,7 @@ pub struct Positional {
 ///
 /// # Errors
 /// Returns pflag's message for the first flag that is malformed, is unknown, or has a missing or invalid value.
-pub fn parse(flags: &mut impl FlagSet, args: &[impl AsRef<[u8]>]) -> Result<Positional, String> {
+pub fn parse(flags: &mut impl FlagSet, args: &[impl AsRef<[u8]>]) -> Result<Positional, Error> {
     let mut positional = Positional::default();
     let mut rest = args.iter().map(AsRef::as_ref);
     while let Some(arg) = rest.next() {
@@ -53,17 +53,18 @@ fn long<'a>(
     arg: &[u8],
     body: &'a [u8],
     rest: &mut impl Iterator<Item = &'a [u8]>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let (name, inline) = flag::split(arg, body)?;
     let Some(flag) = flags.lookup(name) else {
-        return Err(format!("unknown flag: --{}", String::from_utf8_lossy(name)));
+        let name = String::from_utf8_lossy(name);
+        return Err(Error::Invalid(format!("unknown flag: --{name}")));
     };
     let value = match inline {
         Some(value) => value,
         None if flags.is_bool(flag) => b"true",
         None => rest
             .next()
-            .ok_or_else(|| format!("flag needs an argument: {}", String::from_utf8_lossy(arg)))?,
+            .ok_or_else(|| lacks_value(&String::from_utf8_lossy(arg)))?,
     };
     set(flags, flag, value)
 }
@@ -72,11 +73,12 @@ fn shorthands<'a>(
     flags: &mut impl FlagSet,
     mut letters: &'a [u8],
     rest: &mut impl Iterator<Item = &'a [u8]>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     while let Some((&letter, tail)) = letters.split_first() {
         let (letter, shown) = (char::from(letter), String::from_utf8_lossy(letters));
         let Some(flag) = flags.lookup_shorthand(letter) else {
-            return Err(format!("unknown shorthand flag: '{letter}' in -{shown}"));
+            let text = format!("unknown shorthand flag: '{letter}' in -{shown}");
+            return Err(Error::Invalid(text));
         };
         let value = match tail {
             [b'=', value @ ..] if !value.is_empty() => value,
@@ -88,22 +90,26 @@ fn shorthands<'a>(
             [_, ..] => tail,
             [] => rest
                 .next()
-                .ok_or_else(|| format!("flag needs an argument: '{letter}' in -{shown}"))?,
+                .ok_or_else(|| lacks_value(&format!("'{letter}' in -{shown}")))?,
         };
         return set(flags, flag, value);
     }
     Ok(())
 }
 
-fn set<S: FlagSet>(flags: &mut S, flag: S::Flag, value: &[u8]) -> Result<(), String> {
+fn set<S: FlagSet>(flags: &mut S, flag: S::Flag, value: &[u8]) -> Result<(), Error> {
     flags.set(flag, value).map_err(|cause| {
         let names = match flags.names(flag) {
             (name, Some(letter)) => format!("-{letter}, --{name}"),
             (name, None) => format!("--{name}"),
         };
-        format!(
-            "invalid argument {} for \"{names}\" flag: {cause}",
-            quote(value)
-        )
+        let value = quote(value);
+        Error::Invalid(format!(
+            "invalid argument {value} for \"{names}\" flag: {cause}"
+        ))
     })
+}
+
+fn lacks_value(flag: &str) -> Error {
+    Error::Invalid(format!("flag needs an argument: {flag}"))
 }

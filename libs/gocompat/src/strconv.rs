@@ -3,12 +3,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
-
 use crate::quote::quote;
 
 /// Go's `strconv.NumError`. It displays as `strconv.ParseInt: parsing "x": invalid syntax`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("strconv.{function}: parsing {}: {kind}", quote(.input))]
 pub struct NumError {
     function: &'static str,
     input: Vec<u8>,
@@ -17,11 +16,13 @@ pub struct NumError {
 }
 
 /// The cause of a [`NumError`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ErrorKind {
     /// The input is malformed (`ErrSyntax`).
+    #[error("invalid syntax")]
     Syntax,
     /// The number does not fit the type (`ErrRange`).
+    #[error("value out of range")]
     Range,
 }
 
@@ -34,23 +35,6 @@ impl ErrorKind {
         }
     }
 }
-
-impl fmt::Display for NumError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cause = match self.kind {
-            ErrorKind::Syntax => "invalid syntax",
-            ErrorKind::Range => "value out of range",
-        };
-        write!(
-            f,
-            "strconv.{}: parsing {}: {cause}",
-            self.function,
-            quote(&self.input)
-        )
-    }
-}
-
-impl std::error::Error for NumError {}
 
 impl From<NumError> for String {
     fn from(error: NumError) -> Self {

@@ -10,6 +10,16 @@ pub(crate) enum StartError {
     /// A flag, or a combination of flags, is invalid.
     #[error("{0}")]
     Invalid(String),
+    #[error("unexpected TLS version {0:?}")]
+    TlsVersion(String),
+    #[error("error parsing endpoint {0:?}")]
+    Endpoint(String),
+    #[error("failed to validate listen address: {0}")]
+    ListenAddress(String),
+    #[error("failed to resolve listen host: {0}")]
+    ListenHost(String),
+    #[error("failed to resolve endpoint host: {0}")]
+    EndpointHost(String),
     /// The SRV lookup failed.
     #[error("{0}")]
     Discovery(String),

@@ -57,7 +57,7 @@ const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 /// # Errors
 /// The flags conflict, a certificate is unusable, or an address cannot be bound.
 pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
-    flags.check().map_err(StartError::Invalid)?;
+    flags.check()?;
     let listen_tls = listen_tls(&flags)?;
     let listener = match &listen_tls {
         Some(settings) => {

@@ -63,12 +63,9 @@ pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
         let given = flags.members.endpoints.iter();
         servers = given
             .map(|endpoint| server(endpoint))
-            .collect::<Result<_, _>>()
-            .map_err(StartError::Invalid)?;
+            .collect::<Result<_, _>>()?;
     }
-    let listened = listen_address(&flags.listen_addr, &servers)
-        .await
-        .map_err(StartError::Invalid)?;
+    let listened = listen_address(&flags.listen_addr, &servers).await?;
     if servers.is_empty() {
         return Err(StartError::Invalid("no endpoints found".to_owned()));
     }
@@ -94,24 +91,21 @@ pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
 }
 
 /// Resolves the listen address, and rejects it if an endpoint points back at it.
-async fn listen_address(listen: &str, servers: &[Server]) -> Result<SocketAddr, String> {
-    let Some((host, port)) = split_host_port(listen) else {
-        return Err(format!("failed to validate listen address: {listen}"));
-    };
-    let no_host = |_| format!("failed to resolve listen host: {host}");
+async fn listen_address(listen: &str, servers: &[Server]) -> Result<SocketAddr, StartError> {
+    let malformed = || StartError::ListenAddress(listen.to_owned());
+    let (host, port) = split_host_port(listen).ok_or_else(malformed)?;
+    let no_host = || StartError::ListenHost(host.to_owned());
     // As in Go, an empty host means all addresses.
     let lookup_host = if host.is_empty() { "0.0.0.0" } else { host };
-    let port: u16 = port
-        .parse()
-        .map_err(|_| format!("failed to validate listen address: {listen}"))?;
+    let port: u16 = port.parse().map_err(|_| malformed())?;
     let found = tokio::net::lookup_host((lookup_host, port))
         .await
-        .map_err(no_host)?;
+        .map_err(|_| no_host())?;
     let own: Vec<SocketAddr> = found.collect();
     for server in servers {
         let found = tokio::net::lookup_host((server.host.as_str(), server.port)).await;
         let found: Vec<IpAddr> = found
-            .map_err(|_| format!("failed to resolve endpoint host: {}", server.host))?
+            .map_err(|_| StartError::EndpointHost(server.host.clone()))?
             .map(|address| address.ip())
             .collect();
         if server.port != port {
@@ -122,14 +116,14 @@ async fn listen_address(listen: &str, servers: &[Server]) -> Result<SocketAddr, 
             .find(|ip| own.iter().any(|own| own.ip() == **ip))
         {
             let Server { host, port, .. } = server;
-            return Err(format!(
+            return Err(StartError::Invalid(format!(
                 "SRV or endpoint ({host}:{port}->{itself}:{port}) should not resolve to the gateway listen addr ({listen})"
-            ));
+            )));
         }
     }
     let chosen = own.iter().find(|address| address.is_ipv4());
     let chosen = chosen.or(own.first()).copied();
-    chosen.ok_or_else(|| format!("failed to resolve listen host: {host}"))
+    chosen.ok_or_else(no_host)
 }
 
 /// Forwards one connection to the first member that accepts it.
@@ -147,7 +141,7 @@ async fn proxy(mut client: TcpStream, remotes: Arc<Remotes>, delay: Duration) {
                 tracing::warn!(
                     address = remote.address(),
                     interval = ?delay,
-                    error,
+                    %error,
                     "deactivated endpoint"
                 );
             }
@@ -172,7 +166,7 @@ async fn monitor(route: Arc<Route>, delay: Duration) {
                     Err(error) => tracing::warn!(
                         address = remote.address(),
                         interval = ?delay,
-                        error,
+                        %error,
                         "failed to activate endpoint (stay inactive for another interval)"
                     ),
                 }

@@ -1,6 +1,7 @@
 //! Turns the flags and `ETCD_*` variables of `install` into settings that mean the same in any working directory.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 
 use gocompat::flag::{self, FlagSet};
 use store::config;
@@ -59,6 +60,7 @@ struct Given(BTreeMap<usize, String>);
 
 impl FlagSet for Given {
     type Flag = usize;
+    type Error = Infallible;
 
     fn lookup(&self, name: &[u8]) -> Option<usize> {
         flags::find(str::from_utf8(name).ok()?)
@@ -68,7 +70,7 @@ impl FlagSet for Given {
         is_switch(flags::ALL[flag].kind)
     }
 
-    fn set(&mut self, flag: usize, value: &[u8]) -> Result<(), String> {
+    fn set(&mut self, flag: usize, value: &[u8]) -> Result<(), Infallible> {
         let stored = self.0.entry(flag).or_default();
         // Feature gates add up; of any other flag the last one counts.
         if flags::ALL[flag].kind == Kind::Gates && !stored.is_empty() {

@@ -67,3 +67,23 @@ pub enum Error {
     #[error("bcrypt: password length exceeds 72 bytes")]
     PasswordTooLong,
 }
+
+/// Why `--auth-token` is rejected.
+#[derive(Debug, thiserror::Error)]
+pub enum OptionsError {
+    /// As in etcd, the details are only logged.
+    #[error("auth: invalid auth options")]
+    Invalid,
+    /// The signing method has no key.
+    #[error("auth: missing key data")]
+    MissingKey,
+    /// The file of `pub-key` holds no key for the method.
+    #[error("auth: public key: {0}")]
+    PublicKey(jsonwebtoken::errors::Error),
+    /// The file of `priv-key` holds no key for the method.
+    #[error("auth: private key: {0}")]
+    PrivateKey(anyhow::Error),
+    /// The two keys are no pair.
+    #[error("auth: public and private keys don't match")]
+    Mismatch,
+}

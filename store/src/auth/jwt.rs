@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use anyhow::{Context as _, anyhow};
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
 use pkcs8::der::Encode as _;
 use pkcs8::spki::AlgorithmIdentifierRef;
@@ -17,8 +18,7 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde::{Deserialize, Serialize};
 
-use super::scheme::INVALID;
-use super::{Caller, Error};
+use super::{Caller, Error, OptionsError};
 use crate::clock;
 
 /// The default token TTL.
@@ -48,7 +48,7 @@ impl Jwt {
     ///
     /// # Errors
     /// An option or key file is invalid.
-    pub fn new(options: &[(&str, &str)]) -> Result<Self, String> {
+    pub fn new(options: &[(&str, &str)]) -> Result<Self, OptionsError> {
         for (name, _) in options {
             if !["sign-method", "pub-key", "priv-key", "ttl"].contains(name) {
                 tracing::warn!(keys = name, "unknown JWT options");
@@ -61,7 +61,7 @@ impl Jwt {
             ttl,
         } = Options::read(options).map_err(|error| {
             tracing::error!(%error, "problem loading JWT options");
-            INVALID.to_owned()
+            OptionsError::Invalid
         })?;
         let (signs, verifies) = keys(algorithm, public.as_deref(), private.as_deref())?;
         Ok(Self {
@@ -132,7 +132,7 @@ struct Options {
 }
 
 impl Options {
-    fn read(options: &[(&str, &str)]) -> Result<Self, String> {
+    fn read(options: &[(&str, &str)]) -> anyhow::Result<Self> {
         let option = |name: &str| {
             let found = options.iter().find(|(own, _)| *own == name);
             found
@@ -141,19 +141,19 @@ impl Options {
         };
         let ttl = match option("ttl") {
             Some(text) => {
-                let nanos = gocompat::duration::parse(text)?;
+                let nanos = gocompat::duration::parse(text).map_err(anyhow::Error::msg)?;
                 Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
             }
             None => TTL_DEFAULT,
         };
         let file = |name: &str| {
             let read =
-                |path| osutil::fs::read(path).map_err(|error| format!("open {path}: {error}"));
+                |path| osutil::fs::read(path).map_err(|error| anyhow!("open {path}: {error}"));
             option(name).map(read).transpose()
         };
         let (public, private) = (file("pub-key")?, file("priv-key")?);
         let method = option("sign-method").unwrap_or_default();
-        let algorithm = algorithm(method).ok_or("auth: invalid auth signature method")?;
+        let algorithm = algorithm(method).context("auth: invalid auth signature method")?;
         Ok(Self {
             algorithm,
             public,
@@ -187,10 +187,11 @@ fn keys(
     algorithm: Algorithm,
     public: Option<&[u8]>,
     private: Option<&[u8]>,
-) -> Result<(Option<EncodingKey>, DecodingKey), String> {
-    const MISSING: &str = "auth: missing key data";
+) -> Result<(Option<EncodingKey>, DecodingKey), OptionsError> {
     let Some(kind) = kind(algorithm) else {
-        let secret = private.filter(|key| !key.is_empty()).ok_or(MISSING)?;
+        let secret = private
+            .filter(|key| !key.is_empty())
+            .ok_or(OptionsError::MissingKey)?;
         let verifies = DecodingKey::from_secret(secret);
         return Ok((Some(EncodingKey::from_secret(secret)), verifies));
     };
@@ -200,15 +201,15 @@ fn keys(
         Kind::Rsa => DecodingKey::from_rsa_pem,
     };
     let given = public.map(decode).transpose();
-    let given = given.map_err(|error| format!("auth: public key: {error}"))?;
+    let given = given.map_err(OptionsError::PublicKey)?;
     let Some(private) = private else {
-        return Ok((None, given.ok_or(MISSING)?));
+        return Ok((None, given.ok_or(OptionsError::MissingKey)?));
     };
-    let pair = pair(&kind, private).map_err(|error| format!("auth: private key: {error}"))?;
+    let pair = pair(&kind, private).map_err(OptionsError::PrivateKey)?;
     if let Some(given) = given
         && !is_key_pair(algorithm, &pair.0, &given)
     {
-        return Err("auth: public and private keys don't match".to_owned());
+        return Err(OptionsError::Mismatch);
     }
     Ok((Some(pair.0), pair.1))
 }
@@ -235,10 +236,10 @@ fn kind(algorithm: Algorithm) -> Option<Kind> {
 }
 
 /// Parses a private key and derives its public key.
-fn pair(kind: &Kind, private: &[u8]) -> Result<(EncodingKey, DecodingKey), String> {
-    let key = PrivateKeyDer::from_pem_slice(private).map_err(|error| error.to_string())?;
+fn pair(kind: &Kind, private: &[u8]) -> anyhow::Result<(EncodingKey, DecodingKey)> {
+    let key = PrivateKeyDer::from_pem_slice(private).map_err(anyhow::Error::msg)?;
     let der = key.secret_der();
-    let rejected = |error: ring::error::KeyRejected| error.to_string();
+    let rejected = |error: ring::error::KeyRejected| anyhow!("{error}");
     Ok(match kind {
         Kind::Rsa => {
             let pair = match &key {
@@ -247,13 +248,13 @@ fn pair(kind: &Kind, private: &[u8]) -> Result<(EncodingKey, DecodingKey), Strin
             };
             let pair = pair.map_err(rejected)?;
             let public = RsaPublicKeyComponents::<Vec<u8>>::from(pair.public());
-            let signs = EncodingKey::from_rsa_pem(private).map_err(|error| error.to_string())?;
+            let signs = EncodingKey::from_rsa_pem(private)?;
             let verifies = DecodingKey::from_rsa_raw_components(&public.n, &public.e);
             (signs, verifies)
         }
         Kind::Ec(curve, name) => {
             let der = match &key {
-                PrivateKeyDer::Sec1(_) => in_pkcs8(der, name).map_err(|error| error.to_string())?,
+                PrivateKeyDer::Sec1(_) => in_pkcs8(der, name).map_err(anyhow::Error::msg)?,
                 _ => der.to_vec(),
             };
             let pair = EcdsaKeyPair::from_pkcs8(curve, &der, &SystemRandom::new());

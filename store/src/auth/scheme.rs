@@ -1,9 +1,6 @@
 //! Parses `--auth-token`: the token type and its options.
 
-use super::Jwt;
-
-/// etcd's message for invalid options; the details are logged.
-pub(super) const INVALID: &str = "auth: invalid auth options";
+use super::{Jwt, OptionsError};
 
 /// The token type selected by `--auth-token`.
 #[derive(Debug)]
@@ -21,7 +18,7 @@ impl Scheme {
     ///
     /// # Errors
     /// An option or key file is invalid.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, OptionsError> {
         let mut parts = text.split(',');
         let kind = parts.next().unwrap_or_default();
         let mut options: Vec<(&str, &str)> = Vec::new();
@@ -31,7 +28,7 @@ impl Scheme {
             let is_new = |(name, _): &(&str, &str)| options.iter().all(|(own, _)| own != name);
             let Some(pair) = pair.filter(is_new) else {
                 tracing::error!(option = text, "invalid token option");
-                return Err(INVALID.to_owned());
+                return Err(OptionsError::Invalid);
             };
             options.push(pair);
         }
@@ -43,8 +40,8 @@ impl Scheme {
             "jwt" => Ok(Self::Jwt(Box::new(Jwt::new(&options)?))),
             "" => Ok(Self::None),
             other => {
-                tracing::warn!("type" = other, error = INVALID, "unknown token type");
-                Err(INVALID.to_owned())
+                tracing::warn!("type" = other, error = %OptionsError::Invalid, "unknown token type");
+                Err(OptionsError::Invalid)
             }
         }
     }

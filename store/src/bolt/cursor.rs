@@ -253,9 +253,9 @@ fn bucket_handle(reader: &Reader, page: u64, value: &Bytes) -> Result<BucketHand
 /// Parses the page of an inline bucket stored in page `id`, which errors refer to.
 fn inline_page(reader: &Reader, id: u64, bytes: Bytes) -> Result<Page, Error> {
     let damaged = |what: String| reader.damaged(id, format!("inline bucket: {what}"));
-    let header = Header::decode(&bytes).map_err(damaged)?;
+    let header = Header::decode(&bytes).map_err(|flaw| damaged(flaw.to_string()))?;
     if header.kind != Kind::Leaf || header.overflow != 0 {
         return Err(damaged(format!("not a plain leaf but {header:?}")));
     }
-    Page::new(Header { id, ..header }, bytes).map_err(damaged)
+    Page::new(Header { id, ..header }, bytes).map_err(|flaw| damaged(flaw.to_string()))
 }

@@ -80,3 +80,22 @@ pub enum Error {
         previous: Vec<u8>,
     },
 }
+
+/// What is wrong within a page.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Flaw {
+    #[error("{0} bytes are too few for a page")]
+    Short(usize),
+    #[error("unknown page type {0:#x}")]
+    Kind(u16),
+    #[error("a branch without elements")]
+    EmptyBranch,
+    #[error("{0} elements do not fit")]
+    Count(usize),
+    #[error("element {0} reaches beyond the page")]
+    Beyond(usize),
+    #[error("element {0} has an empty key")]
+    EmptyKey(usize),
+    #[error("elements overlap")]
+    Overlap,
+}

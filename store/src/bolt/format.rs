@@ -1,5 +1,7 @@
 //! Encoding of bbolt's fixed-size structures: page headers and meta blocks. The parent module has the layout.
 
+use super::error::Flaw;
+
 /// Bytes of a page header.
 pub(super) const HEADER_BYTES: usize = 16;
 /// Bytes of a leaf or branch element.
@@ -61,14 +63,14 @@ impl Header {
     }
 
     /// Decodes a page header.
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, Flaw> {
         if bytes.len() < HEADER_BYTES {
-            return Err(format!("{} bytes are too few for a page", bytes.len()));
+            return Err(Flaw::Short(bytes.len()));
         }
         let flags = u16_at(bytes, 8);
         Ok(Self {
             id: u64_at(bytes, 0),
-            kind: Kind::from_flags(flags).ok_or_else(|| format!("unknown page type {flags:#x}"))?,
+            kind: Kind::from_flags(flags).ok_or(Flaw::Kind(flags))?,
             count: u16_at(bytes, 10),
             overflow: u32_at(bytes, 12),
         })

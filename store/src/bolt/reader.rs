@@ -15,6 +15,7 @@ use std::{fmt, io};
 use bytes::Bytes;
 
 use super::cursor::{Cursor, Value};
+use super::error::Flaw;
 use super::format::{
     BUCKET_FLAG, ELEMENT_BYTES, FIRST_DATA_PAGE, HEADER_BYTES, Header, Kind, META_BYTES, Meta,
     u32_at, u64_at,
@@ -139,8 +140,9 @@ impl Reader {
             return Err(self.damaged(id, what));
         }
         let mut bytes = self.read(id, self.meta.page_size as usize)?;
-        let damaged = |what| self.damaged(id, what);
-        let header = Header::decode(&bytes).map_err(damaged)?;
+        let damaged = |what: String| self.damaged(id, what);
+        let flawed = |flaw: Flaw| self.damaged(id, flaw.to_string());
+        let header = Header::decode(&bytes).map_err(flawed)?;
         if header.id != id {
             return Err(damaged(format!("header has page id {}", header.id)));
         }
@@ -156,7 +158,7 @@ impl Reader {
                 .map_err(|_| damaged("too long for this machine".to_owned()))?;
             bytes = self.read(id, length)?;
         }
-        Page::new(header, bytes).map_err(damaged)
+        Page::new(header, bytes).map_err(flawed)
     }
 
     fn read(&self, page: u64, length: usize) -> Result<Bytes, Error> {
@@ -239,7 +241,7 @@ pub(super) enum Element {
 }
 
 impl Page {
-    pub(super) fn new(header: Header, bytes: Bytes) -> Result<Self, String> {
+    pub(super) fn new(header: Header, bytes: Bytes) -> Result<Self, Flaw> {
         let page = Self { header, bytes };
         let element_bytes = match header.kind {
             Kind::Branch | Kind::Leaf => ELEMENT_BYTES,
@@ -248,10 +250,10 @@ impl Page {
         let count = usize::from(header.count);
         // All keys below it would be lost in silence.
         if header.kind == Kind::Branch && count == 0 {
-            return Err("a branch without elements".to_owned());
+            return Err(Flaw::EmptyBranch);
         }
         if HEADER_BYTES + count * element_bytes > page.bytes.len() {
-            return Err(format!("{count} elements do not fit"));
+            return Err(Flaw::Count(count));
         }
         let mut total = 0;
         for position in 0..count {
@@ -259,16 +261,16 @@ impl Page {
             // All three are below 2^32, so the sum cannot wrap in 64 bits.
             let end = start as u64 + key as u64 + value as u64;
             if end > page.bytes.len() as u64 {
-                return Err(format!("element {position} reaches beyond the page"));
+                return Err(Flaw::Beyond(position));
             }
             if key == 0 {
-                return Err(format!("element {position} has an empty key"));
+                return Err(Flaw::EmptyKey(position));
             }
             total += key as u64 + value as u64;
         }
         // Otherwise a small file could restore to a store thousands of times its size.
         if total > page.bytes.len() as u64 {
-            return Err("elements overlap".to_owned());
+            return Err(Flaw::Overlap);
         }
         Ok(page)
     }

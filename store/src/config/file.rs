@@ -164,7 +164,7 @@ fn from_text(flag: &Flag, text: &str, current: &Value) -> Result<Value, Error> {
         });
     }
     value::parse(flag.kind, text, Some(current)).map_err(|why| match flag.kind {
-        Kind::Gates => Error::Invalid(why),
+        Kind::Gates => Error::Invalid(why.to_string()),
         _ => Error::Invalid(format!(
             "invalid value {} for {}: {why}",
             quote(text),

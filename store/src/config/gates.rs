@@ -3,6 +3,22 @@
 //! Every gate of etcd 3.7 is accepted, so that manifests written for it start. Those that concern bbolt or
 //! defragmentation pauses have no effect.
 
+use gocompat::strconv::{NumError, parse_bool};
+
+/// An invalid `name=bool` pair.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// It has no `=`.
+    #[error("missing bool value for {0}")]
+    NoValue(String),
+    /// Its value is no boolean.
+    #[error("invalid value of {0}, err: {1}")]
+    Value(String, NumError),
+    /// No gate has its name.
+    #[error("unrecognized feature gate: {0}")]
+    Unknown(String),
+}
+
 /// The maturity of a feature, as in Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
@@ -49,22 +65,22 @@ impl Gates {
     ///
     /// # Errors
     /// etcd's message for an unknown gate or a non-boolean value.
-    pub fn set(&mut self, text: &str) -> Result<(), String> {
+    pub fn set(&mut self, text: &str) -> Result<(), Error> {
         let mut overrides = Vec::new();
         for pair in text.split(',').filter(|pair| !pair.is_empty()) {
             let Some((name, value)) = pair.split_once('=') else {
-                return Err(format!("missing bool value for {}", pair.trim()));
+                return Err(Error::NoValue(pair.trim().to_owned()));
             };
             let (name, value) = (name.trim(), value.trim());
-            let on = gocompat::strconv::parse_bool(value.as_bytes())
-                .map_err(|error| format!("invalid value of {name}={value}, err: {error}"))?;
+            let on = parse_bool(value.as_bytes())
+                .map_err(|error| Error::Value(format!("{name}={value}"), error))?;
             overrides.push((name, on));
         }
         for (name, on) in overrides {
             let at = KNOWN
                 .iter()
                 .position(|(known, ..)| *known == name)
-                .ok_or_else(|| format!("unrecognized feature gate: {name}"))?;
+                .ok_or_else(|| Error::Unknown(name.to_owned()))?;
             self.set[at] = Some(on);
             let stage = match name {
                 "AllAlpha" => Stage::Alpha,

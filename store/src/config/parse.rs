@@ -103,6 +103,7 @@ fn successor(name: &str) -> Option<String> {
 impl FlagSet for Settings {
     /// An index into [`flags::ALL`].
     type Flag = usize;
+    type Error = super::value::Error;
 
     fn lookup(&self, name: &[u8]) -> Option<usize> {
         flags::find(str::from_utf8(name).ok()?)
@@ -112,7 +113,7 @@ impl FlagSet for Settings {
         is_switch(flags::ALL[flag].kind)
     }
 
-    fn set(&mut self, flag: usize, value: &[u8]) -> Result<(), String> {
+    fn set(&mut self, flag: usize, value: &[u8]) -> Result<(), Self::Error> {
         let mut text = String::from_utf8_lossy(value).into_owned();
         // As for a server and for age, a second recipient does not replace the first.
         let name = flags::ALL[flag].name;

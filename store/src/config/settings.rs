@@ -31,7 +31,7 @@ impl Settings {
     }
 
     /// Reads `text` into the setting at `at`.
-    pub(super) fn read(&mut self, at: usize, text: &str) -> Result<(), String> {
+    pub(super) fn read(&mut self, at: usize, text: &str) -> Result<(), value::Error> {
         let value = value::parse(flags::ALL[at].kind, text, Some(&self.values[at]))?;
         self.set(at, value);
         Ok(())

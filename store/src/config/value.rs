@@ -5,8 +5,26 @@
 
 use gocompat::{flag, strconv};
 
-use super::gates::Gates;
-use super::url::Url;
+use super::gates::{self, Gates};
+use super::url::{self, Url};
+
+/// Why a text is no value of its [`Kind`].
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant is named after its kind")]
+pub enum Error {
+    #[error(transparent)]
+    Scalar(#[from] flag::ValueError),
+    #[error(transparent)]
+    Uint32(#[from] strconv::NumError),
+    #[error(transparent)]
+    Url(#[from] url::Error),
+    #[error("invalid value")]
+    NotOneOf,
+    #[error("invalid value {}", super::quote(.0))]
+    NotSomeOf(String),
+    #[error(transparent)]
+    Gates(#[from] gates::Error),
+}
 
 /// The type of a setting, which determines its syntax.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +88,7 @@ pub fn is_switch(kind: Kind) -> bool {
 ///
 /// # Errors
 /// Go's error message, without the flag's name.
-pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, String> {
+pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, Error> {
     match kind {
         Kind::Text | Kind::Ignored => Ok(Value::Text(text.into())),
         Kind::Bool => Ok(Value::Bool(flag::parse_bool(text.as_bytes())?)),
@@ -86,10 +104,10 @@ pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, S
         Kind::List => Ok(Value::List(split(text))),
         Kind::OneOf(words) => match words.contains(&text) {
             true => Ok(Value::Text(text.into())),
-            false => Err("invalid value".into()),
+            false => Err(Error::NotOneOf),
         },
         Kind::SomeOf(words) => match text.split(',').find(|word| !words.contains(word)) {
-            Some(word) => Err(format!("invalid value {}", super::quote(word))),
+            Some(word) => Err(Error::NotSomeOf(word.to_owned())),
             None => Ok(Value::Text(text.into())),
         },
         Kind::Gates => {
@@ -104,12 +122,12 @@ pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, S
 }
 
 /// Parses a list of URLs. Values that the kind exempts from parsing keep the previous setting.
-fn urls(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, String> {
+fn urls(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, Error> {
     let keep = if kind == Kind::Origins { "*" } else { "" };
     let urls = if text == keep {
         None
     } else {
-        Some(Url::parse_list(text).map_err(|error| error.to_string())?)
+        Some(Url::parse_list(text)?)
     };
     Ok(match (kind, urls) {
         (Kind::Origins, None) => Value::List(vec!["*".into()]),

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use dial::srv::{self, Server};
 use tokio::net::lookup_host;
 
+use super::Error;
 use crate::config::Url;
 use crate::logging::Json;
 
@@ -19,7 +20,7 @@ pub(super) async fn members(
     domain: &str,
     suffix: &str,
     advertised: &[Url],
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     let mut own = HashMap::new();
     for url in advertised.iter().filter(|url| !url.is_unix()) {
         for address in resolve(&url.address()).await? {
@@ -33,7 +34,7 @@ pub(super) async fn members(
         let service = srv::service("etcd-server", suffix, scheme);
         let found = match srv::of(scheme, &service, domain).await {
             Ok(servers) => named(name, &service, &servers, &own, &mut others).await,
-            Err(why) => Err(why),
+            Err(why) => Err(Error::Dns(why.to_string())),
         };
         tracing::info!(
             "service-scheme" = scheme,
@@ -52,7 +53,7 @@ pub(super) async fn members(
         }
     }
     match members.is_empty() {
-        true => Err(errors.join("\n")),
+        true => Err(Error::Dns(errors.join("\n"))),
         false => Ok(members),
     }
 }
@@ -63,7 +64,7 @@ async fn named(
     servers: &[Server],
     own: &HashMap<SocketAddr, &Url>,
     others: &mut usize,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     let mut named = Vec::new();
     let mut latest = String::new();
     for server in servers {
@@ -71,7 +72,7 @@ async fn named(
         let addresses = match resolve(&address).await {
             Ok(addresses) => addresses,
             Err(why) => {
-                latest = why;
+                latest = why.to_string();
                 continue;
             }
         };
@@ -91,13 +92,16 @@ async fn named(
         }
     }
     match named.is_empty() {
-        true => Err(latest),
+        true => Err(Error::Dns(latest)),
         false => Ok(named),
     }
 }
 
-async fn resolve(address: &str) -> Result<Vec<SocketAddr>, String> {
+async fn resolve(address: &str) -> Result<Vec<SocketAddr>, Error> {
     let found = lookup_host(address).await;
-    let found = found.map_err(|why| format!("lookup {address}: {}", dial::os_error(&why)))?;
+    let found = found.map_err(|cause| Error::Lookup {
+        address: address.to_owned(),
+        cause,
+    })?;
     Ok(found.collect())
 }

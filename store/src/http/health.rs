@@ -54,7 +54,7 @@ async fn check(probe: &dyn Probe, excluded: &[String], serializable: bool) -> Re
         return Err("RAFT NO LEADER".into());
     }
     probe.read(serializable).await.map_err(|error| {
-        tracing::warn!(error, "serving /health false; Range fails");
+        tracing::warn!(%error, "serving /health false; Range fails");
         format!("RANGE ERROR:{error}")
     })
 }

@@ -27,6 +27,26 @@ impl Alarm {
     }
 }
 
+/// Why a health check fails, in the words that a client would get.
+#[derive(Debug, thiserror::Error)]
+pub enum Unhealthy {
+    /// The member does not serve, for this reason.
+    #[error("{0}")]
+    Unfit(String),
+    /// No quorum has confirmed the read.
+    #[error("etcdserver: {0}")]
+    Quorum(#[from] crate::raft::ReadError),
+    /// The key cannot be read.
+    #[error(transparent)]
+    Store(#[from] crate::mvcc::Error),
+    /// The `CORRUPT` alarm is raised.
+    #[error("alarm activated: CORRUPT")]
+    Corrupt,
+    /// The member is a learner.
+    #[error("not supported for learner")]
+    Learner,
+}
+
 /// The member, as health checks and metrics see it.
 pub trait Probe: Send + Sync + 'static {
     /// The alarms that are raised.
@@ -56,9 +76,7 @@ pub trait Probe: Send + Sync + 'static {
     fn members(&self) -> Vec<Member>;
 
     /// Reads one key as a client would, serializably or linearizably, within the request timeout.
-    ///
-    /// The error is the text a client would get, as `etcdserver: request timed out`.
-    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), String>>;
+    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), Unhealthy>>;
 
     /// The Raft status, for `/debug/vars`.
     fn raft_status(&self) -> serde_json::Value;

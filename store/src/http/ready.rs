@@ -8,7 +8,7 @@
 //! ```
 
 use super::response::{nosniff_text, not_allowed, plain, query};
-use super::{Alarm, Probe, Shared};
+use super::{Alarm, Probe, Shared, Unhealthy};
 use axum::Router;
 use axum::extract::State;
 use axum::http::{Method, StatusCode, Uri};
@@ -34,12 +34,12 @@ impl Check {
         }
     }
 
-    async fn run(self, probe: &dyn Probe) -> Result<(), String> {
+    async fn run(self, probe: &dyn Probe) -> Result<(), Unhealthy> {
         match self {
             Check::DataCorruption if probe.alarms().contains(&Alarm::Corrupt) => {
-                Err("alarm activated: CORRUPT".into())
+                Err(Unhealthy::Corrupt)
             }
-            Check::NonLearner if probe.is_learner() => Err("not supported for learner".into()),
+            Check::NonLearner if probe.is_learner() => Err(Unhealthy::Learner),
             Check::DataCorruption | Check::NonLearner => Ok(()),
             Check::SerializableRead => probe.read(true).await,
             Check::LinearizableRead => probe.read(false).await,

@@ -56,13 +56,13 @@ impl Probe for Member {
         vec![member(7, true), started]
     }
 
-    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), String>> {
+    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), Unhealthy>> {
         let error = if serializable {
             self.serializable
         } else {
             self.linearizable
         };
-        Box::pin(async move { error.map_or(Ok(()), |error| Err(error.into())) })
+        Box::pin(async move { error.map_or(Ok(()), |error| Err(Unhealthy::Unfit(error.into()))) })
     }
 
     fn raft_status(&self) -> serde_json::Value {

@@ -299,9 +299,9 @@ impl V2Api {
 }
 
 /// The whole body, if it is not too long.
-async fn body(body: Body) -> Result<Vec<u8>, String> {
+async fn body(body: Body) -> Result<Vec<u8>, axum::Error> {
     let read = axum::body::to_bytes(body, BODY_BYTES_MAX).await;
-    read.map(Into::into).map_err(|error| error.to_string())
+    read.map(Into::into)
 }
 
 /// Whether a method only reads.

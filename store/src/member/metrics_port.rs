@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 use super::health::Unfit;
 use crate::config::Config;
-use crate::http::{self, Alarm, Probe};
+use crate::http::{self, Alarm, Probe, Unhealthy};
 use crate::metrics::Metrics;
 use crate::rpc::Member;
 use crate::serve::{self, Bound, ConnectionLimit, Options, Services};
@@ -124,7 +124,7 @@ impl Probe for Lifecycle {
         self.or_default(<Member as Probe>::members)
     }
 
-    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), String>> {
+    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), Unhealthy>> {
         let not_ready = match *self.unfit.borrow() {
             Some(cause) => Some(cause.to_string()),
             None if self.is_serving.load(Ordering::Acquire) => None,
@@ -132,7 +132,7 @@ impl Probe for Lifecycle {
             None => Some("etcdserver: no leader".to_owned()),
         };
         match (not_ready, self.member.get()) {
-            (Some(reason), _) if !serializable => ready(Err(reason)).boxed(),
+            (Some(reason), _) if !serializable => ready(Err(Unhealthy::Unfit(reason))).boxed(),
             (_, Some(member)) => member.read(serializable),
             (_, None) => ready(Ok(())).boxed(),
         }

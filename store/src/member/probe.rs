@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 
 use crate::apply::State;
 use crate::cluster::Members;
-use crate::http::{Alarm, Probe};
+use crate::http::{Alarm, Probe, Unhealthy};
 use crate::metrics::Metrics;
 use crate::mvcc::RangeQuery;
 use crate::rpc::{LocalKv, Member};
@@ -54,22 +54,20 @@ impl Probe for Member {
         self.state.read().members.iter().cloned().collect()
     }
 
-    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), String>> {
+    fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), Unhealthy>> {
         async move {
             if !serializable {
                 if let Some(cause) = self.raft.link().damage.cause() {
-                    return Err(cause);
+                    return Err(Unhealthy::Unfit(cause));
                 }
-                read::linearizable(&self.raft, self.limits.request_timeout)
-                    .await
-                    .map_err(|error| format!("etcdserver: {error}"))?;
+                read::linearizable(&self.raft, self.limits.request_timeout).await?;
             }
             let query = RangeQuery {
                 key: "health".into(),
                 ..Default::default()
             };
             let state = self.state.read();
-            state.store.range(&query).map_err(|e| e.to_string())?;
+            state.store.range(&query)?;
             Ok(())
         }
         .boxed()

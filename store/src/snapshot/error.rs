@@ -31,8 +31,8 @@ pub enum Error {
         bucket: String,
         /// The key.
         key: Vec<u8>,
-        /// A description of the violation.
-        what: String,
+        /// The violation.
+        what: Violation,
     },
     /// The file has no checksum, but one is required.
     #[error("snapshot missing hash but --skip-hash-check=false")]
@@ -68,6 +68,38 @@ pub enum Error {
     /// The revision bump overflows.
     #[error("--bump-revision {0} overflows the maximum revision")]
     BumpTooLarge(u64),
+}
+
+/// How a key or value violates etcd's schema.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "each variant has its message")]
+pub enum Violation {
+    #[error("a bucket where a value is expected")]
+    Bucket,
+    #[error("invalid revision length: {0}")]
+    RevisionLength(usize),
+    #[error("invalid separator in bucket key: {0:#x}")]
+    Separator(u8),
+    #[error("negative revision: main={0} sub={1}")]
+    NegativeRevision(i64, i64),
+    #[error("revision does not follow that of the previous record")]
+    Order,
+    #[error("revision or size is out of range")]
+    Range,
+    #[error("create revision or version is not valid")]
+    Creation,
+    #[error("id or TTL is not valid")]
+    Lease,
+    #[error("not a member id: {0}")]
+    MemberId(std::num::ParseIntError),
+    #[error("{0} bytes where 8 are expected")]
+    NumberLength(usize),
+    #[error(transparent)]
+    Text(#[from] std::string::FromUtf8Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Protobuf(#[from] prost::DecodeError),
 }
 
 impl Error {

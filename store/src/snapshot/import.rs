@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::digest::Scan;
 use super::record::parse_revision;
-use super::{Auth, Description, Digest, Error, Record, names, values};
+use super::{Auth, Description, Digest, Error, Record, Violation, names, values};
 use crate::bolt::{BucketHandle, Cursor, Entry, ReadAhead, Reader, Value};
 
 /// A backup, or a database from a data directory, open for reading.
@@ -120,7 +120,7 @@ impl<'a> Source<'a> {
     fn collect<T>(
         &self,
         bucket: &'static [u8],
-        read: impl Fn(&[u8], &[u8]) -> Result<T, String>,
+        read: impl Fn(&[u8], &[u8]) -> Result<T, Violation>,
     ) -> Result<Vec<T>, Error> {
         self.pairs(bucket)
             .map(|pair| {
@@ -154,10 +154,7 @@ impl Iterator for Pairs<'_> {
 fn pair(reader: &Reader, bucket: &[u8], entry: Entry) -> Result<(Bytes, Bytes), Error> {
     match entry.value {
         Value::Data(value) => Ok((entry.key, value)),
-        Value::Bucket(_) => {
-            let what = "a bucket where a value is expected".to_owned();
-            Err(content(reader, bucket, &entry.key)(what))
-        }
+        Value::Bucket(_) => Err(content(reader, bucket, &entry.key)(Violation::Bucket)),
     }
 }
 
@@ -165,7 +162,7 @@ fn content<'a>(
     reader: &'a Reader,
     bucket: &'a [u8],
     key: &'a [u8],
-) -> impl FnOnce(String) -> Error + 'a {
+) -> impl FnOnce(Violation) -> Error + 'a {
     move |what| Error::Content {
         path: reader.path().to_owned(),
         bucket: String::from_utf8_lossy(bucket).into_owned(),
@@ -205,7 +202,7 @@ fn describe(source: &Source<'_>) -> Result<Description, Error> {
 }
 
 /// Decodes one of the scalar values, whose keys are distinct across buckets.
-fn describe_one(description: &mut Description, key: &[u8], value: &[u8]) -> Result<(), String> {
+fn describe_one(description: &mut Description, key: &[u8], value: &[u8]) -> Result<(), Violation> {
     match key {
         names::CONSISTENT_INDEX => description.consistent_index = values::decode_u64(value)?,
         names::TERM => description.term = values::decode_u64(value)?,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use proto::mvccpb::KeyValue;
 
-use super::{Description, Error, Import, Record};
+use super::{Description, Error, Import, Record, Violation};
 use crate::apply::{AlarmMeta, AuthMeta, LeaseMeta, Meta};
 use crate::backend::MemoryBackend;
 use crate::mvcc::{self, Revision, Store};
@@ -34,24 +34,20 @@ pub(super) fn records(
 
 /// Validates a record that follows `last`, and returns its pair; `None` for the keyless marker of a revision bump.
 fn checked(file: &Path, record: &Record, last: Revision) -> Result<Option<KeyValue>, Error> {
-    let invalid = |what: &str| content(file, "key", record.bucket_key(), what);
-    let pair = record
-        .decode()
-        .map_err(|error| invalid(&error.to_string()))?;
+    let invalid = |what: Violation| content(file, "key", record.bucket_key(), what);
+    let pair = record.decode().map_err(|error| invalid(error.into()))?;
     if pair.key.is_empty() && !record.tombstone {
         return Ok(None);
     }
     if record.main < 1 || (record.main, record.sub) <= (last.main, last.sub) {
-        return Err(invalid(
-            "revision does not follow that of the previous record",
-        ));
+        return Err(invalid(Violation::Order));
     }
     if u32::try_from(record.sub).is_err() || u32::try_from(pair.value.len()).is_err() {
-        return Err(invalid("revision or size is out of range"));
+        return Err(invalid(Violation::Range));
     }
     let begins = (1..=record.main).contains(&pair.create_revision) && pair.version > 0;
     if !record.tombstone && !begins {
-        return Err(invalid("create revision or version is not valid"));
+        return Err(invalid(Violation::Creation));
     }
     Ok(Some(pair))
 }
@@ -114,11 +110,11 @@ pub(super) fn meta(description: &Description) -> Meta {
 }
 
 /// Builds the error for a violation of etcd's schema.
-pub(super) fn content(file: &Path, bucket: &str, key: Vec<u8>, what: &str) -> Error {
+pub(super) fn content(file: &Path, bucket: &str, key: Vec<u8>, what: Violation) -> Error {
     Error::Content {
         path: file.to_owned(),
         bucket: bucket.to_owned(),
         key,
-        what: what.to_owned(),
+        what,
     }
 }

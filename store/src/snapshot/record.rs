@@ -5,6 +5,7 @@ use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use proto::mvccpb::KeyValue;
 
+use super::Violation;
 use crate::mvcc::Header;
 
 /// Bytes of a revision in a key: main, '_', sub.
@@ -52,7 +53,7 @@ impl Record {
     }
 
     /// Parses a record from its bucket key and value.
-    pub(super) fn from_bucket(key: &[u8], value: Bytes) -> Result<Self, String> {
+    pub(super) fn from_bucket(key: &[u8], value: Bytes) -> Result<Self, Violation> {
         let (main, sub) = parse_revision(key)?;
         Ok(Self {
             main,
@@ -137,12 +138,12 @@ pub(super) fn revision_bytes(main: i64, sub: i64) -> [u8; REVISION_BYTES] {
 }
 
 /// Reads main and sub of a revision, with or without the mark after it.
-pub(super) fn parse_revision(bytes: &[u8]) -> Result<(i64, i64), String> {
+pub(super) fn parse_revision(bytes: &[u8]) -> Result<(i64, i64), Violation> {
     if bytes.len() != REVISION_BYTES && bytes.len() != REVISION_BYTES + 1 {
-        return Err(format!("invalid revision length: {}", bytes.len()));
+        return Err(Violation::RevisionLength(bytes.len()));
     }
     if bytes[8] != SEPARATOR {
-        return Err(format!("invalid separator in bucket key: {:#x}", bytes[8]));
+        return Err(Violation::Separator(bytes[8]));
     }
     let number = |from: usize| {
         let eight = bytes[from..from + 8].try_into();
@@ -150,7 +151,7 @@ pub(super) fn parse_revision(bytes: &[u8]) -> Result<(i64, i64), String> {
     };
     let (main, sub) = (number(0), number(9));
     if main < 0 || sub < 0 {
-        return Err(format!("negative revision: main={main} sub={sub}"));
+        return Err(Violation::NegativeRevision(main, sub));
     }
     Ok((main, sub))
 }

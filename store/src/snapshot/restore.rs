@@ -143,8 +143,12 @@ impl Restore<'_> {
         for lease in &description.leases {
             if lease.id == 0 || lease.ttl > TTL_MAX {
                 let key = lease.id.to_be_bytes().to_vec();
-                let what = "id or TTL is not valid";
-                return Err(load::content(self.file, "lease", key, what));
+                return Err(load::content(
+                    self.file,
+                    "lease",
+                    key,
+                    super::Violation::Lease,
+                ));
             }
         }
         let Meta {

@@ -50,9 +50,7 @@ pub fn status(path: &Path) -> Result<Status, Error> {
                     what,
                 };
                 let record = Record::from_bucket(&entry.key, value).map_err(content)?;
-                let pair = record
-                    .decode()
-                    .map_err(|error| content(error.to_string()))?;
+                let pair = record.decode().map_err(|error| content(error.into()))?;
                 status.revision = record.main;
                 if record.tombstone {
                     alive.remove(&*pair.key);

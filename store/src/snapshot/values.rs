@@ -3,7 +3,7 @@
 use prost::Message;
 use serde::de::DeserializeOwned;
 
-use super::Lease;
+use super::{Lease, Violation};
 
 /// The stored form of a lease.
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -25,7 +25,7 @@ pub(super) fn encode_lease(lease: &Lease) -> Vec<u8> {
     .encode_to_vec()
 }
 
-pub(super) fn decode_lease(bytes: &[u8]) -> Result<Lease, String> {
+pub(super) fn decode_lease(bytes: &[u8]) -> Result<Lease, Violation> {
     let message: LeaseMessage = decode_message(bytes)?;
     Ok(Lease {
         id: message.id,
@@ -39,26 +39,26 @@ pub(super) fn encode_id(id: u64) -> Vec<u8> {
     format!("{id:x}").into_bytes()
 }
 
-pub(super) fn decode_id(key: &[u8]) -> Result<u64, String> {
+pub(super) fn decode_id(key: &[u8]) -> Result<u64, Violation> {
     let text = decode_text(key)?;
-    u64::from_str_radix(&text, 16).map_err(|error| format!("not a member id: {error}"))
+    u64::from_str_radix(&text, 16).map_err(Violation::MemberId)
 }
 
-pub(super) fn decode_u64(bytes: &[u8]) -> Result<u64, String> {
+pub(super) fn decode_u64(bytes: &[u8]) -> Result<u64, Violation> {
     let eight: Result<[u8; 8], _> = bytes.try_into();
     eight
         .map(u64::from_be_bytes)
-        .map_err(|_| format!("{} bytes where 8 are expected", bytes.len()))
+        .map_err(|_| Violation::NumberLength(bytes.len()))
 }
 
-pub(super) fn decode_text(bytes: &[u8]) -> Result<String, String> {
-    String::from_utf8(bytes.to_vec()).map_err(|error| error.to_string())
+pub(super) fn decode_text(bytes: &[u8]) -> Result<String, Violation> {
+    Ok(String::from_utf8(bytes.to_vec())?)
 }
 
-pub(super) fn decode_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(bytes).map_err(|error| error.to_string())
+pub(super) fn decode_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Violation> {
+    Ok(serde_json::from_slice(bytes)?)
 }
 
-pub(super) fn decode_message<T: Message + Default>(bytes: &[u8]) -> Result<T, String> {
-    T::decode(bytes).map_err(|error| error.to_string())
+pub(super) fn decode_message<T: Message + Default>(bytes: &[u8]) -> Result<T, Violation> {
+    Ok(T::decode(bytes)?)
 }

@@ -67,8 +67,7 @@ fn run(session: &mut Session<'_>, mut parsed: Parsed) -> Done {
     });
     bar.finish_and_clear();
     let after = memory(&mut context, "after")?;
-    let deleted = delete(&mut context, &prefix);
-    let revision = deleted.map_err(|why| Failure::new(exit::ERROR, why))?;
+    let revision = delete(&mut context, &prefix)?;
     if parsed.switch("auto-compact") {
         compact(&mut context, revision)?;
     }

@@ -106,7 +106,7 @@ async fn supervise(program: &OsStr, arguments: &[OsString]) -> io::Result<()> {
     let pid = match sys::process::spawn_dependent(program, arguments) {
         Ok(job) => job.id(),
         Err(why) => {
-            let cause = child::not_started(&[program.as_bytes().to_vec()], &why);
+            let cause = child::not_started(&[program.as_bytes().to_vec()], why).to_string();
             send(&mut socket, Report::NotStarted { cause }).await;
             return Ok(());
         }

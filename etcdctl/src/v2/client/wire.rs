@@ -23,7 +23,7 @@ pub(crate) struct Secure {
 
 impl Secure {
     /// Loads the configured files at once, to report errors early. Without any, the client is built on first use.
-    pub(crate) fn new(settings: Settings, name: Option<String>) -> Result<Self, String> {
+    pub(crate) fn new(settings: Settings, name: Option<String>) -> Result<Self, tls::Error> {
         let is_plain = settings == Settings::default();
         let mut secure = Self {
             settings,
@@ -36,13 +36,10 @@ impl Secure {
         Ok(secure)
     }
 
-    fn client(&mut self) -> Result<&tls::Client, String> {
+    fn client(&mut self) -> Result<&tls::Client, tls::Error> {
         let client = match self.client.take() {
             Some(client) => client,
-            None => {
-                let client = tls::Client::new(&self.settings, Trust::Checked);
-                client.map_err(|error| error.to_string())?
-            }
+            None => tls::Client::new(&self.settings, Trust::Checked)?,
         };
         Ok(self.client.insert(client))
     }
@@ -51,7 +48,7 @@ impl Secure {
     async fn handshake(&mut self, url: &Url, stream: Stream) -> Result<Stream, Error> {
         let name = self.name.clone();
         let name = name.unwrap_or_else(|| url.hostname().to_owned());
-        let client = self.client().map_err(Error::Other)?;
+        let client = self.client().map_err(Error::other)?;
         let tls_stream = client.connect_http1(&name, stream).await;
         let tls_stream = tls_stream.map_err(|error| tls_error(&error.to_string()))?;
         Ok(Box::pin(tls_stream))

@@ -113,7 +113,7 @@ fn add(session: &mut Session<'_>) -> Done {
     print_line(session, "User ", &name, " created")
 }
 
-fn unread(session: &mut Session<'_>, why: &str) -> Done {
+fn unread(session: &mut Session<'_>, why: &std::io::Error) -> Done {
     fault::plain(session.io, &format!("Error reading password: {why}"))
 }
 

@@ -8,6 +8,7 @@ pub(crate) const NAMES: [&str; 2] = ["all", "limit"];
 
 impl FlagSet for Recorder {
     type Flag = &'static str;
+    type Error = ValueError;
 
     fn lookup(&self, name: &[u8]) -> Option<Self::Flag> {
         NAMES.into_iter().find(|known| known.as_bytes() == name)
@@ -17,7 +18,7 @@ impl FlagSet for Recorder {
         flag == "all"
     }
 
-    fn set(&mut self, flag: Self::Flag, value: &[u8]) -> Result<(), String> {
+    fn set(&mut self, flag: Self::Flag, value: &[u8]) -> Result<(), ValueError> {
         self.0.push(match flag {
             "all" => format!("all={}", parse_bool(value)?),
             _ => format!("limit={}", parse_int(value)?),

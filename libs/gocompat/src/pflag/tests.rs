@@ -11,7 +11,7 @@ impl FlagSet for Recorder {
     }
 }
 
-fn run(line: &str) -> Result<(String, Positional), String> {
+fn run(line: &str) -> Result<(String, Positional), Error> {
     let args: Vec<&str> = line.split(' ').collect();
     let mut flags = Recorder::default();
     parse(&mut flags, &args).map(|positional| (flags.0.join(" "), positional))
@@ -38,6 +38,6 @@ fn errors_have_pflags_messages() {
             r#"invalid argument "x" for "-l, --limit" flag: parse error"#,
         ),
     ] {
-        assert_eq!(run(line).unwrap_err(), expected, "{line}");
+        assert_eq!(run(line).unwrap_err().to_string(), expected, "{line}");
     }
 }

@@ -126,42 +126,43 @@ impl Flags {
     ///
     /// # Errors
     /// The first violation.
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn check(&self) -> Result<(), StartError> {
+        let invalid = |text: &str| Err(StartError::Invalid(text.to_owned()));
         let (prefix, ttl) = (self.resolver_prefix.as_str(), self.resolver_ttl);
         if !prefix.is_empty() && ttl < 1 {
-            return Err(format!("invalid resolver-ttl {ttl}"));
+            return invalid(&format!("invalid resolver-ttl {ttl}"));
         }
         if prefix.is_empty() && ttl > 0 {
-            return Err(format!("invalid resolver-prefix {prefix:?}"));
+            return invalid(&format!("invalid resolver-prefix {prefix:?}"));
         }
         if !prefix.is_empty() && self.advertise_client_url.is_empty() {
-            return Err("invalid advertise-client-url \"\"".to_owned());
+            return invalid("invalid advertise-client-url \"\"");
         }
         if self.auto_tls && self.self_signed_cert_validity == 0 {
             let text = "selfSignedCertValidity is invalid,it should be greater than 0";
-            return Err(text.to_owned());
+            return invalid(text);
         }
         let min = version(&self.tls_min_version)
-            .map_err(|why| format!("tls-min-version is invalid: {why}"))?;
+            .map_err(|why| StartError::Invalid(format!("tls-min-version is invalid: {why}")))?;
         let max = version(&self.tls_max_version)
-            .map_err(|why| format!("tls-max-version is invalid: {why}"))?;
+            .map_err(|why| StartError::Invalid(format!("tls-max-version is invalid: {why}")))?;
         if let (Some(min), Some(max)) = (min, max)
             && min > max
         {
-            return Err(format!(
+            return invalid(&format!(
                 "min version ({}) is greater than max version ({})",
                 self.tls_min_version, self.tls_max_version
             ));
         }
         if min == Some(Version::Tls13) && self.names_suites() {
             let text = "cipher suites cannot be configured when only TLS1.3 is enabled";
-            return Err(text.to_owned());
+            return invalid(text);
         }
         if !self.experimental_leasing_prefix.is_empty() {
-            return Err("--experimental-leasing-prefix is not supported yet".to_owned());
+            return invalid("--experimental-leasing-prefix is not supported yet");
         }
         if self.experimental_enable_grpc_logging {
-            return Err("--experimental-enable-grpc-logging is not supported yet".to_owned());
+            return invalid("--experimental-enable-grpc-logging is not supported yet");
         }
         Ok(())
     }
@@ -218,8 +219,8 @@ impl Flags {
         let suites = tls::parse_suites(names.filter(|name| !name.is_empty()));
         Ok(Settings {
             suites: suites?,
-            min: version(&self.tls_min_version).map_err(StartError::Invalid)?,
-            max: version(&self.tls_max_version).map_err(StartError::Invalid)?,
+            min: version(&self.tls_min_version)?,
+            max: version(&self.tls_max_version)?,
             crl: self.client_crl_file.clone(),
             ..settings
         })
@@ -253,11 +254,11 @@ impl Flags {
     }
 }
 
-fn version(name: &str) -> Result<Option<Version>, String> {
+fn version(name: &str) -> Result<Option<Version>, StartError> {
     match name {
         "" => Ok(None),
         "TLS1.2" => Ok(Some(Version::Tls12)),
         "TLS1.3" => Ok(Some(Version::Tls13)),
-        other => Err(format!("unexpected TLS version {other:?}")),
+        other => Err(StartError::TlsVersion(other.to_owned())),
     }
 }

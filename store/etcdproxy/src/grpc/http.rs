@@ -71,6 +71,21 @@ async fn own_metrics(State(state): State<HttpState>) -> Response {
     }
 }
 
+/// Why a health check fails.
+#[derive(Debug, thiserror::Error)]
+enum Unhealthy {
+    #[error("no connection to proxy")]
+    NoConnection,
+    #[error("GET ERROR:{0}")]
+    Read(String),
+    #[error("GET ERROR:context deadline exceeded")]
+    ReadTimeout,
+    #[error("{0}")]
+    Watch(String),
+    #[error("WATCH TIMEOUT")]
+    WatchTimeout,
+}
+
 async fn health(State(state): State<HttpState>, method: Method) -> Response {
     health_response(method, read(&state.upstream)).await
 }
@@ -78,18 +93,18 @@ async fn health(State(state): State<HttpState>, method: Method) -> Response {
 async fn own_health(State(state): State<HttpState>, method: Method) -> Response {
     let check = async {
         let Some(self_client) = &state.self_client else {
-            return Err("no connection to proxy".to_owned());
+            return Err(Unhealthy::NoConnection);
         };
         read(self_client).await?;
         let watched = timeout(WATCH_TIMEOUT, watch(self_client)).await;
-        watched.unwrap_or_else(|_| Err("WATCH TIMEOUT".to_owned()))
+        watched.unwrap_or(Err(Unhealthy::WatchTimeout))
     };
     health_response(method, check).await
 }
 
 async fn health_response(
     method: Method,
-    check: impl Future<Output = Result<(), String>>,
+    check: impl Future<Output = Result<(), Unhealthy>>,
 ) -> Response {
     if method != Method::GET {
         let rejected = plain(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
@@ -101,6 +116,7 @@ async fn health_response(
             (headers, r#"{"health":"true","reason":""}"#).into_response()
         }
         Err(reason) => {
+            let reason = reason.to_string();
             let text = serde_json::json!({ "health": "false", "reason": reason }).to_string();
             tracing::warn!(output = text, "status-code" = 503_u64, "/health error");
             plain(StatusCode::SERVICE_UNAVAILABLE, &text)
@@ -109,7 +125,7 @@ async fn health_response(
 }
 
 /// Reads a key; a permission error also counts as healthy.
-async fn read(upstream: &Upstream) -> Result<(), String> {
+async fn read(upstream: &Upstream) -> Result<(), Unhealthy> {
     let request = pb::RangeRequest {
         key: KEY.into(),
         ..Default::default()
@@ -120,19 +136,19 @@ async fn read(upstream: &Upstream) -> Result<(), String> {
     match timeout(READ_TIMEOUT, call).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(why)) if why.code() == Code::PermissionDenied => Ok(()),
-        Ok(Err(why)) => Err(format!("GET ERROR:{}", why.message())),
-        Err(_) => Err("GET ERROR:context deadline exceeded".to_owned()),
+        Ok(Err(why)) => Err(Unhealthy::Read(why.message().to_owned())),
+        Err(_) => Err(Unhealthy::ReadTimeout),
     }
 }
 
 /// Creates a watch.
-async fn watch(upstream: &Upstream) -> Result<(), String> {
+async fn watch(upstream: &Upstream) -> Result<(), Unhealthy> {
     let create = pb::WatchCreateRequest {
         key: KEY.into(),
         ..Default::default()
     };
     let opened = upstream.watch(&Caller::default(), create).await;
-    let mut watching = opened.map_err(|why| why.message().to_owned())?;
+    let mut watching = opened.map_err(|why| Unhealthy::Watch(why.message().to_owned()))?;
     // Any response shows that the stream works.
     watching.responses.next().await;
     Ok(())

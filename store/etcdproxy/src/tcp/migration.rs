@@ -167,7 +167,9 @@ impl Gateway {
             _ if self.saved.closed_by.is_some() && !is_own => return Err(Refusal::Taken),
             Step::Check(endpoints) => {
                 for address in Remotes::new(parse(&endpoints)?).addresses() {
-                    dial(address).await.map_err(Refusal::Endpoint)?;
+                    dial(address)
+                        .await
+                        .map_err(|error| Refusal::Endpoint(error.to_string()))?;
                 }
             }
             Step::Hold => {
@@ -249,7 +251,9 @@ impl Saved {
 
 fn parse(endpoints: &[String]) -> Result<Vec<Server>, Refusal> {
     let servers = endpoints.iter().map(|endpoint| server(endpoint));
-    servers.collect::<Result<_, _>>().map_err(Refusal::Endpoint)
+    servers
+        .collect::<Result<_, _>>()
+        .map_err(|error| Refusal::Endpoint(error.to_string()))
 }
 
 #[test]

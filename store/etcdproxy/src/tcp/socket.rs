@@ -14,8 +14,16 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Backoff after a failed accept, such as when file descriptors run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
+/// A member that has accepted no connection.
+#[derive(Debug, thiserror::Error)]
+#[error("dial tcp {address}: connect: {why}")]
+pub(super) struct Unreachable {
+    address: String,
+    why: String,
+}
+
 /// Parses an endpoint: a URL or `host:port`. An empty host means this machine.
-pub(super) fn server(endpoint: &str) -> Result<Server, String> {
+pub(super) fn server(endpoint: &str) -> Result<Server, StartError> {
     let address = match endpoint.split_once("://") {
         Some((_, rest)) => rest.split('/').next().unwrap_or_default(),
         None => endpoint,
@@ -23,7 +31,7 @@ pub(super) fn server(endpoint: &str) -> Result<Server, String> {
     let parsed = split_host_port(address);
     let parsed = parsed.and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let Some((host, port)) = parsed else {
-        return Err(format!("error parsing endpoint {address:?}"));
+        return Err(StartError::Endpoint(address.to_owned()));
     };
     Ok(Server {
         scheme: "http",
@@ -34,13 +42,16 @@ pub(super) fn server(endpoint: &str) -> Result<Server, String> {
     })
 }
 
-pub(super) async fn dial(address: &str) -> Result<TcpStream, String> {
+pub(super) async fn dial(address: &str) -> Result<TcpStream, Unreachable> {
     let connecting = TcpStream::connect(address);
     let connected = match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
         Ok(connected) => connected.map_err(|why| dial::os_error(&why)),
         Err(_) => Err("i/o timeout".to_owned()),
     };
-    let member = connected.map_err(|why| format!("dial tcp {address}: connect: {why}"))?;
+    let member = connected.map_err(|why| Unreachable {
+        address: address.to_owned(),
+        why,
+    })?;
     let _ = member.set_nodelay(true);
     Ok(member)
 }

@@ -60,7 +60,7 @@ pub(super) async fn handle(api: &V2Api, rest: &str, request: Request) -> Respons
             let auth_request = AuthRequest { api, parts, body };
             execute(&auth_request, kind, name).await
         }
-        Err(why) => Err(ApiError::new(StatusCode::BAD_REQUEST, why)),
+        Err(why) => Err(ApiError::new(StatusCode::BAD_REQUEST, why.to_string())),
     };
     api.add_cluster_id(handle.unwrap_or_else(|api_error| api_error.into_response()))
 }

@@ -55,7 +55,7 @@ pub(super) async fn handle(api: &V2Api, key: &str, request: Request) -> Response
     let (parts, content) = request.into_parts();
     let handle = match body(content).await {
         Ok(content) => execute(api, key, &parts, &content).await,
-        Err(why) => Err(Error::of_request(Code::InvalidForm, why).into()),
+        Err(why) => Err(Error::of_request(Code::InvalidForm, why.to_string()).into()),
     };
     let response = handle.unwrap_or_else(rejected);
     api.add_cluster_id(response)

@@ -166,15 +166,15 @@ fn id(text: &str) -> Result<u64, ApiError> {
     id.ok_or_else(|| ApiError::new(StatusCode::NOT_FOUND, format!("No such member: {text}")))
 }
 
-fn urls(parts: &Parts, content: Result<Vec<u8>, String>) -> Result<Vec<String>, ApiError> {
+fn urls(parts: &Parts, content: Result<Vec<u8>, axum::Error>) -> Result<Vec<String>, ApiError> {
     let bad = |why: String| ApiError::new(StatusCode::BAD_REQUEST, why);
     let kind = content_type(&parts.headers);
     if kind != JSON {
         let text = format!("Bad Content-Type {kind}, accept application/json");
         return Err(ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
-    let given: Urls =
-        serde_json::from_slice(&content.map_err(bad)?).map_err(|error| bad(error.to_string()))?;
+    let content = content.map_err(|error| bad(error.to_string()))?;
+    let given: Urls = serde_json::from_slice(&content).map_err(|error| bad(error.to_string()))?;
     let urls = given.peer_urls.unwrap_or_default();
     if urls.is_empty() {
         return Err(bad("no valid URLs given".to_owned()));
