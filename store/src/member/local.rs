@@ -16,7 +16,7 @@ use tonic::Status;
 use crate::peer::{self, Frames};
 use crate::raft;
 use crate::rpc::Member;
-use crate::snapshot_transfer::{self, Greeting, Inbox};
+use crate::snapshot_transfer::{self, Error, Greeting, Inbox};
 
 /// The timeout for a follower's Raft to acknowledge a received snapshot.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -77,9 +77,9 @@ impl peer::Local for Local {
         self.removed.send_modify(|peers| _ = peers.insert(peer));
     }
 
-    fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), String> {
+    fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), Error> {
         if self.member.raft.link().damage.is_halted() {
-            return Err("this member's data is damaged".to_owned());
+            return Err(Error::Damaged);
         }
         let greeting = Greeting {
             cluster_id: self.member.identity.cluster_id,
@@ -96,7 +96,7 @@ impl peer::Local for Local {
             frames.incoming,
         );
         Handle::current().block_on(async {
-            let sent = sending.await.map_err(|error| error.to_string())?;
+            let sent = sending.await?;
             // If success were reported now, Raft would resume from the index at which the transfer began, find it
             // compacted, and send another snapshot. So wait for the follower to report its index.
             let deadline = Instant::now() + INSTALL_TIMEOUT;
@@ -111,16 +111,14 @@ impl peer::Local for Local {
         })
     }
 
-    fn receive_snapshot(&self, _from: u64, frames: Frames) -> Result<(), String> {
+    fn receive_snapshot(&self, _from: u64, frames: Frames) -> Result<(), Error> {
         let damage = &self.member.raft.link().damage;
         // A leader of release 0.1.2 or earlier repeats a requested snapshot until one fails.
         if damage.take_requested_snapshot() {
             return Err("the requested snapshot has already arrived".to_owned());
         }
         let receiving = snapshot_transfer::receive(&self.inbox, frames.incoming, frames.outgoing);
-        let received = Handle::current()
-            .block_on(receiving)
-            .map_err(|error| error.to_string())?;
+        let received = Handle::current().block_on(receiving)?;
         damage.received_snapshot();
         self.member.raft.install(raft::Received {
             message: received.message,

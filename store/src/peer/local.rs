@@ -7,6 +7,8 @@ use proto::peer::{LeaseRenewResponse, MembersResponse};
 use tokio::sync::mpsc;
 use tonic::Status;
 
+use crate::snapshot_transfer::Error as TransferError;
+
 /// The two channels of a snapshot transfer, for blocking use on a thread. They close when the peer disconnects.
 pub struct Frames {
     /// To the other member.
@@ -15,9 +17,7 @@ pub struct Frames {
     pub incoming: mpsc::Receiver<Bytes>,
 }
 
-/// The member, as the transport sees it. A returned [`Status`] is passed on to the calling peer's client.
-///
-/// The local member, as the transport calls it. Unsupported calls return [`tonic::Code::Unimplemented`].
+/// The local member, as the transport calls it. A returned [`Status`] is passed on to the calling peer's client.
 pub trait Local: Send + Sync + 'static {
     /// Steps a peer's Raft messages, in order. Never blocks.
     fn step(&self, from: u64, messages: Vec<Bytes>);
@@ -58,18 +58,18 @@ pub trait Local: Send + Sync + 'static {
     ///
     /// # Errors
     /// The transfer failed.
-    fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), String> {
+    fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), TransferError> {
         let _ = (to, message, frames);
-        Err("this member does not send snapshots".into())
+        Err(TransferError::Broken)
     }
 
     /// Receives a Raft snapshot from a peer. Runs on a dedicated thread until the transfer ends.
     ///
     /// # Errors
     /// The transfer failed; the message is returned to the sender.
-    fn receive_snapshot(&self, from: u64, frames: Frames) -> Result<(), String> {
+    fn receive_snapshot(&self, from: u64, frames: Frames) -> Result<(), TransferError> {
         let _ = (from, frames);
-        Err("this member does not receive snapshots".into())
+        Err(TransferError::Broken)
     }
 
     /// Renews leases. Leader only.

@@ -38,9 +38,10 @@ const FRAMES_MAX: usize = 2;
 enum SendError {
     #[error(transparent)]
     Dial(#[from] DialError),
-    /// An error on the sending side.
-    #[error("{0}")]
-    Local(String),
+    #[error(transparent)]
+    Local(#[from] crate::snapshot_transfer::Error),
+    #[error(transparent)]
+    Thread(#[from] tokio::task::JoinError),
     /// The receiver reported an error.
     #[error("{0}")]
     Remote(String),
@@ -138,9 +139,7 @@ async fn transfer(
         local.send_snapshot(to, message, Frames { outgoing, incoming })
     });
     let ended = forward(&mut responses, arriving).await;
-    let sent = sending
-        .await
-        .map_err(|error| SendError::Local(error.to_string()))?;
+    let sent = sending.await?;
     // The receiver's error is more specific than a closed channel.
     ended.map_err(remote)?;
     sent.map_err(SendError::Local)
@@ -212,7 +211,7 @@ pub(super) fn receive(
             () = &mut reading => writing.await,
         }
         let received = match receiving.await {
-            Ok(received) => received,
+            Ok(received) => received.map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
         let took = began.elapsed();

@@ -25,6 +25,7 @@ use crate::inline_executor::InlineExecutor;
 use crate::metrics::Metrics;
 use crate::raft::Outbox as _;
 use crate::serve::{self, Options, Services};
+use crate::snapshot_transfer::Error as TransferError;
 
 const CLUSTER: u64 = 0xc1;
 
@@ -102,38 +103,43 @@ impl Local for Member {
     }
 
     /// Waits for the receiver's position, then sends one 1 MiB frame per byte of `message`.
-    fn send_snapshot(&self, to: u64, message: Bytes, mut frames: Frames) -> Result<(), String> {
+    fn send_snapshot(
+        &self,
+        to: u64,
+        message: Bytes,
+        mut frames: Frames,
+    ) -> Result<(), TransferError> {
         let first = frames
             .incoming
             .blocking_recv()
-            .ok_or("no position received")?;
+            .ok_or(TransferError::Broken)?;
         if first != format!("position of {to}") {
-            return Err("unexpected position".into());
+            return Err(TransferError::Broken);
         }
         for number in 0..message.len() {
             let frame = vec![number as u8; 1024 * 1024].into();
             frames
                 .outgoing
                 .blocking_send(frame)
-                .map_err(|_| "channel closed")?;
+                .map_err(|_| TransferError::Broken)?;
         }
         Ok(())
     }
 
-    fn receive_snapshot(&self, from: u64, mut frames: Frames) -> Result<(), String> {
+    fn receive_snapshot(&self, from: u64, mut frames: Frames) -> Result<(), TransferError> {
         let own = self.id.load(Ordering::Relaxed);
         let position = format!("position of {own}").into();
         frames
             .outgoing
             .blocking_send(position)
-            .map_err(|_| "channel closed")?;
+            .map_err(|_| TransferError::Broken)?;
         if let Some(gate) = self.stuck.lock().take() {
             let _ = gate.recv();
         }
         let mut received = Vec::new();
         while let Some(frame) = frames.incoming.blocking_recv() {
             if frame[0] == 13 {
-                return Err("injected failure".into());
+                return Err(TransferError::Superseded);
             }
             received.push(frame);
         }

@@ -42,6 +42,9 @@ pub enum Error {
         /// The sender's value.
         theirs: String,
     },
+    /// The sender has halted.
+    #[error("this member's data is damaged")]
+    Damaged,
     /// A newer transfer has replaced this one.
     #[error("superseded by another snapshot transfer")]
     Superseded,
