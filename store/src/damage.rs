@@ -40,7 +40,6 @@ pub(crate) struct Damage {
     finding: Mutex<Option<(FoundBy, String)>>,
     is_halted: AtomicBool,
     wants_snapshot: AtomicBool,
-    has_requested_snapshot: AtomicBool,
     is_beyond_repair: AtomicBool,
 }
 
@@ -103,16 +102,5 @@ impl Damage {
 
     pub(crate) fn is_beyond_repair(&self) -> bool {
         self.is_halted() && self.is_beyond_repair.load(Ordering::SeqCst)
-    }
-
-    /// Records that a Raft snapshot has arrived.
-    pub(crate) fn received_snapshot(&self) {
-        self.has_requested_snapshot
-            .store(self.wants_snapshot(), Ordering::SeqCst);
-    }
-
-    /// Returns true once after each requested snapshot has arrived.
-    pub(crate) fn take_requested_snapshot(&self) -> bool {
-        self.has_requested_snapshot.swap(false, Ordering::SeqCst)
     }
 }

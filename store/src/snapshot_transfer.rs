@@ -30,9 +30,8 @@
 //! ```text
 //! frame:  | crc32c of the rest, 4 LE | protobuf: number within the stream and direction, one of the above |
 //! piece:  the two entries of a chunk, as drawn in mvcc/chunk.rs; a live list as in mvcc/pieces.rs
-//! hash:   SHA-256 over | hash so far | 1 | length of the headers, 8 LE | headers | values |  for a piece
-//!                      | hash so far | 2 | main, 8 LE | sub, 8 LE | present |               for a live list
-//!                      | hash so far | 3 | length of the headers, 8 LE | the two CRCs |      for a piece, if both agree
+//! hash:   SHA-256 over | hash so far | 3 | length of the headers, 8 LE | the two CRCs |  for a piece
+//!                      | hash so far | 2 | main, 8 LE | sub, 8 LE | present |           for a live list
 //! ```
 //!
 //! [`outgoing`] and [`incoming`] are the two ends as state machines without clock, threads or network. [`send()`] and

@@ -112,14 +112,8 @@ impl peer::Local for Local {
     }
 
     fn receive_snapshot(&self, _from: u64, frames: Frames) -> Result<(), Error> {
-        let damage = &self.member.raft.link().damage;
-        // A leader of release 0.1.2 or earlier repeats a requested snapshot until one fails.
-        if damage.take_requested_snapshot() {
-            return Err("the requested snapshot has already arrived".to_owned());
-        }
         let receiving = snapshot_transfer::receive(&self.inbox, frames.incoming, frames.outgoing);
         let received = Handle::current().block_on(receiving)?;
-        damage.received_snapshot();
         self.member.raft.install(raft::Received {
             message: received.message,
             index: received.index,

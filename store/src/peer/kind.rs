@@ -14,7 +14,7 @@ pub(super) enum Kind {
     Control,
     /// Log entries, in order, and their responses.
     Append,
-    /// Large forwarded proposals, for a peer that sends [notices](super::notices): older ones do not know this stream.
+    /// Large forwarded proposals.
     Bulk,
 }
 

@@ -28,7 +28,7 @@ pub(super) struct Link {
     control: Queue,
     append: Queue,
     bulk: Queue,
-    /// Whether the peer sends notices on the control connection, and so knows the bulk stream.
+    /// Whether notices arrive on the control connection. Only then is the bulk stream dialled and used.
     pub(super) has_notices: watch::Sender<bool>,
     /// The peer's URLs; one is used until it fails.
     pub(super) urls: watch::Sender<Arc<[Url]>>,

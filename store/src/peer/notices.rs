@@ -2,7 +2,7 @@
 //!
 //! A notice every [`INTERVAL`] keeps the client's [idle timeout](crate::idle_timeout) from firing while its own data
 //! crawls over a slow link. On the control connection, notices also carry the state of the disk and
-//! [callback](super::callback) requests. Release a2a9516 has no such stream; its pongs are the signs of life.
+//! [callback](super::callback) requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use futures::stream::{self, BoxStream};
 use proto::peer::notices_client::NoticesClient;
 use proto::peer::{DiskState, Notice, NoticesRequest, notices_server};
 use tokio::task::JoinSet;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use super::callback;
 use super::dial::Caller;
@@ -67,11 +67,17 @@ pub(super) async fn follow(
     url: Url,
     kind: Kind,
 ) {
-    // The connection's other calls report why it is rejected or lost.
-    let Ok(response) = client.subscribe(NoticesRequest {}).await else {
-        return;
+    let mut notices = match client.subscribe(NoticesRequest {}).await {
+        Ok(response) => response.into_inner(),
+        Err(status) if status.code() == Code::Unimplemented => {
+            let object = format!("member {:x} at {url}", link.id);
+            let cause = "it runs Pintle 0.1.1 or older: upgrade through 0.1.3";
+            shared.failures.warn("follow peer", &object, cause);
+            return;
+        }
+        // The connection's other calls report why it is rejected or lost.
+        Err(_) => return,
     };
-    let mut notices = response.into_inner();
     let mut callbacks = JoinSet::new();
     while let Ok(Some(notice)) = notices.message().await {
         if kind != Kind::Control {

@@ -4,7 +4,6 @@ use ring::digest::{Context, SHA256};
 
 use crate::mvcc::{LiveRevisions, Piece};
 
-const PIECE: u8 = 1;
 const LIVE_LIST: u8 = 2;
 const PIECE_CRCS: u8 = 3;
 
@@ -13,20 +12,15 @@ const PIECE_CRCS: u8 = 3;
 pub(super) struct TransferChecksum {
     pub(super) records: u64,
     pub(super) hash: [u8; 32],
-    /// Whether both ends of this stream let the CRCs of a piece, which each of them verifies, stand for its bytes.
-    pub(super) hashes_crcs: bool,
 }
 
 impl TransferChecksum {
     pub(super) fn add_piece(&mut self, piece: &Piece, records: usize) {
         self.records += records as u64;
         let length = (piece.headers.len() as u64).to_le_bytes();
-        if self.hashes_crcs {
-            let [headers, values] = piece.checksums().map(u32::to_le_bytes);
-            self.add(&[&[PIECE_CRCS], &length, &headers, &values]);
-        } else {
-            self.add(&[&[PIECE], &length, &piece.headers, &piece.values]);
-        }
+        // Both ends verify the CRCs, so these can stand for the piece's bytes.
+        let [headers, values] = piece.checksums().map(u32::to_le_bytes);
+        self.add(&[&[PIECE_CRCS], &length, &headers, &values]);
     }
 
     pub(super) fn add_live_list(&mut self, live_list: &LiveRevisions) {

@@ -32,6 +32,9 @@ pub enum Error {
     /// The sender's protocol version is unknown.
     #[error("unknown snapshot transfer format {0}")]
     Format(u32),
+    /// The other end's release is no longer supported.
+    #[error("the snapshot's {0} runs Pintle 0.1.2 or older: upgrade through 0.1.3")]
+    TooOld(&'static str),
     /// All frames were valid, but the overall checksum differs; the data is discarded.
     #[error("{what} mismatch: received {ours}, sender reported {theirs}")]
     Mismatch {

@@ -49,7 +49,7 @@ pub(super) struct Hello {
     /// The Raft snapshot message, opaque here.
     #[prost(bytes = "bytes", tag = "3")]
     pub(super) message: Bytes,
-    /// Offers to hash the CRCs of pieces in place of their bytes. Earlier releases ignore it.
+    /// Always set. Releases before 0.1.3 lack it, and hash the bytes of pieces in place of their CRCs.
     #[prost(bool, tag = "4")]
     pub(super) hashes_crcs: bool,
 }
@@ -72,7 +72,7 @@ pub(super) struct Position {
     /// The compact revision, if any, at which none of its records remains to be removed.
     #[prost(sint64, optional, tag = "6")]
     pub(super) settled: Option<i64>,
-    /// Accepts [`Hello::hashes_crcs`] for this stream.
+    /// As [`Hello::hashes_crcs`].
     #[prost(bool, tag = "7")]
     pub(super) hashes_crcs: bool,
 }

@@ -157,11 +157,13 @@ impl Incoming {
         if hello.cluster_id != self.cluster_id {
             return Err(Error::OtherCluster);
         }
+        if !hello.hashes_crcs {
+            return Err(Error::TooOld("sender"));
+        }
         if self.importer.is_none() {
             self.importer = Some(PieceImporter::new(self.staging.begin()?));
         }
         self.message = hello.message;
-        self.checksum.hashes_crcs = hello.hashes_crcs;
         self.stage = Stage::View;
         let last = self.position();
         Ok(self.frame(Frame::Position(Position {
@@ -171,7 +173,7 @@ impl Incoming {
             hash: self.checksum.hash.to_vec().into(),
             index: self.index,
             settled: self.settled,
-            hashes_crcs: hello.hashes_crcs,
+            hashes_crcs: true,
         })))
     }
 

@@ -141,6 +141,9 @@ impl Outgoing {
     }
 
     fn resume(&mut self, position: &Position, number: u64) -> Result<(), Error> {
+        if !position.hashes_crcs {
+            return Err(Error::TooOld("receiver"));
+        }
         let hash = <[u8; 32]>::try_from(&position.hash[..]).map_err(|_| Error::Frame {
             number,
             what: "position has no valid hash".into(),
@@ -152,7 +155,6 @@ impl Outgoing {
         self.checksum = TransferChecksum {
             records: position.records,
             hash,
-            hashes_crcs: position.hashes_crcs,
         };
         self.records_before = position.records;
         self.index = position.index;

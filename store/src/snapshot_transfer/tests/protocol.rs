@@ -396,31 +396,22 @@ fn a_wrong_count_or_hash_fails_the_transfer() {
     }
 }
 
-/// An earlier release neither makes the offer nor sees it.
 #[test]
-fn without_the_offer_both_ends_hash_whole_pieces() {
-    use sha2::{Digest as _, Sha256};
-
+fn an_end_before_0_1_3_is_refused_with_the_step_to_take() {
     let leader = leader(3, 60);
     let mut incoming = fresh();
     let mut stream = Stream::new(leader.source(), Options::default(), &mut incoming);
-    let mut hash = [0; 32];
-    let mut number = 0;
-    while stream.received.is_none() {
-        stream.turn().unwrap();
-        let mut frame = Frame::open(stream.to_receiver.pop_front().unwrap(), number).unwrap();
-        match &mut frame {
-            Frame::Hello(hello) => hello.hashes_crcs = false,
-            Frame::Piece(piece) => {
-                let length = (piece.headers.len() as u64).to_le_bytes();
-                let parts: [&[u8]; 5] = [&hash, &[1], &length, &piece.headers, &piece.values];
-                hash = Sha256::digest(parts.concat()).into();
-            }
-            Frame::End(end) => assert_eq!(end.hash, hash[..]),
-            _ => {}
-        }
-        stream.to_receiver.push_back(frame.seal(number));
-        stream.deliver(&mut incoming).unwrap();
-        number += 1;
-    }
+    stream.turn().unwrap();
+    let Ok(Frame::Hello(mut hello)) = Frame::open(stream.to_receiver[0].clone(), 0) else {
+        panic!("the first frame is no hello");
+    };
+    hello.hashes_crcs = false;
+    let refused = incoming.handle_frame(Frame::Hello(hello).seal(0));
+    assert!(matches!(refused, Err(Error::TooOld("sender"))));
+    let position = Frame::Position(Default::default()).seal(0);
+    let error = stream.outgoing.handle_frame(position).unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "the snapshot's receiver runs Pintle 0.1.2 or older: upgrade through 0.1.3"
+    );
 }
