@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use failures::TokenBucket;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::outgoing::{Outgoing, Turn};
 use super::{Error, Greeting, Options, Sent, ViewSource, background};
 
 /// The poll interval for a blocked view and for the member's load.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The maximum burst that the rate limiter accumulates.
+/// The rate limiter allows a burst of this long at the busy rate.
 const SLACK: Duration = Duration::from_millis(50);
 
 /// Sends the state of `source`, and waits until it has arrived. `frames_out` should hold few frames:
@@ -115,41 +116,32 @@ impl Sender {
 struct RateLimiter {
     source: Arc<dyn ViewSource>,
     options: Options,
-    /// When the next frame may go.
-    next: Instant,
+    bucket: TokenBucket,
     /// When the member's load was last sampled, and its applied index then.
     sampled_at: Instant,
     applied: u64,
-    is_busy: bool,
 }
 
 impl RateLimiter {
     fn new(source: Arc<dyn ViewSource>, options: &Options) -> Self {
         let now = Instant::now();
+        // The member counts as busy until the first sample.
+        let rate = options.busy_bytes_per_second.max(1) as f64;
         Self {
             applied: source.applied(),
             source,
             options: options.clone(),
-            next: now,
+            bucket: TokenBucket::new(rate, rate * SLACK.as_secs_f64(), now.into_std()),
             sampled_at: now,
-            // Assumed until the first sample.
-            is_busy: true,
         }
     }
 
     /// Waits for the time that these bytes take at the current rate.
     async fn sent(&mut self, bytes: usize) {
         self.sample_load();
-        let now = Instant::now();
-        let earliest = now.checked_sub(SLACK).unwrap_or(now);
-        let bytes_per_second = match self.is_busy {
-            true => self.options.busy_bytes_per_second,
-            false => self.options.bytes_per_second,
-        };
-        let seconds = bytes as f64 / bytes_per_second.max(1) as f64;
-        self.next = self.next.max(earliest) + Duration::from_secs_f64(seconds);
-        if self.next > now {
-            sleep_until(self.next).await;
+        let delay = self.bucket.reserve(bytes as f64, Instant::now().into_std());
+        if !delay.is_zero() {
+            sleep(delay).await;
         }
     }
 
@@ -160,8 +152,13 @@ impl RateLimiter {
         }
         let applied = self.source.applied();
         let entries = applied.saturating_sub(self.applied) as f64;
-        self.is_busy = entries >= self.options.busy_entries as f64 * elapsed.as_secs_f64();
+        let rate = match entries >= self.options.busy_entries as f64 * elapsed.as_secs_f64() {
+            true => self.options.busy_bytes_per_second,
+            false => self.options.bytes_per_second,
+        };
         self.applied = applied;
         self.sampled_at = Instant::now();
+        self.bucket
+            .set_rate(rate.max(1) as f64, self.sampled_at.into_std());
     }
 }
