@@ -26,6 +26,7 @@ mod write;
 use std::fmt::Write as _;
 use std::io::Write as _;
 
+use anyhow::{anyhow, bail};
 use proto::etcdserverpb::alarm_request::AlarmAction;
 use proto::etcdserverpb::{AlarmRequest, LeaseRevokeRequest};
 use tonic::Code;
@@ -205,42 +206,42 @@ pub(crate) async fn check(group: Group) -> anyhow::Result<()> {
 }
 
 /// Checks that both sides have the same, expected outcome.
-async fn check_same(pair: &mut Pair, case: &Case) -> Result<(), String> {
+async fn check_same(pair: &mut Pair, case: &Case) -> anyhow::Result<()> {
     let revision = clean(pair).await?;
     let mut last = Outcome::Blocked;
     for step in (case.steps)(revision) {
         last = pair
             .run(&step)
             .await
-            .map_err(|difference| format!("{}\n{}", difference.kind, difference.report()))?;
+            .map_err(|difference| anyhow!("{}\n{}", difference.kind, difference.report()))?;
     }
     show(case, &last);
-    check_outcome(&case.expect, &last, revision).map_err(|shown| format!("on both sides: {shown}"))
+    check_outcome(&case.expect, &last, revision).map_err(|shown| anyhow!("on both sides: {shown}"))
 }
 
 /// Checks each side against its own expectation.
-async fn check_each(pair: &mut Pair, case: &Case, ours: &Expect) -> Result<(), String> {
+async fn check_each(pair: &mut Pair, case: &Case, ours: &Expect) -> anyhow::Result<()> {
     let revision = clean(pair).await?;
     let mut last = (Outcome::Blocked, Outcome::Blocked);
     for step in (case.steps)(revision) {
         last = pair.run_without_comparing(&step).await;
     }
     show(case, &last.0);
-    check_outcome(ours, &last.0, revision).map_err(|shown| format!("on our side: {shown}"))?;
+    check_outcome(ours, &last.0, revision).map_err(|shown| anyhow!("on our side: {shown}"))?;
     show(case, &last.1);
     check_outcome(&case.expect, &last.1, revision)
-        .map_err(|shown| format!("on etcd's side: {shown}"))
+        .map_err(|shown| anyhow!("on etcd's side: {shown}"))
 }
 
 /// Checks only Pintle, whose state must not change.
-async fn check_pintle_only(pair: &mut Pair, case: &Case) -> Result<(), String> {
+async fn check_pintle_only(pair: &mut Pair, case: &Case) -> anyhow::Result<()> {
     let revision = clean(pair).await?;
     let mut last = Outcome::Blocked;
     for step in (case.steps)(revision) {
         last = pair.run_ours(&step).await;
     }
     show(case, &last);
-    check_outcome(&case.expect, &last, revision).map_err(|shown| format!("on our side: {shown}"))
+    check_outcome(&case.expect, &last, revision).map_err(|shown| anyhow!("on our side: {shown}"))
 }
 
 fn show(case: &Case, last: &Outcome) {
@@ -250,7 +251,7 @@ fn show(case: &Case, last: &Outcome) {
     }
 }
 
-fn check_outcome(expect: &Expect, last: &Outcome, revision: i64) -> Result<(), String> {
+fn check_outcome(expect: &Expect, last: &Outcome, revision: i64) -> anyhow::Result<()> {
     let good = match (expect, last) {
         (Expect::Rejected(code, text), Outcome::Error { code: c, message }) => {
             code == c && text == message
@@ -269,11 +270,11 @@ fn check_outcome(expect: &Expect, last: &Outcome, revision: i64) -> Result<(), S
         return Ok(());
     }
     let shown = cut(&format!("{last:#?}"), 4000);
-    Err(format!("not as expected: {shown}"))
+    bail!("not as expected: {shown}")
 }
 
 /// Removes all keys, leases, alarms and watches, and returns the revision.
-async fn clean(pair: &mut Pair) -> Result<i64, String> {
+async fn clean(pair: &mut Pair) -> anyhow::Result<i64> {
     for stream in 0..4 {
         run(pair, Step::Watch(WatchStep::Close { stream })).await?;
     }
@@ -300,10 +301,10 @@ async fn clean(pair: &mut Pair) -> Result<i64, String> {
     Ok(build::revision(&reply))
 }
 
-async fn run(pair: &mut Pair, step: Step) -> Result<Reply, String> {
+async fn run(pair: &mut Pair, step: Step) -> anyhow::Result<Reply> {
     match pair.run(&step).await {
         Ok(Outcome::Reply(reply)) => Ok(*reply),
-        Ok(other) => Err(format!("cannot clean up: {step:?}: {other:?}")),
-        Err(difference) => Err(format!("while cleaning up: {}", difference.report())),
+        Ok(other) => bail!("cannot clean up: {step:?}: {other:?}"),
+        Err(difference) => bail!("while cleaning up: {}", difference.report()),
     }
 }

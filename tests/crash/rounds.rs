@@ -22,6 +22,7 @@ mod value;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use anyhow::{bail, ensure};
 use harness::{Error, Options, Server};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -100,7 +101,7 @@ impl Run<'_> {
         options
     }
 
-    async fn round(&mut self, round: u32) -> Result<(), String> {
+    async fn round(&mut self, round: u32) -> anyhow::Result<()> {
         let mut server = self.start()?;
         let load = Load::start(
             &server.client_url(),
@@ -114,54 +115,49 @@ impl Run<'_> {
         let ran = server.is_running();
         server.kill();
         let traces = load.end().await?;
-        match ran {
-            true => {}
-            false => {
-                return Err(format!(
-                    "the server exited unexpectedly: {:?}",
-                    server.error_lines()
-                ));
-            }
-        }
+        ensure!(
+            ran,
+            "the server exited unexpectedly: {:?}",
+            server.error_lines()
+        );
         drop(server);
         let copy = self.copy(round)?;
         self.kill_early()?;
         self.check(traces, copy).await
     }
 
-    fn start(&mut self) -> Result<Server, String> {
+    fn start(&mut self) -> anyhow::Result<Server> {
         let started = Instant::now();
-        let server = Server::start_with(self.options()).map_err(|error| error.to_string())?;
+        let server = Server::start_with(self.options())?;
         self.slowest_start = self.slowest_start.max(started.elapsed());
         Ok(server)
     }
 
     /// Kills some starts before they are ready, with the WAL half replayed or just written to.
-    fn kill_early(&mut self) -> Result<(), String> {
+    fn kill_early(&mut self) -> anyhow::Result<()> {
         while self.random.random_ratio(1, 3) {
             let mut options = self.options();
             options.ready_limit = self.random.random_range(Duration::ZERO..EARLY_KILL_MAX);
             match Server::start_with(options) {
                 // It was ready sooner; dropping it kills it as well.
                 Ok(_) | Err(Error::NotReady { .. }) => self.early_kills += 1,
-                Err(error) => return Err(error.to_string()),
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(())
     }
 
-    fn copy(&mut self, round: u32) -> Result<Option<TempDir>, String> {
+    fn copy(&mut self, round: u32) -> anyhow::Result<Option<TempDir>> {
         if !round.is_multiple_of(COPY_EVERY) {
             return Ok(None);
         }
-        let copy = TempDir::with_prefix("pintle-crash-copy-").map_err(|error| error.to_string())?;
-        copy_dir(&self.dir.join("data"), &copy.path().join("data"))
-            .map_err(|error| error.to_string())?;
+        let copy = TempDir::with_prefix("pintle-crash-copy-")?;
+        copy_dir(&self.dir.join("data"), &copy.path().join("data"))?;
         self.copies += 1;
         Ok(Some(copy))
     }
 
-    async fn check(&mut self, traces: Traces, copy: Option<TempDir>) -> Result<(), String> {
+    async fn check(&mut self, traces: Traces, copy: Option<TempDir>) -> anyhow::Result<()> {
         let mut server = self.start()?;
         let mut client = connect(&server).await?;
         let stats = check(&mut client, &mut self.model, traces).await?;
@@ -173,22 +169,16 @@ impl Run<'_> {
         if let Some(copy) = copy {
             let mut options = self.options();
             options.dir = Some(copy.path().to_path_buf());
-            let other = Server::start_with(options).map_err(|error| error.to_string())?;
-            let ours = client.hash(0).await.map_err(|status| status.to_string())?;
-            let theirs = connect(&other)
-                .await?
-                .hash(0)
-                .await
-                .map_err(|status| status.to_string())?;
-            if ours != theirs {
-                return Err(format!("the hash is {ours:?}, on a copy {theirs:?}"));
-            }
+            let other = Server::start_with(options)?;
+            let ours = client.hash(0).await?;
+            let theirs = connect(&other).await?.hash(0).await?;
+            ensure!(ours == theirs, "the hash is {ours:?}, on a copy {theirs:?}");
         }
         let errors = server.error_lines();
         server.kill();
         match errors.first() {
             None => Ok(()),
-            Some(line) => Err(format!("the server logged an error: {line}")),
+            Some(line) => bail!("the server logged an error: {line}"),
         }
     }
 
@@ -218,7 +208,6 @@ impl Run<'_> {
     }
 }
 
-async fn connect(server: &Server) -> Result<Client, String> {
-    let connected = Client::connect(&server.client_url()).await;
-    connected.map_err(|error| error.to_string())
+async fn connect(server: &Server) -> anyhow::Result<Client> {
+    Ok(Client::connect(&server.client_url()).await?)
 }

@@ -5,6 +5,7 @@ mod quota;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use anyhow::ensure;
 use bytes::Bytes;
 use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
@@ -40,7 +41,7 @@ pub trait Operation: Send + Sync + 'static {
     fn order(&self, number: u64) -> Order;
 
     /// Checks the response, apart from its revision.
-    fn check(&self, number: u64, reply: &Outline) -> Result<(), String>;
+    fn check(&self, number: u64, reply: &Outline) -> anyhow::Result<()>;
 
     /// Whether it deliberately overloads the server. Rejections and timeouts are then counted, and the client
     /// continues.
@@ -228,7 +229,7 @@ async fn one_client<O: Operation>(
         let checked = reply.and_then(|reply| {
             check_revision(order, client.last_revision, reply.revision)
                 .and_then(|()| shared.operation.check(number, &reply))
-                .map_err(CallError::Wrong)?;
+                .map_err(|error| CallError::Wrong(error.to_string()))?;
             Ok(reply.revision)
         });
         match checked {
@@ -256,16 +257,14 @@ async fn one_client<O: Operation>(
 }
 
 /// Revisions start at 1 and never go back for one client.
-fn check_revision(order: Order, last: i64, now: i64) -> Result<(), String> {
+fn check_revision(order: Order, last: i64, now: i64) -> anyhow::Result<()> {
     let right = match order {
         Order::Greater => now > last,
         Order::NotLess => now >= last && now > 0,
         Order::Any => now > 0,
     };
-    if right {
-        return Ok(());
-    }
-    Err(format!("revision {now} after revision {last} ({order:?})"))
+    ensure!(right, "revision {now} after revision {last} ({order:?})");
+    Ok(())
 }
 
 #[cfg(test)]

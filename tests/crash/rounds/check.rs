@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use anyhow::{Context as _, anyhow, bail, ensure};
+
 use super::load::Traces;
 use super::model::{Change, History, Model, changes};
 use super::record::{Mutation, Outcome, Record, Sample};
@@ -27,8 +29,8 @@ pub(crate) async fn check(
     client: &mut Client,
     model: &mut Model,
     traces: Traces,
-) -> Result<Stats, String> {
-    let describe = |status: tonic::Status| format!("after the restart: {status}");
+) -> anyhow::Result<Stats> {
+    let describe = |status: tonic::Status| anyhow!("after the restart: {status}");
     let (revision, pairs) = client.all().await.map_err(describe)?;
     let (compacted, events) = client.history(revision).await.map_err(describe)?;
     let found = changes(&events)?;
@@ -51,16 +53,14 @@ pub(crate) async fn check(
     for at in model.revision + 1..=revision {
         let source = if at > compacted { &found } else { &observed };
         let changes = source.get(&at).ok_or_else(|| {
-            format!("revision {at} is missing; compacted {compacted}, now {revision}")
+            anyhow!("revision {at} is missing; compacted {compacted}, now {revision}")
         })?;
         expected.take(at, changes, model)?;
         model.apply(at, changes)?;
     }
     stats.applied = expected.applied;
     if let Some((at, record)) = expected.acknowledged_at.pop_first() {
-        return Err(format!(
-            "acknowledged at {at}, and gone (now {revision}): {record:?}"
-        ));
+        bail!("acknowledged at {at}, and gone (now {revision}): {record:?}");
     }
     model.compact(compacted);
     model.check_pairs(&pairs)?;
@@ -71,21 +71,19 @@ pub(crate) async fn check(
 }
 
 /// Checks that every known revision above the compact revision is unchanged.
-fn same(known: &History, found: &History, compacted: i64, how: &str) -> Result<(), String> {
+fn same(known: &History, found: &History, compacted: i64, how: &str) -> anyhow::Result<()> {
     for (at, changes) in known.range(compacted + 1..) {
         match found.get(at) {
             Some(again) if again == changes => {}
             other => {
-                return Err(format!(
-                    "revision {at}, {how} as {changes:?}, is now {other:?}"
-                ));
+                bail!("revision {at}, {how} as {changes:?}, is now {other:?}");
             }
         }
     }
     Ok(())
 }
 
-fn check_compaction(model: &Model, found: i64, records: &[Record]) -> Result<(), String> {
+fn check_compaction(model: &Model, found: i64, records: &[Record]) -> anyhow::Result<()> {
     let mut least = model.compacted;
     let mut most = model.compacted;
     for record in records {
@@ -96,12 +94,11 @@ fn check_compaction(model: &Model, found: i64, records: &[Record]) -> Result<(),
             }
         }
     }
-    match (least..=most).contains(&found) {
-        true => Ok(()),
-        false => Err(format!(
-            "compacted at {found}, which must be from {least} to {most}"
-        )),
-    }
+    ensure!(
+        (least..=most).contains(&found),
+        "compacted at {found}, which must be from {least} to {most}"
+    );
+    Ok(())
 }
 
 /// The requests that the new revisions must come from.
@@ -113,7 +110,7 @@ struct Expected<'a> {
 }
 
 impl<'a> Expected<'a> {
-    fn new(records: &'a [Record]) -> Result<Self, String> {
+    fn new(records: &'a [Record]) -> anyhow::Result<Self> {
         let mut expected = Expected {
             acknowledged_at: BTreeMap::new(),
             in_doubt: VecDeque::new(),
@@ -128,9 +125,7 @@ impl<'a> Expected<'a> {
             match (&record.wanted, record.outcome) {
                 (Mutation::Write { .. }, Outcome::Done(at)) => {
                     if let Some(other) = expected.acknowledged_at.insert(at, record) {
-                        return Err(format!(
-                            "revision {at} was given to {other:?} and {record:?}"
-                        ));
+                        bail!("revision {at} was given to {other:?} and {record:?}");
                     }
                 }
                 (Mutation::Write { .. } | Mutation::Revoke(_), _) => {
@@ -143,29 +138,27 @@ impl<'a> Expected<'a> {
     }
 
     /// Finds the request that produced a revision; each produces at most one.
-    fn take(&mut self, at: i64, changes: &[Change], model: &Model) -> Result<(), String> {
+    fn take(&mut self, at: i64, changes: &[Change], model: &Model) -> anyhow::Result<()> {
         if let Some(record) = self.acknowledged_at.remove(&at) {
             let wanted = expected_changes(record, model);
             return match wanted == changes {
                 true => Ok(()),
-                false => Err(format!(
-                    "revision {at} must be {wanted:?}, but is {changes:?}"
-                )),
+                false => bail!("revision {at} must be {wanted:?}, but is {changes:?}"),
             };
         }
         let makes = |record: &&Record| expected_changes(record, model) == changes;
         let Some(index) = self.in_doubt.iter().position(makes) else {
-            return Err(format!("no request matches revision {at}: {changes:?}"));
+            bail!("no request matches revision {at}: {changes:?}");
         };
         let record = self
             .in_doubt
             .remove(index)
-            .ok_or("the index was just found")?;
+            .context("the index was just found")?;
         match record.outcome {
             // A revocation's revision is only known to be at least this.
-            Outcome::Done(reported) if reported != at => Err(format!(
-                "a lease was revoked at {at}, but the response had {reported}"
-            )),
+            Outcome::Done(reported) if reported != at => {
+                bail!("a lease was revoked at {at}, but the response had {reported}")
+            }
             Outcome::Done(_) => Ok(()),
             Outcome::InDoubt => {
                 self.applied += 1;
@@ -195,7 +188,7 @@ fn expected_changes(record: &Record, model: &Model) -> Vec<Change> {
     }
 }
 
-fn check_leases(model: &mut Model, found: &[i64], records: &[Record]) -> Result<(), String> {
+fn check_leases(model: &mut Model, found: &[i64], records: &[Record]) -> anyhow::Result<()> {
     let found: BTreeSet<i64> = found.iter().copied().collect();
     let mut must = model.leases.clone();
     let mut may = BTreeSet::new();
@@ -224,22 +217,22 @@ fn check_leases(model: &mut Model, found: &[i64], records: &[Record]) -> Result<
                 |r| matches!(&r.wanted, Mutation::Grant(id) | Mutation::Revoke(id) if id == lost),
             )
             .collect();
-        return Err(format!(
+        bail!(
             "lease {lost} is gone; before the round: {known}; in it: {requests:?}; all {must:?} {found:?}"
-        ));
+        );
     }
     if let Some(unexpected) = found
         .iter()
         .find(|id| !must.contains(id) && !may.contains(id))
     {
-        return Err(format!("lease {unexpected} was revoked or never granted"));
+        bail!("lease {unexpected} was revoked or never granted");
     }
     if let Some(pair) = model
         .pairs
         .values()
         .find(|pair| pair.op.lease != 0 && !found.contains(&pair.op.lease))
     {
-        return Err(format!("a key outlives its lease: {pair:?}"));
+        bail!("a key outlives its lease: {pair:?}");
     }
     model.leases = found;
     Ok(())
@@ -250,20 +243,18 @@ async fn check_hashes(
     client: &mut Client,
     compacted: i64,
     samples: &[Sample],
-) -> Result<usize, String> {
+) -> anyhow::Result<usize> {
     let mut compared = 0;
     for sample in samples
         .iter()
         .filter(|sample| sample.compacted.max(0) == compacted)
     {
-        let again = client
-            .hash(sample.revision)
-            .await
-            .map_err(|status| status.to_string())?;
+        let again = client.hash(sample.revision).await?;
         let (_, now_compacted, hash) = again;
-        if (now_compacted, hash) != (sample.compacted, sample.hash) {
-            return Err(format!("the hash was {sample:?}, now it is {again:?}"));
-        }
+        ensure!(
+            (now_compacted, hash) == (sample.compacted, sample.hash),
+            "the hash was {sample:?}, now it is {again:?}"
+        );
         compared += 1;
     }
     Ok(compared)

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{anyhow, bail, ensure};
 use parking_lot::Mutex;
 use proto::etcdserverpb as pb;
 use proto::mvccpb::Event;
@@ -47,7 +48,7 @@ pub(crate) struct Traces {
 
 /// The tasks of a running load.
 pub(crate) struct Load {
-    tasks: JoinSet<Result<(), String>>,
+    tasks: JoinSet<anyhow::Result<()>>,
     traces: Arc<Mutex<Traces>>,
     /// The newest revision that the watch has received.
     observed_to: watch::Receiver<i64>,
@@ -60,7 +61,7 @@ impl Load {
         round: u32,
         seed: u64,
         model: &Model,
-    ) -> Result<Load, String> {
+    ) -> anyhow::Result<Load> {
         let traces = Arc::new(Mutex::new(Traces::default()));
         let (observing, observed_to) = watch::channel(model.revision);
         let mut tasks = JoinSet::new();
@@ -91,15 +92,13 @@ impl Load {
     ///
     /// # Errors
     /// It took too long, or the server is gone.
-    pub(crate) async fn await_revisions(&mut self, revisions: i64) -> Result<(), String> {
+    pub(crate) async fn await_revisions(&mut self, revisions: i64) -> anyhow::Result<()> {
         let from = *self.observed_to.borrow();
         let seen = self.observed_to.wait_for(|at| *at >= from + revisions);
         match timeout(PROGRESS_LIMIT, seen).await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err("the watch ended".into()),
-            Err(_) => Err(format!(
-                "no {revisions} revisions within {PROGRESS_LIMIT:?}"
-            )),
+            Ok(Err(_)) => bail!("the watch ended"),
+            Err(_) => bail!("no {revisions} revisions within {PROGRESS_LIMIT:?}"),
         }
     }
 
@@ -107,22 +106,22 @@ impl Load {
     ///
     /// # Errors
     /// A task observed a consistency violation.
-    pub(crate) async fn end(mut self) -> Result<Traces, String> {
+    pub(crate) async fn end(mut self) -> anyhow::Result<Traces> {
         while let Some(task) = self.tasks.join_next().await {
-            task.map_err(|error| error.to_string())??;
+            task??;
         }
         Ok(std::mem::take(&mut *self.traces.lock()))
     }
 }
 
-async fn connect(url: &str) -> Result<Client, String> {
+async fn connect(url: &str) -> anyhow::Result<Client> {
     Client::connect(url)
         .await
-        .map_err(|error| format!("cannot connect: {error}"))
+        .map_err(|error| anyhow!("cannot connect: {error}"))
 }
 
-fn describe(status: Status) -> String {
-    format!("{:?}: {}", status.code(), status.message())
+fn describe(status: Status) -> anyhow::Error {
+    anyhow!("{:?}: {}", status.code(), status.message())
 }
 
 /// Whether a dying server may return this error. Any other fails the test, since every request is valid.
@@ -144,13 +143,13 @@ async fn observe(
     started: Started,
     traces: Arc<Mutex<Traces>>,
     observed_to: watch::Sender<i64>,
-) -> Result<(), String> {
+) -> anyhow::Result<()> {
     let Started::Watching(mut watching) = started else {
-        return Err("a watch from the next revision was reported as compacted".into());
+        bail!("a watch from the next revision was reported as compacted");
     };
     while let Ok(response) = watching.next().await {
         if response.canceled {
-            return Err(format!("the watch was cancelled: {response:?}"));
+            bail!("the watch was cancelled: {response:?}");
         }
         let last = response.events.last().and_then(|event| event.kv.as_ref());
         let Some(last) = last.map(|kv| kv.mod_revision) else {
@@ -172,7 +171,7 @@ struct Compactor {
 }
 
 impl Compactor {
-    async fn run(mut self) -> Result<(), String> {
+    async fn run(mut self) -> anyhow::Result<()> {
         loop {
             let result = match self.random.random_ratio(1, 2) {
                 true => self.compact().await,
@@ -267,7 +266,7 @@ impl Writer {
     }
 
     /// Writes until the server is gone.
-    async fn run(&mut self) -> Result<(), String> {
+    async fn run(&mut self) -> anyhow::Result<()> {
         loop {
             let flow = match self.random.random_range(0..100) {
                 0..50 => self.put().await,
@@ -290,7 +289,7 @@ impl Writer {
         wanted: Mutation,
         result: Result<T, Status>,
         done: impl FnOnce(&T) -> Option<i64>,
-    ) -> Result<ControlFlow<(), T>, String> {
+    ) -> anyhow::Result<ControlFlow<(), T>> {
         let outcome = match &result {
             Ok(response) => done(response).map(Outcome::Done),
             Err(_) => Some(Outcome::InDoubt),
@@ -341,7 +340,7 @@ impl Writer {
         }
     }
 
-    async fn put(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn put(&mut self) -> anyhow::Result<ControlFlow<()>> {
         let (key, lease) = (self.any_key(), self.any_lease());
         let op = self.op(lease, 0);
         let result = self.client.put(key.clone(), op.value(), lease).await;
@@ -359,7 +358,7 @@ impl Writer {
         Ok(ControlFlow::Continue(()))
     }
 
-    async fn delete(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn delete(&mut self) -> anyhow::Result<ControlFlow<()>> {
         let key = self.any_key();
         let op = self.op(0, 0);
         let result = self.client.delete(&key).await;
@@ -373,14 +372,15 @@ impl Writer {
             return Ok(ControlFlow::Break(()));
         };
         let existed = self.keys.remove(&key).is_some();
-        match (deleted == 1) == existed {
-            true => Ok(ControlFlow::Continue(())),
-            false => Err(format!("deleted {deleted} of {key}, existed: {existed}")),
-        }
+        ensure!(
+            (deleted == 1) == existed,
+            "deleted {deleted} of {key}, existed: {existed}"
+        );
+        Ok(ControlFlow::Continue(()))
     }
 
     /// Two puts and a delete, on condition that a key is unchanged.
-    async fn txn(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn txn(&mut self) -> anyhow::Result<ControlFlow<()>> {
         let mut keys = vec![self.any_key(), self.any_key(), self.any_key()];
         keys.dedup();
         keys.sort_unstable();
@@ -403,9 +403,7 @@ impl Writer {
         let ControlFlow::Continue((revision, held)) = self.note(wanted, result, done)? else {
             return Ok(ControlFlow::Break(()));
         };
-        if !held {
-            return Err(format!("{} is not as its only writer left it", keys[0]));
-        }
+        ensure!(held, "{} is not as its only writer left it", keys[0]);
         self.keys
             .extend(keys.into_iter().map(|key| (key, revision)));
         for key in &deletes {
@@ -415,7 +413,7 @@ impl Writer {
     }
 
     /// Increments the counter by compare-and-swap.
-    async fn count(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn count(&mut self) -> anyhow::Result<ControlFlow<()>> {
         let found = match self.client.get(COUNTER).await {
             Ok(found) => found,
             Err(status) if is_shutdown_error(&status) => return Ok(ControlFlow::Break(())),
@@ -439,23 +437,22 @@ impl Writer {
     }
 
     /// A read must see the last write.
-    async fn read_back(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn read_back(&mut self) -> anyhow::Result<ControlFlow<()>> {
         let key = self.any_key();
         let found = match self.client.get(&key).await {
             Ok(found) => found.map(|kv| kv.mod_revision),
             Err(status) if is_shutdown_error(&status) => return Ok(ControlFlow::Break(())),
             Err(status) => return Err(describe(status)),
         };
-        match found == self.keys.get(&key).copied() {
-            true => Ok(ControlFlow::Continue(())),
-            false => Err(format!(
-                "{key} was read at {found:?}, written at {:?}",
-                self.keys.get(&key)
-            )),
-        }
+        ensure!(
+            found == self.keys.get(&key).copied(),
+            "{key} was read at {found:?}, written at {:?}",
+            self.keys.get(&key)
+        );
+        Ok(ControlFlow::Continue(()))
     }
 
-    async fn grant(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn grant(&mut self) -> anyhow::Result<ControlFlow<()>> {
         if self.leases.len() >= LEASES_MAX {
             return Ok(ControlFlow::Continue(()));
         }
@@ -470,7 +467,7 @@ impl Writer {
         Ok(flow.map_continue(drop))
     }
 
-    async fn revoke(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn revoke(&mut self) -> anyhow::Result<ControlFlow<()>> {
         if self.leases.len() < 2 {
             return Ok(ControlFlow::Continue(()));
         }

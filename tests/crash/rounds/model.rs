@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::{Context as _, anyhow, bail, ensure};
 use proto::mvccpb::event::EventType;
 use proto::mvccpb::{Event, KeyValue};
 
@@ -52,26 +53,25 @@ impl Model {
     ///
     /// # Errors
     /// They are inconsistent with the current state.
-    pub(crate) fn apply(&mut self, revision: i64, changes: &[Change]) -> Result<(), String> {
-        if revision != self.revision + 1 {
-            return Err(format!("revision {revision} follows on {}", self.revision));
-        }
+    pub(crate) fn apply(&mut self, revision: i64, changes: &[Change]) -> anyhow::Result<()> {
+        ensure!(
+            revision == self.revision + 1,
+            "revision {revision} follows on {}",
+            self.revision
+        );
         for Change { key, put } in changes {
             let before = self.pairs.remove(key);
             let Some(op) = *put else {
                 match before {
                     Some(_) => continue,
                     None => {
-                        return Err(format!("revision {revision} deletes the missing key {key}"));
+                        bail!("revision {revision} deletes the missing key {key}");
                     }
                 }
             };
             let last = before.as_ref().map_or(0, |pair| pair.op.count);
             if op.count != 0 && op.count != last + 1 {
-                return Err(format!(
-                    "revision {revision} counts {last}, then {}",
-                    op.count
-                ));
+                bail!("revision {revision} counts {last}, then {}", op.count);
             }
             let pair = Pair {
                 op,
@@ -96,7 +96,7 @@ impl Model {
     ///
     /// # Errors
     /// The first difference.
-    pub(crate) fn check_pairs(&self, found: &[KeyValue]) -> Result<(), String> {
+    pub(crate) fn check_pairs(&self, found: &[KeyValue]) -> anyhow::Result<()> {
         for (kv, (key, pair)) in found.iter().zip(&self.pairs) {
             let seen = Pair {
                 op: Op::parse(&kv.value)?,
@@ -106,20 +106,19 @@ impl Model {
             };
             if kv.key != key.as_bytes() || seen != *pair || kv.lease != pair.op.lease {
                 let name = kv.key.escape_ascii();
-                return Err(format!(
+                bail!(
                     "{key} must be {pair:?}, found {name} as {seen:?} with lease {}",
                     kv.lease
-                ));
+                );
             }
         }
-        match found.len() == self.pairs.len() {
-            true => Ok(()),
-            false => Err(format!(
-                "{} keys instead of {}",
-                found.len(),
-                self.pairs.len()
-            )),
-        }
+        ensure!(
+            found.len() == self.pairs.len(),
+            "{} keys instead of {}",
+            found.len(),
+            self.pairs.len()
+        );
+        Ok(())
     }
 
     /// The keys that are attached to a lease, in order.
@@ -133,24 +132,21 @@ impl Model {
 ///
 /// # Errors
 /// A value is damaged, or the events are not in order.
-pub(crate) fn changes(events: &[Event]) -> Result<History, String> {
+pub(crate) fn changes(events: &[Event]) -> anyhow::Result<History> {
     let mut history = History::new();
     let mut last = 0;
     for event in events {
-        let kv = event.kv.as_ref().ok_or("an event without a pair")?;
+        let kv = event.kv.as_ref().context("an event without a pair")?;
         let key = String::from_utf8_lossy(&kv.key).into_owned();
         let put = match event.r#type() {
-            EventType::Put => Some(Op::parse(&kv.value).map_err(|text| format!("{key}: {text}"))?),
+            EventType::Put => Some(Op::parse(&kv.value).map_err(|text| anyhow!("{key}: {text}"))?),
             EventType::Delete => None,
         };
         if put.is_some_and(|op| op.lease != kv.lease) {
-            return Err(format!(
-                "{key} at {} has lease {}",
-                kv.mod_revision, kv.lease
-            ));
+            bail!("{key} at {} has lease {}", kv.mod_revision, kv.lease);
         }
         if kv.mod_revision < last {
-            return Err(format!("revision {} arrived after {last}", kv.mod_revision));
+            bail!("revision {} arrived after {last}", kv.mod_revision);
         }
         last = kv.mod_revision;
         history.entry(last).or_default().push(Change { key, put });

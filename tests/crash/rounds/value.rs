@@ -6,6 +6,8 @@
 
 use std::fmt;
 
+use anyhow::{anyhow, ensure};
+
 /// A write's identity, which determines its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Op {
@@ -49,16 +51,14 @@ impl Op {
     ///
     /// # Errors
     /// The value is not what any write put.
-    pub(crate) fn parse(value: &[u8]) -> Result<Op, String> {
+    pub(crate) fn parse(value: &[u8]) -> anyhow::Result<Op> {
         let at = value.iter().position(|byte| *byte == b':');
         let head = at.and_then(|at| std::str::from_utf8(&value[..at]).ok());
         let op = head.and_then(Op::parse_head);
         let op =
-            op.ok_or_else(|| format!("no value of ours: {:?}", value.escape_ascii().to_string()))?;
-        match op.value() == value {
-            true => Ok(op),
-            false => Err(format!("the value of {op} is damaged")),
-        }
+            op.ok_or_else(|| anyhow!("no value of ours: {:?}", value.escape_ascii().to_string()))?;
+        ensure!(op.value() == value, "the value of {op} is damaged");
+        Ok(op)
     }
 
     fn parse_head(head: &str) -> Option<Op> {

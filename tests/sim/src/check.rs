@@ -24,7 +24,7 @@ pub fn all(
     log: &Log,
     watching: &[WatchHistory],
     end: Option<Time>,
-) -> Result<Replayed, String> {
+) -> anyhow::Result<Replayed> {
     let replayed = replay(history, log)?;
     order(history, &replayed)?;
     watches(watching, &replayed, end.is_some())?;

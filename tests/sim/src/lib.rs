@@ -66,7 +66,7 @@ pub fn run(
     IS_QUIET.set(false);
     let text = match result {
         Ok(Ok(report)) => return Ok(report),
-        Ok(Err(text)) => text,
+        Ok(Err(violation)) => violation.to_string(),
         Err(panic) => {
             let text = panic
                 .downcast_ref::<String>()

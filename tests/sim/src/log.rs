@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::ensure;
 use bytes::Bytes;
 use proto::mvccpb::Event;
 use store::apply::Reply;
@@ -50,15 +51,14 @@ impl Log {
     ///
     /// # Errors
     /// Another member, or this one before a restart, applied something else at that index.
-    pub fn record(&mut self, member: u64, applied: Applied, at: Time) -> Result<(), String> {
+    pub fn record(&mut self, member: u64, applied: Applied, at: Time) -> anyhow::Result<()> {
         let index = applied.index;
         if let Some(known) = self.entries.get(&index) {
-            if known.applied != applied {
-                return Err(format!(
-                    "member {member:x} applied entry {index} differently:\n it did {applied:?}\n before {:?}",
-                    known.applied
-                ));
-            }
+            ensure!(
+                known.applied == applied,
+                "member {member:x} applied entry {index} differently:\n it did {applied:?}\n before {:?}",
+                known.applied
+            );
             return Ok(());
         }
         self.entries.insert(index, Entry { applied, at });
@@ -69,16 +69,15 @@ impl Log {
     ///
     /// # Errors
     /// Another member had a different state.
-    pub fn state(&mut self, member: u64, index: u64, digest: String) -> Result<(), String> {
+    pub fn state(&mut self, member: u64, index: u64, digest: String) -> anyhow::Result<()> {
         let (other, known) = self
             .states
             .entry(index)
             .or_insert_with(|| (member, digest.clone()));
-        if *known != digest {
-            return Err(format!(
-                "after entry {index} members {other:x} and {member:x} have different states:\n  {known}\n  {digest}"
-            ));
-        }
+        ensure!(
+            *known == digest,
+            "after entry {index} members {other:x} and {member:x} have different states:\n  {known}\n  {digest}"
+        );
         Ok(())
     }
 
@@ -86,11 +85,12 @@ impl Log {
     ///
     /// # Errors
     /// Another one led in that term.
-    pub fn leads(&mut self, member: u64, term: u64) -> Result<(), String> {
+    pub fn leads(&mut self, member: u64, term: u64) -> anyhow::Result<()> {
         let known = *self.leaders.entry(term).or_insert(member);
-        if known != member {
-            return Err(format!("both {known:x} and {member:x} lead in term {term}"));
-        }
+        ensure!(
+            known == member,
+            "both {known:x} and {member:x} lead in term {term}"
+        );
         Ok(())
     }
 

@@ -337,7 +337,7 @@ impl Member {
             if leader_status.is_leader {
                 env.log
                     .leads(self.id, leader_status.term)
-                    .map_err(Failure::Broken)?;
+                    .map_err(|error| Failure::Broken(error.to_string()))?;
             }
         }
         for (to, message) in actions.messages {

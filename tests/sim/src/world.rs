@@ -178,7 +178,7 @@ impl World {
     }
 
     /// Runs to the end and checks the result.
-    pub(crate) fn run(mut self) -> Result<Report, String> {
+    pub(crate) fn run(mut self) -> anyhow::Result<Report> {
         while !self.is_over && self.env.broken.is_none() {
             let Some(what) = self.env.agenda.take() else {
                 break;
@@ -198,7 +198,7 @@ impl World {
         let now = self.env.agenda.now();
         let mut report = self.report(&watching);
         let result = match self.env.broken.take() {
-            Some(text) => Err(text),
+            Some(text) => Err(anyhow::Error::msg(text)),
             None => check::all(&self.env.history, &self.env.log, &watching, Some(now))
                 .map(|replayed| report.expired = replayed.expired.len() as u64),
         };

@@ -121,7 +121,7 @@ impl Operation for Calls {
         Order::Greater
     }
 
-    fn check(&self, _number: u64, _reply: &Outline) -> Result<(), String> {
+    fn check(&self, _number: u64, _reply: &Outline) -> anyhow::Result<()> {
         Ok(())
     }
 }

@@ -143,7 +143,7 @@ impl Operation for Excess {
         Order::Greater
     }
 
-    fn check(&self, _number: u64, _reply: &Outline) -> Result<(), String> {
+    fn check(&self, _number: u64, _reply: &Outline) -> anyhow::Result<()> {
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use bytes::Bytes;
 use proto::etcdserverpb::{PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request};
 
@@ -48,7 +48,7 @@ impl Operation for Fill {
         Order::Greater
     }
 
-    fn check(&self, _number: u64, reply: &Outline) -> Result<(), String> {
+    fn check(&self, _number: u64, reply: &Outline) -> anyhow::Result<()> {
         succeeded(reply)
     }
 }
@@ -65,11 +65,12 @@ pub(super) fn put(key: Bytes, value: Bytes) -> RequestOp {
 }
 
 /// Checks `TxnResponse.succeeded`.
-pub(super) fn succeeded(reply: &Outline) -> Result<(), String> {
-    if reply.number(2) == 1 {
-        return Ok(());
-    }
-    Err("a transaction without conditions did not succeed".into())
+pub(super) fn succeeded(reply: &Outline) -> anyhow::Result<()> {
+    ensure!(
+        reply.number(2) == 1,
+        "a transaction without conditions did not succeed"
+    );
+    Ok(())
 }
 
 /// The store's revision now, by a linearizable read of a key that does not exist.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use anyhow::ensure;
 use bytes::Bytes;
 use clap::Args;
 use proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest};
@@ -102,11 +103,13 @@ impl Operation for Grants {
         Order::Any
     }
 
-    fn check(&self, number: u64, reply: &Outline) -> Result<(), String> {
-        if (reply.number(2), reply.number(3)) == (number + 1, TTL.cast_unsigned()) {
-            return Ok(());
-        }
-        Err(format!("lease {} was not granted as requested", number + 1))
+    fn check(&self, number: u64, reply: &Outline) -> anyhow::Result<()> {
+        ensure!(
+            (reply.number(2), reply.number(3)) == (number + 1, TTL.cast_unsigned()),
+            "lease {} was not granted as requested",
+            number + 1
+        );
+        Ok(())
     }
 }
 

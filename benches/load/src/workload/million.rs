@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use anyhow::ensure;
 use bytes::Bytes;
 use clap::Args;
 use proto::etcdserverpb::RangeRequest;
@@ -149,10 +150,11 @@ impl Operation for FirstTen {
         Order::NotLess
     }
 
-    fn check(&self, _number: u64, reply: &Outline) -> Result<(), String> {
-        if (reply.occurrences(2), reply.number(4)) == (10.min(self.keys), self.keys) {
-            return Ok(());
-        }
-        Err("not ten entries and the count of all".into())
+    fn check(&self, _number: u64, reply: &Outline) -> anyhow::Result<()> {
+        ensure!(
+            (reply.occurrences(2), reply.number(4)) == (10.min(self.keys), self.keys),
+            "not ten entries and the count of all"
+        );
+        Ok(())
     }
 }

@@ -53,7 +53,7 @@ impl Operation for Puts {
         Order::Greater
     }
 
-    fn check(&self, _number: u64, _reply: &Outline) -> Result<(), String> {
+    fn check(&self, _number: u64, _reply: &Outline) -> anyhow::Result<()> {
         Ok(())
     }
 }

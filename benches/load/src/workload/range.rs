@@ -1,5 +1,6 @@
 //! Range workload: gets of single keys, and ranges over all keys with a limit or as a count.
 
+use anyhow::ensure;
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use proto::etcdserverpb::RangeRequest;
@@ -109,7 +110,7 @@ impl Operation for Reads {
         }
     }
 
-    fn check(&self, _number: u64, reply: &Outline) -> Result<(), String> {
+    fn check(&self, _number: u64, reply: &Outline) -> anyhow::Result<()> {
         let count = if self.all() { self.keys.space() } else { 1 };
         let entries = match (self.count_only, self.limit) {
             (true, _) => 0,
@@ -117,11 +118,10 @@ impl Operation for Reads {
             (false, limit) => limit.min(count),
         };
         let (had, counted) = (reply.occurrences(2), reply.number(4));
-        if (had, counted) == (entries, count) {
-            return Ok(());
-        }
-        Err(format!(
+        ensure!(
+            (had, counted) == (entries, count),
             "{had} entries and count {counted} instead of {entries} and {count}"
-        ))
+        );
+        Ok(())
     }
 }

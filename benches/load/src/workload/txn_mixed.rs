@@ -1,5 +1,6 @@
 //! Mixed Txn workload: each transaction is one put, or one linearizable range over all keys with a limit.
 
+use anyhow::bail;
 use bytes::Bytes;
 use clap::Args;
 use proto::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, request_op::Request};
@@ -80,12 +81,12 @@ impl Operation for Mixed {
         }
     }
 
-    fn check(&self, number: u64, reply: &Outline) -> Result<(), String> {
+    fn check(&self, number: u64, reply: &Outline) -> anyhow::Result<()> {
         // A read's entries are nested in the response, so check them by its size.
         let entries = self.limit.min(self.keys.space()) as usize;
         let least = entries * self.keys.value(0).len();
         if !self.is_put(number) && reply.bytes < least {
-            return Err(format!("{} bytes for {entries} entries", reply.bytes));
+            bail!("{} bytes for {entries} entries", reply.bytes);
         }
         fill::succeeded(reply)
     }

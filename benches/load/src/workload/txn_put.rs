@@ -1,5 +1,6 @@
 //! Txn workload: transactions that consist of puts.
 
+use anyhow::ensure;
 use bytes::Bytes;
 use clap::Args;
 use proto::etcdserverpb::TxnRequest;
@@ -62,14 +63,13 @@ impl Operation for Transactions {
         Order::Greater
     }
 
-    fn check(&self, _number: u64, reply: &Outline) -> Result<(), String> {
-        if reply.occurrences(3) != self.puts {
-            return Err(format!(
-                "{} responses to {} puts",
-                reply.occurrences(3),
-                self.puts
-            ));
-        }
+    fn check(&self, _number: u64, reply: &Outline) -> anyhow::Result<()> {
+        ensure!(
+            reply.occurrences(3) == self.puts,
+            "{} responses to {} puts",
+            reply.occurrences(3),
+            self.puts
+        );
         fill::succeeded(reply)
     }
 }

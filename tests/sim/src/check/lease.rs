@@ -2,6 +2,8 @@
 //! request, and only a revocation may end the lease earlier. An ended lease cannot be renewed, and an unrenewed one
 //! eventually expires.
 
+use anyhow::{bail, ensure};
+
 use crate::history::{History, Op, Request, Response};
 use crate::timeline::{SECOND, Time};
 use store::apply::Reply;
@@ -16,7 +18,7 @@ const LATE_MAX: Time = 10 * SECOND;
 ///
 /// # Errors
 /// A description of the violation.
-pub fn leases(history: &History, replayed: &Replayed, end: Option<Time>) -> Result<(), String> {
+pub fn leases(history: &History, replayed: &Replayed, end: Option<Time>) -> anyhow::Result<()> {
     for op in &history.ops {
         let Some((returned, response)) = &op.returned else {
             continue;
@@ -29,15 +31,16 @@ pub fn leases(history: &History, replayed: &Replayed, end: Option<Time>) -> Resu
                 let gone = replayed.gone.get(id).is_some_and(|at| at <= returned);
                 let known = replayed.granted.get(id).is_some_and(|at| *at <= op.called);
                 if known && !gone {
-                    return Err(format!("a live lease was reported as not found: {op:?}"));
+                    bail!("a live lease was reported as not found: {op:?}");
                 }
             }
             (Request::KeepAlive(id), Response::Renewed(ttl)) => {
-                if !replayed.granted.contains_key(id) {
-                    return Err(format!("renewed a lease that was never granted: {op:?}"));
-                }
+                ensure!(
+                    replayed.granted.contains_key(id),
+                    "renewed a lease that was never granted: {op:?}"
+                );
                 if replayed.gone.get(id).is_some_and(|at| *at < op.called) {
-                    return Err(format!("renewed a lease that had ended: {op:?}"));
+                    bail!("renewed a lease that had ended: {op:?}");
                 }
                 promised(*id, *ttl, op, replayed, end)?;
             }
@@ -53,19 +56,17 @@ fn promised(
     op: &Op,
     replayed: &Replayed,
     end: Option<Time>,
-) -> Result<(), String> {
+) -> anyhow::Result<()> {
     let until = op.called + ttl as Time * SECOND;
     if let Some(at) = replayed.expired.get(&id)
         && *at < until
     {
-        return Err(format!(
-            "lease {id:x} ended at {at} µs, but was promised until {until} µs by {op:?}"
-        ));
+        bail!("lease {id:x} ended at {at} µs, but was promised until {until} µs by {op:?}");
     }
     // A change of leader may double its time.
     let late = until + ttl as Time * SECOND + LATE_MAX;
     if end.is_some_and(|end| end > late) && !replayed.gone.contains_key(&id) {
-        return Err(format!("lease {id:x} did not end by {late} µs: {op:?}"));
+        bail!("lease {id:x} did not end by {late} µs: {op:?}");
     }
     Ok(())
 }

@@ -10,6 +10,8 @@
 //! Since the order is known but for the freedom of reads, one pass over the history decides
 //! (n log n), where a search would be needed otherwise. What reads saw is compared with the model.
 
+use anyhow::bail;
+
 use crate::history::{History, Op, Rejection, Request, Response};
 use crate::timeline::Time;
 
@@ -19,7 +21,7 @@ use super::replay::Replayed;
 ///
 /// # Errors
 /// A description of the violation.
-pub fn order(history: &History, replayed: &Replayed) -> Result<(), String> {
+pub fn order(history: &History, replayed: &Replayed) -> anyhow::Result<()> {
     let mut moments: Vec<(Time, bool, &Op)> = Vec::with_capacity(2 * history.ops.len());
     for op in &history.ops {
         moments.push((op.called, true, op));
@@ -43,12 +45,12 @@ pub fn order(history: &History, replayed: &Replayed) -> Result<(), String> {
 }
 
 /// The earliest log position that an operation can have; 0 if it constrains no other.
-fn position_of(op: &Op, floor: u64, replayed: &Replayed) -> Result<u64, String> {
+fn position_of(op: &Op, floor: u64, replayed: &Replayed) -> anyhow::Result<u64> {
     if let Some(&index) = replayed.index_of_op.get(&op.id) {
         if index <= floor {
-            return Err(format!(
+            bail!(
                 "applied by entry {index} before it was requested, since entry {floor} was seen by then: {op:?}"
-            ));
+            );
         }
         return match &op.returned {
             Some((_, Response::Ordered(_))) => Ok(index),
@@ -67,18 +69,16 @@ fn position_of(op: &Op, floor: u64, replayed: &Replayed) -> Result<u64, String> 
                         .any(|(_, at, when)| *at > wanted && when <= returned);
                     return match is_justified {
                         true => Ok(0),
-                        false => Err(format!(
-                            "rejected as compacted without such a compaction: {op:?}"
-                        )),
+                        false => bail!("rejected as compacted without such a compaction: {op:?}"),
                     };
                 }
                 // The client was ahead of a lagging member.
                 Err(Rejection::Future) if request.serializable => return Ok(0),
-                Err(_) => return Err(format!("rejected without a reason: {op:?}")),
+                Err(_) => bail!("rejected without a reason: {op:?}"),
             };
             let expected = replayed.model.range(request, revision, -1);
             if response != &expected {
-                return Err(format!("should have read {expected:?}: {op:?}"));
+                bail!("should have read {expected:?}: {op:?}");
             }
             position_of_read(op, revision, request.serializable, floor, replayed)
         }
@@ -86,7 +86,7 @@ fn position_of(op: &Op, floor: u64, replayed: &Replayed) -> Result<u64, String> 
             let revision = response.header.as_ref().map_or(0, |header| header.revision);
             let expected = replayed.model.read(request, revision);
             if response != &expected {
-                return Err(format!("should have read {expected:?}: {op:?}"));
+                bail!("should have read {expected:?}: {op:?}");
             }
             let serializable = store::apply::is_serializable(request);
             position_of_read(op, revision, serializable, floor, replayed)
@@ -101,17 +101,17 @@ fn position_of_read(
     serializable: bool,
     floor: u64,
     replayed: &Replayed,
-) -> Result<u64, String> {
+) -> anyhow::Result<u64> {
     let Some((first, last)) = replayed.positions(revision) else {
-        return Err(format!("read a revision that never existed: {op:?}"));
+        bail!("read a revision that never existed: {op:?}");
     };
     if serializable {
         return Ok(0);
     }
     if last < floor {
-        return Err(format!(
+        bail!(
             "stale read: it saw nothing after entry {last}, but entry {floor} was seen before it was requested: {op:?}"
-        ));
+        );
     }
     Ok(first.max(floor))
 }

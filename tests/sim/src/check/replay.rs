@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{bail, ensure};
 use proto::mvccpb::{Event, KeyValue};
 use store::command::Command;
 
@@ -38,39 +39,37 @@ pub struct Replayed {
 ///
 /// # Errors
 /// A description of the violation.
-pub fn replay(history: &History, log: &Log) -> Result<Replayed, String> {
+pub fn replay(history: &History, log: &Log) -> anyhow::Result<Replayed> {
     let mut replayed = Replayed::default();
     for entry in log.entries() {
-        if entry.applied.index != replayed.last + 1 {
-            return Err(format!("no member applied entry {}", replayed.last + 1));
-        }
+        ensure!(
+            entry.applied.index == replayed.last + 1,
+            "no member applied entry {}",
+            replayed.last + 1
+        );
         replayed.last += 1;
         replayed.entry(history, entry)?;
     }
     replayed.check_responses(history)?;
     let orphans = replayed.model.orphans();
-    match orphans.is_empty() {
-        true => Ok(replayed),
-        false => Err(format!("keys outlived their lease: {orphans:?}")),
-    }
+    ensure!(orphans.is_empty(), "keys outlived their lease: {orphans:?}");
+    Ok(replayed)
 }
 
 impl Replayed {
-    fn entry(&mut self, history: &History, entry: &Entry) -> Result<(), String> {
+    fn entry(&mut self, history: &History, entry: &Entry) -> anyhow::Result<()> {
         let applied = &entry.applied;
         let index = applied.index;
         if applied.data.is_empty() {
             return Ok(());
         }
-        let (id, command) = Command::decode(&applied.data).map_err(|e| e.to_string())?;
+        let (id, command) = Command::decode(&applied.data)?;
         if let Some(op) = history.get(id) {
             if let Some(before) = self.index_of_op.insert(id, index) {
-                return Err(format!(
-                    "request {id} was applied twice, by entries {before} and {index}: {op:?}"
-                ));
+                bail!("request {id} was applied twice, by entries {before} and {index}: {op:?}");
             }
             if encoded(op).as_ref() != Some(&applied.data) {
-                return Err(format!("entry {index} does not match the request {op:?}"));
+                bail!("entry {index} does not match the request {op:?}");
             }
         }
         let expected = self.model.apply(&command, applied.term);
@@ -78,25 +77,28 @@ impl Replayed {
             && let Some((_, Response::Ordered(received))) = &op.returned
             && *received != expected.outcome
         {
-            return Err(format!(
+            bail!(
                 "entry {index} resulted in {:?}, but its client received {op:?}",
                 expected.outcome
-            ));
+            );
         }
         // The model has no membership. The log checks that members agree on it.
         let is_known = !matches!(command, Command::Membership(_));
         if is_known && Some(&expected.outcome) != applied.outcome.as_ref() {
-            return Err(format!(
+            bail!(
                 "entry {index} ({command:?}) resulted in {:?}, not in {:?}",
-                applied.outcome, expected.outcome
-            ));
+                applied.outcome,
+                expected.outcome
+            );
         }
         let events: Vec<Event> = applied.events.iter().map(without_previous).collect();
         if events != expected.events || applied.revision != self.model.revision {
-            return Err(format!(
+            bail!(
                 "entry {index} ({command:?}) made revision {} of {events:?}, not {} of {:?}",
-                applied.revision, self.model.revision, expected.events
-            ));
+                applied.revision,
+                self.model.revision,
+                expected.events
+            );
         }
         if !events.is_empty() {
             self.index_of_revision.insert(applied.revision, index);
@@ -120,17 +122,17 @@ impl Replayed {
         Ok(())
     }
 
-    fn check_responses(&self, history: &History) -> Result<(), String> {
+    fn check_responses(&self, history: &History) -> anyhow::Result<()> {
         for op in &history.ops {
             let Some((_, response)) = &op.returned else {
                 continue;
             };
             match (response, self.index_of_op.get(&op.id)) {
                 (Response::Refused, Some(index)) => {
-                    return Err(format!("rejected, but applied by entry {index}: {op:?}"));
+                    bail!("rejected, but applied by entry {index}: {op:?}");
                 }
                 (Response::Ordered(_), None) => {
-                    return Err(format!("an acknowledged request is lost: {op:?}"));
+                    bail!("an acknowledged request is lost: {op:?}");
                 }
                 _ => {}
             }

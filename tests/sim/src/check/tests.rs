@@ -82,12 +82,12 @@ impl Scenario {
         self.respond(id, Response::Range(response));
     }
 
-    fn verify(&self) -> Result<(), String> {
+    fn verify(&self) -> anyhow::Result<()> {
         all(&self.history, &self.log, &[], None).map(drop)
     }
 
     fn must_fail(&self, reason: &str) {
-        let error = self.verify().unwrap_err();
+        let error = self.verify().unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
     }
 }
@@ -308,7 +308,7 @@ fn watched() -> (Scenario, Vec<Vec<Event>>) {
     (scenario, events)
 }
 
-fn verify_watch(scenario: &Scenario, seen: Vec<Seen>, is_settled: bool) -> Result<(), String> {
+fn verify_watch(scenario: &Scenario, seen: Vec<Seen>, is_settled: bool) -> anyhow::Result<()> {
     let replayed = replay(&scenario.history, &scenario.log).unwrap();
     order(&scenario.history, &replayed).unwrap();
     watches(&watching(seen), &replayed, is_settled)

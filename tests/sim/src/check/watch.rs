@@ -1,6 +1,7 @@
 //! Watch guarantees: across disconnects, restarts and member changes, a client must receive exactly the events of its
 //! keys from its start revision, in order and in whole revisions.
 
+use anyhow::{anyhow, bail, ensure};
 use bytes::Bytes;
 use proto::mvccpb::Event;
 use proto::mvccpb::event::EventType;
@@ -52,20 +53,20 @@ pub fn watches(
     watching: &[WatchHistory],
     replayed: &Replayed,
     is_settled: bool,
-) -> Result<(), String> {
+) -> anyhow::Result<()> {
     watching.iter().enumerate().try_for_each(|(number, watch)| {
         check(watch, replayed, is_settled)
-            .map_err(|error| format!("watch {number} ({}): {error}", describe(watch)))
+            .map_err(|error| anyhow!("watch {number} ({}): {error}", describe(watch)))
     })
 }
 
-fn check(watch: &WatchHistory, replayed: &Replayed, is_settled: bool) -> Result<(), String> {
+fn check(watch: &WatchHistory, replayed: &Replayed, is_settled: bool) -> anyhow::Result<()> {
     let mut next = None;
     for (at, seen) in &watch.seen {
         match (seen, next) {
             (Seen::Begun(revision), None) => next = Some(revision + 1),
-            (Seen::Begun(_), Some(_)) => return Err("it began twice".into()),
-            (_, None) => return Err("it received an update before it began".into()),
+            (Seen::Begun(_), Some(_)) => bail!("it began twice"),
+            (_, None) => bail!("it received an update before it began"),
             (Seen::Events { revision, events }, Some(from)) => {
                 next = Some(check_events(watch, from, *revision, events, *at, replayed)?);
             }
@@ -79,9 +80,7 @@ fn check(watch: &WatchHistory, replayed: &Replayed, is_settled: bool) -> Result<
                     .iter()
                     .any(|(_, compacted, when)| compacted == revision && when <= at);
                 if !is_so || *revision <= from {
-                    return Err(format!(
-                        "it was ended at {from} by a compaction at {revision}"
-                    ));
+                    bail!("it was ended at {from} by a compaction at {revision}");
                 }
                 next = Some(*revision);
             }
@@ -101,24 +100,23 @@ fn check_events(
     events: &[Event],
     at: Time,
     replayed: &Replayed,
-) -> Result<i64, String> {
+) -> anyhow::Result<i64> {
     let last = events.iter().filter_map(|e| e.kv.as_ref()).next_back();
     let Some(last) = last.map(|kv| kv.mod_revision) else {
-        return Err("it received an empty response".into());
+        bail!("it received an empty response");
     };
     if last > revision {
-        return Err(format!("it received {last} at revision {revision}"));
+        bail!("it received {last} at revision {revision}");
     }
     let expected = wanted(watch, from, last, replayed);
     let plain: Vec<Event> = events.iter().map(without_previous).collect();
     let is_equal = plain.iter().eq(expected.iter().copied());
-    if !is_equal {
-        return Err(format!(
-            "from {from} on it received {:?} instead of {:?}",
-            plain.iter().map(brief).collect::<Vec<_>>(),
-            expected.iter().map(|e| brief(e)).collect::<Vec<_>>()
-        ));
-    }
+    ensure!(
+        is_equal,
+        "from {from} on it received {:?} instead of {:?}",
+        plain.iter().map(brief).collect::<Vec<_>>(),
+        expected.iter().map(|e| brief(e)).collect::<Vec<_>>()
+    );
     for event in events {
         previous(watch, event, at, replayed)?;
     }
@@ -130,7 +128,7 @@ fn previous(
     event: &Event,
     at: Time,
     replayed: &Replayed,
-) -> Result<(), String> {
+) -> anyhow::Result<()> {
     let expected = replayed.previous(event).filter(|_| watch.prev_kv);
     let made = event.kv.as_ref().map_or(0, |kv| kv.mod_revision);
     let may_be_gone = replayed
@@ -138,13 +136,12 @@ fn previous(
         .iter()
         .any(|(_, revision, when)| *revision >= made && *when <= at);
     let is_right = event.prev_kv.as_ref() == expected || (event.prev_kv.is_none() && may_be_gone);
-    match is_right {
-        true => Ok(()),
-        false => Err(format!(
-            "prev_kv of the event at {made} must be {expected:?}, not {:?}",
-            event.prev_kv
-        )),
-    }
+    ensure!(
+        is_right,
+        "prev_kv of the event at {made} must be {expected:?}, not {:?}",
+        event.prev_kv
+    );
+    Ok(())
 }
 
 fn nothing_missing(
@@ -152,15 +149,14 @@ fn nothing_missing(
     from: i64,
     to: i64,
     replayed: &Replayed,
-) -> Result<(), String> {
+) -> anyhow::Result<()> {
     let missing = wanted(watch, from, to, replayed);
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(format!(
-            "by revision {to} it had not received {:?}",
-            missing.iter().map(|e| brief(e)).collect::<Vec<_>>()
-        )),
-    }
+    ensure!(
+        missing.is_empty(),
+        "by revision {to} it had not received {:?}",
+        missing.iter().map(|e| brief(e)).collect::<Vec<_>>()
+    );
+    Ok(())
 }
 
 /// The events that concern a watch, from one revision to another.

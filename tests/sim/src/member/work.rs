@@ -185,7 +185,9 @@ impl Member {
                 events,
                 revision,
             };
-            env.log.record(id, record, now).map_err(Failure::Broken)?;
+            env.log
+                .record(id, record, now)
+                .map_err(|error| Failure::Broken(error.to_string()))?;
             if !published.is_empty() {
                 running.hub.publish(published);
             }
@@ -235,7 +237,7 @@ impl Member {
         let digest = format!("{hash:?}, {:?}", Meta::of(&state));
         env.log
             .state(self.id, state.applied.0, digest)
-            .map_err(Failure::Broken)
+            .map_err(|error| Failure::Broken(error.to_string()))
     }
 
     /// Completes a checkpoint.
