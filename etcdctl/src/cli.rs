@@ -112,7 +112,8 @@ fn unknown_command(session: &mut Session<'_>, word: &[u8]) -> Done {
     let shown = gocompat::quote::quote(word.as_bytes());
     writeln!(err, "Error: unknown command {shown} for \"etcdctl\"")?;
     let mut near: Vec<_> = command::ROOT.commands.iter().map(|c| c.name).collect();
-    near.retain(|name| name.starts_with(&word) || distance(&word, name) <= 2);
+    let lower = word.to_lowercase();
+    near.retain(|name| name.starts_with(&word) || strsim::levenshtein(&lower, name) <= 2);
     near.sort_unstable();
     if !near.is_empty() {
         writeln!(err, "\nDid you mean this?")?;
@@ -123,20 +124,4 @@ fn unknown_command(session: &mut Session<'_>, word: &[u8]) -> Done {
     }
     writeln!(err, "Run 'etcdctl --help' for usage.")?;
     Err(Failure::Silent(exit::ERROR))
-}
-
-/// Levenshtein distance, without regard to case.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.to_lowercase().chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.to_lowercase().chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, y) in b.iter().enumerate() {
-            let substitute = diagonal + usize::from(x != *y);
-            diagonal = row[j + 1];
-            row[j + 1] = substitute.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[b.len()]
 }

@@ -246,14 +246,8 @@ fn memory(name: &str) -> io::Result<u64> {
 
 /// CPU time of this process, including exited threads.
 fn cpu_time() -> io::Result<Duration> {
-    let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // The program name may contain any character; the numbers follow it.
-    let numbers = stat.rsplit(')').next().unwrap_or_default();
-    let ticks = numbers.split_whitespace().skip(11).take(2);
-    let ticks: u64 = ticks.filter_map(|ticks| ticks.parse::<u64>().ok()).sum();
-    Ok(Duration::from_secs_f64(
-        ticks as f64 / rustix::param::clock_ticks_per_second() as f64,
-    ))
+    let stat = osutil::process::Stat::read().ok_or(io::ErrorKind::NotFound)?;
+    Ok(stat.cpu)
 }
 
 fn write_frame(to: &mut impl Write, frame: &Bytes) -> io::Result<()> {

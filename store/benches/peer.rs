@@ -192,10 +192,6 @@ fn turns(
 
 /// CPU time of this process.
 fn cpu() -> io::Result<Duration> {
-    let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // User and system time, in 10 ms ticks, follow the name, which may contain spaces.
-    let fields = stat.rsplit(')').next().unwrap_or_default();
-    let ticks = fields.split_whitespace().skip(11).take(2);
-    let ticks: u64 = ticks.filter_map(|field| field.parse::<u64>().ok()).sum();
-    Ok(Duration::from_millis(ticks * 10))
+    let stat = osutil::process::Stat::read().ok_or(io::ErrorKind::NotFound)?;
+    Ok(stat.cpu)
 }

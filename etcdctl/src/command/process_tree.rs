@@ -7,6 +7,8 @@ use std::collections::HashMap;
 use std::fs;
 use std::time::Duration;
 
+use procfs::FromRead as _;
+use procfs::process::Stat;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Child;
 use tokio::time::{sleep, timeout};
@@ -96,7 +98,7 @@ impl ProcessTree {
 
     /// Whether the known processes are in the process group of this one.
     pub(super) fn is_in_own_group(&self) -> bool {
-        let group = |pid| Stat::read(pid).map(|stat| stat.group);
+        let group = |pid| running(pid).map(|stat| stat.pgrp);
         self.members
             .keys()
             .all(|pid| group(*pid) == group(own_pid()))
@@ -113,19 +115,19 @@ impl ProcessTree {
     /// Returns whether there were new ones.
     fn add_children(&mut self) -> bool {
         // The ID of a reaper that has died may be reused.
-        let is_own_child = |pid| Stat::read(pid).is_some_and(|stat| stat.parent == own_pid());
+        let is_own_child = |pid| running(pid).is_some_and(|stat| stat.ppid == own_pid());
         self.reapers
             .retain(|pid| *pid == own_pid() || is_own_child(*pid));
         let known = self.members.len();
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()) {
-            let Some(stat) = Stat::read(pid) else {
+            let Some(stat) = running(pid) else {
                 continue;
             };
-            let is_older = stat.parent == own_pid() && (stat.started, pid) <= self.after;
-            let is_adopted = self.reapers.contains(&stat.parent) && !is_older;
-            if is_adopted || self.members.contains_key(&stat.parent) {
-                self.members.insert(pid, Some(stat.started));
+            let is_older = stat.ppid == own_pid() && (stat.starttime, pid) <= self.after;
+            let is_adopted = self.reapers.contains(&stat.ppid) && !is_older;
+            if is_adopted || self.members.contains_key(&stat.ppid) {
+                self.members.insert(pid, Some(stat.starttime));
             }
         }
         self.members.len() > known
@@ -136,30 +138,10 @@ impl ProcessTree {
     }
 }
 
-/// Fields of `/proc/<pid>/stat`.
-struct Stat {
-    parent: i32,
-    group: i32,
-    started: u64,
-}
-
-impl Stat {
-    /// `None` for a process that has exited.
-    fn read(pid: i32) -> Option<Self> {
-        let bytes = fs::read(format!("/proc/{pid}/stat")).ok()?;
-        let text = String::from_utf8_lossy(&bytes);
-        // The command's name may contain anything. The fields after it begin with the third.
-        let fields: Vec<&str> = text.rsplit_once(") ")?.1.split(' ').collect();
-        let (state, threads) = (*fields.first()?, *fields.get(17)?);
-        if state == "Z" && threads == "1" {
-            return None;
-        }
-        Some(Self {
-            parent: fields.get(1)?.parse().ok()?,
-            group: fields.get(2)?.parse().ok()?,
-            started: fields.get(19)?.parse().ok()?,
-        })
-    }
+/// `None` for a process that has exited. A zombie with other threads has not.
+fn running(pid: i32) -> Option<Stat> {
+    let stat = Stat::from_file(format!("/proc/{pid}/stat")).ok()?;
+    (stat.state != 'Z' || stat.num_threads != 1).then_some(stat)
 }
 
 fn own_pid() -> i32 {
@@ -167,5 +149,5 @@ fn own_pid() -> i32 {
 }
 
 fn started(pid: i32) -> Option<u64> {
-    Stat::read(pid).map(|stat| stat.started)
+    running(pid).map(|stat| stat.starttime)
 }

@@ -52,6 +52,7 @@ pub(super) fn hangup(runtime: &Runtime) -> io::Result<Option<Signal>> {
 
 /// The signals that this process ignores; bit 0 is signal 1.
 pub(super) fn ignored_mask() -> io::Result<u64> {
+    // procfs rejects the whole file if the name is not UTF-8 or a field is missing, as under gVisor.
     let status = fs::read("/proc/self/status")?;
     let status = String::from_utf8_lossy(&status);
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

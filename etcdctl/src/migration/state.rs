@@ -17,6 +17,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use osutil::fs::Durability;
 use serde::{Deserialize, Serialize};
 
 use super::error::{Error, Result};
@@ -195,8 +196,12 @@ impl Directory<'_> {
 
     /// Leaves a line for the other commands. A migration does not depend on it, so errors are ignored.
     pub(super) fn set_report(self, line: &str) {
-        let part = self.path("report.part");
-        let _ = fs::write(&part, line).and_then(|()| fs::rename(&part, self.path(REPORT)));
+        let _ = osutil::fs::replace(
+            &self.path(REPORT),
+            line.as_bytes(),
+            0o600,
+            Durability::Cached,
+        );
     }
 
     pub(super) fn remove_spool(self) -> Result<()> {

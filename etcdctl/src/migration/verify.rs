@@ -91,13 +91,7 @@ async fn hash_keys(cluster: &mut Cluster, revision: i64) -> Result<String> {
         }
         match page.kvs.last() {
             Some(last) if page.more => from = successor(&last.key),
-            _ => {
-                return Ok(hash
-                    .finalize()
-                    .iter()
-                    .map(|byte| format!("{byte:02x}"))
-                    .collect());
-            }
+            _ => return Ok(format!("{:x}", hash.finalize())),
         }
     }
 }

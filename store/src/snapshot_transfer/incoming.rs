@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use prost::Message;
 
 use super::checksum::TransferChecksum;
@@ -260,7 +261,10 @@ impl Incoming {
             return Err(mismatch("records", ours, theirs));
         }
         if end.hash != self.checksum.hash[..] {
-            let (ours, theirs) = (hex(&self.checksum.hash), hex(&end.hash));
+            let (ours, theirs) = (
+                HEXLOWER.encode(&self.checksum.hash),
+                HEXLOWER.encode(&end.hash),
+            );
             return Err(mismatch("hash", ours, theirs));
         }
         let meta = Meta::decode(end.meta.clone())
@@ -313,8 +317,4 @@ fn at(number: u64) -> impl FnOnce(PieceImportError) -> Error {
         PieceImportError::Refused(what) => Error::Frame { number, what },
         PieceImportError::Store(error) => Error::Store(error),
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
