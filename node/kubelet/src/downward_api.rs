@@ -61,6 +61,11 @@ fn map(map: Option<&BTreeMap<String, String>>) -> String {
     text
 }
 
+/// A `resourceFieldRef` names neither a limit nor a request.
+#[derive(Debug, thiserror::Error)]
+#[error("unsupported container resource : {0}")]
+pub struct UnsupportedResource(String);
+
 /// Resolves a `resourceFieldRef`, in units of its divisor, rounded up. An unset limit defaults to the node's
 /// allocatable.
 ///
@@ -71,9 +76,9 @@ pub fn resource(
     selector: &ResourceFieldSelector,
     container: &Container,
     allocatable: &List,
-) -> Result<String, String> {
+) -> Result<String, UnsupportedResource> {
     let resources = container.resources.clone().unwrap_or_default();
-    let unsupported = || format!("unsupported container resource : {}", selector.resource);
+    let unsupported = || UnsupportedResource(selector.resource.clone());
     let (kind, name) = selector.resource.split_once('.').ok_or_else(unsupported)?;
     let value = match kind {
         "limits" => {

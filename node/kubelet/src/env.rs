@@ -153,7 +153,7 @@ fn resolve_value_from(
         let defaults = downward_api::default_limits(pod, sources.allocatable);
         return downward_api::resource(selector, container, &defaults)
             .map(|it| Some(it.into_bytes()))
-            .map_err(fail);
+            .map_err(|error| fail(error.to_string()));
     }
     if let Some(from) = &source.config_map_key_ref {
         let map = config_map(sources.values, &from.name, from.optional)?;

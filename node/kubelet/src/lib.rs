@@ -69,8 +69,7 @@ pub mod settings;
 pub mod thresholds;
 pub mod worker_state;
 
-pub use base::hooks::Hooks;
-pub use base::hooks::OversizedVolume;
+pub use base::hooks::{HookError, Hooks, OversizedVolume};
 pub use loops::clean::{clear, clear_own};
 pub use pod_workers::workers::shutdown::Shutdown;
 pub use serve::{Error, serve};

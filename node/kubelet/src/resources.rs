@@ -235,11 +235,17 @@ fn total(pod: &Pod, field: Field) -> BTreeMap<String, i64> {
         .collect()
 }
 
+/// Why an emptyDir's medium has no page size.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MediumError {
+    #[error("medium {0} matches no huge page size that the pod requests")]
+    NotRequested(String),
+    #[error("medium {0} needs a size, because the pod requests several")]
+    Ambiguous(String),
+}
+
 /// The page size in bytes of an emptyDir whose medium is `HugePages` or `HugePages-<size>`.
-///
-/// # Errors
-/// The pod does not request pages of that size, or the medium leaves a choice between several.
-pub(crate) fn huge_page_size(pod: &Pod, medium: &str) -> Result<i64, String> {
+pub(crate) fn huge_page_size(pod: &Pod, medium: &str) -> Result<i64, MediumError> {
     let size = |text: &str| Amount::parse(text).ok().map(|size| size.value());
     let requested = requests(pod).into_keys();
     let mut sizes: Vec<i64> = requested
@@ -251,12 +257,8 @@ pub(crate) fn huge_page_size(pod: &Pod, medium: &str) -> Result<i64, String> {
     }
     match sizes[..] {
         [size] => Ok(size),
-        [] => Err(format!(
-            "medium {medium} matches no huge page size that the pod requests"
-        )),
-        _ => Err(format!(
-            "medium {medium} needs a size, because the pod requests several"
-        )),
+        [] => Err(MediumError::NotRequested(medium.to_owned())),
+        _ => Err(MediumError::Ambiguous(medium.to_owned())),
     }
 }
 

@@ -13,6 +13,7 @@
 //! [external] ones are set up once per mount.
 
 mod default_paths;
+mod error;
 mod external;
 mod host_path;
 mod local;
@@ -26,10 +27,9 @@ mod program;
 mod sub_path;
 pub mod writer;
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Volume};
@@ -39,14 +39,14 @@ pub use local::pods_with_mount;
 pub(crate) use mount::tests::in_mount_namespace;
 
 use crate::base::budget::Budget;
-use crate::host::fs_group::{self, FsGroup};
+use crate::host::fs_group;
 pub use crate::host::pod_dir::{
     VolumeLocation, VolumeLocations, path as pod_folder, remove, unmount_below,
 };
 use crate::pod::PodExt;
 use crate::resources;
 pub use crate::state::pod_files::disk_usage::disk_usage;
-use crate::steps::pod_certificates::PodCertificates;
+use error::Error;
 use payload::{Certificates, Payload, Sources};
 
 /// The annotation of a PV on which no pod starts. It would take the empty directory for a new volume.
@@ -61,42 +61,7 @@ pub struct Unmounted {
     pub message: String,
 }
 
-/// Sets up or refreshes all volumes of a pod. `claims` has the host paths of PVCs, by volume name.
-///
-/// # Errors
-///
-/// The first volume that fails.
-pub fn prepare(
-    pod_dir: &Path,
-    sources: &Sources<'_>,
-    claims: &BTreeMap<String, Result<PathBuf, String>>,
-    now: Timestamp,
-) -> Result<VolumeLocations, Unmounted> {
-    let issued = &PodCertificates::default();
-    let none = Certificates {
-        bundles: &[],
-        issued,
-    };
-    let mut locations = VolumeLocations::new();
-    for (name, claim) in claims {
-        let path = claim.clone().map_err(|cause| unmounted(name, &cause))?;
-        let applied = FsGroup::of(sources.pod).map_or(Ok(()), |group| group.apply(&path));
-        applied.map_err(|error| unmounted(name, &text(error)))?;
-        locations.insert(name.clone(), VolumeLocation::Path(path));
-    }
-    let budget = &mut Budget::for_files();
-    for volume in sources.pod.spec().volumes.iter().flatten() {
-        if locations.contains_key(&volume.name) {
-            continue;
-        }
-        let location = set_up_volume(pod_dir, volume, sources, none, budget, now)
-            .map_err(|cause| unmounted(&volume.name, &cause))?;
-        locations.insert(volume.name.clone(), location);
-    }
-    Ok(locations)
-}
-
-fn unmounted(volume: &str, cause: &str) -> Unmounted {
+fn unmounted(volume: &str, cause: &Error) -> Unmounted {
     Unmounted {
         volume: volume.to_owned(),
         message: format!("MountVolume.SetUp failed for volume {volume:?} : {cause}"),
@@ -110,7 +75,7 @@ fn set_up_volume(
     certificates: Certificates<'_>,
     budget: &mut Budget,
     now: Timestamp,
-) -> Result<VolumeLocation, String> {
+) -> Result<VolumeLocation, Error> {
     let context = sources.pod.spec().security_context.as_ref();
     let group = context.and_then(|context| context.fs_group);
     let group = group.and_then(|group| u32::try_from(group).ok());
@@ -123,30 +88,30 @@ fn set_up_volume(
             source.reference.clone().unwrap_or_default(),
         ));
     }
-    let kind = kind(volume).ok_or("volume type is not supported")?;
+    let kind = kind(volume).ok_or(Error::UnsupportedVolume)?;
     let path = pod_dir.join("volumes").join(kind).join(&volume.name);
     let is_new = !path.exists();
-    fs::create_dir_all(&path).map_err(text)?;
+    fs::create_dir_all(&path)?;
     if let Some(source) = &volume.empty_dir {
         // After a reboot only the mount point of a tmpfs volume is left.
         let has_medium = source.medium.as_ref().is_some_and(|it| !it.is_empty());
-        let is_new = is_new || (has_medium && !sys::fs::is_mount_point(&path).map_err(text)?);
+        let is_new = is_new || (has_medium && !sys::fs::is_mount_point(&path)?);
         empty_dir(&path, source, sources, is_new)?;
         if let Some(group) = group.filter(|_| is_new) {
-            fs_group::give(&path, group).map_err(text)?;
+            fs_group::give(&path, group)?;
         }
         return Ok(VolumeLocation::Path(path));
     }
-    let mut files: Payload = payload::limited(volume, sources, budget)?.unwrap_or_default();
+    let mut files: Payload = payload::payload(volume, sources, budget)?.unwrap_or_default();
     files.extend(certificates.files(volume, sources, budget)?);
     let mut mode = ON_DISK;
     if kind != CONFIG_MAP {
         mode = IN_MEMORY;
         // Secrets stay in a tmpfs.
-        mount::memory(&path, None).map_err(text)?;
+        mount::memory(&path, None)?;
     }
-    fs_group::set_directory(&path, mode, group).map_err(text)?;
-    writer::write(&path, &files, group, now).map_err(text)?;
+    fs_group::set_directory(&path, mode, group)?;
+    writer::write(&path, &files, group, now)?;
     Ok(VolumeLocation::Path(path))
 }
 
@@ -188,16 +153,12 @@ fn kind(volume: &Volume) -> Option<&'static str> {
     })
 }
 
-fn text(error: std::io::Error) -> String {
-    error.to_string()
-}
-
 fn empty_dir(
     path: &Path,
     source: &EmptyDirVolumeSource,
     sources: &Sources<'_>,
     is_new: bool,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     match source.medium.as_deref().unwrap_or_default() {
         "" => {}
         "Memory" => {
@@ -209,13 +170,13 @@ fn empty_dir(
             let pod = resources::limits(sources.pod).get("memory").copied();
             let node = resources::whole(Some(sources.allocatable), "memory");
             let size = [own, pod, node].into_iter().flatten().min();
-            mount::memory(path, size).map_err(text)?;
+            mount::memory(path, size)?;
         }
         medium if medium.starts_with("HugePages") => {
             let page_size = resources::huge_page_size(sources.pod, medium)?;
-            mount::huge_pages(path, page_size).map_err(text)?;
+            mount::huge_pages(path, page_size)?;
         }
-        other => return Err(format!("unsupported medium {other:?}")),
+        other => return Err(Error::Invalid(format!("unsupported medium {other:?}"))),
     }
     if is_new {
         let mode = source.mode.and_then(|mode| u32::try_from(mode).ok());
@@ -224,7 +185,7 @@ fn empty_dir(
             _ => ON_DISK,
         };
         let mode = fs::Permissions::from_mode(mode.unwrap_or(default));
-        fs::set_permissions(path, mode).map_err(text)?;
+        fs::set_permissions(path, mode)?;
     }
     Ok(())
 }

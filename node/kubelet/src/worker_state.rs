@@ -58,6 +58,11 @@ impl Failure {
             message: message.into(),
         }
     }
+
+    /// The failure to build a container's config.
+    pub(crate) fn of_config(cause: impl std::fmt::Display) -> Self {
+        Self::new("CreateContainerConfigError", cause.to_string())
+    }
 }
 
 /// A container's probe results; each is `None` until a threshold is reached.

@@ -9,11 +9,14 @@ use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 
 use crate::pods::{Pods, VolumeUsage};
 
+/// Why a hook has failed. The kubelet only reports it.
+pub type HookError = Box<dyn std::error::Error + Send + Sync>;
+
 /// Steps in a pod's start. An error becomes an Event of the pod, and the step is retried.
 #[async_trait]
 pub trait Hooks: Send + Sync + 'static {
     /// Runs before the first container of a sandbox starts. Not called for static pods and pods on the host's network.
-    async fn prepare_network(&self, _pod: &Pod, _ips: &[String]) -> Result<(), String> {
+    async fn prepare_network(&self, _pod: &Pod, _ips: &[String]) -> Result<(), HookError> {
         Ok(())
     }
 
@@ -22,7 +25,7 @@ pub trait Hooks: Send + Sync + 'static {
         &self,
         _pod: &Pod,
         _volume: &PersistentVolume,
-    ) -> Result<Option<PathBuf>, String> {
+    ) -> Result<Option<PathBuf>, HookError> {
         Ok(None)
     }
 
@@ -32,7 +35,7 @@ pub trait Hooks: Send + Sync + 'static {
     }
 
     /// Runs before an authorized request to the kubelet's API is handled. An error is the reason for refusing it.
-    async fn check_request(&self, _headers: &http::HeaderMap) -> Result<(), String> {
+    async fn check_request(&self, _headers: &http::HeaderMap) -> Result<(), HookError> {
         Ok(())
     }
 

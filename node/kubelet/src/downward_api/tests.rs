@@ -77,5 +77,5 @@ fn resources_of_a_container() {
         );
     }
     let error = resolve("a", json!({ "resource": "cpu" })).unwrap_err();
-    assert_eq!(error, "unsupported container resource : cpu");
+    assert_eq!(error.to_string(), "unsupported container resource : cpu");
 }

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kube::client::Body;
-use kube::config::Kubeconfig;
+use kube::config::{Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 use reconcile::Backoff;
 use reconcile::client::REQUEST_TIMEOUT;
@@ -46,6 +46,15 @@ pub(crate) struct Sources {
     pub(crate) rotates: bool,
 }
 
+/// Why the kubelet has no credentials.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{}: {}", .0.display(), .1)]
+    Kubeconfig(PathBuf, Failure),
+    #[error("{0}; and --bootstrap-kubeconfig {1}")]
+    Neither(Box<Error>, Box<Error>),
+}
+
 /// A client with the current credentials.
 #[derive(Clone)]
 struct Connection {
@@ -57,16 +66,16 @@ struct Connection {
 
 /// Returns the kubelet's client, and spawns the task that obtains or renews its certificate if one is needed. Call it
 /// once in a process.
-pub(crate) async fn connect(sources: Sources) -> Result<Client, String> {
+pub(crate) async fn connect(sources: Sources) -> Result<Client, Error> {
     let (own, certificate) = match (sources.load_own().await, &sources.bootstrap) {
         (Ok((own, certificate)), _) => (Some(own), certificate),
         (Err(error), None) => return Err(error),
         (Err(error), Some(bootstrap)) => {
-            read(bootstrap)
-                .await
-                .map_err(|also| format!("{error}; and --bootstrap-kubeconfig {also}"))?;
+            if let Err(also) = read(bootstrap).await {
+                return Err(Error::Neither(Box::new(error), Box::new(also)));
+            }
             tracing::info!(
-                cause = error,
+                cause = %error,
                 "requesting a client certificate with the bootstrap kubeconfig"
             );
             (None, None)
@@ -89,9 +98,9 @@ pub(crate) async fn connect(sources: Sources) -> Result<Client, String> {
 
 impl Sources {
     /// Connects with `--kubeconfig`, or with a newer certificate from an earlier rotation.
-    async fn load_own(&self) -> Result<(Connection, Option<Certificate>), String> {
+    async fn load_own(&self) -> Result<(Connection, Option<Certificate>), Error> {
         let (_, config) = read(&self.kubeconfig).await?;
-        let failed = |error: Failure| format!("{}: {error}", self.kubeconfig.display());
+        let failed = |error: Failure| Error::Kubeconfig(self.kubeconfig.clone(), error);
         let mut certificate = Certificate::of_kubeconfig(&config.auth_info).ok();
         if self.rotates {
             match (
@@ -219,8 +228,8 @@ impl Connection {
     }
 }
 
-async fn read(path: &Path) -> Result<(Kubeconfig, Config), String> {
-    let failed = |error| format!("{}: {error}", path.display());
+async fn read(path: &Path) -> Result<(Kubeconfig, Config), Error> {
+    let failed = |error: KubeconfigError| Error::Kubeconfig(path.to_owned(), Box::new(error));
     // Relative paths in the file are resolved against its directory, and may be copied to another file.
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let file = reconcile::client::read_kubeconfig(&absolute).map_err(failed)?;

@@ -106,7 +106,7 @@ async fn register(
             Ok(accepted) => csi::register(shared, driver.insert(Arc::new(accepted)))
                 .await
                 .map(|()| None),
-            Err(message) => Err(Error::Invalid(message)),
+            Err(error) => Err(error),
         },
         "DRAPlugin" => Plugin::new(path, &info)
             .map(Some)

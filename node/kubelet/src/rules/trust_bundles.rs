@@ -6,19 +6,30 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::selector::LabelSelector;
+use api::selector::{LabelSelector, SelectorError};
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::ClusterTrustBundleProjection;
 use kube::ResourceExt as _;
 use x509_parser::pem::Pem;
 
+/// Why a projection has no content.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error(transparent)]
+    Selector(#[from] SelectorError),
+    #[error("clustertrustbundle {0:?} not found")]
+    NotFound(String),
+    #[error("combination of signerName and labelSelector matched zero ClusterTrustBundles")]
+    NoMatch,
+}
+
 /// The content of a projection's file: each selected certificate once, in a stable order.
 pub(crate) fn project(
     source: &ClusterTrustBundleProjection,
     all: &[Arc<ClusterTrustBundle>],
-) -> Result<String, String> {
+) -> Result<String, Error> {
     let selector = serde_json::to_value(&source.label_selector).unwrap_or_default();
-    let selector = LabelSelector::from_object(&selector).map_err(|error| error.to_string())?;
+    let selector = LabelSelector::from_object(&selector)?;
     let is_selected = |bundle: &&Arc<ClusterTrustBundle>| match &source.name {
         Some(name) => bundle.metadata.name.as_ref() == Some(name),
         None => {
@@ -28,11 +39,7 @@ pub(crate) fn project(
     };
     let mut selected = all.iter().filter(is_selected).peekable();
     if selected.peek().is_none() && source.optional != Some(true) {
-        return Err(match &source.name {
-            Some(name) => format!("clustertrustbundle {name:?} not found"),
-            None => "combination of signerName and labelSelector matched zero ClusterTrustBundles"
-                .to_owned(),
-        });
+        return Err(source.name.clone().map_or(Error::NoMatch, Error::NotFound));
     }
     let certificates: BTreeSet<Vec<u8>> = selected
         .flat_map(|bundle| {

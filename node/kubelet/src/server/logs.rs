@@ -47,7 +47,7 @@ pub(super) async fn handle(
         return Err(Reply::missing(text));
     }
     let status = statuses(&found).find(|status| status.name == *container);
-    let id = instance::container(pod, container, status, options.previous).map_err(Reply::bad)?;
+    let id = instance::container(pod, container, status, options.previous)?;
     let request = ContainerStatusRequest {
         container_id: bare(&id).to_owned(),
         verbose: false,

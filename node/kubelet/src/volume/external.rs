@@ -10,10 +10,10 @@ use reconcile::decode::Lenient;
 use reconcile::events::EventType;
 use tokio::sync::Notify;
 
-use super::host_path;
 use super::local::expand::{self, Expandable, Expander};
 use super::local::{self, LocalVolume};
 use super::nfs::NfsVolume;
+use super::{Error, host_path};
 use crate::host::fs_group::FsGroup;
 use crate::pod::PodExt;
 use crate::pods::MountedClaim;
@@ -23,8 +23,6 @@ use crate::steps::csi::{self, Mounter, Spec};
 
 /// The annotation of a PersistentVolume with a supplemental group for its pods.
 const GROUP: &str = "pv.beta.kubernetes.io/gid";
-/// The two would share a mount point.
-const NAME_CONFLICT: &str = "an inline volume has the name of a PersistentVolume of this pod";
 
 /// The state of a pod's external volumes, by the names of its volumes.
 #[derive(Default)]
@@ -67,7 +65,7 @@ impl ExternalVolumes {
         volume: &Volume,
         fs_group: Option<FsGroup>,
         wake: &Arc<Notify>,
-    ) -> Result<Option<PathBuf>, String> {
+    ) -> Result<Option<PathBuf>, Error> {
         let name = &volume.name;
         let source = match (
             self.resolved.get(name).filter(|it| !it.is_lost()),
@@ -84,7 +82,7 @@ impl ExternalVolumes {
                     is_read_only: false,
                 };
                 let pod_dir = super::pod_folder(&shared.settings.root_dir, pod.uid());
-                Source::Mounted(volume.set_up(&pod_dir).await.map_err(|it| it.to_string())?)
+                Source::Mounted(volume.set_up(&pod_dir).await?)
             }
             (None, None, None) => {
                 let claim = claim_name(pod, volume).unwrap_or_default();
@@ -102,7 +100,7 @@ impl ExternalVolumes {
         let start = || Mounter::start(shared, pod, Spec::clone(&spec), fs_group, wake);
         let mounter = self.mounters.entry(spec.name.clone()).or_insert_with(start);
         if mounter.spec != *spec {
-            return Err(NAME_CONFLICT.to_owned());
+            return Err(Error::NameConflict);
         }
         Ok(mounter.sync())
     }
@@ -156,6 +154,7 @@ pub(super) fn mounted_claim(pod: &Pod, volume: &Volume, path: &Path) -> Option<M
     })
 }
 
+/// Follows the claim `name` to its PersistentVolume, and mounts that unless it belongs to a driver.
 async fn resolve(
     shared: &Arc<Shared>,
     pod: &Arc<Pod>,
@@ -163,42 +162,17 @@ async fn resolve(
     name: &str,
     fs_group: Option<FsGroup>,
     state: &mut ExternalVolumes,
-) -> Result<Source, String> {
-    let (client, namespace) = (&shared.client, pod.namespace());
-    let claims: Api<Lenient<PersistentVolumeClaim>> = Api::namespaced(client.clone(), namespace);
-    let claim = claims.get(name).await;
-    let Lenient(claim) =
-        claim.map_err(|error| format!("error getting PVC {namespace}/{name}: {error}"))?;
-    let mut owners = claim.metadata.owner_references.iter().flatten();
-    if volume.ephemeral.is_some() && !owners.any(|it| it.uid == pod.uid()) {
-        return Err(format!(
-            "PVC {namespace}/{name} was not created for pod {namespace}/{} (pod is not owner)",
-            pod.name()
-        ));
-    }
-    let unbound = || format!("PVC {namespace}/{name} is not bound");
-    let bound = claim.spec.and_then(|spec| spec.volume_name);
-    let bound = bound.filter(|it| !it.is_empty()).ok_or_else(unbound)?;
-    let volumes: Api<Lenient<PersistentVolume>> = Api::all(client.clone());
-    let found = volumes.get(&bound).await;
-    let found = found.map_err(|error| format!("error getting PV {bound}: {error}"))?;
-    let spec = found.0.spec.clone().unwrap_or_default();
-    // Any user can write a volume's name into a PVC.
-    if spec.claim_ref.as_ref().and_then(|it| it.uid.as_ref()) != claim.metadata.uid.as_ref() {
-        return Err(unbound());
-    }
-    let annotations = found.0.metadata.annotations.as_ref();
-    if annotations.is_some_and(|it| it.contains_key(super::AWAITS_RESTORE)) {
-        return Err(format!(
-            "PV {bound} waits for its restore from a backup: see `pintle status`, or remove its annotation {}",
-            super::AWAITS_RESTORE
-        ));
-    }
+) -> Result<Source, Error> {
+    let found = bound_volume(shared, pod, volume, name).await?;
+    let bound = found.metadata.name.clone().unwrap_or_default();
+    let spec = found.spec.clone().unwrap_or_default();
+    let annotations = found.metadata.annotations.as_ref();
     state
         .groups
         .extend(annotations.and_then(|it| it.get(GROUP)?.parse::<i64>().ok()));
     let is_block = spec.volume_mode.as_deref() == Some("Block");
     check_mode(pod, &volume.name, is_block)?;
+    // Volumes with the same claim share one mount, which is writable if any of them is.
     let volumes = pod.spec().volumes.iter().flatten();
     let mut same = volumes.filter(|other| claim_name(pod, other).as_deref() == Some(name));
     let is_read_only = same.all(is_read_only);
@@ -210,7 +184,7 @@ async fn resolve(
     if let Some(source) = spec.nfs.as_ref().filter(|_| !is_block) {
         let mut volumes = pod.spec().volumes.iter().flatten();
         if volumes.any(|it| it.nfs.is_some() && it.name == bound) {
-            return Err(NAME_CONFLICT.to_owned());
+            return Err(Error::NameConflict);
         }
         let volume = NfsVolume {
             name: &bound,
@@ -218,17 +192,15 @@ async fn resolve(
             mount_options,
             is_read_only,
         };
-        let mounted = volume.set_up(&super::pod_folder(root, pod.uid())).await;
-        return mounted.map(Source::Mounted).map_err(|it| it.to_string());
+        let mounted = volume.set_up(&super::pod_folder(root, pod.uid())).await?;
+        return Ok(Source::Mounted(mounted));
     }
     let Some(local) = spec.local else {
-        let unsupported =
-            "PersistentVolume type is not supported: only csi, local, nfs and hostPath are";
-        let host = spec.host_path.ok_or(unsupported)?;
+        let host = spec.host_path.ok_or(Error::UnsupportedPersistentVolume)?;
         return host_path::set_up(host).await.map(Source::Plain);
     };
     let target = local::target(root, pod.uid(), &bound);
-    if !is_read_only && !expand::is_built_in(&found.0) {
+    if !is_read_only && !expand::is_built_in(&found) {
         let expandable = Expandable {
             volume: bound.clone(),
             claim: name.to_owned(),
@@ -238,18 +210,20 @@ async fn resolve(
         let expander = Expander::start(shared.clone(), pod.clone(), expandable);
         state.expanders.insert(volume.name.clone(), expander);
     }
-    if !sys::fs::is_mount_point(&target).map_err(super::text)? {
+    // An earlier kubelet process may have mounted it.
+    if !sys::fs::is_mount_point(&target)? {
         let mut modes = spec.access_modes.iter().flatten();
         let is_exclusive = modes.any(|it| it == "ReadWriteOncePod");
-        if is_exclusive && !local::hold(root, pod.uid(), &bound).map_err(super::text)? {
-            return Err(csi_state::Error::InUse.to_string());
+        if is_exclusive && !local::hold(root, pod.uid(), &bound)? {
+            return Err(Error::Csi(Box::new(csi_state::Error::InUse)));
         }
         // Other mount namespaces may have copies of an earlier mount, which keep a device busy. This detaches them.
         _ = std::fs::remove_dir(&target);
-        let path = shared.hooks.prepare_volume(pod, &found.0).await?;
+        let prepared = shared.hooks.prepare_volume(pod, &found).await;
+        let path = prepared.map_err(Error::Hook)?;
         let path = path.unwrap_or_else(|| PathBuf::from(&local.path));
         let Ok(metadata) = host_path::metadata(path.clone()).await else {
-            return Err(format!("path {path:?} does not exist"));
+            return Err(Error::Invalid(format!("path {path:?} does not exist")));
         };
         if is_block || metadata.is_file() {
             return Ok(Source::Plain(path));
@@ -260,13 +234,57 @@ async fn resolve(
             mount_options,
             is_read_only,
         };
-        volume.set_up(&target).await.map_err(super::text)?;
+        volume.set_up(&target).await?;
     }
     if let Some(group) = fs_group.filter(|_| !is_read_only) {
         let applied = apply_fs_group(shared, pod, &bound, group).await;
-        applied.map_err(|error| format!("failed to apply fsGroup: {error}"))?;
+        applied.map_err(Error::FsGroup)?;
     }
     Ok(Source::Mounted(target))
+}
+
+/// The PersistentVolume of the claim `name`, if this pod may use it.
+async fn bound_volume(
+    shared: &Shared,
+    pod: &Pod,
+    volume: &Volume,
+    name: &str,
+) -> Result<PersistentVolume, Error> {
+    let (client, namespace) = (&shared.client, pod.namespace());
+    let subject = format!("PVC {namespace}/{name}");
+    let claims: Api<Lenient<PersistentVolumeClaim>> = Api::namespaced(client.clone(), namespace);
+    let claim = claims.get(name).await;
+    let Lenient(claim) = claim.map_err(|error| Error::Get(subject.clone(), Box::new(error)))?;
+    let mut owners = claim.metadata.owner_references.iter().flatten();
+    if volume.ephemeral.is_some() && !owners.any(|it| it.uid == pod.uid()) {
+        return Err(Error::Invalid(format!(
+            "{subject} was not created for pod {namespace}/{} (pod is not owner)",
+            pod.name()
+        )));
+    }
+    let unbound = || Error::Invalid(format!("{subject} is not bound"));
+    let bound = claim.spec.and_then(|spec| spec.volume_name);
+    let bound = bound.filter(|it| !it.is_empty()).ok_or_else(unbound)?;
+    let volumes: Api<Lenient<PersistentVolume>> = Api::all(client.clone());
+    let found = volumes.get(&bound).await;
+    let Lenient(found) =
+        found.map_err(|error| Error::Get(format!("PV {bound}"), Box::new(error)))?;
+    // Any user can write a volume's name into a PVC.
+    let owner = found
+        .spec
+        .as_ref()
+        .and_then(|it| it.claim_ref.as_ref()?.uid.as_ref());
+    if owner != claim.metadata.uid.as_ref() {
+        return Err(unbound());
+    }
+    let annotations = found.metadata.annotations.as_ref();
+    if annotations.is_some_and(|it| it.contains_key(super::AWAITS_RESTORE)) {
+        return Err(Error::Invalid(format!(
+            "PV {bound} waits for its restore from a backup: see `pintle status`, or remove its annotation {}",
+            super::AWAITS_RESTORE
+        )));
+    }
+    Ok(found)
 }
 
 /// Applies a pod's `fsGroup` to the mounted `local` PersistentVolume named `bound`.
@@ -299,7 +317,7 @@ async fn apply_fs_group(
 }
 
 /// A block volume belongs in `volumeDevices`, any other in `volumeMounts`.
-fn check_mode(pod: &Pod, name: &str, is_block: bool) -> Result<(), String> {
+fn check_mode(pod: &Pod, name: &str, is_block: bool) -> Result<(), Error> {
     for member in pod.members() {
         let mut mounts = member.container.volume_mounts.iter().flatten();
         let mut devices = member.container.volume_devices.iter().flatten();
@@ -308,9 +326,8 @@ fn check_mode(pod: &Pod, name: &str, is_block: bool) -> Result<(), String> {
             false if devices.any(|it| it.name == name) => ("Filesystem", "volumeDevices"),
             _ => continue,
         };
-        return Err(format!(
-            "volume {name} has volumeMode {mode}, but is specified in {field}"
-        ));
+        let text = format!("volume {name} has volumeMode {mode}, but is specified in {field}");
+        return Err(Error::Invalid(text));
     }
     Ok(())
 }

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 
 use k8s_openapi::api::core::v1::HostPathVolumeSource;
 
-use super::text;
+use super::Error;
 
 /// As [`check`], for async code.
-pub(super) async fn set_up(source: HostPathVolumeSource) -> Result<PathBuf, String> {
+pub(super) async fn set_up(source: HostPathVolumeSource) -> Result<PathBuf, Error> {
     let checked = containment::detached(move || check(&source).map(|()| source.path.into()));
-    checked.await.map_err(text)?
+    checked.await?
 }
 
 /// As [`fs::metadata`].
@@ -21,11 +21,10 @@ pub(super) async fn metadata(path: PathBuf) -> std::io::Result<fs::Metadata> {
 }
 
 /// Checks a `hostPath` against its `type`, or creates it.
-pub(super) fn check(source: &HostPathVolumeSource) -> Result<(), String> {
+pub(super) fn check(source: &HostPathVolumeSource) -> Result<(), Error> {
     let path = Path::new(&source.path);
     let kind = source.type_.as_deref().unwrap_or_default();
-    let failed =
-        |error: std::io::Error| format!("failed to create hostPath {}: {error}", source.path);
+    let failed = |error: std::io::Error| Error::HostPath(source.path.clone(), error);
     match kind {
         "DirectoryOrCreate" if !path.exists() => {
             fs::create_dir_all(path).map_err(failed)?;
@@ -46,13 +45,14 @@ pub(super) fn check(source: &HostPathVolumeSource) -> Result<(), String> {
         "Socket" => (fits(|it| it.is_socket()), "socket"),
         "CharDevice" => (fits(|it| it.is_char_device()), "character device"),
         "BlockDevice" => (fits(|it| it.is_block_device()), "block device"),
-        other => return Err(format!("{other} is an invalid volume type")),
+        other => return Err(Error::Invalid(format!("{other} is an invalid volume type"))),
     };
     if fits {
         return Ok(());
     }
-    Err(format!(
+    let text = format!(
         "hostPath type check failed: {} is not a {what}",
         source.path
-    ))
+    );
+    Err(Error::Invalid(text))
 }

@@ -7,7 +7,7 @@ use std::path::{Component, Path};
 use k8s_openapi::api::core::v1::{Pod, Volume, VolumeMount};
 use proto::cri;
 
-use super::{VolumeLocation, VolumeLocations, external, mount};
+use super::{Error, VolumeLocation, VolumeLocations, external, mount};
 use crate::base::budget::Budget;
 use crate::base::expand::expand_to_text;
 use crate::env::Variables;
@@ -31,13 +31,11 @@ pub fn mounts(
     variables: &Variables,
     hosts: &str,
 ) -> Result<Vec<cri::Mount>, Failure> {
-    let fail = |message: String| Failure::new("CreateContainerConfigError", message);
-    let disk = |error: std::io::Error| fail(error.to_string());
     let container = &member.container;
     let mut mounts = Vec::new();
     for (index, mount) in container.volume_mounts.iter().flatten().enumerate() {
         let location = locations.get(&mount.name).ok_or_else(|| {
-            fail(format!(
+            Failure::of_config(format!(
                 "cannot find volume {:?} to mount into container {:?}",
                 mount.name, container.name
             ))
@@ -45,28 +43,29 @@ pub fn mounts(
         let parts = pod_dir.join("volume-subpaths").join(&mount.name);
         let sub_path_target = parts.join(&container.name).join(index.to_string());
         let mut converted =
-            cri_mount(mount, location, &sub_path_target, variables).map_err(fail)?;
+            cri_mount(mount, location, &sub_path_target, variables).map_err(Failure::of_config)?;
         converted.readonly |= is_read_only(pod, &mount.name);
         mounts.push(converted);
     }
     let wanted = container.volume_mounts.iter().flatten().zip(&mounts);
     for (_, outer) in wanted.filter(|(mount, _)| is_written_by_kubelet(pod, &mount.name)) {
-        create_nested_mount_points(outer, &mounts).map_err(disk)?;
+        create_nested_mount_points(outer, &mounts).map_err(Failure::of_config)?;
     }
     let has = |path: &str| mounts.iter().any(|mount| mount.container_path == path);
     if !has(HOSTS) {
         let file = pod_dir.join("etc-hosts");
-        fs::create_dir_all(pod_dir).map_err(disk)?;
-        overwrite(&file, hosts).map_err(disk)?;
+        fs::create_dir_all(pod_dir).map_err(Failure::of_config)?;
+        overwrite(&file, hosts).map_err(Failure::of_config)?;
         mounts.push(plain(&file, HOSTS));
     }
     let message = container.termination_message_path.as_deref();
     if let Some(path) = message.filter(|path| !path.is_empty()) {
         let container_dir = pod_dir.join("containers").join(&container.name);
-        fs::create_dir_all(&container_dir).map_err(disk)?;
+        fs::create_dir_all(&container_dir).map_err(Failure::of_config)?;
         let file = container_dir.join(format!("{:08x}", rand::random::<u32>()));
-        fs::write(&file, "").map_err(disk)?;
-        fs::set_permissions(&file, fs::Permissions::from_mode(0o666)).map_err(disk)?;
+        fs::write(&file, "").map_err(Failure::of_config)?;
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o666))
+            .map_err(Failure::of_config)?;
         mounts.push(plain(&file, path));
     }
     debug_assert!(
@@ -166,7 +165,7 @@ fn cri_mount(
     location: &VolumeLocation,
     sub_path_target: &Path,
     variables: &Variables,
-) -> Result<cri::Mount, String> {
+) -> Result<cri::Mount, Error> {
     let sub_path = sub_path(mount, variables)?;
     let container = if mount.mount_path.starts_with('/') {
         mount.mount_path.clone()
@@ -202,7 +201,7 @@ fn cri_mount(
 }
 
 /// The mount's `subPath`, or its expanded `subPathExpr`.
-fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String> {
+fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, Error> {
     let plain = mount.sub_path.clone().unwrap_or_default();
     let path = match mount.sub_path_expr.as_deref() {
         Some(pattern) if !pattern.is_empty() => {
@@ -216,34 +215,34 @@ fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String
                 value
             });
             if let Some(name) = missing.get() {
-                return Err(format!("missing value for {name}"));
+                return Err(Error::Invalid(format!("missing value for {name}")));
             }
-            path.map_err(|error| error.to_string())?
+            path?
         }
         _ => plain,
     };
     let parts = Path::new(&path).components();
     let mut parts = parts.peekable();
     if parts.peek() == Some(&Component::RootDir) {
-        return Err(format!(
-            "error SubPath `{path}` must not be an absolute path"
-        ));
+        let text = format!("error SubPath `{path}` must not be an absolute path");
+        return Err(Error::Invalid(text));
     }
     if parts.any(|part| part == Component::ParentDir) {
-        return Err(format!("unable to provision SubPath `{path}`"));
+        return Err(Error::Invalid(format!(
+            "unable to provision SubPath `{path}`"
+        )));
     }
     Ok(path)
 }
 
 /// Bind mounts a `subPath` at `target`, and creates it if it is missing. Symlinks are resolved once, here, and only
 /// within the volume, so changing them later does not affect the container.
-fn bind_sub_path(volume: &Path, sub_path: &str, target: &Path) -> Result<(), String> {
-    let fail = |error: std::io::Error| {
-        format!("failed to prepare subPath for volumeMount {sub_path:?}: {error}")
-    };
+fn bind_sub_path(volume: &Path, sub_path: &str, target: &Path) -> Result<(), Error> {
+    let fail = |error: std::io::Error| Error::SubPath(sub_path.to_owned(), error);
     let source = match super::sub_path::open_or_create(volume, Path::new(sub_path)) {
         Err(rustix::io::Errno::XDEV) => {
-            return Err(format!("subpath {sub_path:?} not within volume path"));
+            let text = format!("subpath {sub_path:?} not within volume path");
+            return Err(Error::Invalid(text));
         }
         Err(error) => return Err(fail(error.into())),
         Ok(source) => source,

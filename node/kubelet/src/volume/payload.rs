@@ -14,7 +14,8 @@ use k8s_openapi::api::core::v1::{
     ConfigMap, DownwardAPIVolumeFile, KeyToPath, Pod, ProjectedVolumeSource, Secret, Volume,
 };
 
-use crate::base::budget::Budget;
+use super::Error;
+use crate::base::budget::{Budget, Exceeded};
 use crate::downward_api;
 use crate::pod::PodExt;
 use crate::references::Values;
@@ -59,21 +60,17 @@ pub struct Sources<'a> {
     pub allocatable: &'a List,
 }
 
-/// The files of a volume; `None` if the kubelet does not write volumes of its type.
+/// The files of a volume; `None` if the kubelet does not write volumes of its type. All volumes of a pod share one
+/// `budget`.
 ///
 /// # Errors
 ///
 /// If a required object or key is missing (with Kubernetes' message), or the files are too large.
-pub fn payload(volume: &Volume, sources: &Sources<'_>) -> Result<Option<Payload>, String> {
-    limited(volume, sources, &mut Budget::for_files())
-}
-
-/// As [`payload`], with a budget that all volumes of the pod share.
-pub(super) fn limited(
+pub(super) fn payload(
     volume: &Volume,
     sources: &Sources<'_>,
     budget: &mut Budget,
-) -> Result<Option<Payload>, String> {
+) -> Result<Option<Payload>, Error> {
     let mut files = Payload::new();
     if let Some(source) = &volume.config_map {
         let set = Selection {
@@ -115,12 +112,12 @@ pub(crate) struct Certificates<'a> {
 
 impl Certificates<'_> {
     /// The files of a volume's trust bundles and pod certificates, which [`payload`] leaves out.
-    pub(crate) fn files(
+    pub(super) fn files(
         self,
         volume: &Volume,
         sources: &Sources<'_>,
         budget: &mut Budget,
-    ) -> Result<Payload, String> {
+    ) -> Result<Payload, Error> {
         let mut files = Payload::new();
         let Some(projected) = &volume.projected else {
             return Ok(files);
@@ -133,7 +130,9 @@ impl Certificates<'_> {
                 files.insert(source.path.clone(), file(&anchors));
             }
             if let Some(source) = &source.pod_certificate {
-                let Credentials { key, chain } = self.issued.get(&volume.name, index)?;
+                let issued = self.issued.get(&volume.name, index);
+                let Credentials { key, chain } =
+                    issued.map_err(|cause| Error::NoCertificate(cause.to_owned()))?;
                 for (path, text) in [
                     (&source.credential_bundle_path, &format!("{key}{chain}")),
                     (&source.key_path, key),
@@ -160,12 +159,12 @@ impl Sources<'_> {
         name: &str,
         set: &Selection<'_>,
         budget: &mut Budget,
-    ) -> Result<Payload, String> {
+    ) -> Result<Payload, Error> {
         let map = self.values.config_maps.get(name).and_then(Option::as_ref);
         match map {
             Some(map) => select(bytes(map), set, "configmap", budget),
             None if set.optional => Ok(Payload::new()),
-            None => Err(format!("configmap {name:?} not found")),
+            None => Err(Error::NotFound("configmap", name.to_owned())),
         }
     }
 
@@ -174,12 +173,12 @@ impl Sources<'_> {
         name: &str,
         set: &Selection<'_>,
         budget: &mut Budget,
-    ) -> Result<Payload, String> {
+    ) -> Result<Payload, Error> {
         let secret = self.values.secrets.get(name).and_then(Option::as_ref);
         match secret {
             Some(secret) => select(secret_bytes(secret), set, "secret", budget),
             None if set.optional => Ok(Payload::new()),
-            None => Err(format!("secret {name:?} not found")),
+            None => Err(Error::NotFound("secret", name.to_owned())),
         }
     }
 
@@ -188,15 +187,16 @@ impl Sources<'_> {
         item: &DownwardAPIVolumeFile,
         mode: i32,
         budget: &mut Budget,
-    ) -> Result<File, String> {
+    ) -> Result<File, Error> {
         let text = if let Some(field) = &item.field_ref {
             let path = &field.field_path;
             downward_api::field(self.pod, path, self.ips, self.host_ips)
-                .ok_or_else(|| format!("unsupported fieldPath: {path}"))?
+                .ok_or_else(|| Error::Invalid(format!("unsupported fieldPath: {path}")))?
         } else if let Some(selector) = &item.resource_field_ref {
             let name = selector.container_name.as_deref().unwrap_or_default();
             let member = self.pod.member(name);
-            let member = member.ok_or_else(|| format!("container {name} not found"))?;
+            let member =
+                member.ok_or_else(|| Error::Invalid(format!("container {name} not found")))?;
             let defaults = downward_api::default_limits(self.pod, self.allocatable);
             downward_api::resource(selector, &member.container, &defaults)?
         } else {
@@ -214,7 +214,7 @@ impl Sources<'_> {
         &self,
         source: &ProjectedVolumeSource,
         budget: &mut Budget,
-    ) -> Result<Payload, String> {
+    ) -> Result<Payload, Error> {
         let mode = source.default_mode.unwrap_or(MODE);
         let mut files = Payload::new();
         for source in source.sources.iter().flatten() {
@@ -238,7 +238,7 @@ impl Sources<'_> {
                 }
             } else if let Some(source) = &source.service_account_token {
                 let token = self.tokens.get(source);
-                let token = token.map_err(|cause| format!("failed to fetch token: {cause}"))?;
+                let token = token.map_err(|cause| Error::NoToken(cause.to_owned()))?;
                 charge(budget, token.len())?;
                 files.insert(source.path.clone(), self.credential(token, mode));
             }
@@ -291,9 +291,9 @@ fn secret_bytes(secret: &Secret) -> BTreeMap<&str, &[u8]> {
 }
 
 /// Takes the pages of a file from the budget.
-fn charge(budget: &mut Budget, bytes: usize) -> Result<(), String> {
+fn charge(budget: &mut Budget, bytes: usize) -> Result<(), Exceeded> {
     let pages = bytes.max(1).next_multiple_of(4096);
-    budget.spend(pages).map_err(|error| error.to_string())
+    budget.spend(pages)
 }
 
 fn select(
@@ -301,7 +301,7 @@ fn select(
     set: &Selection<'_>,
     kind: &str,
     budget: &mut Budget,
-) -> Result<Payload, String> {
+) -> Result<Payload, Error> {
     let mut file = |data: &[u8], mode: i32| {
         charge(budget, data.len()).map(|()| File {
             data: data.to_vec(),
@@ -326,11 +326,11 @@ fn select(
             }
             None if set.optional => {}
             None => {
-                return Err(format!(
+                return Err(Error::Invalid(format!(
                     "{kind} references non-existent {} key: {}",
                     if kind == "secret" { "secret" } else { "config" },
                     item.key
-                ));
+                )));
             }
         }
     }

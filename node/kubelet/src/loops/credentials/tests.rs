@@ -64,7 +64,7 @@ async fn without_either_kubeconfig_the_error_names_both() {
     let dir = tempfile::tempdir().unwrap();
     let sources = sources(dir.path(), 2200);
     std::fs::remove_file(&sources.kubeconfig).unwrap();
-    let error = connect(sources).await.err().unwrap();
+    let error = connect(sources).await.err().unwrap().to_string();
     assert!(
         error.contains("/kubeconfig: ") && error.contains("/bootstrap: "),
         "{error}"

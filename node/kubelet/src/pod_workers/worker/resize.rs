@@ -16,6 +16,21 @@ use crate::resources;
 use crate::rules::resize;
 use crate::worker_state::Failure;
 
+/// Why a container keeps its old resources.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(
+        "cannot decrease memory limits: attempting to set {subject} memory limit ({limit}) below current usage ({usage})"
+    )]
+    BelowUsage {
+        subject: String,
+        limit: u64,
+        usage: u64,
+    },
+    #[error("{}", .0.message())]
+    Runtime(#[from] tonic::Status),
+}
+
 impl Worker {
     /// Gives a running container the resources that its pod has now. The error is the time to retry.
     pub(super) async fn resize(
@@ -28,10 +43,10 @@ impl Worker {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
-        if let Err(message) = self.try_resize(pod, observed, &member, id).await {
-            let text = format!("Error: {message}");
+        if let Err(error) = self.try_resize(pod, observed, &member, id).await {
+            let text = format!("Error: {error}");
             self.container_event(pod, &member, EventType::Warning, "ResizeError", &text);
-            self.resize_error = Some(Failure::new("Error", message));
+            self.resize_error = Some(Failure::new("Error", error.to_string()));
             return Err(after(RETRY_INTERVAL));
         }
         self.resize_error = None;
@@ -139,17 +154,19 @@ impl Worker {
         observed: &RuntimePodStatus,
         member: &Member<'_>,
         id: &str,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let resources = self.resources(pod, member);
         let limit = resources.memory_limit_in_bytes.unsigned_abs();
         // On cgroup v2 the kernel would meet the new limit by killing the container.
         if limit > 0
             && let Some(usage) = self.working_set(id).await.filter(|usage| *usage > limit)
         {
-            let name = &member.container.name;
-            return Err(format!(
-                "cannot decrease memory limits: attempting to set container {name:?} memory limit ({limit}) below current usage ({usage})"
-            ));
+            let subject = format!("container {:?}", member.container.name);
+            return Err(Error::BelowUsage {
+                subject,
+                limit,
+                usage,
+            });
         }
         let of_pod = pod
             .spec()
@@ -162,13 +179,15 @@ impl Worker {
                 usage += self.working_set(&container.status.id).await.unwrap_or(0);
             }
             if usage > limit {
-                return Err(format!(
-                    "cannot decrease memory limits: attempting to set pod memory limit ({limit}) below current usage ({usage})"
-                ));
+                let subject = "pod".to_owned();
+                return Err(Error::BelowUsage {
+                    subject,
+                    limit,
+                    usage,
+                });
             }
         }
-        let updated = self.shared.cri.update_container(id, resources).await;
-        updated.map_err(|error| error.message().to_owned())
+        Ok(self.shared.cri.update_container(id, resources).await?)
     }
 
     async fn working_set(&self, id: &str) -> Option<u64> {

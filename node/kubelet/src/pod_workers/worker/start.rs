@@ -196,9 +196,8 @@ impl Worker {
         }
         let ips = observed.ips();
         let prepared = self.shared.hooks.prepare_network(pod, &ips).await;
-        prepared.map_err(|message| {
-            let events = &self.shared.events;
-            events.pod(pod, None, EventType::Warning, "NetworkNotReady", message);
+        prepared.map_err(|error| {
+            self.warn(pod, "NetworkNotReady", &error.to_string());
             after(INITIAL_BACKOFF)
         })
     }

@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 use super::*;
 
 /// Projects from three bundles, whose certificates are single bytes.
-fn projected(mut source: Value) -> Result<String, String> {
+fn projected(mut source: Value) -> Result<String, Error> {
     let bundle = |name: &str, signer: Option<&str>, live: &str, certificates: &[u8]| {
         let blocks: Vec<String> = certificates
             .iter()

@@ -2,16 +2,18 @@
 
 use k8s_openapi::api::core::v1::ContainerStatus;
 
+use crate::server::reply::Reply;
+
 /// The ID of the container instance to read, with its `runtime://` prefix.
 pub(super) fn container(
     pod: &str,
     name: &str,
     status: Option<&ContainerStatus>,
     previous: bool,
-) -> Result<String, String> {
+) -> Result<String, Reply> {
     let subject = format!("container {name:?} in pod {pod:?}");
     let Some(status) = status else {
-        return Err(format!("{subject} is not available"));
+        return Err(Reply::bad(format!("{subject} is not available")));
     };
     let id = |id: &Option<String>| id.clone().filter(|id| !id.is_empty());
     let last = status
@@ -20,10 +22,10 @@ pub(super) fn container(
         .and_then(|state| state.terminated.as_ref());
     let last_id = last.and_then(|last| id(&last.container_id));
     if previous {
-        let none = || format!("previous terminated {subject} not found");
+        let none = || Reply::bad(format!("previous terminated {subject} not found"));
         return last_id.ok_or_else(none);
     }
-    let ended = || format!("{subject} is terminated");
+    let ended = || Reply::bad(format!("{subject} is terminated"));
     let state = status.state.clone().unwrap_or_default();
     if state.running.is_some() {
         return Ok(status.container_id.clone().unwrap_or_default());
@@ -35,12 +37,15 @@ pub(super) fn container(
         return last_id.ok_or_else(ended);
     }
     let Some(waiting) = state.waiting else {
-        return Err(format!("{subject} is waiting to start - no logs yet"));
+        let text = format!("{subject} is waiting to start - no logs yet");
+        return Err(Reply::bad(text));
     };
     let error = match waiting.reason.unwrap_or_default().as_str() {
         "ErrImagePull" => "image can't be pulled".to_owned(),
         "ImagePullBackOff" => "trying and failing to pull image".to_owned(),
         reason => reason.to_owned(),
     };
-    Err(format!("{subject} is waiting to start: {error}"))
+    Err(Reply::bad(format!(
+        "{subject} is waiting to start: {error}"
+    )))
 }

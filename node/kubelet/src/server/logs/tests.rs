@@ -171,11 +171,11 @@ fn logs_are_of_the_running_or_last_terminated_instance() {
     assert_eq!(which(waiting, false).unwrap(), "x://old");
     let waiting = serde_json::json!({"state": {"waiting": {"reason": "ImagePullBackOff"}}});
     assert_eq!(
-        which(waiting.clone(), false).unwrap_err(),
+        which(waiting.clone(), false).unwrap_err().text,
         "container \"c\" in pod \"p\" is waiting to start: trying and failing to pull image"
     );
     assert_eq!(
-        which(waiting, true).unwrap_err(),
+        which(waiting, true).unwrap_err().text,
         "previous terminated container \"c\" in pod \"p\" not found"
     );
 }

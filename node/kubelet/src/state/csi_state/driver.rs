@@ -36,22 +36,23 @@ pub(crate) struct Connection {
 
 impl Driver {
     /// Validates the `PluginInfo` of the plugin at the socket `registration`.
-    pub(crate) fn new(root: &Path, registration: &Path, info: &PluginInfo) -> Result<Self, String> {
+    pub(crate) fn new(root: &Path, registration: &Path, info: &PluginInfo) -> Result<Self, Error> {
         let name = &info.name;
         if !is_driver_name(name) {
-            return Err(format!(
+            return Err(Error::Invalid(format!(
                 "invalid CSI driver name {:?}: it must be a DNS subdomain of at most {MAX_NAME} characters",
                 plugin_socket::truncate(name)
-            ));
+            )));
         }
         let is_v1 = |version: &String| version.trim_start_matches('v').starts_with("1.");
         if !info.supported_versions.iter().any(is_v1) {
-            return Err(format!("CSI driver {name} does not support CSI 1.x"));
+            let text = format!("CSI driver {name} does not support CSI 1.x");
+            return Err(Error::Invalid(text));
         }
         let Some(socket) = plugin_socket::endpoint(registration, &info.endpoint) else {
-            return Err(format!(
+            return Err(Error::Invalid(format!(
                 "the endpoint of CSI driver {name} is not the absolute path of a Unix socket"
-            ));
+            )));
         };
         Ok(Self {
             name: name.clone(),

@@ -76,7 +76,7 @@ impl DeviceManager {
                 .inventory
                 .lock()
                 .plugin(resource)
-                .map_err(Error::Unavailable)?
+                .map_err(|shortage| Error::Unavailable(shortage.message))?
                 .0
                 .clone();
             let prepared = plugin.pre_start(ids.clone()).await;

@@ -9,8 +9,16 @@ use super::plugin;
 /// Why a plugin was not registered, or a container did not get its devices.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("{0}")]
-    InvalidRegistration(String),
+    #[error(
+        "requested API version {0:?} is not supported by kubelet. Supported version is [{1:?}]"
+    )]
+    Version(String, &'static str),
+    #[error("the ResourceName {0:?} is invalid")]
+    ResourceName(String),
+    #[error("endpoint {0:?} is not a socket in the device plugin directory")]
+    Endpoint(String),
+    #[error("the node already has {0} device plugin resources")]
+    TooManyResources(usize),
     #[error("failed to connect to {0}: {1}")]
     Connect(String, #[source] plugin::Error),
     #[error("{0}")]

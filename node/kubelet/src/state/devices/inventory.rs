@@ -122,8 +122,11 @@ impl Inventory {
     }
 
     /// The plugin of a resource, once it has listed its devices.
-    pub(super) fn plugin(&self, name: &str) -> Result<(&Plugin, &Resource), String> {
-        let unavailable = |cause: &str| format!("device plugin of {name} is unavailable: {cause}");
+    pub(super) fn plugin(&self, name: &str) -> Result<(&Plugin, &Resource), Shortage> {
+        let unavailable = |cause: &str| Shortage {
+            message: format!("device plugin of {name} is unavailable: {cause}"),
+            is_transient: true,
+        };
         let resource = self.resources.get(name);
         let resource = resource.ok_or_else(|| unavailable("it is not registered"))?;
         match (&resource.plugin, &resource.devices) {
@@ -140,10 +143,7 @@ impl Inventory {
         name: &str,
         count: usize,
     ) -> Result<Candidates, Shortage> {
-        let (plugin, resource) = self.plugin(name).map_err(|message| Shortage {
-            message,
-            is_transient: true,
-        })?;
+        let (plugin, resource) = self.plugin(name)?;
         let healthy: BTreeSet<&String> = resource.healthy().collect();
         if healthy.is_empty() {
             return Err(Shortage {

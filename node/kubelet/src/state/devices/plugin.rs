@@ -43,6 +43,10 @@ pub(crate) enum Error {
     EmptyResponse,
     #[error("invalid response: {}", shorten(.0))]
     InvalidResponse(String),
+    #[error("invalid device list: more than {DEVICES_MAX} devices")]
+    TooManyDevices,
+    #[error("invalid device list: a device ID must have 1 to {ID_BYTES_MAX} bytes")]
+    InvalidId,
 }
 
 /// A connection to a plugin. Clones share it.
@@ -104,7 +108,7 @@ impl Plugin {
             match stream.message().await {
                 Ok(Some(list)) => match devices(list) {
                     Ok(devices) => update(devices),
-                    Err(cause) => return format!("invalid device list: {cause}"),
+                    Err(error) => return error.to_string(),
                 },
                 Ok(None) => return "it ended the ListAndWatch stream".to_owned(),
                 Err(status) => return failed(&status),
@@ -136,7 +140,7 @@ impl Plugin {
         let response = call(self.client.clone().allocate(request)).await?;
         let first = response.container_responses.into_iter().next();
         let first = first.ok_or(Error::EmptyResponse)?;
-        validate(&first).map_err(Error::InvalidResponse)?;
+        validate(&first)?;
         Ok(first)
     }
 
@@ -165,23 +169,24 @@ fn shorten(text: &str) -> String {
     text.chars().take(ERROR_CHARS_MAX).collect()
 }
 
-pub(super) fn devices(list: ListAndWatchResponse) -> Result<Devices, String> {
+pub(super) fn devices(list: ListAndWatchResponse) -> Result<Devices, Error> {
     if list.devices.len() > DEVICES_MAX {
-        return Err(format!("more than {DEVICES_MAX} devices"));
+        return Err(Error::TooManyDevices);
     }
     let devices = list.devices.into_iter().map(|device| {
         if device.id.is_empty() || device.id.len() > ID_BYTES_MAX {
-            return Err(format!("a device ID must have 1 to {ID_BYTES_MAX} bytes"));
+            return Err(Error::InvalidId);
         }
         Ok((device.id, device.health == HEALTHY))
     });
     devices.collect()
 }
 
-fn validate(response: &ContainerAllocateResponse) -> Result<(), String> {
+fn validate(response: &ContainerAllocateResponse) -> Result<(), Error> {
     for (name, value) in &response.envs {
         if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
-            return Err(format!("environment variable {name:?} cannot be set"));
+            let text = format!("environment variable {name:?} cannot be set");
+            return Err(Error::InvalidResponse(text));
         }
     }
     let mounts = response.mounts.iter();
@@ -189,7 +194,7 @@ fn validate(response: &ContainerAllocateResponse) -> Result<(), String> {
     let devices = response.devices.iter();
     let devices = devices.flat_map(|it| [&it.host_path, &it.container_path]);
     match (mounts.chain(devices)).find(|path| path.is_empty() || path.contains('\0')) {
-        Some(path) => Err(format!("{path:?} is not a path")),
+        Some(path) => Err(Error::InvalidResponse(format!("{path:?} is not a path"))),
         None => Ok(()),
     }
 }

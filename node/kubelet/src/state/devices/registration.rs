@@ -110,13 +110,11 @@ impl Registration for Registrar {
 
 impl Registrar {
     async fn connect(&self, request: &RegisterRequest) -> Result<(), Error> {
-        validate(request).map_err(Error::InvalidRegistration)?;
+        validate(request)?;
         let (name, endpoint) = (request.resource_name.clone(), &request.endpoint);
         let plugin = Plugin::connect(&self.directory.socket(endpoint)).await;
         let plugin = plugin.map_err(|cause| Error::Connect(endpoint.clone(), cause))?;
-        self.manager
-            .attach(&name, &plugin)
-            .map_err(Error::InvalidRegistration)?;
+        self.manager.attach(&name, &plugin)?;
         tracing::info!(resource = name, endpoint, "device plugin registered");
         let (manager, warn) = (self.manager.clone(), self.warn.clone());
         let watch = async move {
@@ -135,12 +133,10 @@ impl Registrar {
     }
 }
 
-pub(super) fn validate(request: &RegisterRequest) -> Result<(), String> {
+pub(super) fn validate(request: &RegisterRequest) -> Result<(), Error> {
     let (version, name) = (&request.version, &request.resource_name);
     if version != VERSION {
-        return Err(format!(
-            "requested API version {version:?} is not supported by kubelet. Supported version is [{VERSION:?}]"
-        ));
+        return Err(Error::Version(version.clone(), VERSION));
     }
     // The API server would reject the node's status with any other name in it.
     let quota_name = format!("requests.{name}");
@@ -148,27 +144,23 @@ pub(super) fn validate(request: &RegisterRequest) -> Result<(), String> {
         || name.starts_with("requests.")
         || !api::validate::name::qualified(&quota_name).is_empty()
     {
-        return Err(format!("the ResourceName {name:?} is invalid"));
+        return Err(Error::ResourceName(name.clone()));
     }
     let endpoint = &request.endpoint;
     if ["", ".", "..", KUBELET_SOCKET].contains(&endpoint.as_str())
         || endpoint.split('/').any(|part| part == "..")
     {
-        return Err(format!(
-            "endpoint {endpoint:?} is not a socket in the device plugin directory"
-        ));
+        return Err(Error::Endpoint(endpoint.clone()));
     }
     Ok(())
 }
 
 impl DeviceManager {
     /// Sets a resource's plugin, replacing any earlier one.
-    fn attach(&self, name: &str, plugin: &Plugin) -> Result<(), String> {
+    fn attach(&self, name: &str, plugin: &Plugin) -> Result<(), Error> {
         let mut inventory = self.inventory.lock();
         if inventory.resources.len() >= RESOURCES_MAX && !inventory.resources.contains_key(name) {
-            return Err(format!(
-                "the node already has {RESOURCES_MAX} device plugin resources"
-            ));
+            return Err(Error::TooManyResources(RESOURCES_MAX));
         }
         let resource = inventory.resources.entry(name.to_owned());
         let resource = resource.or_insert_with(|| Resource::new(0));

@@ -209,8 +209,7 @@ impl Mount {
         let driver = api.get_opt(name).await;
         let driver = driver.map_err(|error| Error::GetDriver(name.clone(), error.into()))?;
         let driver = driver.map(|driver| driver.0.spec);
-        spec.check_lifecycle(driver.as_ref())
-            .map_err(Error::Invalid)?;
+        spec.check_lifecycle(driver.as_ref())?;
         let driver = driver.unwrap_or_default();
         let attaches = spec.claim.is_some() && driver.attach_required != Some(false);
         let node = attaches.then_some(shared.settings.node_name.as_str());

@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::api::storage::v1::CSIDriverSpec;
 
 use crate::pod::PodExt;
+use crate::state::csi_state::Error;
 use crate::state::csi_state::record::{Phase, Record, VolumeMode, sha256};
 
 /// A CSI volume as one pod uses it.
@@ -78,7 +79,7 @@ impl Spec {
     }
 
     /// Checks the volume's lifecycle mode against the CSIDriver, if there is one.
-    pub(super) fn check_lifecycle(&self, driver: Option<&CSIDriverSpec>) -> Result<(), String> {
+    pub(super) fn check_lifecycle(&self, driver: Option<&CSIDriverSpec>) -> Result<(), Error> {
         let mode = self.lifecycle_mode();
         let cause = match driver.map(|it| it.volume_lifecycle_modes.as_deref()) {
             None | Some(None) if self.claim.is_some() => return Ok(()),
@@ -87,9 +88,9 @@ impl Spec {
             None => "no CSIDriver object".to_owned(),
         };
         let name = &self.source.driver;
-        Err(format!(
+        Err(Error::Invalid(format!(
             "volume mode {mode:?} not supported by driver {name} ({cause})"
-        ))
+        )))
     }
 
     /// A new record. `node` is given if the volume has to be attached to it.

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{Payload, Sources, payload};
+use super::{Budget, Error, Payload, Sources, payload};
 use crate::plan::tests::pod;
 use crate::references::Values;
 use crate::state::tokens::Tokens;
 
-fn build(volume: Value) -> Result<Payload, String> {
+fn build(volume: Value) -> Result<Payload, Error> {
     let pod =
         pod(json!({ "containers": [{ "name": "a" }], "securityContext": { "runAsUser": 7 } }));
     let map = json!({ "data": { "one": "1", "two": "2" }, "binaryData": { "raw": "/w==" } });
@@ -30,7 +30,7 @@ fn build(volume: Value) -> Result<Payload, String> {
         allocatable: &Default::default(),
     };
     let volume = serde_json::from_value(volume).unwrap();
-    payload(&volume, &sources).map(Option::unwrap)
+    payload(&volume, &sources, &mut Budget::for_files()).map(Option::unwrap)
 }
 
 /// Paths, modes and contents.
@@ -61,13 +61,13 @@ fn a_missing_source_fails_unless_optional() {
     let missing = |optional: bool| json!({ "name": "v", "secret": { "secretName": "none", "optional": optional } });
     assert_eq!(build(missing(true)).unwrap(), Payload::new());
     assert_eq!(
-        build(missing(false)).unwrap_err(),
+        build(missing(false)).unwrap_err().to_string(),
         "secret \"none\" not found"
     );
     let items = json!([{ "key": "none", "path": "p" }]);
     let source = json!({ "name": "v", "configMap": { "name": "c", "items": items } });
     let text = "configmap references non-existent config key: none";
-    assert_eq!(build(source).unwrap_err(), text);
+    assert_eq!(build(source).unwrap_err().to_string(), text);
 }
 
 #[test]
@@ -89,6 +89,6 @@ fn a_key_cannot_be_repeated_without_limit() {
         json!({"name": "v", "configMap": {"name": "c", "items": items.collect::<Value>()}})
     };
     assert_eq!(build(volume(16_384)).unwrap().len(), 16_384);
-    let error = build(volume(16_385)).unwrap_err();
+    let error = build(volume(16_385)).unwrap_err().to_string();
     assert!(error.ends_with("exceed the limit of 64 MiB"), "{error}");
 }

@@ -35,15 +35,18 @@ fn inline_volumes_need_a_driver_that_allows_them() {
     let source = serde_json::from_value(json!({"driver": "d"})).unwrap();
     let inline = Spec::inline(&Pod::default(), "v", &source);
     let persistent = persistent("ReadWriteOnce", "", false);
-    assert_eq!(persistent.check_lifecycle(None), Ok(()));
+    persistent.check_lifecycle(None).unwrap();
     assert_eq!(
-        inline.check_lifecycle(None).unwrap_err(),
+        inline.check_lifecycle(None).unwrap_err().to_string(),
         r#"volume mode "Ephemeral" not supported by driver d (no CSIDriver object)"#
     );
     let ephemeral = driver(json!({"volumeLifecycleModes": ["Ephemeral"]}));
-    assert_eq!(inline.check_lifecycle(Some(&ephemeral)), Ok(()));
+    inline.check_lifecycle(Some(&ephemeral)).unwrap();
     assert_eq!(
-        persistent.check_lifecycle(Some(&ephemeral)).unwrap_err(),
+        persistent
+            .check_lifecycle(Some(&ephemeral))
+            .unwrap_err()
+            .to_string(),
         r#"volume mode "Persistent" not supported by driver d (only supports ["Ephemeral"])"#
     );
 }
