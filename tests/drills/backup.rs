@@ -8,11 +8,6 @@ use harness::wait_until;
 const RESTARTS: &str =
     "get pod web -o jsonpath={.status.phase}/{.status.containerStatuses[0].restartCount}";
 
-pub(crate) fn token(server: &Machine, role: &str) -> String {
-    let token = server.pintle(&["token", "create", "--role", role]);
-    token.trim().to_owned()
-}
-
 #[test]
 fn a_cluster_is_restored_on_a_machine_with_another_address_and_its_node_comes_back() {
     let Some(network) = Network::isolated() else {
@@ -20,7 +15,7 @@ fn a_cluster_is_restored_on_a_machine_with_another_address_and_its_node_comes_ba
     };
     let (mut old, mut node) = (network.machine("old", 0), network.machine("node", 0));
     old.start(&["up"]);
-    node.start(&["join", "--token", &token(&old, "node")]);
+    node.start(&["join", "--token", &old.token("node")]);
     node.import_image();
     old.await_kubectl(
         "get serviceaccount default -o name",
@@ -40,7 +35,7 @@ fn a_cluster_is_restored_on_a_machine_with_another_address_and_its_node_comes_ba
     new.start(&["up"]);
     new.kubectl("delete node old");
     node.stop();
-    node.start(&["join", "--token", &token(&new, "node")]);
+    node.start(&["join", "--token", &new.token("node")]);
     new.await_kubectl("exec web -- echo alive", "alive");
     assert_eq!(new.kubectl(RESTARTS), "Running/0");
     let endpoints = "get endpointslice kubernetes -o jsonpath={.endpoints[*].addresses[0]}";
@@ -62,7 +57,7 @@ fn a_server_that_joined_later_restores_to_before_a_deleted_namespace_and_the_oth
     ];
     let up = [&["up"][..], &flags].concat();
     let join = |machine: &mut Machine, server: &Machine| {
-        machine.start(&[&["join", "--token", &token(server, "server")][..], &flags].concat());
+        machine.start(&[&["join", "--token", &server.token("server")][..], &flags].concat());
     };
     one.start(&up);
     one.kubectl("create namespace shop");
@@ -102,8 +97,8 @@ fn a_restore_revives_no_revoked_token_and_a_deleted_node_only_if_wanted() {
     let mut node = network.machine("node", 0);
     let up = ["up", "--no-node", "--bind-address=0.0.0.0"];
     server.start(&up);
-    let revoked = token(&server, "node");
-    let valid = token(&server, "node");
+    let revoked = server.token("node");
+    let valid = server.token("node");
     let [revoked_id, valid_id] = [&revoked, &valid].map(|it| it.split('-').nth(1).unwrap());
     node.start(&["join", "--token", &revoked]);
     let record = "configmap/pintle-node-node";

@@ -50,7 +50,7 @@ fn a_backup_and_an_interrupted_restore_transfer_little_twice() {
         "--no-node",
         "--bind-address=0.0.0.0",
     ]);
-    node.start(&["join", "--token", one.pintle(&["token", "create"]).trim()]);
+    node.start(&["join", "--token", &one.token("node")]);
     node.import_image();
     one.await_kubectl(
         "get serviceaccount default -o name",

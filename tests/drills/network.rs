@@ -36,7 +36,7 @@ fn pods_talk_across_subnets_and_firewalls() {
     // This pod is older than the tunnel.
     web(&one, &one);
     assert_eq!(one.shell("ip link show type vxlan"), "");
-    two.start(&["join", "--token", &token(&one, "node")]);
+    two.start(&["join", "--token", &one.token("node")]);
     web(&one, &two);
     for (from, to) in [("one", "two"), ("two", "one")] {
         await_download(&one, from, to);
@@ -92,7 +92,7 @@ fn servers_find_each_other_behind_firewalls_after_a_reboot() {
         machine.shell(&format!("{FIREWALL}\n{OPEN_STORE}"));
     }
     one.start(&["up"]);
-    two.start(&["join", "--token", &token(&one, "server")]);
+    two.start(&["join", "--token", &one.token("server")]);
     one.await_kubectl(DNS_SERVERS, "one two");
     for (machine, other) in [(&one, &two), (&two, &one)] {
         let record = || std::fs::read_to_string(machine.data_dir().join("pintle.server")).unwrap();
@@ -117,7 +117,7 @@ fn a_node_without_routes_keeps_its_peers_in_the_firewall_through_a_restart() {
     let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
     two.shell(FIREWALL);
     one.start(&["up", "--disable=pod-network"]);
-    two.spawn(&["join", "--token", &token(&one, "node")]);
+    two.spawn(&["join", "--token", &one.token("node")]);
     let exceptions = |two: &Machine| two.shell("nft list chain inet filter PINTLE-INPUT || true");
     let peer = format!("ip saddr {} accept", one.address);
     wait_until(|| exceptions(&two).contains(&peer));
@@ -153,7 +153,7 @@ fn a_node_of_a_server_without_a_node_has_dns() {
         "--no-node",
         &format!("--bind-address={}", one.address),
     ]);
-    two.start(&["join", "--token", &token(&one, "node")]);
+    two.start(&["join", "--token", &one.token("node")]);
     await_name(&two, "kubernetes");
 }
 
@@ -181,11 +181,6 @@ fn a_joined_node_has_dns(program: std::path::PathBuf) {
     let kubeconfig = kubeconfig.to_str().unwrap();
     two.start(&["join", "--kubeconfig", kubeconfig, "--server", &one.url()]);
     await_name(&two, "kubernetes");
-}
-
-fn token(server: &Machine, role: &str) -> String {
-    let printed = server.pintle(&["token", "create", "--role", role]);
-    printed.trim().to_owned()
 }
 
 /// Starts a web server on a node, with a pod and a NodePort Service of the node's name.

@@ -10,7 +10,6 @@ use harness::machines::{Machine, Network, result};
 use harness::{DEADLINE, eventually, output, wait_for, wait_until};
 use serde_json::Value;
 
-use crate::backup::token;
 use crate::servers::await_voters;
 use database::{Database, import_image};
 use disk::Disk;
@@ -109,7 +108,7 @@ fn rows_survive_a_restore_of_three_servers() {
     };
     let [mut one, mut two, mut three] = ["one", "two", "three"].map(|it| network.machine(it, 0));
     let join = |machines: [&mut Machine; 2], server: &Machine| {
-        let arguments = ["join", "--token", &token(server, "server")];
+        let arguments = ["join", "--token", &server.token("server")];
         let started = machines.map(|machine| {
             machine.spawn(&arguments);
             machine
@@ -192,7 +191,7 @@ fn rows_move_to_another_node() {
     };
     let (mut old, mut new) = (network.machine("old", 0), network.machine("new", 0));
     let mut database = up(&mut old, &["up"]);
-    new.start(&["join", "--token", &token(&old, "node")]);
+    new.start(&["join", "--token", &old.token("node")]);
     import_image(&new);
     let claim = database.claim();
 

@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use harness::machines::{IMAGE, Machine, Network, result};
 use harness::{DEADLINE, output, wait_until};
 
-use crate::backup::token;
 use crate::servers::{await_voters, controllers_run};
 
 const SERVERS: [&str; 3] = ["one", "three", "two"];
@@ -46,7 +45,7 @@ fn released_servers(network: &Network, program: &Path) -> [Machine; 3] {
     }
     let [first, others @ ..] = &mut servers;
     first.start(&["up"]);
-    let join = ["join", "--token", &token(first, "server")];
+    let join = ["join", "--token", &first.token("server")];
     others.iter_mut().for_each(|it| it.spawn(&join));
     others.iter_mut().for_each(Machine::wait_until_ready);
     await_voters(first, &SERVERS);
@@ -127,7 +126,7 @@ fn three_servers_and_a_node_go_forward_back_and_forward_again() {
     let [first, others @ ..] = &mut machines;
     first.start(&["up"]);
     for (machine, role) in others.iter_mut().zip(["server", "server", "node"]) {
-        machine.start(&["join", "--token", &token(first, role)]);
+        machine.start(&["join", "--token", &first.token(role)]);
     }
     await_voters(first, &SERVERS);
     controllers_run(first, "released");

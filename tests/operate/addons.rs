@@ -34,11 +34,7 @@ fn server(network: &Network) -> Machine {
 /// A node on the other subnet, so that pods' traffic takes VXLAN.
 fn join(network: &Network, server: &Machine) -> Machine {
     let mut node = network.machine("node", 1);
-    node.start(&[
-        "join",
-        "--token",
-        server.pintle(&["token", "create"]).trim(),
-    ]);
+    node.start(&["join", "--token", &server.token("node")]);
     node.import_image();
     server.await_kubectl("wait --for=condition=Ready node/node -o name", "node/node");
     node

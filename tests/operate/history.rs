@@ -10,13 +10,6 @@ use crate::snapshots::refused;
 
 const FLAGS: [&str; 2] = ["--no-node", "--bind-address=0.0.0.0"];
 
-fn token(server: &Machine) -> String {
-    server
-        .pintle(&["token", "create", "--role=server"])
-        .trim()
-        .to_owned()
-}
-
 /// Both outputs of a command that succeeds.
 fn printed(machine: &Machine, arguments: &[&str]) -> String {
     let done = output(machine.command(&machine.program).args(arguments), DEADLINE).unwrap();
@@ -48,7 +41,7 @@ fn a_cut_off_server_neither_dates_stale_snapshots_nor_takes_over_when_recovered(
     };
     let [mut one, mut two, mut three] = ["one", "two", "three"].map(|it| network.machine(it, 0));
     one.start(&[&["up"][..], &FLAGS].concat());
-    let join = ["join", "--token", &token(&one), FLAGS[0], FLAGS[1]];
+    let join = ["join", "--token", &one.token("server"), FLAGS[0], FLAGS[1]];
     two.start(&join);
     three.start(&[&join[..], &["--snapshot-interval=2s"]].concat());
     wait_until(|| one.try_pintle(&["status"]).is_ok() && !snapshots(&three).is_empty());
@@ -97,7 +90,14 @@ fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore
     set_keys(&one, "secrets", &["old"]);
     one.start(&up);
     one.kubectl("create secret generic word --from-literal=word=old");
-    let join = ["join", "--token", &token(&one), FLAGS[0], FLAGS[1], up[3]];
+    let join = [
+        "join",
+        "--token",
+        &one.token("server"),
+        FLAGS[0],
+        FLAGS[1],
+        up[3],
+    ];
     one.pintle(&["snapshot", "save", "before"]);
     for keys in [&["new", "old"][..], &["new"]] {
         one.stop();

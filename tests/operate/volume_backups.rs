@@ -262,11 +262,7 @@ fn a_workers_pod_is_thawed_and_gets_its_post_hook_however_a_backup_ends() {
         "--volume-backup-password-file=password",
         "--snapshot-interval=0",
     ]);
-    node.start(&[
-        "join",
-        "--token",
-        server.pintle(&["token", "create"]).trim(),
-    ]);
+    node.start(&["join", "--token", &server.token("node")]);
     node.import_image();
     apply_database(&server);
     shell(&server, "true");

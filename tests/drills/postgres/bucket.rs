@@ -9,7 +9,6 @@ use serde_json::Value;
 
 use super::await_status;
 use super::database::{Database, import_image};
-use crate::backup::token;
 use crate::servers::await_voters;
 
 const SERVERS: [&str; 3] = ["one", "three", "two"];
@@ -68,7 +67,7 @@ fn seaweed(network: &Network) -> Machine {
 /// Joins two servers to the first.
 fn join(servers: &mut [Machine; 3]) {
     let [first, others @ ..] = servers;
-    let arguments = ["join", "--token", &token(first, "server")];
+    let arguments = ["join", "--token", &first.token("server")];
     others.iter_mut().for_each(|it| it.spawn(&arguments));
     others.iter_mut().for_each(Machine::wait_until_ready);
     await_voters(first, &SERVERS);

@@ -12,7 +12,6 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::say;
-use crate::backup::token;
 use crate::postgres::database::{Database, import_image};
 use crate::servers::{await_voters, strs};
 
@@ -63,11 +62,11 @@ impl Cluster {
         let [mut three, mut node] = ["three", "node"].map(|name| network.machine(name, 1));
         let flags = server_flags(round_length);
         one.start(&[vec!["up"], strs(&flags)].concat());
-        let server_token = token(&one, "server");
+        let server_token = one.token("server");
         for server in [&mut two, &mut three] {
             server.start(&[vec!["join", "--token", server_token.as_str()], strs(&flags)].concat());
         }
-        node.start(&["join", "--token", &token(&one, "node")]);
+        node.start(&["join", "--token", &one.token("node")]);
         await_voters(&one, &VOTERS);
         for machine in [&one, &two, &three, &node] {
             machine.import_image();

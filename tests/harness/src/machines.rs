@@ -300,6 +300,12 @@ impl Machine {
         done.unwrap_or_else(|error| panic!("pintle {arguments:?} on {}: {error}", self.name))
     }
 
+    /// A new join token of this server, for the role `node` or `server`.
+    pub fn token(&self, role: &str) -> String {
+        let printed = self.pintle(&["token", "create", "--role", role]);
+        printed.trim().to_owned()
+    }
+
     /// The JSON that `pintle status` prints, whether or not it finds problems.
     pub fn printed_status(&self) -> String {
         let mut command = self.command(&self.program);
