@@ -18,8 +18,9 @@ pub use self::element::{Path, PathElement, show};
 pub use self::fields::{FieldSet, FieldsError};
 pub use self::manager::create_with_encoded_spec;
 pub use self::manager::{
-    ApplyError, Conflict, Conflicts, Replicas, Request, SameSchema, Versions, apply, empty,
-    keep_times, manager_of_agent, parent_of, scale_of, update, validate_managed_fields,
+    ApplyError, Conflict, Conflicts, ManagedFieldsError, Replicas, Request, SameSchema, Versions,
+    apply, empty, keep_times, manager_of_agent, parent_of, scale_of, update,
+    validate_managed_fields,
 };
 
 /// The deepest nesting of objects that are stored: managed fields are as deep as the object, and lie within it.

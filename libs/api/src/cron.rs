@@ -12,10 +12,16 @@ use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan};
 
+use parse::Problem;
 pub(crate) use parse::time_zone;
 
 /// How many days are searched for the next time; February 29 may be eight years away.
 const SEARCH_DAYS: i32 = 366 * 8 + 1;
+
+/// An invalid schedule or an unknown time zone, with Kubernetes' message.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(transparent)]
+pub struct ScheduleError(#[from] Problem);
 
 /// A parsed cron schedule in a time zone.
 #[derive(Clone, Debug)]
@@ -44,7 +50,7 @@ struct Fields {
 }
 
 /// Checks a schedule without resolving the system's time zone.
-pub(crate) fn validate(text: &str) -> Result<(), String> {
+pub(crate) fn validate(text: &str) -> Result<(), Problem> {
     parse::schedule(text).map(drop)
 }
 
@@ -54,8 +60,8 @@ impl Schedule {
     ///
     /// # Errors
     ///
-    /// The schedule is invalid or the time zone unknown; the texts are those of Kubernetes.
-    pub fn parse(text: &str, zone: Option<&str>) -> Result<Self, String> {
+    /// The schedule is invalid or the time zone unknown.
+    pub fn parse(text: &str, zone: Option<&str>) -> Result<Self, ScheduleError> {
         let (prefix, times) = parse::schedule(text)?;
         let zone = match (prefix, zone) {
             (Some(prefix), _) => prefix,

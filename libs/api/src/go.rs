@@ -26,6 +26,29 @@ pub(crate) fn num(number: &Number) -> Num {
     }
 }
 
+/// The error of `strconv.Atoi`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("strconv.Atoi: parsing {}: {reason}", quote(.input))]
+pub(crate) struct AtoiError {
+    input: String,
+    reason: &'static str,
+}
+
+/// `strconv.Atoi`: a sign, and digits.
+pub(crate) fn atoi(input: &str) -> Result<i64, AtoiError> {
+    input.parse().map_err(|_| {
+        let digits = input.strip_prefix(['-', '+']).unwrap_or(input);
+        let is_number = !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit());
+        let reason = if is_number {
+            "value out of range"
+        } else {
+            "invalid syntax"
+        };
+        let input = input.to_owned();
+        AtoiError { input, reason }
+    })
+}
+
 /// The name of a value's type (`%T`).
 pub(crate) fn type_name(value: &Value) -> &'static str {
     match value {

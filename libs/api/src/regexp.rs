@@ -15,6 +15,8 @@ use lru::LruCache;
 use regex_automata::meta::{Config, Regex};
 use regex_automata::util::syntax;
 
+pub use escape::SyntaxError;
+
 /// The limit on a pattern's text.
 const PATTERN_BYTES_MAX: usize = 64 << 10;
 /// The limit on a compiled one.
@@ -43,8 +45,8 @@ static CACHE: LazyLock<Mutex<Cache>> = LazyLock::new(|| {
 /// blocks of Unicode that occur in the text.
 ///
 /// # Errors
-/// Go's message, such as ``error parsing regexp: missing closing ): `(` ``.
-pub fn for_text(pattern: &str, text: &str) -> Result<Arc<Regex>, String> {
+/// The pattern is malformed or too large.
+pub fn for_text(pattern: &str, text: &str) -> Result<Arc<Regex>, SyntaxError> {
     let cache = || CACHE.lock().unwrap_or_else(PoisonError::into_inner);
     let alphabet = has_unicode_class(pattern).then(|| alphabet(text));
     let key = (pattern.to_owned(), alphabet.unwrap_or_default());
@@ -94,14 +96,14 @@ fn alphabet(text: &str) -> String {
     members
 }
 
-/// Returns Go's message if a pattern is malformed. This is much cheaper than compiling it.
+/// Returns the error if a pattern is malformed. This is much cheaper than compiling it.
 #[must_use]
-pub fn syntax_error(pattern: &str) -> Option<String> {
+pub fn syntax_error(pattern: &str) -> Option<SyntaxError> {
     parse::translate(pattern, "").err()
 }
 
 /// An empty alphabet limits no class.
-fn build(pattern: &str, alphabet: &str) -> Result<Regex, String> {
+fn build(pattern: &str, alphabet: &str) -> Result<Regex, SyntaxError> {
     let config = Config::new()
         .nfa_size_limit(Some(COMPILED_BYTES_MAX))
         .hybrid_cache_capacity(SEARCH_BYTES)

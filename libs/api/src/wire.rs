@@ -44,7 +44,7 @@ pub const MAX_NESTING: usize = 256;
 /// # Errors
 ///
 /// With Go's message.
-pub fn check_time(text: &str) -> Result<(), String> {
+pub fn check_time(text: &str) -> Result<(), DecodeError> {
     time::parse(text).map(drop)
 }
 

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
+use super::manager::ApplyError;
 use super::typed::{Duplicates, Typed};
 use crate::schema::{Schema, TypeId};
 
@@ -17,18 +18,24 @@ pub fn merge_configuration(
     id: TypeId,
     live: &Value,
     configuration: &Value,
-) -> Result<Value, String> {
+) -> Result<Value, ApplyError> {
     let typed = |value, duplicates| Typed::new(schema, id, Cow::Borrowed(value), duplicates);
-    let configuration = typed(configuration, Duplicates::Refused)
-        .map_err(|errors| format!("failed to convert patch object to typed object: {errors}"))?;
+    let configuration = typed(configuration, Duplicates::Refused).map_err(|errors| {
+        ApplyError::Failed(format!(
+            "failed to convert patch object to typed object: {errors}"
+        ))
+    })?;
     let atomics = configuration.atomics();
     if !atomics.is_empty() {
-        return Err(format!(
+        return Err(ApplyError::Malformed(format!(
             "invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: {}",
             atomics.join(", ")
-        ));
+        )));
     }
-    let live = typed(live, Duplicates::Allowed)
-        .map_err(|errors| format!("failed to convert original object to typed object: {errors}"))?;
+    let live = typed(live, Duplicates::Allowed).map_err(|errors| {
+        ApplyError::Failed(format!(
+            "failed to convert original object to typed object: {errors}"
+        ))
+    })?;
     Ok(live.merge(&configuration).value.into_owned())
 }

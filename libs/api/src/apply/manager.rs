@@ -18,7 +18,7 @@ pub use self::agent::manager_of_agent;
 pub use self::applying::apply;
 pub use self::conflict::{ApplyError, Conflict, Conflicts};
 pub use self::empty::empty;
-pub use self::owners::validate_managed_fields;
+pub use self::owners::{ManagedFieldsError, validate_managed_fields};
 pub use self::scale::{Replicas, parent_of, scale_of};
 pub use self::times::keep_times;
 pub use self::updating::{create_with_encoded_spec, update};

@@ -4,6 +4,21 @@ use serde_json::Value;
 
 use crate::unstructured::empty;
 
+/// Why a path leads to no field.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PathError {
+    #[error("unexpected end of JSON path")]
+    End,
+    #[error("malformed subscript")]
+    Subscript,
+    #[error("array notation is not allowed")]
+    Brackets,
+    #[error("expected [ or . but got: {0}")]
+    Unexpected(String),
+    #[error("does not refer to a valid field")]
+    NoField,
+}
+
 /// Resolves a rule's `fieldPath`, such as `.a['b.c']`, to its form in field errors. Returns `None` if it is malformed
 /// or leads to no field of `schema`.
 #[must_use]
@@ -16,14 +31,14 @@ pub(super) fn resolve<'s>(
     mut schema: &'s Value,
     mut rest: &str,
     allows_brackets: bool,
-) -> Result<(String, &'s Value), String> {
+) -> Result<(String, &'s Value), PathError> {
     let mut resolved = String::new();
     while !rest.is_empty() {
         let name = match token(&mut rest)? {
             "." => token(&mut rest)?.to_owned(),
-            "[" if allows_brackets => bracketed(&mut rest).ok_or("malformed subscript")?,
-            "[" => return Err("array notation is not allowed".into()),
-            other => return Err(format!("expected [ or . but got: {other}")),
+            "[" if allows_brackets => bracketed(&mut rest).ok_or(PathError::Subscript)?,
+            "[" => return Err(PathError::Brackets),
+            other => return Err(PathError::Unexpected(other.to_owned())),
         };
         if empty(&schema["properties"]) {
             schema = &schema["additionalProperties"];
@@ -34,18 +49,16 @@ pub(super) fn resolve<'s>(
             resolved.extend([dot, &name]);
         }
         if schema.is_null() {
-            return Err("does not refer to a valid field".into());
+            return Err(PathError::NoField);
         }
     }
     Ok((resolved, schema))
 }
 
 /// Reads a delimiter, or the text up to the next one.
-fn token<'a>(rest: &mut &'a str) -> Result<&'a str, &'static str> {
+fn token<'a>(rest: &mut &'a str) -> Result<&'a str, PathError> {
     let end = rest.find(['.', '[', ']']).unwrap_or(rest.len()).max(1);
-    let (token, after) = rest
-        .split_at_checked(end)
-        .ok_or("unexpected end of JSON path")?;
+    let (token, after) = rest.split_at_checked(end).ok_or(PathError::End)?;
     *rest = after;
     Ok(token)
 }

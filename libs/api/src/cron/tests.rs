@@ -158,7 +158,7 @@ fn validation_errors_match_kubernetes() {
             "provided bad location Nowhere: unknown time zone Nowhere",
         ),
     ] {
-        assert_eq!(validate(text), Err(reason.to_owned()), "{text}");
+        assert_eq!(validate(text).unwrap_err().to_string(), reason, "{text}");
     }
 }
 
@@ -166,8 +166,8 @@ fn validation_errors_match_kubernetes() {
 fn time_zones_are_case_sensitive() {
     assert_eq!(time_zone("Europe/Berlin").map(drop), Ok(()));
     assert_eq!(
-        time_zone("europe/berlin").map(drop),
-        Err("unknown time zone europe/berlin".to_owned())
+        time_zone("europe/berlin").unwrap_err().to_string(),
+        "unknown time zone europe/berlin"
     );
 }
 

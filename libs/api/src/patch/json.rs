@@ -75,17 +75,24 @@ pub fn apply_conditionally(doc: &Value, patch: &[u8]) -> Result<Outcome, PatchEr
     };
     for operation in &operations {
         if operation.kind() != "test" {
-            state.run(operation).map_err(PatchError::Unfit)?;
+            state.run(operation)?;
             if state.work > MAX_WORK {
                 let why = format!("The JSON patch moves more than {MAX_WORK} values");
                 return Err(PatchError::TooLarge(why));
             }
-        } else if !state.test(operation).map_err(PatchError::Unfit)? {
+        } else if !state.test(operation)? {
             let path = operation.path().unwrap_or_default().to_owned();
             return Ok(Outcome::TestFailed { path });
         }
     }
     Ok(Outcome::Patched(state.doc))
+}
+
+/// A formatted [`PatchError::Unfit`].
+macro_rules! unfit {
+    ($($argument:tt)*) => {
+        PatchError::Unfit(format!($($argument)*))
+    };
 }
 
 const MISSING: &str = "missing value";
@@ -99,88 +106,89 @@ struct State {
 }
 
 impl State {
-    fn run(&mut self, operation: &Operation) -> Result<(), String> {
+    fn run(&mut self, operation: &Operation) -> Result<(), PatchError> {
         match operation.kind() {
             "add" => self.add(operation),
             "remove" => self.remove(operation),
             "replace" => self.replace(operation),
             "move" => self.move_value(operation),
             "copy" => self.copy(operation),
-            other => Err(format!("Unexpected kind: {other}")),
+            other => Err(unfit!("Unexpected kind: {other}")),
         }
     }
 
-    fn add(&mut self, operation: &Operation) -> Result<(), String> {
+    fn add(&mut self, operation: &Operation) -> Result<(), PatchError> {
         let path = operation
             .path()
-            .map_err(|_| format!("add operation failed to decode path: {MISSING}"))?;
+            .map_err(|_| unfit!("add operation failed to decode path: {MISSING}"))?;
         let value = operation.value();
         let path = shallow(path, &value)?;
         let Some((parent, key)) = path.find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "add operation does not apply: doc is missing path: \"{path}\": {MISSING}"
             ));
         };
         self.work += shifted(parent, &key);
-        add(parent, &key, value)
-            .map_err(|error| format!("error in add for path: '{path}': {error}"))
+        add(parent, &key, value).map_err(|error| unfit!("error in add for path: '{path}': {error}"))
     }
 
-    fn remove(&mut self, operation: &Operation) -> Result<(), String> {
+    fn remove(&mut self, operation: &Operation) -> Result<(), PatchError> {
         let path = operation
             .path()
-            .map_err(|_| format!("remove operation failed to decode path: {MISSING}"))?;
+            .map_err(|_| unfit!("remove operation failed to decode path: {MISSING}"))?;
         let Some((parent, key)) = Path(path).find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "remove operation does not apply: doc is missing path: \"{path}\": {MISSING}"
             ));
         };
         self.work += shifted(parent, &key);
         remove(parent, &key)
             .map(drop)
-            .map_err(|error| format!("error in remove for path: '{path}': {error}"))
+            .map_err(|error| unfit!("error in remove for path: '{path}': {error}"))
     }
 
-    fn replace(&mut self, operation: &Operation) -> Result<(), String> {
+    fn replace(&mut self, operation: &Operation) -> Result<(), PatchError> {
         let path = operation
             .path()
-            .map_err(|error| format!("replace operation failed to decode path: {error}"))?;
+            .map_err(|error| unfit!("replace operation failed to decode path: {error}"))?;
         let value = operation.value();
         if path.is_empty() {
             if !value.is_object() && !value.is_array() {
                 // The message ends as Go formats a nil error.
-                return Err("replace operation value must be object or array: %!w(<nil>)".into());
+                return Err(unfit!(
+                    "replace operation value must be object or array: %!w(<nil>)"
+                ));
             }
             self.doc = value;
             return Ok(());
         }
         let path = shallow(path, &value)?;
         let Some((parent, key)) = path.find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "replace operation does not apply: doc is missing path: {path}: {MISSING}"
             ));
         };
         replace(parent, &key, value).map_err(|_| {
-            format!("replace operation does not apply: doc is missing key: {path}: {MISSING}")
+            unfit!("replace operation does not apply: doc is missing key: {path}: {MISSING}")
         })
     }
 
     /// The operation `move`.
-    fn move_value(&mut self, operation: &Operation) -> Result<(), String> {
+    fn move_value(&mut self, operation: &Operation) -> Result<(), PatchError> {
         let from = operation
             .from()
-            .map_err(|error| format!("move operation failed to decode from: {error}"))?;
+            .map_err(|error| unfit!("move operation failed to decode from: {error}"))?;
         let Some((parent, key)) = Path(from).find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "move operation does not apply: doc is missing from path: {from}: {MISSING}"
             ));
         };
         self.work += shifted(parent, &key);
         let value = remove(parent, &key)
-            .map_err(|error| format!("error in move for path: '{key}': {error}"))?;
+            .map_err(|error| unfit!("error in move for path: '{key}': {error}"))?;
         let path = operation
             .path()
-            .map_err(|error| format!("move operation failed to decode path: {error}"))?;
+            .map_err(|error| unfit!("move operation failed to decode path: {error}"))?;
         // A value that goes no deeper is within the limit if the document was.
         let path = if path.matches('/').count() > from.matches('/').count() {
             self.work += count_values(&value);
@@ -189,48 +197,48 @@ impl State {
             Path(path)
         };
         let Some((parent, key)) = path.find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "move operation does not apply: doc is missing destination path: {path}: {MISSING}"
             ));
         };
         self.work += shifted(parent, &key);
         add(parent, &key, value)
-            .map_err(|error| format!("error in move for path: '{path}': {error}"))
+            .map_err(|error| unfit!("error in move for path: '{path}': {error}"))
     }
 
-    fn test(&mut self, operation: &Operation) -> Result<bool, String> {
+    fn test(&mut self, operation: &Operation) -> Result<bool, PatchError> {
         let path = operation
             .path()
-            .map_err(|error| format!("test operation failed to decode path: {error}"))?;
+            .map_err(|error| unfit!("test operation failed to decode path: {error}"))?;
         let value = operation.value();
         if path.is_empty() {
             return Ok(self.doc == value);
         }
         let Some((parent, key)) = Path(path).find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "test operation does not apply: is missing path: {path}: {MISSING}"
             ));
         };
         let found = get(parent, &key)
-            .map_err(|error| format!("error in test for path: '{path}': {error}"))?;
+            .map_err(|error| unfit!("error in test for path: '{path}': {error}"))?;
         Ok(*found.unwrap_or(&Value::Null) == value)
     }
 
-    fn copy(&mut self, operation: &Operation) -> Result<(), String> {
+    fn copy(&mut self, operation: &Operation) -> Result<(), PatchError> {
         let from = operation
             .from()
-            .map_err(|error| format!("copy operation failed to decode from: {error}"))?;
+            .map_err(|error| unfit!("copy operation failed to decode from: {error}"))?;
         let Some((parent, key)) = Path(from).find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "copy operation does not apply: doc is missing from path: {from}: {MISSING}"
             ));
         };
         let value = get(parent, &key)
-            .map_err(|error| format!("error in copy for from: '{from}': {error}"))?
+            .map_err(|error| unfit!("error in copy for from: '{from}': {error}"))?
             .cloned();
         let path = operation
             .path()
-            .map_err(|_| format!("copy operation failed to decode path: {MISSING}"))?;
+            .map_err(|_| unfit!("copy operation failed to decode path: {MISSING}"))?;
         let size = value.as_ref().map_or(0, |value| match value {
             // Kubernetes does not count what is absent or null.
             Value::Null => 0,
@@ -239,20 +247,20 @@ impl State {
         let value = value.unwrap_or_default();
         let path = shallow(path, &value)?;
         let Some((parent, key)) = path.find(&mut self.doc) else {
-            return Err(format!(
+            return Err(unfit!(
                 "copy operation does not apply: doc is missing destination path: {path}: {MISSING}"
             ));
         };
         self.copied += size;
         if self.copied > MAX_COPIED {
-            return Err(format!(
+            return Err(unfit!(
                 "Unable to complete the copy, the accumulated size increase of copy is {}, exceeding the limit {MAX_COPIED}",
                 self.copied
             ));
         }
         self.work += shifted(parent, &key);
         add(parent, &key, value)
-            .map_err(|error| format!("error while adding value during copy: {error}"))
+            .map_err(|error| unfit!("error while adding value during copy: {error}"))
     }
 }
 
@@ -271,10 +279,10 @@ fn shifted(parent: &Value, key: &str) -> usize {
 }
 
 /// Returns the path, unless the value would exceed the depth limit there.
-fn shallow<'a>(path: &'a str, value: &Value) -> Result<Path<'a>, String> {
+fn shallow<'a>(path: &'a str, value: &Value) -> Result<Path<'a>, PatchError> {
     let above = path.matches('/').count();
     if above > MAX_DEPTH || is_deep(value, MAX_DEPTH - above) {
-        return Err(PatchError::too_deep().to_string());
+        return Err(unfit!("{}", PatchError::too_deep()));
     }
     Ok(Path(path))
 }

@@ -2,7 +2,7 @@
 
 use regex::Regex;
 
-use super::escape::{code_point, consumed, eat, error, next, write_range};
+use super::escape::{SyntaxError, code_point, consumed, eat, error, next, write_range};
 
 /// A class without members.
 pub(super) const NOTHING: &str = "[a&&b]";
@@ -15,7 +15,7 @@ const POSIX: [&str; 14] = [
 ];
 
 /// Reads a class if the text starts with one, and returns it in the syntax of the `regex` crate.
-pub(super) fn read(rest: &mut &str) -> Result<Option<String>, String> {
+pub(super) fn read(rest: &mut &str) -> Result<Option<String>, SyntaxError> {
     if rest.starts_with('[') {
         bracketed(rest).map(Some)
     } else {
@@ -23,7 +23,7 @@ pub(super) fn read(rest: &mut &str) -> Result<Option<String>, String> {
     }
 }
 
-fn bracketed(rest: &mut &str) -> Result<String, String> {
+fn bracketed(rest: &mut &str) -> Result<String, SyntaxError> {
     let whole = *rest;
     next(rest);
     let negation = if eat(rest, "^") { "^" } else { "" };
@@ -54,7 +54,7 @@ fn bracketed(rest: &mut &str) -> Result<String, String> {
 }
 
 /// Reads a character or a range of them.
-fn range(rest: &mut &str, out: &mut String) -> Result<(), String> {
+fn range(rest: &mut &str, out: &mut String) -> Result<(), SyntaxError> {
     let start = *rest;
     let low = code_point(rest)?;
     let is_range = rest.len() > 1 && !rest.starts_with("-]") && eat(rest, "-");
@@ -67,7 +67,7 @@ fn range(rest: &mut &str, out: &mut String) -> Result<(), String> {
 }
 
 /// Reads `[:name:]`, or returns `false` if the name does not end.
-fn posix(rest: &mut &str, out: &mut String) -> Result<bool, String> {
+fn posix(rest: &mut &str, out: &mut String) -> Result<bool, SyntaxError> {
     let Some((name, after)) = rest[2..].split_once(":]") else {
         return Ok(false);
     };
@@ -80,7 +80,7 @@ fn posix(rest: &mut &str, out: &mut String) -> Result<bool, String> {
     Ok(true)
 }
 
-fn escaped(rest: &mut &str) -> Result<Option<String>, String> {
+fn escaped(rest: &mut &str) -> Result<Option<String>, SyntaxError> {
     let class = match rest.get(..2) {
         Some(r"\d") => "[0-9]",
         Some(r"\D") => "[^0-9]",
@@ -96,7 +96,7 @@ fn escaped(rest: &mut &str) -> Result<Option<String>, String> {
 }
 
 /// Reads a general category or a script.
-fn unicode(rest: &mut &str) -> Result<String, String> {
+fn unicode(rest: &mut &str) -> Result<String, SyntaxError> {
     let start = *rest;
     *rest = &start[2..];
     let mut name = if eat(rest, "{") {

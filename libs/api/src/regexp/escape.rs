@@ -2,9 +2,20 @@
 
 use std::fmt::Write as _;
 
-/// Formats a syntax error as Go does.
-pub(super) fn error(problem: &str, expression: &str) -> String {
-    format!("error parsing regexp: {problem}: `{expression}`")
+/// A pattern that Go rejects, with its message, such as ``error parsing regexp: missing closing ): `(` ``.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("error parsing regexp: {problem}: `{expression}`")]
+pub struct SyntaxError {
+    problem: &'static str,
+    expression: String,
+}
+
+pub(super) fn error(problem: &'static str, expression: &str) -> SyntaxError {
+    let expression = expression.to_owned();
+    SyntaxError {
+        problem,
+        expression,
+    }
 }
 
 /// The part of `start` that lies before its suffix `rest`.
@@ -28,7 +39,7 @@ pub(super) fn eat(rest: &mut &str, prefix: &str) -> bool {
 }
 
 /// Reads a literal or escaped character from a non-empty text, and returns its code point.
-pub(super) fn code_point(rest: &mut &str) -> Result<u32, String> {
+pub(super) fn code_point(rest: &mut &str) -> Result<u32, SyntaxError> {
     let start = *rest;
     if !eat(rest, "\\") {
         return Ok(next(rest).map_or(0, u32::from));

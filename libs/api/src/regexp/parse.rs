@@ -1,7 +1,7 @@
 //! Translation of a Go regular expression to the syntax of the `regex` crate, in one pass without recursion.
 
 use super::class;
-use super::escape::{code_point, consumed, eat, error, next};
+use super::escape::{SyntaxError, code_point, consumed, eat, error, next};
 
 /// The deepest nesting of groups. The `regex` crate compiles recursively.
 pub(super) const MAX_DEPTH: u32 = 100;
@@ -9,8 +9,8 @@ pub(super) const MAX_DEPTH: u32 = 100;
 /// Go's limit on a repeat count, and on the product of nested ones.
 const MAX_REPEAT: u32 = 1000;
 
-/// Translates a pattern. Its Unicode classes keep only the members of `alphabet`, if that has any. The error is Go's.
-pub(super) fn translate(pattern: &str, alphabet: &str) -> Result<String, String> {
+/// Translates a pattern. Its Unicode classes keep only the members of `alphabet`, if that has any.
+pub(super) fn translate(pattern: &str, alphabet: &str) -> Result<String, SyntaxError> {
     if pattern.len() > super::PATTERN_BYTES_MAX {
         return Err(error("expression too large", "more than 64 KiB"));
     }
@@ -46,7 +46,7 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    fn step(&mut self) -> Result<(), String> {
+    fn step(&mut self) -> Result<(), SyntaxError> {
         const ASSERTIONS: [(&str, &str); 7] = [
             (".", "."),
             ("^", "^"),
@@ -103,7 +103,7 @@ impl Parser<'_> {
     }
 
     /// Reads a repetition operator, or returns `false` if none follows.
-    fn repetition(&mut self) -> Result<bool, String> {
+    fn repetition(&mut self) -> Result<bool, SyntaxError> {
         let start = self.rest;
         let Some(count) = operator(&mut self.rest)? else {
             return Ok(false);
@@ -124,7 +124,7 @@ impl Parser<'_> {
     }
 
     /// Reads the start of a group, or flags. Nothing uses submatches, so no group captures.
-    fn open_group(&mut self) -> Result<(), String> {
+    fn open_group(&mut self) -> Result<(), SyntaxError> {
         let start = self.rest;
         let rest = &mut self.rest;
         self.operand = None;
@@ -184,7 +184,7 @@ fn read_flags(rest: &mut &str) -> Option<String> {
 }
 
 /// Reads a repetition operator with its non-greedy mark, and returns how many copies of the operand it needs.
-fn operator(rest: &mut &str) -> Result<Option<u32>, String> {
+fn operator(rest: &mut &str) -> Result<Option<u32>, SyntaxError> {
     let start = *rest;
     let count = if ["*", "+", "?"].into_iter().any(|it| eat(rest, it)) {
         1

@@ -42,6 +42,7 @@ fn deep_nesting_is_rejected() {
     assert!(
         for_text(&nested(10_000), "")
             .unwrap_err()
+            .to_string()
             .contains("nests too deeply")
     );
 }

@@ -72,7 +72,7 @@ impl LabelSelector {
     ///
     /// If it is malformed, or names keys or values that labels cannot have.
     pub fn parse(text: &str) -> Result<Self, SelectorError> {
-        parser::parse(text).map(Self::of).map_err(SelectorError)
+        parser::parse(text).map(Self::of)
     }
 
     /// From a `LabelSelector` object; `null` selects nothing, `{}` everything.

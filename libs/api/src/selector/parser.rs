@@ -13,6 +13,7 @@
 
 use std::collections::BTreeSet;
 
+use super::SelectorError;
 use super::labels::{Operator, Requirement, key_error};
 use crate::status::field::Path;
 
@@ -48,12 +49,12 @@ enum State {
 
 impl State {
     /// The error for a token that has no transition from this state.
-    fn unexpected(self, token: &str) -> String {
+    fn unexpected(self, token: &str) -> SelectorError {
         let found = |expected: &str| format!("found '{token}', expected: {expected}");
         in_requirement(match self {
-            Self::Nothing => return found("!, identifier, or 'end of string'"),
-            Self::Separator => return found("identifier after ','"),
-            Self::Requirement => return found("',' or 'end of string'"),
+            Self::Nothing => return SelectorError(found("!, identifier, or 'end of string'")),
+            Self::Separator => return SelectorError(found("identifier after ','")),
+            Self::Requirement => return SelectorError(found("',' or 'end of string'")),
             Self::Negation | Self::Comparison => found("identifier"),
             Self::Key => found("in, notin, =, ==, !=, gt, lt"),
             Self::SetOperator => format!("found '{token}' expected: '('"),
@@ -65,7 +66,7 @@ impl State {
 }
 
 /// Parses a selector into its requirements, in the order written.
-pub(super) fn parse(text: &str) -> Result<Vec<Requirement>, String> {
+pub(super) fn parse(text: &str) -> Result<Vec<Requirement>, SelectorError> {
     let mut requirements = Vec::new();
     let (mut key, mut operator, mut values) = ("", Operator::Exists, BTreeSet::new());
     let mut state = State::Nothing;
@@ -138,12 +139,12 @@ fn operator_of(token: &str) -> Option<(Operator, State)> {
     })
 }
 
-fn valid_key(key: &str) -> Result<&str, String> {
+fn valid_key(key: &str) -> Result<&str, SelectorError> {
     key_error(key, &Path::EMPTY).map_or(Ok(key), |error| Err(in_requirement(error)))
 }
 
-fn in_requirement(error: impl std::fmt::Display) -> String {
-    format!("unable to parse requirement: {error}")
+fn in_requirement(error: impl std::fmt::Display) -> SelectorError {
+    SelectorError(format!("unable to parse requirement: {error}"))
 }
 
 /// Splits a selector into symbols and words, followed by [`END`].

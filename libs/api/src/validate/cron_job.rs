@@ -38,7 +38,7 @@ fn spec(spec: &Value, old: Option<&Value>) -> Vec<Error> {
         errors.push(Error::required(&path, ""));
     } else {
         if let Err(reason) = cron::validate(schedule) {
-            errors.push(Error::invalid(&path, schedule, reason));
+            errors.push(Error::invalid(&path, schedule, reason.to_string()));
         }
         let had_zone = old.is_some_and(|old| text(&old["schedule"]).contains("TZ"));
         let detail = match (schedule.contains("TZ"), had_zone) {
@@ -116,6 +116,6 @@ fn time_zone(zone: &str, errors: &mut Vec<Error>) {
     if zone.contains("..") {
         reject("invalid location name".to_owned());
     } else if let Err(reason) = cron::time_zone(zone) {
-        reject(reason);
+        reject(reason.to_string());
     }
 }

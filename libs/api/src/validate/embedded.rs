@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::wire::{DecodeError, json};
+
 /// The required JSON type of a document, unless it is `null`.
 #[derive(Clone, Copy)]
 pub(super) enum Root {
@@ -10,10 +12,8 @@ pub(super) enum Root {
 }
 
 /// Parses a document that Kubernetes decodes into `go_type`.
-pub(super) fn decode(bytes: &[u8], root: Root, go_type: &str) -> Result<Value, String> {
-    let value = crate::wire::json::read_any(bytes)
-        .map_err(|error| error.to_string())?
-        .value;
+pub(super) fn decode(bytes: &[u8], root: Root, go_type: &str) -> Result<Value, DecodeError> {
+    let value = json::read_any(bytes)?.value;
     let found = match (&value, root) {
         (Value::Null, _) | (Value::Array(_), Root::List) | (Value::Object(_), Root::Object) => {
             return Ok(value);
@@ -24,7 +24,7 @@ pub(super) fn decode(bytes: &[u8], root: Root, go_type: &str) -> Result<Value, S
         (Value::Number(_), _) => "number",
         (Value::Bool(_), _) => "bool",
     };
-    Err(format!(
+    Err(DecodeError::Value(format!(
         "json: cannot unmarshal {found} into Go value of type {go_type}"
-    ))
+    )))
 }

@@ -169,17 +169,28 @@ pub(super) fn success(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
+/// What is wrong with a list of completion indexes.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum IndexError {
+    #[error("the fragment {} violates the requirement that an index interval can have at most two parts separated by '-'", quote(.0))]
+    Fragment(String),
+    #[error("cannot convert string to integer for index: {}", quote(.0))]
+    NoNumber(String),
+    #[error("too large index: {}", quote(.0))]
+    TooLarge(String),
+    #[error("non-increasing order, previous: {0}, current: {1}")]
+    Order(i64, i64),
+}
+
 /// How many indexes a text names: `1,3-5`.
-pub(super) fn count_indexes(text: &str, completions: i64) -> Result<i64, String> {
+pub(super) fn count_indexes(text: &str, completions: i64) -> Result<i64, IndexError> {
     let (mut last, mut total) = (None, 0);
     for part in text.split(',').filter(|_| !text.is_empty()) {
         let (from, to) = interval(part, completions)?;
         if let Some(last) = last
             && last >= from
         {
-            return Err(format!(
-                "non-increasing order, previous: {last}, current: {from}"
-            ));
+            return Err(IndexError::Order(last, from));
         }
         total += to - from + 1;
         last = Some(to);
@@ -187,26 +198,15 @@ pub(super) fn count_indexes(text: &str, completions: i64) -> Result<i64, String>
     Ok(total)
 }
 
-pub(super) fn interval(part: &str, completions: i64) -> Result<(i64, i64), String> {
+pub(super) fn interval(part: &str, completions: i64) -> Result<(i64, i64), IndexError> {
     let limits: Vec<&str> = part.split('-').collect();
     if limits.len() > 2 {
-        return Err(format!(
-            "the fragment {} violates the requirement that an index interval can have at most two parts separated by '-'",
-            quote(part)
-        ));
+        return Err(IndexError::Fragment(part.to_owned()));
     }
-    let read = |text: &str| -> Result<i64, String> {
-        let found = text.parse().ok();
-        let found: i64 = found.ok_or_else(|| {
-            format!(
-                "cannot convert string to integer for index: {}",
-                quote(text)
-            )
-        })?;
-        if found >= completions {
-            return Err(format!("too large index: {}", quote(text)));
-        }
-        Ok(found)
+    let read = |text: &str| match text.parse::<i64>() {
+        Ok(index) if index < completions => Ok(index),
+        Ok(_) => Err(IndexError::TooLarge(text.to_owned())),
+        Err(_) => Err(IndexError::NoNumber(text.to_owned())),
     };
     let from = read(limits[0])?;
     let Some(to) = limits.get(1) else {
@@ -214,9 +214,7 @@ pub(super) fn interval(part: &str, completions: i64) -> Result<(i64, i64), Strin
     };
     let to = read(to)?;
     if from >= to {
-        return Err(format!(
-            "non-increasing order, previous: {from}, current: {to}"
-        ));
+        return Err(IndexError::Order(from, to));
     }
     Ok((from, to))
 }

@@ -63,7 +63,11 @@ fn json(data: &Value, key: &str, path: &Path<'_>) -> Option<Error> {
     };
     let bytes = STANDARD.decode(text(value)).unwrap_or_default();
     let problem = decode(&bytes, Root::Object, "map[string]interface {}").err()?;
-    Some(Error::invalid(&path, "<secret contents redacted>", problem))
+    Some(Error::invalid(
+        &path,
+        "<secret contents redacted>",
+        problem.to_string(),
+    ))
 }
 
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {

@@ -9,6 +9,8 @@ use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 
+use super::DecodeError;
+
 /// Go's standard encoding: padded, but tolerant of non-zero trailing bits.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
@@ -20,7 +22,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 /// # Errors
 ///
 /// The input is malformed. The message is Go's.
-pub(super) fn from_base64(text: &str) -> Result<Vec<u8>, String> {
+pub(super) fn from_base64(text: &str) -> Result<Vec<u8>, DecodeError> {
     let joined: Cow<'_, [u8]> = if text.bytes().any(is_break) {
         text.bytes().filter(|byte| !is_break(*byte)).collect()
     } else {
@@ -28,7 +30,7 @@ pub(super) fn from_base64(text: &str) -> Result<Vec<u8>, String> {
     };
     BASE64.decode(&joined).map_err(|_| {
         let at = error_offset(text.as_bytes());
-        format!("illegal base64 data at input byte {at}")
+        DecodeError::Value(format!("illegal base64 data at input byte {at}"))
     })
 }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::bytes::{from_base64, to_base64};
 use super::canon;
 use super::time;
-use crate::quantity::Quantity;
+use crate::quantity::{Quantity, QuantityError};
 use crate::schema::Shape;
 
 /// A token of JSON.
@@ -105,7 +105,7 @@ fn bytes(token: &Token<'_>) -> Result<Value, LeafError> {
     let Token::Text(text, _) = token else {
         return Err(mismatch(token));
     };
-    let bytes = from_base64(text).map_err(LeafError::Late)?;
+    let bytes = from_base64(text).map_err(|error| LeafError::Late(error.to_string()))?;
     Ok(Value::String(to_base64(&bytes)))
 }
 
@@ -133,12 +133,13 @@ fn quantity(token: &Token<'_>) -> Result<Value, LeafError> {
         Token::Text(_, raw) => std::str::from_utf8(raw).unwrap_or("?"),
         Token::Array | Token::Object => "?",
     };
-    let canonical = canonical_quantity(text.trim()).map_err(LeafError::Now)?;
+    let canonical =
+        canonical_quantity(text.trim()).map_err(|error| LeafError::Now(error.to_string()))?;
     Ok(Value::String(canonical))
 }
 
 /// The canonical spelling of a quantity.
-pub(super) fn canonical_quantity(text: &str) -> Result<String, String> {
+pub(super) fn canonical_quantity(text: &str) -> Result<String, QuantityError> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     // No larger suffix fits a whole number below 1,000.
     if (1..=3).contains(&digits)
@@ -150,8 +151,7 @@ pub(super) fn canonical_quantity(text: &str) -> Result<String, String> {
     {
         return Ok(text.to_owned());
     }
-    let parsed = Quantity::parse(text).map_err(|error| error.to_string())?;
-    Ok(parsed.to_string())
+    Ok(Quantity::parse(text)?.to_string())
 }
 
 fn int_or_string(token: &Token<'_>) -> Result<Value, LeafError> {
@@ -171,7 +171,7 @@ fn moment(token: &Token<'_>, micro: bool) -> Result<Value, LeafError> {
     } else {
         time::parse(text)
     };
-    let moment = parsed.map_err(LeafError::Now)?;
+    let moment = parsed.map_err(|error| LeafError::Now(error.to_string()))?;
     Ok(print_moment(moment, micro))
 }
 
@@ -191,7 +191,7 @@ fn duration(token: &Token<'_>) -> Result<Value, LeafError> {
         Token::Text(text, _) => *text,
         _ => return Err(LeafError::Inner(token.word().into(), "string")),
     };
-    let nanos = time::parse_duration(text).map_err(LeafError::Now)?;
+    let nanos = time::parse_duration(text).map_err(|error| LeafError::Now(error.to_string()))?;
     Ok(Value::String(time::print_duration(nanos)))
 }
 

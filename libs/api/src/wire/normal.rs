@@ -36,8 +36,7 @@ pub fn normalize_strictly(
         loose: false,
         is_strict: true,
     };
-    let normalized = normalizer.slot(&Shape::Object(id), value);
-    normalized.map_err(DecodeError::Value)?;
+    normalizer.slot(&Shape::Object(id), value)?;
     if value.is_null() {
         *value = canon::zero_object(schema, id);
     }
@@ -57,7 +56,7 @@ struct Normalizer<'s> {
 }
 
 impl Normalizer<'_> {
-    fn slot(&mut self, shape: &Shape, value: &mut Value) -> Result<(), String> {
+    fn slot(&mut self, shape: &Shape, value: &mut Value) -> Result<(), DecodeError> {
         match (shape, &mut *value) {
             (_, Value::Null)
             | (Shape::Raw | Shape::Fields | Shape::Any, _)
@@ -92,9 +91,12 @@ impl Normalizer<'_> {
         self.loose && self.schema.get(id).loose
     }
 
-    fn nested<T>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, String>) -> Result<T, String> {
+    fn nested<T>(
+        &mut self,
+        run: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<T, DecodeError> {
         if self.depth >= MAX_NESTING {
-            return Err("exceeded max depth".into());
+            return Err(DecodeError::Value("exceeded max depth".into()));
         }
         self.depth += 1;
         let result = run(self);
@@ -102,7 +104,7 @@ impl Normalizer<'_> {
         result
     }
 
-    fn object(&mut self, id: TypeId, map: &mut Map<String, Value>) -> Result<(), String> {
+    fn object(&mut self, id: TypeId, map: &mut Map<String, Value>) -> Result<(), DecodeError> {
         self.nested(|normalizer| {
             let schema = normalizer.schema;
             let of = schema.get(id);
@@ -142,7 +144,7 @@ impl Normalizer<'_> {
         &mut self,
         slot: &Slot,
         items: impl IntoIterator<Item = &'v mut Value>,
-    ) -> Result<(), String> {
+    ) -> Result<(), DecodeError> {
         self.nested(|normalizer| {
             // No message says which one it is.
             normalizer.path.push(Step::Index(0));
@@ -157,7 +159,7 @@ impl Normalizer<'_> {
         })
     }
 
-    fn schema_or(&mut self, shape: &Shape, value: &mut Value) -> Result<(), String> {
+    fn schema_or(&mut self, shape: &Shape, value: &mut Value) -> Result<(), DecodeError> {
         match (shape, value) {
             (
                 Shape::SchemaOrBool(id) | Shape::SchemaOrList(id) | Shape::SchemaOrStrings(id),
@@ -170,7 +172,9 @@ impl Normalizer<'_> {
                 self.items(&Slot::of(Shape::String), items)
             }
             (Shape::SchemaOrBool(_), Value::Bool(_)) => Ok(()),
-            (Shape::SchemaOrBool(_), _) => Err("boolean or JSON schema expected".into()),
+            (Shape::SchemaOrBool(_), _) => {
+                Err(DecodeError::Value("boolean or JSON schema expected".into()))
+            }
             (_, value) => {
                 *value = Value::Null;
                 Ok(())
@@ -178,7 +182,7 @@ impl Normalizer<'_> {
         }
     }
 
-    fn leaf(&mut self, shape: &Shape, value: &Value) -> Result<Value, String> {
+    fn leaf(&mut self, shape: &Shape, value: &Value) -> Result<Value, DecodeError> {
         let literal;
         let token = match value {
             Value::Null => Token::Null,
@@ -200,13 +204,15 @@ impl Normalizer<'_> {
         }
         leaf::read(shape, &token).map_err(|error| match error {
             LeafError::Type(found) => self.misplaced(&found),
-            LeafError::Inner(found, expected) => names::mismatch(&self.path, &found, expected),
-            LeafError::Late(text) | LeafError::Now(text) => text,
+            LeafError::Inner(found, expected) => {
+                DecodeError::Value(names::mismatch(&self.path, &found, expected))
+            }
+            LeafError::Late(text) | LeafError::Now(text) => DecodeError::Value(text),
         })
     }
 
-    fn misplaced(&self, found: &str) -> String {
+    fn misplaced(&self, found: &str) -> DecodeError {
         let expected = names::type_at(self.schema, self.root, &self.path);
-        names::mismatch(&self.path, found, &expected)
+        DecodeError::Value(names::mismatch(&self.path, found, &expected))
     }
 }

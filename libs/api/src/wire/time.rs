@@ -6,6 +6,8 @@ pub(super) use gocompat::duration::{format as print_duration, parse as parse_dur
 
 use std::fmt::Write;
 
+use super::DecodeError;
+
 /// Go's zero time, the year 1, as Unix time.
 const ZERO: i64 = -62_135_596_800;
 const DAY: i64 = 86_400;
@@ -68,7 +70,7 @@ impl UnixTime {
 /// # Errors
 ///
 /// The input is malformed. The message is Go's.
-pub(super) fn parse(text: &str) -> Result<UnixTime, String> {
+pub(super) fn parse(text: &str) -> Result<UnixTime, DecodeError> {
     layout::parse(text, false)
 }
 
@@ -77,7 +79,7 @@ pub(super) fn parse(text: &str) -> Result<UnixTime, String> {
 /// # Errors
 ///
 /// The input is malformed. The message is Go's.
-pub(super) fn parse_micro(text: &str) -> Result<UnixTime, String> {
+pub(super) fn parse_micro(text: &str) -> Result<UnixTime, DecodeError> {
     layout::parse(text, true)
 }
 

@@ -5,8 +5,28 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
-use crate::apply::fields::FieldSet;
+use crate::apply::fields::{FieldSet, FieldsError};
 use crate::go;
+
+/// A malformed `managedFields` entry, with Kubernetes' message.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ManagedFieldsError {
+    /// Its operation is unknown.
+    #[error("operation must be `Apply` or `Update`")]
+    Operation,
+    /// It has no API version.
+    #[error("apiVersion must not be empty")]
+    NoVersion,
+    /// The entry at this index has no `fieldsType`.
+    #[error("missing fieldsType in managed fields entry {0}")]
+    NoType(usize),
+    /// The entry at this index has this unknown `fieldsType`.
+    #[error("invalid fieldsType {} in managed fields entry {}", go::quote(.1), .0)]
+    UnknownType(usize, String),
+    /// The fields of this entry are malformed.
+    #[error("error decoding versioned set from {0}: error decoding set: {1}")]
+    Fields(String, FieldsError),
+}
 
 /// The identity of a `managedFields` entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -80,43 +100,34 @@ pub(super) fn is_reset(entries: &[Value]) -> bool {
 ///
 /// # Errors
 /// A `managedFields` entry is malformed.
-pub fn validate_managed_fields(entries: &[Value]) -> Result<(), String> {
+pub fn validate_managed_fields(entries: &[Value]) -> Result<(), ManagedFieldsError> {
     ManagedFields::decode(entries).map(drop)
 }
 
 impl ManagedFields {
     /// Reads the entries of an object.
-    pub(super) fn decode(entries: &[Value]) -> Result<Self, String> {
+    pub(super) fn decode(entries: &[Value]) -> Result<Self, ManagedFieldsError> {
         let mut managed = Self::default();
         for (at, entry) in entries.iter().enumerate() {
             let text = |name: &str| entry.get(name).and_then(Value::as_str).unwrap_or_default();
             let applied = match text("operation") {
                 "Apply" => true,
                 "Update" => false,
-                _ => return Err("operation must be `Apply` or `Update`".into()),
+                _ => return Err(ManagedFieldsError::Operation),
             };
             let version = text("apiVersion");
             if version.is_empty() {
-                return Err("apiVersion must not be empty".into());
+                return Err(ManagedFieldsError::NoVersion);
             }
             match text("fieldsType") {
                 "FieldsV1" => {}
-                "" => return Err(format!("missing fieldsType in managed fields entry {at}")),
-                other => {
-                    let other = go::quote(other);
-                    return Err(format!(
-                        "invalid fieldsType {other} in managed fields entry {at}"
-                    ));
-                }
+                "" => return Err(ManagedFieldsError::NoType(at)),
+                other => return Err(ManagedFieldsError::UnknownType(at, other.into())),
             }
             let set = match entry.get("fieldsV1") {
                 None | Some(Value::Null) => FieldSet::new(),
-                Some(fields) => FieldSet::from_value(fields).map_err(|error| {
-                    let entry = go::plain(entry);
-                    format!(
-                        "error decoding versioned set from {entry}: error decoding set: {error}"
-                    )
-                })?,
+                Some(fields) => FieldSet::from_value(fields)
+                    .map_err(|error| ManagedFieldsError::Fields(go::plain(entry), error))?,
             };
             let owner = ManagerKey {
                 manager: text("manager").into(),

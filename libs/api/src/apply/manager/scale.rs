@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::owners::{ManagedFields, entries, set_entries};
+use super::owners::{ManagedFields, ManagedFieldsError, entries, set_entries};
 use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 
@@ -28,7 +28,10 @@ fn in_scale() -> FieldSet {
 ///
 /// # Errors
 /// A `managedFields` entry is malformed.
-pub fn scale_of(parent: &[Value], replicas: Replicas<'_>) -> Result<Vec<Value>, String> {
+pub fn scale_of(
+    parent: &[Value],
+    replicas: Replicas<'_>,
+) -> Result<Vec<Value>, ManagedFieldsError> {
     let mut managed = ManagedFields::decode(parent)?;
     managed.owners.retain(|_, owned| {
         let path = path_in(replicas, &owned.version).flatten();
@@ -50,7 +53,7 @@ pub fn parent_of(
     parent: &[Value],
     version: &str,
     replicas: Replicas<'_>,
-) -> Result<Vec<Value>, String> {
+) -> Result<Vec<Value>, ManagedFieldsError> {
     let before = ManagedFields::decode(parent)?;
     let mut scale = ManagedFields::decode(scale)?;
     let mut after = ManagedFields {

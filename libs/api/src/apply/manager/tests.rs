@@ -312,7 +312,7 @@ fn managed_fields_are_checked() {
         let mut entry =
             json!({"operation": "Update", "apiVersion": "v1", "fieldsType": "FieldsV1"});
         entry[name] = value;
-        validate_managed_fields(&[entry])
+        validate_managed_fields(&[entry]).map_err(|error| error.to_string())
     };
     assert_eq!(entry("manager", json!("x")), Ok(()));
     assert_eq!(

@@ -6,29 +6,48 @@ use super::atom::ListAtom;
 use crate::apply::element::PathElement;
 use crate::schema::ListKind;
 
+/// Why an item has no key.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KeyError {
+    #[error("invalid indexing of non-associative list")]
+    Atomic,
+    #[error("associative list without keys has an element that's a map type")]
+    MapInSet,
+    #[error("not supported: associative list with lists as elements")]
+    ListInSet,
+    #[error("associative list without keys has an element that's an explicit null")]
+    NullInSet,
+    #[error("associative list with keys may not have a null element")]
+    Null,
+    #[error("associative list with keys may not have non-map elements")]
+    NoMap,
+    #[error("couldn't find default value for {0}: associative list may not have non-map types")]
+    NoDefault(Box<str>),
+    #[error(
+        "associative list with keys has an element that omits all key fields [{0}] (and doesn't have default values for any key fields)"
+    )]
+    NoKeys(String),
+}
+
 /// The path element of an item of an associative list.
-pub(super) fn element(list: ListAtom<'_>, item: &Value) -> Result<PathElement, String> {
+pub(super) fn element(list: ListAtom<'_>, item: &Value) -> Result<PathElement, KeyError> {
     match list.kind {
-        ListKind::Atomic => Err("invalid indexing of non-associative list".into()),
+        ListKind::Atomic => Err(KeyError::Atomic),
         ListKind::Map(keys) => keyed(list, keys, item),
         ListKind::Set => match item {
-            Value::Object(_) => {
-                Err("associative list without keys has an element that's a map type".into())
-            }
-            Value::Array(_) => Err("not supported: associative list with lists as elements".into()),
-            Value::Null => {
-                Err("associative list without keys has an element that's an explicit null".into())
-            }
+            Value::Object(_) => Err(KeyError::MapInSet),
+            Value::Array(_) => Err(KeyError::ListInSet),
+            Value::Null => Err(KeyError::NullInSet),
             scalar => Ok(PathElement::Value(scalar.clone())),
         },
     }
 }
 
-fn keyed(list: ListAtom<'_>, keys: &[Box<str>], item: &Value) -> Result<PathElement, String> {
+fn keyed(list: ListAtom<'_>, keys: &[Box<str>], item: &Value) -> Result<PathElement, KeyError> {
     let map = match item {
         Value::Object(map) => map,
-        Value::Null => return Err("associative list with keys may not have a null element".into()),
-        _ => return Err("associative list with keys may not have non-map elements".into()),
+        Value::Null => return Err(KeyError::Null),
+        _ => return Err(KeyError::NoMap),
     };
     let mut fields = Vec::with_capacity(keys.len());
     for key in keys {
@@ -37,9 +56,7 @@ fn keyed(list: ListAtom<'_>, keys: &[Box<str>], item: &Value) -> Result<PathElem
             continue;
         }
         let Some(of) = list.item.atom().map else {
-            return Err(format!(
-                "couldn't find default value for {key}: associative list may not have non-map types"
-            ));
+            return Err(KeyError::NoDefault(key.clone()));
         };
         if let Some(default) = of.default(key) {
             fields.push((key.clone(), default));
@@ -47,10 +64,7 @@ fn keyed(list: ListAtom<'_>, keys: &[Box<str>], item: &Value) -> Result<PathElem
     }
     if fields.is_empty() && !keys.is_empty() {
         let keys: Vec<String> = keys.iter().map(|key| crate::go::quote(key)).collect();
-        return Err(format!(
-            "associative list with keys has an element that omits all key fields [{}] (and doesn't have default values for any key fields)",
-            keys.join(" ")
-        ));
+        return Err(KeyError::NoKeys(keys.join(" ")));
     }
     fields.sort_by(|(left, _), (right, _)| left.cmp(right));
     Ok(PathElement::Key(fields))

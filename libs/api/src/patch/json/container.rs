@@ -5,7 +5,20 @@ use std::fmt;
 
 use serde_json::Value;
 
-use crate::go;
+use crate::go::{AtoiError, atoi};
+
+/// Why the last segment of a path names nothing in its parent.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KeyError {
+    #[error(transparent)]
+    NoIndex(#[from] AtoiError),
+    #[error("value was not a proper array index: '{0}': {1}")]
+    NoPosition(String, AtoiError),
+    #[error("Unable to access invalid index: {0}: invalid index referenced")]
+    OutOfRange(i64),
+    #[error("Unable to remove nonexistent key: {0}: missing value")]
+    Missing(String),
+}
 
 /// A JSON pointer (RFC 6901).
 #[derive(Clone, Copy)]
@@ -64,7 +77,7 @@ fn child<'d>(parent: &'d mut Value, key: &str) -> Option<&'d mut Value> {
 }
 
 /// The value of a key. A missing field is not an error.
-pub(super) fn get<'d>(parent: &'d Value, key: &str) -> Result<Option<&'d Value>, String> {
+pub(super) fn get<'d>(parent: &'d Value, key: &str) -> Result<Option<&'d Value>, KeyError> {
     match parent {
         Value::Object(map) => Ok(map.get(key)),
         Value::Array(list) => Ok(list.get(existing(key, list.len())?)),
@@ -73,15 +86,14 @@ pub(super) fn get<'d>(parent: &'d Value, key: &str) -> Result<Option<&'d Value>,
 }
 
 /// Sets a field, or inserts a list item.
-pub(super) fn add(parent: &mut Value, key: &str, value: Value) -> Result<(), String> {
+pub(super) fn add(parent: &mut Value, key: &str, value: Value) -> Result<(), KeyError> {
     match parent {
         Value::Object(map) => {
             map.insert(key.into(), value);
         }
         Value::Array(list) if key == "-" => list.push(value),
         Value::Array(list) => {
-            let index = number(key)
-                .map_err(|error| format!("value was not a proper array index: '{key}': {error}"))?;
+            let index = atoi(key).map_err(|error| KeyError::NoPosition(key.into(), error))?;
             // The index after the last item is valid too, and negative indexes count from there.
             let at = within(index, list.len() + 1)?;
             list.insert(at, value);
@@ -92,7 +104,7 @@ pub(super) fn add(parent: &mut Value, key: &str, value: Value) -> Result<(), Str
 }
 
 /// Replaces a list item, or sets a field even if it is absent.
-pub(super) fn replace(parent: &mut Value, key: &str, value: Value) -> Result<(), String> {
+pub(super) fn replace(parent: &mut Value, key: &str, value: Value) -> Result<(), KeyError> {
     match parent {
         Value::Object(map) => {
             map.insert(key.into(), value);
@@ -107,26 +119,24 @@ pub(super) fn replace(parent: &mut Value, key: &str, value: Value) -> Result<(),
 }
 
 /// Removes and returns a value.
-pub(super) fn remove(parent: &mut Value, key: &str) -> Result<Value, String> {
+pub(super) fn remove(parent: &mut Value, key: &str) -> Result<Value, KeyError> {
     match parent {
         Value::Array(list) => {
             let at = existing(key, list.len())?;
             Ok(list.remove(at))
         }
-        Value::Object(map) => map
-            .remove(key)
-            .ok_or_else(|| format!("Unable to remove nonexistent key: {key}: missing value")),
+        Value::Object(map) => map.remove(key).ok_or_else(|| KeyError::Missing(key.into())),
         _ => Ok(Value::Null),
     }
 }
 
 /// The index of an existing item.
-fn existing(key: &str, len: usize) -> Result<usize, String> {
-    within(number(key)?, len)
+fn existing(key: &str, len: usize) -> Result<usize, KeyError> {
+    within(atoi(key)?, len)
 }
 
 /// Checks an index against `len`. A negative one counts from the end.
-fn within(index: i64, len: usize) -> Result<usize, String> {
+fn within(index: i64, len: usize) -> Result<usize, KeyError> {
     let signed = i64::try_from(len).unwrap_or(i64::MAX);
     let at = if index < 0 {
         index.saturating_add(signed)
@@ -135,25 +145,6 @@ fn within(index: i64, len: usize) -> Result<usize, String> {
     };
     match usize::try_from(at) {
         Ok(at) if at < len => Ok(at),
-        _ => Err(format!(
-            "Unable to access invalid index: {index}: invalid index referenced"
-        )),
+        _ => Err(KeyError::OutOfRange(index)),
     }
-}
-
-/// A number as Go's `Atoi` reads it: a sign, digits.
-fn number(key: &str) -> Result<i64, String> {
-    let digits = key.strip_prefix(['-', '+']).unwrap_or(key);
-    let reason = if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
-        "invalid syntax"
-    } else {
-        match key.parse() {
-            Ok(index) => return Ok(index),
-            Err(_) => "value out of range",
-        }
-    };
-    Err(format!(
-        "strconv.Atoi: parsing {}: {reason}",
-        go::quote(key)
-    ))
 }

@@ -37,12 +37,12 @@ impl Operation {
     }
 
     /// The operation's `path`.
-    pub(super) fn path(&self) -> Result<&str, String> {
+    pub(super) fn path(&self) -> Result<&str, PatchError> {
         self.text("path", "operation missing path field")
     }
 
     /// The source path.
-    pub(super) fn from(&self) -> Result<&str, String> {
+    pub(super) fn from(&self) -> Result<&str, PatchError> {
         self.text("from", "operation, missing from field")
     }
 
@@ -51,11 +51,11 @@ impl Operation {
         self.0.get("value").cloned().unwrap_or_default()
     }
 
-    fn text(&self, field: &str, missing: &str) -> Result<&str, String> {
+    fn text(&self, field: &str, missing: &str) -> Result<&str, PatchError> {
         match self.0.get(field) {
-            None | Some(Value::Null) => Err(format!("{missing}: missing value")),
+            None | Some(Value::Null) => Err(PatchError::Unfit(format!("{missing}: missing value"))),
             Some(Value::String(text)) => Ok(text),
-            Some(other) => Err(mismatch(other, "string")),
+            Some(other) => Err(PatchError::Unfit(mismatch(other, "string"))),
         }
     }
 }

@@ -7,12 +7,12 @@ fn indexes() {
     assert_eq!(count_indexes("1,3-5", 6), Ok(4));
     assert_eq!(count_indexes("", 6), Ok(0));
     assert_eq!(
-        count_indexes("6", 6),
-        Err("too large index: \"6\"".to_owned())
+        count_indexes("6", 6).unwrap_err().to_string(),
+        "too large index: \"6\""
     );
     assert_eq!(
-        count_indexes("2,1", 6),
-        Err("non-increasing order, previous: 2, current: 1".to_owned())
+        count_indexes("2,1", 6).unwrap_err().to_string(),
+        "non-increasing order, previous: 2, current: 1"
     );
 }
 

@@ -12,7 +12,7 @@ pub(super) fn check(annotations: &Field<'_>) {
     if !taints.is_empty() {
         match decode(taints.text().as_bytes(), Root::List, "[]core.Taint") {
             Ok(list) => super::taints(&taints.at(annotations.path.child(TAINTS)).holding(&list)),
-            Err(reason) => annotations.invalid_as(TAINTS, reason),
+            Err(reason) => annotations.invalid_as(TAINTS, reason.to_string()),
         }
     }
     let avoided = annotations.entry(AVOID_PODS);
@@ -24,7 +24,9 @@ pub(super) fn check(annotations: &Field<'_>) {
                     .holding(&object["preferAvoidPods"])
                     .each(avoided_pod);
             }
-            Err(reason) => annotations.get("AvoidPods").invalid_as(AVOID_PODS, reason),
+            Err(reason) => annotations
+                .get("AvoidPods")
+                .invalid_as(AVOID_PODS, reason.to_string()),
         }
     }
 }

@@ -9,7 +9,7 @@ fn bytes_are_read_as_go_does() {
         ("aGl=", b"hi"),
         ("/+8=", b"\xff\xef"),
     ] {
-        assert_eq!(from_base64(text).as_deref(), Ok(bytes), "{text:?}");
+        assert_eq!(from_base64(text).unwrap(), bytes, "{text:?}");
     }
     assert_eq!(to_base64(b"hi"), "aGk=");
 }
@@ -33,7 +33,7 @@ fn invalid_base64_is_reported_at_the_same_offset_as_in_go() {
         ("abcd====", 4),
         ("ab-_", 2),
     ] {
-        let error = from_base64(text).unwrap_err();
+        let error = from_base64(text).unwrap_err().to_string();
         assert_eq!(
             error,
             format!("illegal base64 data at input byte {at}"),

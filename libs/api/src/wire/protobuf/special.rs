@@ -257,7 +257,8 @@ fn quantity(field: &str, input: Input<'_>) -> Result<Value, DecodeError> {
     let mut value = None;
     each(input, |number, wire, input| match (number, wire) {
         (1, Wire::Bytes) => {
-            value = Some(leaf::canonical_quantity(&input.text()?).map_err(error)?);
+            let canonical = leaf::canonical_quantity(&input.text()?);
+            value = Some(canonical.map_err(|why| error(why.to_string()))?);
             Ok(())
         }
         _ => other(number, 1, wire, input, field),

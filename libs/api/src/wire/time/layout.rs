@@ -3,6 +3,7 @@
 use gocompat::quote::quote_time as quote;
 
 use super::{UnixTime, days};
+use crate::wire::DecodeError;
 
 const SECONDS: &str = "2006-01-02T15:04:05Z07:00";
 const MICROS: &str = "2006-01-02T15:04:05.000000Z07:00";
@@ -14,7 +15,7 @@ struct Reader<'a> {
     rest: &'a [u8],
 }
 
-pub(super) fn parse(text: &str, micro: bool) -> Result<UnixTime, String> {
+pub(super) fn parse(text: &str, micro: bool) -> Result<UnixTime, DecodeError> {
     let layout = if micro { MICROS } else { SECONDS };
     let mut reader = Reader {
         text,
@@ -25,7 +26,7 @@ pub(super) fn parse(text: &str, micro: bool) -> Result<UnixTime, String> {
 }
 
 impl Reader<'_> {
-    fn all(&mut self, micro: bool) -> Result<UnixTime, String> {
+    fn all(&mut self, micro: bool) -> Result<UnixTime, DecodeError> {
         let year = self.year()?;
         self.literal("-")?;
         let month = self.number("01", true)?;
@@ -55,7 +56,7 @@ impl Reader<'_> {
         Ok(UnixTime { seconds, nanos })
     }
 
-    fn year(&mut self) -> Result<i64, String> {
+    fn year(&mut self) -> Result<i64, DecodeError> {
         let hold = self.rest;
         if hold.len() < 4 || !hold[0].is_ascii_digit() {
             return Err(self.element(hold, "2006"));
@@ -66,14 +67,14 @@ impl Reader<'_> {
         Ok(year)
     }
 
-    fn number(&mut self, element: &str, two: bool) -> Result<i64, String> {
+    fn number(&mut self, element: &str, two: bool) -> Result<i64, DecodeError> {
         let (value, rest) =
             number(self.rest, two).ok_or_else(|| self.element(self.rest, element))?;
         self.rest = rest;
         Ok(value)
     }
 
-    fn literal(&mut self, text: &str) -> Result<(), String> {
+    fn literal(&mut self, text: &str) -> Result<(), DecodeError> {
         match self.rest.strip_prefix(text.as_bytes()) {
             Some(rest) => {
                 self.rest = rest;
@@ -83,7 +84,7 @@ impl Reader<'_> {
         }
     }
 
-    fn fraction(&mut self, micro: bool) -> Result<u32, String> {
+    fn fraction(&mut self, micro: bool) -> Result<u32, DecodeError> {
         let hold = self.rest;
         let point = matches!(hold.first(), Some(b'.' | b','));
         let digits = if micro {
@@ -109,7 +110,7 @@ impl Reader<'_> {
         Ok(nanos)
     }
 
-    fn zone(&mut self) -> Result<i64, String> {
+    fn zone(&mut self) -> Result<i64, DecodeError> {
         const ELEMENT: &str = "Z07:00";
         let hold = self.rest;
         if let Some(rest) = hold.strip_prefix(b"Z") {
@@ -141,7 +142,7 @@ impl Reader<'_> {
         }
     }
 
-    fn within(&self, what: &str, is_valid: bool) -> Result<(), String> {
+    fn within(&self, what: &str, is_valid: bool) -> Result<(), DecodeError> {
         if is_valid {
             Ok(())
         } else {
@@ -153,18 +154,18 @@ impl Reader<'_> {
         String::from_utf8_lossy(self.rest).into_owned()
     }
 
-    fn message(&self, message: &str) -> String {
-        format!("parsing time {}: {message}", quote(self.text))
+    fn message(&self, message: &str) -> DecodeError {
+        DecodeError::Value(format!("parsing time {}: {message}", quote(self.text)))
     }
 
-    fn element(&self, value: &[u8], element: &str) -> String {
-        format!(
+    fn element(&self, value: &[u8], element: &str) -> DecodeError {
+        DecodeError::Value(format!(
             "parsing time {} as {}: cannot parse {} as {}",
             quote(self.text),
             quote(self.layout),
             quote(&String::from_utf8_lossy(value)),
             quote(element)
-        )
+        ))
     }
 }
 

@@ -60,7 +60,10 @@ fn timestamp_errors_match_go() {
             r#""2020-01-02T03:04:05" as "2006-01-02T15:04:05Z07:00": cannot parse "" as "Z07:00""#,
         ),
     ] {
-        assert_eq!(parse(text).unwrap_err(), format!("parsing time {expected}"));
+        assert_eq!(
+            parse(text).unwrap_err().to_string(),
+            format!("parsing time {expected}")
+        );
     }
 }
 
@@ -73,7 +76,7 @@ fn timestamps_to_the_microsecond_have_six_digits() {
         ("2020-01-02T03:04:05.12345Z", r#"".12345Z" as ".000000""#),
         ("2020-01-02T03:04:05.1234567Z", r#""7Z" as "Z07:00""#),
     ] {
-        let error = parse_micro(text).unwrap_err();
+        let error = parse_micro(text).unwrap_err().to_string();
         assert!(
             error.ends_with(&format!("cannot parse {expected}")),
             "{error}"
