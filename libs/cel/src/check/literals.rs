@@ -95,7 +95,9 @@ fn format_call(call: &Expr) -> Result<(), (usize, String)> {
     };
     let mut used = 0;
     for piece in Template::new(template, arguments.len()) {
-        if let Piece::Clause(clause, index) = piece.map_err(|message| (call.offset, message))? {
+        if let Piece::Clause(clause, index) =
+            piece.map_err(|error| (call.offset, error.to_string()))?
+        {
             if let Some(wrong) = unformattable(clause, &arguments[index]) {
                 return Err((
                     wrong.offset,

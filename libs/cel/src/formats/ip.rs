@@ -7,8 +7,10 @@ use std::net::IpAddr;
 use gocompat::quote::quote;
 use ipnet::IpNet;
 
+use crate::error::{Result, error, fail};
+
 /// An address, and whether it has a zone.
-pub(crate) fn parse_address(text: &str) -> Result<(IpAddr, bool), String> {
+pub(crate) fn parse_address(text: &str) -> Result<(IpAddr, bool)> {
     let (address, zone) = match text.split_once('%') {
         Some((address, zone)) if address.contains(':') && !zone.is_empty() => (address, true),
         _ => (text, false),
@@ -20,27 +22,27 @@ pub(crate) fn parse_address(text: &str) -> Result<(IpAddr, bool), String> {
         } else {
             format!(" (at {})", quote(at))
         };
-        format!("ParseAddr({}): {problem}{at}", quote(text))
+        error!("ParseAddr({}): {problem}{at}", quote(text))
     })
 }
 
 /// An address with a prefix length. Bits after the prefix are kept.
-pub(crate) fn parse_prefix(text: &str) -> Result<IpNet, String> {
-    let parse = || {
-        let (address, bits) = text.rsplit_once('/').ok_or("no '/'")?;
+pub(crate) fn parse_prefix(text: &str) -> Result<IpNet> {
+    let parse = || -> Result<IpNet> {
+        let (address, bits) = text.rsplit_once('/').ok_or_else(|| error!("no '/'"))?;
         let (address, zone) = parse_address(address)?;
         if zone {
-            return Err("IPv6 zones cannot be present in a prefix".to_owned());
+            return fail!("IPv6 zones cannot be present in a prefix");
         }
         let canonical = bits.len() == 1 || bits.starts_with(|c| ('1'..='9').contains(&c));
         let length = bits.parse::<i64>().ok().filter(|_| canonical);
-        let length = length.ok_or_else(|| format!("bad bits after slash: {}", quote(bits)))?;
+        let length = length.ok_or_else(|| error!("bad bits after slash: {}", quote(bits)))?;
         let network = u8::try_from(length)
             .ok()
             .and_then(|length| IpNet::new(address, length).ok());
-        network.ok_or_else(|| "prefix length out of range".to_owned())
+        network.ok_or_else(|| error!("prefix length out of range"))
     };
-    parse().map_err(|problem| format!("netip.ParsePrefix({}): {problem}", quote(text)))
+    parse().map_err(|problem| error!("netip.ParsePrefix({}): {problem}", quote(text)))
 }
 
 /// A problem, and the rest of the text from where it is.

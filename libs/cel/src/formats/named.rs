@@ -35,7 +35,7 @@ pub(crate) static FORMATS: [NamedFormat; 13] = [
     }),
     format("labelValue", 40, name::label_value),
     format("uri", 1103, |text| {
-        Url::parse_request(text).err().into_iter().collect()
+        Vec::from_iter(Url::parse_request(text).err().map(|it| it.to_string()))
     }),
     format("uuid", 70, |text| {
         openapi("uuid", text, "does not match the UUID format")

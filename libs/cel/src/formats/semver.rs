@@ -2,6 +2,8 @@
 
 use gocompat::quote::quote;
 
+use crate::error::{Result, error, fail};
+
 /// A version without its build metadata, ordered by precedence.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Version {
@@ -23,12 +25,12 @@ enum Identifier {
 }
 
 impl Version {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self> {
         if text.is_empty() {
-            return Err("Version string empty".to_owned());
+            return fail!("Version string empty");
         }
         let [major, minor, rest] = text.splitn(3, '.').collect::<Vec<_>>()[..] else {
-            return Err("No Major.Minor.Patch elements found".to_owned());
+            return fail!("No Major.Minor.Patch elements found");
         };
         let (rest, build) = split(rest, '+');
         let (patch, pre_release) = split(rest, '-');
@@ -39,7 +41,7 @@ impl Version {
         ];
         let stage = match pre_release {
             Some(text) => {
-                Stage::PreRelease(text.split('.').map(identifier).collect::<Result<_, _>>()?)
+                Stage::PreRelease(text.split('.').map(identifier).collect::<Result<_>>()?)
             }
             None => Stage::Release,
         };
@@ -48,22 +50,22 @@ impl Version {
                 .split('.')
                 .find(|part| part.is_empty() || !is_word(part))
         }) {
-            Some("") => Err("Build meta data is empty".to_owned()),
-            Some(part) => Err(format!(
+            Some("") => fail!("Build meta data is empty"),
+            Some(part) => fail!(
                 "Invalid character(s) found in build meta data {}",
                 quote(part)
-            )),
+            ),
             None => Ok(Self { numbers, stage }),
         }
     }
 
     /// Also accepts a leading `v`, leading zeros, and a missing minor or patch number.
-    pub(crate) fn parse_normalized(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse_normalized(text: &str) -> Result<Self> {
         let text = text.strip_prefix('v').unwrap_or(text);
         let missing = 2_usize.saturating_sub(text.matches('.').count());
         let last = text.rsplit('.').next().unwrap_or_default();
         if missing > 0 && last.contains(['+', '-']) {
-            return Err("short version cannot contain PreRelease/Build meta data".to_owned());
+            return fail!("short version cannot contain PreRelease/Build meta data");
         }
         let given: Vec<String> = text.splitn(3, '.').map(with_canonical_number).collect();
         Self::parse(&format!("{}{}", given.join("."), ".0".repeat(missing)))
@@ -84,37 +86,31 @@ fn split(text: &str, at: char) -> (&str, Option<&str>) {
         .map_or((text, None), |(head, tail)| (head, Some(tail)))
 }
 
-fn component(text: &str, name: &str) -> Result<u64, String> {
+fn component(text: &str, name: &str) -> Result<u64> {
     if !is_digits(text) {
-        return Err(format!(
+        return fail!(
             "Invalid character(s) found in {} number {}",
             name.to_lowercase(),
             quote(text)
-        ));
+        );
     }
     number(text, &format!("{name} number"))
 }
 
-fn identifier(text: &str) -> Result<Identifier, String> {
+fn identifier(text: &str) -> Result<Identifier> {
     match text {
-        "" => Err("Prerelease is empty".to_owned()),
+        "" => fail!("Prerelease is empty"),
         _ if is_digits(text) => number(text, "Numeric PreRelease version").map(Identifier::Number),
         _ if is_word(text) => Ok(Identifier::Word(text.to_owned())),
-        _ => Err(format!(
-            "Invalid character(s) found in prerelease {}",
-            quote(text)
-        )),
+        _ => fail!("Invalid character(s) found in prerelease {}", quote(text)),
     }
 }
 
-fn number(digits: &str, what: &str) -> Result<u64, String> {
+fn number(digits: &str, what: &str) -> Result<u64> {
     if digits.len() > 1 && digits.starts_with('0') {
-        return Err(format!(
-            "{what} must not contain leading zeroes {}",
-            quote(digits)
-        ));
+        return fail!("{what} must not contain leading zeroes {}", quote(digits));
     }
-    Ok(gocompat::strconv::parse_uint(digits.as_bytes(), 10)?)
+    gocompat::strconv::parse_uint(digits.as_bytes(), 10).map_err(|cause| error!("{cause}"))
 }
 
 fn is_digits(text: &str) -> bool {

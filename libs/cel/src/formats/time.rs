@@ -8,6 +8,8 @@ use std::fmt;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{Offset, TimeZone};
 
+use crate::error::{Error, Result, error, fail};
+
 pub(crate) const NANOS_PER_SECOND: i64 = 1_000_000_000;
 const CYCLE_SECONDS: i64 = 146_097 * 86_400;
 /// 0001-01-01T00:00:00Z and 9999-12-31T23:59:59Z.
@@ -67,7 +69,7 @@ impl Timestamp {
     }
 
     /// The UTC offset in seconds at this instant, of an IANA time zone or of `+hh:mm`.
-    pub(crate) fn offset_in(self, zone: &str) -> Result<i64, String> {
+    pub(crate) fn offset_in(self, zone: &str) -> Result<i64> {
         if let Some((hours, minutes)) = zone.split_once(':') {
             let (hours, minutes) = (atoi(hours)?, atoi(minutes)?);
             let minutes = if zone.starts_with('-') {
@@ -84,13 +86,13 @@ impl Timestamp {
             return Ok(0);
         }
         if zone.contains("..") || zone.starts_with(['/', '\\']) {
-            return Err("time: invalid location name".to_owned());
+            return fail!("time: invalid location name");
         }
         // The lookup ignores case, which Go's does not.
         let found = TimeZone::get(zone)
             .ok()
             .filter(|found| found.iana_name() == Some(zone));
-        let found = found.ok_or_else(|| format!("unknown time zone {zone}"))?;
+        let found = found.ok_or_else(|| error!("unknown time zone {zone}"))?;
         let instant = jiff::Timestamp::from_second(self.seconds).unwrap_or(jiff::Timestamp::MAX);
         Ok(found.to_offset(instant).seconds().into())
     }
@@ -226,9 +228,9 @@ pub(crate) fn parse_openapi_duration(text: &str) -> Option<i64> {
 }
 
 /// Go's `strconv.Atoi`.
-pub(crate) fn atoi(text: &str) -> Result<i64, String> {
+pub(crate) fn atoi(text: &str) -> Result<i64> {
     gocompat::strconv::parse_int(text.as_bytes(), 10)
-        .map_err(|error| error.to_string().replacen("ParseInt", "Atoi", 1))
+        .map_err(|cause| Error::new(cause.to_string().replacen("ParseInt", "Atoi", 1)))
 }
 
 /// A number of exactly so many digits, up to a maximum.

@@ -41,43 +41,42 @@ impl<'t> Template<'t> {
         }
     }
 
-    fn clause(&mut self, text: &'t str) -> Result<Clause, String> {
+    fn clause(&mut self, text: &'t str) -> Result<Clause> {
         let (precision, text) = match text.strip_prefix('.') {
             None => (DEFAULT_PRECISION, text),
             Some(text) => {
                 let end = text.find(|c: char| !c.is_ascii_digit());
-                let end = end.ok_or(
-                    "error while parsing precision: could not find end of precision specifier",
-                )?;
+                let end = end.ok_or_else(|| {
+                    error!(
+                        "error while parsing precision: could not find end of precision specifier"
+                    )
+                })?;
                 let precision = atoi(&text[..end])
-                    .map_err(|error| format!("error while parsing precision: error while converting precision to integer: {error}"))?;
+                    .map_err(|error| error!("error while parsing precision: error while converting precision to integer: {error}"))?;
                 (precision as usize, &text[end..])
             }
         };
         let verb = text.as_bytes()[0];
         if !b"sdfebxXo".contains(&verb) {
-            return Err(format!(
-                "unrecognized formatting clause \"{}\"",
-                char::from(verb)
-            ));
+            return fail!("unrecognized formatting clause \"{}\"", char::from(verb));
         }
         self.rest = &text[1..];
         Ok(Clause { verb, precision })
     }
 
-    fn exhausted(&self) -> Option<String> {
-        (self.used >= self.arguments).then(|| format!("index {} out of range", self.used))
+    fn exhausted(&self) -> Option<Error> {
+        (self.used >= self.arguments).then(|| error!("index {} out of range", self.used))
     }
 }
 
 impl<'t> Iterator for Template<'t> {
-    type Item = Result<Piece<'t>, String>;
+    type Item = Result<Piece<'t>>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let text;
         (text, self.rest) = match self.rest.as_bytes() {
             [] => return None,
-            [b'%'] => return Some(Err(UNEXPECTED_END.to_owned())),
+            [b'%'] => return Some(Err(Error::new(UNEXPECTED_END))),
             [b'%', b'%', ..] => ("%", &self.rest[2..]),
             [b'%', ..] => {
                 if let Some(error) = self.exhausted() {
@@ -86,7 +85,7 @@ impl<'t> Iterator for Template<'t> {
                 self.used += 1;
                 let clause = self
                     .clause(&self.rest[1..])
-                    .map_err(|error| format!("could not parse formatting clause: {error}"));
+                    .map_err(|error| error!("could not parse formatting clause: {error}"));
                 return Some(clause.map(|clause| Piece::Clause(clause, self.used - 1)));
             }
             _ => self
@@ -224,14 +223,10 @@ pub(super) fn format<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
                 Err(error) if error.is_cost_limit() => return Err(error),
                 Err(error) => return fail!("error during formatting: {error}"),
             },
-            Err(error) => {
-                return Err(Error::new(
-                    template
-                        .exhausted()
-                        .filter(|_| error == UNEXPECTED_END)
-                        .unwrap_or(error),
-                ));
+            Err(error) if error == Error::new(UNEXPECTED_END) => {
+                return Err(template.exhausted().unwrap_or(error));
             }
+            Err(error) => return Err(error),
         }
         reserve_bytes(formatted.len())?;
     }

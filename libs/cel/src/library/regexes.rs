@@ -1,6 +1,6 @@
 //! Regular expressions, in the syntax of RE2.
 
-use api::regexp::{for_text, syntax_error};
+use api::regexp::{SyntaxError, for_text, syntax_error};
 
 use super::strings::limit;
 use super::{Cost, Registry, unsupported};
@@ -32,7 +32,7 @@ pub(super) fn register(registry: &mut Registry) {
 
 /// Checks the syntax. The automaton is built when it is first used.
 pub(crate) fn compile(pattern: &str) -> Result<Box<str>> {
-    syntax_error(pattern).map_or_else(|| Ok(pattern.into()), |error| Err(Error::new(error)))
+    syntax_error(pattern).map_or_else(|| Ok(pattern.into()), |error| Err(malformed(error)))
 }
 
 /// The work of building the automaton for a pattern that is not constant, which the cost ignores.
@@ -71,6 +71,10 @@ pub(crate) fn search(function: &str) -> Option<Search> {
     })
 }
 
+fn malformed(error: SyntaxError) -> Error {
+    Error::new(error.to_string())
+}
+
 fn pattern(args: &[Value<'_>]) -> Result<Box<str>> {
     compile(args[1].expect_str()?).map_err(|error| Error::new(format!("Illegal regex: {error}")))
 }
@@ -78,7 +82,7 @@ fn pattern(args: &[Value<'_>]) -> Result<Box<str>> {
 fn matches<'a>(pattern: &str, args: &[Value<'a>]) -> Result<Value<'a>> {
     let text = args[0].expect_str()?;
     Ok(for_text(pattern, text)
-        .map_err(Error::new)?
+        .map_err(malformed)?
         .is_match(text)
         .into())
 }
@@ -87,7 +91,7 @@ fn find<'a>(pattern: &str, args: &[Value<'a>]) -> Result<Value<'a>> {
     let text = args[0].expect_text()?;
     Ok(text.part(
         for_text(pattern, text)
-            .map_err(Error::new)?
+            .map_err(malformed)?
             .find(&**text)
             .map_or(0..0, |found| found.range()),
     ))
@@ -97,7 +101,7 @@ fn find_all<'a>(pattern: &str, args: &[Value<'a>]) -> Result<Value<'a>> {
     let text = args[0].expect_text()?;
     let mut all = Vec::new();
     for found in for_text(pattern, text)
-        .map_err(Error::new)?
+        .map_err(malformed)?
         .find_iter(&**text)
         .take(limit(args.get(2))?)
     {

@@ -57,7 +57,7 @@ fn local(args: &[Value<'_>]) -> Result<(i64, DateTime)> {
         return Err(Error::NO_SUCH_OVERLOAD);
     };
     let zone = args.get(1).and_then(Value::as_str).unwrap_or_default();
-    Ok(instant.civil(instant.offset_in(zone).map_err(Error::new)?))
+    Ok(instant.civil(instant.offset_in(zone)?))
 }
 
 fn field(args: &[Value<'_>], get: fn(DateTime) -> i16) -> Result<Value<'static>> {

@@ -139,7 +139,6 @@ fn version(args: &[Value<'_>]) -> Result<Version> {
     } else {
         Version::parse(text)
     }
-    .map_err(Error::new)
 }
 
 fn number<'a, const INDEX: usize>(args: &[Value<'a>]) -> Result<Value<'a>> {
