@@ -115,6 +115,20 @@ enum Next {
     Gone,
 }
 
+/// When to retry a step that has failed. The step has already reported its cause, as an Event or in the log.
+#[derive(Clone, Copy, Debug)]
+struct RetryAt(Timestamp);
+
+impl RetryAt {
+    fn now() -> Self {
+        Self(Timestamp::now())
+    }
+
+    fn after(delay: Duration) -> Self {
+        Self(after(delay))
+    }
+}
+
 impl Worker {
     /// Creates a pod's worker. `wake` triggers a sync. A pod that failed admission comes with the reason.
     #[must_use]
@@ -308,8 +322,9 @@ impl Worker {
         let retry = match self.execute(pod, observed, &steps).await {
             Ok(()) if steps.is_empty() => None,
             Ok(()) => return Next::Again,
-            Err(retry) => Some(retry),
+            Err(RetryAt(time)) => Some(time),
         };
+        // The interval is random, so that pods that started together do not sync together.
         let resync = after(Duration::from_secs(rand::random_range(RESYNC_SECONDS)));
         // The first sync has set the start time only now.
         let times = [
@@ -322,13 +337,14 @@ impl Worker {
         Next::Wait(times.into_iter().flatten().min())
     }
 
-    /// Executes a plan's steps. The error is the time at which to retry.
+    /// Executes a plan's steps. A container that fails does not hold up the others.
     async fn execute(
         &mut self,
         pod: &Arc<Pod>,
         mut observed: RuntimePodStatus,
         steps: &[Step],
-    ) -> Result<(), Timestamp> {
+    ) -> Result<(), RetryAt> {
+        // Kills go first, so that a volume that fails to mount cannot keep a container running.
         for step in steps {
             if let Step::Kill {
                 id,
@@ -342,6 +358,7 @@ impl Worker {
             }
         }
         let is_kill = |step: &Step| matches!(step, Step::Kill { .. });
+        // After mere kills another sync follows at once, and refreshes the volumes.
         let volumes = pod.spec().volumes.as_deref().unwrap_or_default();
         if steps.iter().all(is_kill) && (volumes.is_empty() || !steps.is_empty()) {
             return Ok(());
@@ -370,7 +387,7 @@ impl Worker {
                 Step::Resize { id, name } => self.resize(pod, &observed, id, name).await,
                 Step::Kill { .. } | Step::Wait { .. } => Ok(()),
             };
-            if let Err(time) = done {
+            if let Err(RetryAt(time)) = done {
                 retry = Some(retry.map_or(time, |retry| retry.min(time)));
             }
         }
@@ -381,7 +398,7 @@ impl Worker {
         if let Ok(observed) = self.observe(pod).await {
             self.update_status(pod, &observed, false);
         }
-        Err(retry)
+        Err(RetryAt(retry))
     }
 
     /// Runs a creating CRI call to completion even if the pod is deleted meanwhile. The next sync waits for it, so that

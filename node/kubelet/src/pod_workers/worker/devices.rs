@@ -4,10 +4,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use reconcile::events::EventType;
 
-use super::Worker;
+use super::{RetryAt, Worker};
 use crate::base::retry::Backoff;
 use crate::pod::{Member, PodExt, is_static};
-use crate::state::devices::{Edits, Error};
+use crate::state::devices::Edits;
 use crate::status;
 use crate::worker_state::Failure;
 
@@ -42,26 +42,26 @@ impl Worker {
         member: &Member<'_>,
     ) -> Result<Edits, Failure> {
         let devices = &self.shared.devices;
-        let fail = |error: Error| Failure::new("CreateContainerConfigError", error.to_string());
-        devices.allocate(pod, &self.wake).await.map_err(fail)?;
+        let allocated = devices.allocate(pod, &self.wake).await;
+        allocated.map_err(Failure::of_config)?;
         let prepared = devices.prepare(pod.uid(), &member.container.name);
-        prepared.await.map_err(fail)
+        prepared.await.map_err(Failure::of_config)
     }
 
-    /// Has the DRA drivers prepare the pod's claims. The error is the time to try again.
-    pub(super) async fn prepare_claims(&mut self, pod: &Pod) -> Result<(), Timestamp> {
+    /// Has the DRA drivers prepare the pod's claims.
+    pub(super) async fn prepare_claims(&mut self, pod: &Pod) -> Result<(), RetryAt> {
         let prepared = Box::pin(self.shared.claims.prepare(&self.shared.client, pod)).await;
         if let Err(error) = prepared {
             let message = format!("Failed to prepare dynamic resources: {error}");
             self.warn(pod, "FailedPrepareDynamicResources", &message);
-            return Err(self.claim_backoff.next_attempt());
+            return Err(RetryAt(self.claim_backoff.next_attempt()));
         }
         self.claim_backoff = Backoff::default();
         Ok(())
     }
 
-    /// Releases the claims of a stopped pod. The error is the time to try again.
-    pub(super) async fn unprepare_claims(&mut self, pod: &Pod) -> Result<(), Timestamp> {
+    /// Releases the claims of a stopped pod.
+    pub(super) async fn unprepare_claims(&mut self, pod: &Pod) -> Result<(), RetryAt> {
         let unprepared = self.shared.claims.unprepare(pod.uid()).await;
         unprepared.map_err(|error| {
             let message = format!("Failed to unprepare dynamic resources: {error}");
@@ -69,7 +69,7 @@ impl Worker {
             self.shared
                 .failures
                 .warn("unprepare resource claims", pod.full_name(), error);
-            self.claim_backoff.next_attempt()
+            RetryAt(self.claim_backoff.next_attempt())
         })
     }
 }

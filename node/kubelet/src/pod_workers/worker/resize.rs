@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use proto::cri;
 use reconcile::events::EventType;
 
-use super::{RETRY_INTERVAL, Worker, after};
+use super::{RETRY_INTERVAL, RetryAt, Worker};
 use crate::host::cgroup;
 use crate::observed::RuntimePodStatus;
 use crate::plan::{RESOURCES, amounts_in};
@@ -32,14 +31,14 @@ enum Error {
 }
 
 impl Worker {
-    /// Gives a running container the resources that its pod has now. The error is the time to retry.
+    /// Gives a running container the resources that its pod has now.
     pub(super) async fn resize(
         &mut self,
         pod: &Arc<Pod>,
         observed: &RuntimePodStatus,
         id: &str,
         name: &str,
-    ) -> Result<(), Timestamp> {
+    ) -> Result<(), RetryAt> {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
@@ -47,7 +46,7 @@ impl Worker {
             let text = format!("Error: {error}");
             self.container_event(pod, &member, EventType::Warning, "ResizeError", &text);
             self.resize_error = Some(Failure::new("Error", error.to_string()));
-            return Err(after(RETRY_INTERVAL));
+            return Err(RetryAt::after(RETRY_INTERVAL));
         }
         self.resize_error = None;
         self.state

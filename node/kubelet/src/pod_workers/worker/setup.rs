@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
 use reconcile::events::EventType;
 
-use super::Worker;
+use super::{RetryAt, Worker};
 use crate::base::retry::Backoff;
 use crate::env::Variables;
 use crate::host::cgroup;
@@ -29,13 +29,13 @@ pub(super) struct Setup {
 }
 
 impl Worker {
-    /// Sets the pod up, or only refreshes its volumes unless something `starts`. The error is the time to try again.
+    /// Sets the pod up, or only refreshes its volumes unless something `starts`.
     pub(super) async fn set_up(
         &mut self,
         pod: &Arc<Pod>,
         observed: &RuntimePodStatus,
         starts: bool,
-    ) -> Result<Setup, Timestamp> {
+    ) -> Result<Setup, RetryAt> {
         let pod = &manager::without_unused_volumes(pod);
         let contents = self.contents(pod, observed).await;
         let contents =
@@ -65,6 +65,7 @@ impl Worker {
             self.warn(pod, "FailedMount", &failure.message);
         }
         let locations = self.volumes.mounted().clone();
+        // A volume whose refresh has failed is still mounted, and blocks nothing.
         let is_blocked = starts
             && manager::volumes(pod)
                 .iter()
@@ -73,7 +74,7 @@ impl Worker {
         let times = [self.tokens.renew(), self.certificates.due(), retry];
         self.next_refresh = times.into_iter().flatten().min();
         match retry {
-            Some(retry) if is_blocked => return Err(retry),
+            Some(retry) if is_blocked => return Err(RetryAt(retry)),
             Some(_) => {}
             None => self.setup_backoff = Backoff::default(),
         }
@@ -89,9 +90,8 @@ impl Worker {
         variables: &Variables,
         hosts: String,
     ) -> Result<Vec<cri::Mount>, Failure> {
-        let invalid = |message: String| Failure::new("CreateContainerConfigError", message);
         let responsive = self.volumes.wait_until_responsive(member).await;
-        responsive.map_err(|error| invalid(error.to_string()))?;
+        responsive.map_err(Failure::of_config)?;
         let (shared, pod, name) = (
             self.shared.clone(),
             pod.clone(),
@@ -101,7 +101,7 @@ impl Worker {
         let prepared = self.volumes.change_directory(move || {
             let member = &pod.member(&name).expect("the container is one of this pod");
             let warnings = propagation::prepare(&pod, member, &locations);
-            for warning in warnings.map_err(|error| invalid(error.to_string()))? {
+            for warning in warnings.map_err(Failure::of_config)? {
                 shared.events.pod(
                     &pod,
                     Some(member),
@@ -113,7 +113,7 @@ impl Worker {
             let directory = pod_dir::path(&shared.settings.root_dir, pod.uid());
             volume::mounts::mounts(&directory, &pod, member, &locations, &variables, &hosts)
         });
-        prepared.await.map_err(|error| invalid(error.to_string()))?
+        prepared.await.map_err(Failure::of_config)?
     }
 
     async fn contents(
@@ -133,9 +133,9 @@ impl Worker {
         })
     }
 
-    fn retry_setup(&mut self, pod: &Pod, reason: &str, message: &str) -> Timestamp {
+    fn retry_setup(&mut self, pod: &Pod, reason: &str, message: &str) -> RetryAt {
         self.warn(pod, reason, message);
-        self.setup_backoff.next_attempt()
+        RetryAt(self.setup_backoff.next_attempt())
     }
 
     pub(super) fn warn(&self, pod: &Pod, reason: &str, message: &str) {

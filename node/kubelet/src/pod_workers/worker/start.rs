@@ -11,18 +11,18 @@ use proto::cri;
 use reconcile::events::EventType;
 
 use super::setup::Setup;
-use super::{RETRY_INTERVAL, Worker, after};
+use super::{RETRY_INTERVAL, RetryAt, Worker};
 use crate::base::metrics;
 use crate::container::{self, ContainerInputs};
 use crate::env::{self, ServiceAddress, Sources};
-use crate::observed::{RuntimePodStatus, attempt, order_addresses};
+use crate::observed::{self, RuntimePodStatus, order_addresses};
 use crate::plan::{Cause, back_off_key};
 use crate::pod::{Member, PodExt, is_static};
 use crate::restart::forced;
-use crate::state::image::{ImageError, ImageRequest};
+use crate::state::image::{ImageError, ImageRequest, PulledImage};
 use crate::steps::hook;
 use crate::steps::runtime_features;
-use crate::volume::{VolumeLocation, mounts};
+use crate::volume::{VolumeLocation, VolumeLocations, mounts};
 use crate::worker_state::Failure;
 use crate::{dns, hosts, sandbox, security};
 
@@ -31,6 +31,27 @@ const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
 /// Kubernetes gives `postStart` hooks no timeout.
 const POST_START_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// Why a container was not started.
+enum StartError {
+    Image(ImageError),
+    /// Its config is invalid, or the runtime has refused it.
+    Container(Failure),
+    /// Its `postStart` hook has failed, and it is being killed.
+    PostStart(Failure, RetryAt),
+}
+
+impl From<Failure> for StartError {
+    fn from(failure: Failure) -> Self {
+        Self::Container(failure)
+    }
+}
+
+/// A container's image, and the pod's volumes with the image volumes that the container mounts.
+struct Pulled {
+    image: PulledImage,
+    locations: VolumeLocations,
+}
+
 impl Worker {
     /// Stops the old sandboxes and creates a new one.
     pub(super) async fn renew(
@@ -38,61 +59,48 @@ impl Worker {
         pod: &Arc<Pod>,
         observed: &mut RuntimePodStatus,
         attempt: u32,
-    ) -> Result<(), Timestamp> {
+    ) -> Result<(), RetryAt> {
         self.prepare_claims(pod).await?;
-        let events = self.shared.events.clone();
         if !observed.sandboxes.is_empty() {
+            let events = &self.shared.events;
             let message = "Pod sandbox changed, it will be killed and re-created.";
             events.pod(pod, None, EventType::Normal, "SandboxChanged", message);
             if let Err(error) = self.stop_all(pod, observed, None).await {
                 tracing::warn!(pod = pod.full_name(), %error, "failed to stop old sandbox");
-                return Err(after(RETRY_INTERVAL));
+                return Err(RetryAt::after(RETRY_INTERVAL));
             }
             self.remove_init_containers(pod, observed).await;
         }
         for message in dns::exceeded_limits(&self.shared.settings, pod) {
             self.warn(pod, "DNSConfigForming", &message);
         }
+        let fail = |action: &str, cause: &str| {
+            self.warn(pod, "FailedCreatePodSandBox", &format!("{action}: {cause}"));
+            RetryAt::after(RETRY_INTERVAL)
+        };
+        let not_created = |cause: &str| fail("Failed to create pod sandbox", cause);
         let mut config = self.sandbox(pod, attempt);
-        let fail = |action: &str, error: &tonic::Status| {
-            let message = format!("{action}: {}", error.message());
-            events.pod(
-                pod,
-                None,
-                EventType::Warning,
-                "FailedCreatePodSandBox",
-                message,
-            );
-            after(RETRY_INTERVAL)
-        };
-        let directory = std::path::PathBuf::from(&config.log_directory);
-        if let Err(error) = std::fs::create_dir_all(&directory) {
-            let error = tonic::Status::internal(error.to_string());
-            return Err(fail("Failed to create pod sandbox", &error));
-        }
-        let handler = async {
-            let handler = self.handler(pod).await?;
-            runtime_features::configure_sandbox(&self.shared, pod, &handler, &mut config).await?;
-            Ok::<_, runtime_features::Error>(handler)
-        };
-        let handler = handler.await.map_err(|error| {
-            fail(
-                "Failed to create pod sandbox",
-                &tonic::Status::internal(error.to_string()),
-            )
-        })?;
+        std::fs::create_dir_all(&config.log_directory)
+            .map_err(|error| not_created(&error.to_string()))?;
+        let handler = self.handler(pod).await;
+        let handler = handler.map_err(|error| not_created(&error.to_string()))?;
+        runtime_features::configure_sandbox(&self.shared, pod, &handler, &mut config)
+            .await
+            .map_err(|error| not_created(&error.to_string()))?;
         let cri = self.shared.cri.clone();
         metrics::starting_pod();
         let created =
             self.create_uncancelled(async move { cri.run_sandbox(config, handler).await });
-        let id = created.await;
-        let id = id.map_err(|error| fail("Failed to create pod sandbox", &error))?;
+        let id = created
+            .await
+            .map_err(|error| not_created(error.message()))?;
         let request = cri::PodSandboxStatusRequest {
             pod_sandbox_id: id,
             verbose: false,
         };
         let status = self.shared.cri.runtime().pod_sandbox_status(request).await;
-        let status = status.map_err(|error| fail("Unable to get pod sandbox status", &error))?;
+        let status =
+            status.map_err(|error| fail("Unable to get pod sandbox status", error.message()))?;
         let mut status = status.into_inner().status.unwrap_or_default();
         order_addresses(&mut status, &self.shared.machine.ips);
         observed.sandboxes.insert(0, status);
@@ -139,7 +147,7 @@ impl Worker {
         name: &str,
         attempt: u32,
         after_exit: Option<Timestamp>,
-    ) -> Result<(), Timestamp> {
+    ) -> Result<(), RetryAt> {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
@@ -151,40 +159,36 @@ impl Worker {
             let key = back_off_key(&member);
             self.state.back_offs.count(&key, exit, Timestamp::now());
         }
-        match self.try_start(pod, &member, observed, setup, attempt).await {
-            Ok(()) => {
-                self.state.failures.remove(name);
-                Ok(())
-            }
-            Err(ImageError { failure, retry }) => {
-                let reason = &failure.reason;
-                let text = match reason.as_str() {
-                    "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
-                        format!("Error: {}", failure.message)
-                    }
-                    "PostStartHookError" => String::new(),
-                    _ => format!("Error: {reason}"),
+        let Err(error) = self.try_start(pod, &member, observed, setup, attempt).await else {
+            self.state.failures.remove(name);
+            return Ok(());
+        };
+        let warn = |cause: &str| {
+            let text = format!("Error: {cause}");
+            self.container_event(pod, &member, EventType::Warning, "Failed", &text);
+        };
+        let (failure, retry) = match error {
+            StartError::Image(ImageError { failure, retry }) => {
+                // The image manager has recorded the details.
+                warn(&failure.reason);
+                let delay = match failure.reason.as_str() {
+                    "ErrImagePull" => INITIAL_BACKOFF,
+                    _ => RETRY_INTERVAL,
                 };
-                if !text.is_empty() {
-                    self.container_event(pod, &member, EventType::Warning, "Failed", &text);
-                }
-                let delay = if reason == "ErrImagePull" {
-                    INITIAL_BACKOFF
-                } else {
-                    RETRY_INTERVAL
-                };
-                self.state.failures.insert(name.to_owned(), failure);
-                Err(retry.unwrap_or_else(|| after(delay)))
+                (failure, retry.map_or(RetryAt::after(delay), RetryAt))
             }
-        }
+            StartError::Container(failure) => {
+                warn(&failure.message);
+                (failure, RetryAt::after(RETRY_INTERVAL))
+            }
+            StartError::PostStart(failure, retry) => (failure, retry),
+        };
+        self.state.failures.insert(name.to_owned(), failure);
+        Err(retry)
     }
 
     /// Runs the network hook, unless the sandbox already has containers.
-    async fn prepare_network(
-        &self,
-        pod: &Pod,
-        observed: &RuntimePodStatus,
-    ) -> Result<(), Timestamp> {
+    async fn prepare_network(&self, pod: &Pod, observed: &RuntimePodStatus) -> Result<(), RetryAt> {
         let is_new = observed.sandboxes.first().is_some_and(|sandbox| {
             observed
                 .containers
@@ -198,7 +202,7 @@ impl Worker {
         let prepared = self.shared.hooks.prepare_network(pod, &ips).await;
         prepared.map_err(|error| {
             self.warn(pod, "NetworkNotReady", &error.to_string());
-            after(INITIAL_BACKOFF)
+            RetryAt::after(INITIAL_BACKOFF)
         })
     }
 
@@ -208,18 +212,45 @@ impl Worker {
         member: &Member<'_>,
         observed: &RuntimePodStatus,
         setup: &Setup,
-        number: u32,
-    ) -> Result<(), ImageError> {
-        let fail = |failure: Failure| ImageError {
-            failure,
-            retry: None,
-        };
-        let rejected =
-            |reason: &str, error: tonic::Status| fail(Failure::new(reason, error.message()));
+        attempt: u32,
+    ) -> Result<(), StartError> {
         let Some(sandbox) = observed.sandboxes.first() else {
             return Ok(());
         };
-        let mut sandbox_config = self.sandbox(pod, attempt(sandbox));
+        // CRI wants the sandbox's config again with each pull and each container, and the runtime does not return it.
+        let mut sandbox_config = self.sandbox(pod, observed::attempt(sandbox));
+        let pulled = self.pull(pod, member, setup, &sandbox_config).await;
+        let pulled = pulled.map_err(StartError::Image)?;
+        // `runAsNonRoot` may depend on the image's user, so admission cannot check it.
+        security::check_user(pod, member, &pulled.image.user)?;
+        let mut config = self
+            .container_config(pod, member, observed, setup, pulled, attempt)
+            .await?;
+        runtime_features::configure_container(
+            &self.shared,
+            (pod, member),
+            &sandbox.runtime_handler,
+            &mut config,
+            &mut sandbox_config,
+        )
+        .await
+        .map_err(Failure::of_config)?;
+        let id = self
+            .create_and_start(pod, member, &sandbox.id, config, sandbox_config)
+            .await?;
+        let ips = self.ips(pod, observed);
+        self.post_start(pod, member, &id, ips.first().map_or("", String::as_str))
+            .await
+    }
+
+    /// Finds or pulls a container's image, and those of the image volumes that it mounts.
+    async fn pull(
+        &self,
+        pod: &Pod,
+        member: &Member<'_>,
+        setup: &Setup,
+        sandbox: &cri::PodSandboxConfig,
+    ) -> Result<Pulled, ImageError> {
         let pulls = pod.spec().image_pull_secrets.iter().flatten();
         let (mut secrets, mut missing) = (Vec::new(), Vec::new());
         for name in pulls.map(|it| it.name.as_str()).filter(|it| !it.is_empty()) {
@@ -228,6 +259,7 @@ impl Worker {
                 None => missing.push(name),
             }
         }
+        // A missing Secret is no error by itself: the image may be public.
         let warn_of_secrets = |error: &ImageError| {
             if !missing.is_empty() && error.failure.reason == "ErrImagePull" {
                 let names = missing.join(", ");
@@ -243,7 +275,7 @@ impl Worker {
             image: member.container.image.as_deref().unwrap_or_default(),
             policy: member.container.image_pull_policy.as_deref(),
             secrets: &secrets,
-            sandbox: &sandbox_config,
+            sandbox,
         };
         let image = self.shared.images.ensure(&image_request).await;
         let image = image.inspect_err(warn_of_secrets)?;
@@ -263,7 +295,20 @@ impl Worker {
                 locations.insert(volume.name.clone(), VolumeLocation::Image(pulled.id));
             }
         }
-        security::check_user(pod, member, &image.user).map_err(fail)?;
+        Ok(Pulled { image, locations })
+    }
+
+    /// Builds a container's CRI config, and prepares the devices and mounts that it names.
+    async fn container_config(
+        &self,
+        pod: &Arc<Pod>,
+        member: &Member<'_>,
+        observed: &RuntimePodStatus,
+        setup: &Setup,
+        pulled: Pulled,
+        attempt: u32,
+    ) -> Result<cri::ContainerConfig, Failure> {
+        let Pulled { image, locations } = pulled;
         let ips = self.ips(pod, observed);
         let services = ServiceAddress::visible_in(&self.shared.services, pod.namespace());
         let machine = &self.shared.machine;
@@ -274,32 +319,29 @@ impl Worker {
             host_ips: &machine.ips,
             allocatable: &machine.allocatable,
         };
-        let mut variables =
-            env::variables_with_files(pod, member, &sources, &locations).map_err(fail)?;
-        let devices = self.prepare_devices(pod, member).await.map_err(fail)?;
+        // Variables come first: the command line and `subPathExpr` may refer to them, also to those of devices.
+        let mut variables = env::variables_with_files(pod, member, &sources, &locations)?;
+        let devices = self.prepare_devices(pod, member).await?;
         devices.add_variables(&mut variables);
+        // `container::config` cannot fail, so the expansion is checked here.
+        container::command_line(member, &variables).map_err(Failure::of_config)?;
         let hosts = self.hosts(pod, &ips);
-        let invalid = |message: String| fail(Failure::new("CreateContainerConfigError", message));
-        container::command_line(member, &variables).map_err(|error| invalid(error.to_string()))?;
         let mounts = self
             .mounts(pod, member, &locations, &variables, hosts)
-            .await
-            .map_err(fail)?;
+            .await?;
         let target = member.target.and_then(|target| observed.active(target));
-        let mut config = container::config(
-            pod,
-            member,
-            ContainerInputs {
-                attempt: number,
-                image: image.id,
-                user: &image.user,
-                variables: &variables,
-                mounts,
-                target: target.map(|found| found.status.id.as_str()),
-                memory: machine.memory,
-                filtered: self.shared.settings.seccomp_default,
-            },
-        );
+        let inputs = ContainerInputs {
+            attempt,
+            image: image.id,
+            user: &image.user,
+            variables: &variables,
+            mounts,
+            target: target.map(|found| found.status.id.as_str()),
+            memory: machine.memory,
+            filtered: self.shared.settings.seccomp_default,
+        };
+        let mut config = container::config(pod, member, inputs);
+        // The runtime keeps this count, so that `RestartAllContainers` survives a restart of the kubelet.
         if let generation @ 1.. = forced::generation(pod, observed) {
             config
                 .annotations
@@ -314,60 +356,42 @@ impl Worker {
             .extend(mounts::devices(pod, member, &locations));
         let linux = config.linux.get_or_insert_default();
         linux.resources = Some(self.resources(pod, member));
-        self.volumes.add_groups(
-            &mut linux
-                .security_context
-                .get_or_insert_default()
-                .supplemental_groups,
-        );
-        let (shared, handler) = (&self.shared, &sandbox.runtime_handler);
-        runtime_features::configure_container(
-            shared,
-            (pod, member),
-            handler,
-            &mut config,
-            &mut sandbox_config,
-        )
-        .await
-        .map_err(|error| invalid(error.to_string()))?;
-        let logs = std::path::Path::new(&sandbox_config.log_directory);
-        let logs = logs.join(&member.container.name);
-        std::fs::create_dir_all(logs).map_err(|error| {
-            fail(Failure::new(
-                "CreateContainerConfigError",
-                error.to_string(),
-            ))
-        })?;
-        let (cri, sandbox) = (self.shared.cri.clone(), sandbox.id.clone());
+        let security = linux.security_context.get_or_insert_default();
+        self.volumes.add_groups(&mut security.supplemental_groups);
+        Ok(config)
+    }
+
+    /// Has the runtime create and start a container, and returns its ID.
+    async fn create_and_start(
+        &self,
+        pod: &Pod,
+        member: &Member<'_>,
+        sandbox: &str,
+        config: cri::ContainerConfig,
+        sandbox_config: cri::PodSandboxConfig,
+    ) -> Result<String, Failure> {
+        let report = |reason: &str, message: &str| {
+            self.container_event(pod, member, EventType::Normal, reason, message)
+        };
+        let logs = std::path::Path::new(&sandbox_config.log_directory).join(&member.container.name);
+        std::fs::create_dir_all(logs).map_err(Failure::of_config)?;
+        let (cri, sandbox) = (self.shared.cri.clone(), sandbox.to_owned());
         let created = self.create_uncancelled(async move {
             let created = cri.create_container(&sandbox, config, sandbox_config);
             created.await
         });
         let id = created
             .await
-            .map_err(|error| rejected("CreateContainerError", error))?;
-        self.container_event(
-            pod,
-            member,
-            EventType::Normal,
-            "Created",
-            "Container created",
-        );
+            .map_err(|error| Failure::new("CreateContainerError", error.message()))?;
+        report("Created", "Container created");
         metrics::starting_container(member.kind);
-        let (cri, result) = (self.shared.cri.clone(), id.clone());
-        let started = self.create_uncancelled(async move { cri.start_container(&result).await });
+        let (cri, created) = (self.shared.cri.clone(), id.clone());
+        let started = self.create_uncancelled(async move { cri.start_container(&created).await });
         started
             .await
-            .map_err(|error| rejected("RunContainerError", error))?;
-        self.container_event(
-            pod,
-            member,
-            EventType::Normal,
-            "Started",
-            "Container started",
-        );
-        self.post_start(pod, member, &id, ips.first().map_or("", String::as_str))
-            .await
+            .map_err(|error| Failure::new("RunContainerError", error.message()))?;
+        report("Started", "Container started");
+        Ok(id)
     }
 
     async fn post_start(
@@ -376,7 +400,7 @@ impl Worker {
         member: &Member<'_>,
         id: &str,
         ip: &str,
-    ) -> Result<(), ImageError> {
+    ) -> Result<(), StartError> {
         let lifecycle = member.container.lifecycle.as_ref();
         let Some(handler) = lifecycle.and_then(|lifecycle| lifecycle.post_start.as_ref()) else {
             return Ok(());
@@ -402,11 +426,9 @@ impl Worker {
         self.container_event(pod, member, EventType::Warning, "FailedPostStartHook", text);
         let name = &member.container.name;
         let killed = self.kill(pod, id, name, "FailedPostStartHook", Cause::Other);
-        let retry = killed.await.err();
-        Err(ImageError {
-            failure: Failure::new("PostStartHookError", outcome.text),
-            retry: retry.or_else(|| Some(Timestamp::now())),
-        })
+        let retry = killed.await.err().unwrap_or_else(RetryAt::now);
+        let failure = Failure::new("PostStartHookError", outcome.text);
+        Err(StartError::PostStart(failure, retry))
     }
 
     fn ips(&self, pod: &Pod, observed: &RuntimePodStatus) -> Vec<String> {

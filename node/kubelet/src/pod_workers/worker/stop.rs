@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri::ContainerState;
 use reconcile::events::EventType;
 use tokio::sync::watch;
 use tonic::Status;
 
-use super::{RETRY_INTERVAL, Worker, after};
+use super::{RETRY_INTERVAL, RetryAt, Worker};
 use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::plan::Cause;
 use crate::pod::{Kind, PodExt};
@@ -98,7 +97,7 @@ impl Worker {
         name: &str,
         message: &str,
         cause: Cause,
-    ) -> Result<(), Timestamp> {
+    ) -> Result<(), RetryAt> {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
@@ -119,23 +118,23 @@ impl Worker {
     }
 
     /// Kills the newest instance of a container if it has not been seen to start. After a timeout or a restart, the
-    /// runtime may still be starting it, and it would then run beside its successor. The error is the time to retry.
+    /// runtime may still be starting it, and it would then run beside its successor.
     pub(super) async fn kill_unstarted(
         &mut self,
         pod: &Arc<Pod>,
         observed: &RuntimePodStatus,
         name: &str,
-    ) -> Result<(), Timestamp> {
+    ) -> Result<(), RetryAt> {
         let is_created =
             |it: &RuntimeContainer| it.status.state() == ContainerState::ContainerCreated;
         let Some(instance) = observed.latest(name).filter(|it| is_created(it)) else {
             return Ok(());
         };
-        let retry = |_| after(RETRY_INTERVAL);
+        let retry = |_| RetryAt::after(RETRY_INTERVAL);
         // It may have started during the earlier steps of the plan.
         let before = self.observe(pod).await.map_err(retry)?;
         if !before.latest(name).is_some_and(is_created) {
-            return Err(Timestamp::now());
+            return Err(RetryAt::now());
         }
         // With a grace period it could exit with 0, and pass for completed.
         let stopped = self.shared.cri.stop_container(&instance.status.id, 0).await;
@@ -145,12 +144,12 @@ impl Worker {
             |it: &RuntimeContainer| it.is_running() || it.has_exited() && it.status.started_at != 0;
         if stopped.latest(name).is_some_and(has_started) {
             // The next plan applies the restart policy.
-            return Err(Timestamp::now());
+            return Err(RetryAt::now());
         }
         Ok(())
     }
 
-    /// Stops one container while its pod keeps running. The error is the time to retry.
+    /// Stops one container while its pod keeps running.
     pub(super) async fn kill(
         &self,
         pod: &Pod,
@@ -158,7 +157,7 @@ impl Worker {
         name: &str,
         message: &str,
         cause: Cause,
-    ) -> Result<(), Timestamp> {
+    ) -> Result<(), RetryAt> {
         let member = pod.member(name);
         let container = member.as_ref().map(|member| &member.container);
         let probe = container.and_then(|container| match cause {
@@ -222,7 +221,7 @@ pub(super) fn grace(pod: &Pod) -> i64 {
     requested.unwrap_or(own)
 }
 
-fn retry_time(pod: &Pod, name: &str, error: &Status) -> Timestamp {
+fn retry_time(pod: &Pod, name: &str, error: &Status) -> RetryAt {
     tracing::warn!(pod = pod.full_name(), name, %error, "failed to stop container");
-    after(RETRY_INTERVAL)
+    RetryAt::after(RETRY_INTERVAL)
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use tonic::Status;
 
 use super::stop::grace;
-use super::{Desired, Next, RETRY_INTERVAL, Worker, after};
+use super::{Desired, Next, RETRY_INTERVAL, RetryAt, Worker, after};
 use crate::host::{cgroup, pod_dir};
 use crate::observed::RuntimePodStatus;
 use crate::pod::PodExt;
@@ -36,7 +36,7 @@ impl Worker {
         if !self.is_reported_terminal(pod) || !observed.containers.is_empty() {
             self.update_status(pod, &observed, true);
         }
-        if let Err(retry) = unprepared {
+        if let Err(RetryAt(retry)) = unprepared {
             return Next::Wait(Some(retry));
         }
         let known = self.shared.table.newest(pod.uid());
@@ -71,7 +71,7 @@ impl Worker {
         if !is_removed && !self.is_torn_down {
             self.update_status(pod, &observed, true);
         }
-        if let Err(retry) = unprepared {
+        if let Err(RetryAt(retry)) = unprepared {
             return Next::Wait(Some(retry));
         }
         if let Err(error) = self.clear(pod, true).await {
