@@ -343,6 +343,7 @@ impl Sync<'_> {
                     }
                 }
                 Err(error) => {
+                    let error = error.to_string();
                     // Clients pair `currentMetrics` with `spec.metrics` by position.
                     statuses.push(MetricStatus::default());
                     self.events.record(

@@ -98,7 +98,7 @@ impl Certificates {
     ) -> Result<(), Error> {
         let spec = &request.spec;
         let usages = spec.usages.clone().unwrap_or_default();
-        let parsed = Request::parse(&spec.request.0).map_err(Error::Malformed)?;
+        let parsed = Request::parse(&spec.request.0).map_err(malformed)?;
         if spec.signer_name != rules::KUBELET || parsed.check(rules::KUBELET, &usages).is_err() {
             return Ok(());
         }
@@ -149,14 +149,19 @@ impl Certificates {
             return Ok(());
         }
         let usages = spec.usages.clone().unwrap_or_default();
-        let parsed = Request::parse(&spec.request.0).map_err(Error::Malformed)?;
+        let parsed = Request::parse(&spec.request.0).map_err(malformed)?;
         let changed = match parsed.check(&spec.signer_name, &usages) {
-            Err(why) => with_condition(request, "Failed", "SignerValidationFailure", &why),
+            Err(why) => with_condition(
+                request,
+                "Failed",
+                "SignerValidationFailure",
+                &why.to_string(),
+            ),
             Ok(()) => {
                 let now = Timestamp::now();
                 let seconds = spec.expiration_seconds;
                 let certificate = signer.sign(&spec.request.0, &usages, seconds, now);
-                let certificate = certificate.map_err(Error::Malformed)?;
+                let certificate = certificate.map_err(malformed)?;
                 let mut changed = request.clone();
                 let status = changed.status.get_or_insert_default();
                 status.certificate = Some(ByteString(certificate.into_bytes()));
@@ -236,4 +241,8 @@ fn time_left(request: &CertificateSigningRequest, now: Timestamp) -> Duration {
         Some(passed) => DECIDED_TTL.saturating_sub(passed),
         None => PENDING_TTL.saturating_sub(passed(request.creation_timestamp().as_ref())),
     }
+}
+
+fn malformed(error: impl std::error::Error) -> Error {
+    Error::Malformed(error.to_string())
 }

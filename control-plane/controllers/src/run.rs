@@ -8,6 +8,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use anyhow::{anyhow, bail};
 use kube::Config;
 use reconcile::election::Election;
 use reconcile::process::{self, Failure};
@@ -46,7 +47,11 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .as_ref()
         .is_some_and(|wanted| wanted != "false")
     {
-        let _ = writeln!(std::io::stdout(), "Kubernetes {}", api::release::VERSION);
+        let _ = writeln!(
+            std::io::stdout(),
+            "Kubernetes {}",
+            api::version::GIT_VERSION
+        );
         return ExitCode::SUCCESS;
     }
     options.logging.apply();
@@ -60,9 +65,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 /// # Errors
 ///
 /// A flag is unknown or invalid, or a file is unreadable.
-pub fn configure(arguments: Vec<String>) -> Result<(Settings, Flags, Warnings), String> {
-    let (options, warnings) = parse(arguments).map_err(|error| error.to_string())?;
-    let settings = settings(&options).map_err(|error| error.to_string())?;
+pub fn configure(arguments: Vec<String>) -> anyhow::Result<(Settings, Flags, Warnings)> {
+    let (options, warnings) = parse(arguments)?;
+    let settings = settings(&options)?;
     Ok((settings, options.flags, warnings))
 }
 
@@ -151,11 +156,11 @@ async fn connection(flags: &Flags) -> Result<Config, Failure> {
     Ok(config)
 }
 
-fn settings(options: &Options) -> Result<Settings, Failure> {
+fn settings(options: &Options) -> anyhow::Result<Settings> {
     let flags = &options.flags;
     let root_ca = match &flags.root_ca_file {
         Some(path) => osutil::fs::read_to_string(path)
-            .map_err(|error| format!("--root-ca-file {}: {error}", path.display()))?,
+            .map_err(|error| anyhow!("--root-ca-file {}: {error}", path.display()))?,
         None => String::new(),
     };
     let mut cluster_cidrs = Vec::new();
@@ -165,12 +170,12 @@ fn settings(options: &Options) -> Result<Settings, Failure> {
         .filter(|_| flags.allocate_node_cidrs)
     {
         let mut range =
-            Range::undivided(text).ok_or_else(|| format!("--cluster-cidr: invalid CIDR {text}"))?;
+            Range::undivided(text).ok_or_else(|| anyhow!("--cluster-cidr: invalid CIDR {text}"))?;
         if cluster_cidrs
             .iter()
             .any(|it: &Range| it.is_ipv4() == range.is_ipv4())
         {
-            return Err(format!("--cluster-cidr: {text} is a second CIDR of its IP family").into());
+            bail!("--cluster-cidr: {text} is a second CIDR of its IP family");
         }
         for services in options
             .service_cluster_ip_range
@@ -179,7 +184,7 @@ fn settings(options: &Options) -> Result<Settings, Failure> {
         {
             range = range
                 .without(services)
-                .map_err(|error| format!("--service-cluster-ip-range: {error}"))?;
+                .map_err(|error| anyhow!("--service-cluster-ip-range: {error}"))?;
         }
         let (of_family, default) = if range.is_ipv4() {
             (flags.node_cidr_mask_size_ipv4, 24)
@@ -188,7 +193,7 @@ fn settings(options: &Options) -> Result<Settings, Failure> {
         };
         let divided =
             range.with_node_mask(of_family.or(flags.node_cidr_mask_size).unwrap_or(default));
-        cluster_cidrs.push(divided.map_err(|error| format!("--cluster-cidr: {text}: {error}"))?);
+        cluster_cidrs.push(divided.map_err(|error| anyhow!("--cluster-cidr: {text}: {error}"))?);
     }
     let signer = flags
         .cluster_signing_cert_file

@@ -10,6 +10,7 @@ mod tests;
 
 use std::path::Path;
 
+use anyhow::anyhow;
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -44,12 +45,12 @@ impl ServiceAccountTokens {
     ///
     /// # Errors
     /// The file cannot be read, or has no supported key.
-    pub fn new(key_file: &Path, root_ca: &str) -> Result<Self, String> {
-        let failed = |error: String| format!("{}: {error}", key_file.display());
+    pub fn new(key_file: &Path, root_ca: &str) -> anyhow::Result<Self> {
+        let path = key_file.display();
         let pem =
-            osutil::fs::read_to_string(key_file).map_err(|error| failed(error.to_string()))?;
+            osutil::fs::read_to_string(key_file).map_err(|error| anyhow!("{path}: {error}"))?;
         Ok(Self {
-            key: SigningKey::parse(&pem).map_err(|error| failed(error.to_string()))?,
+            key: SigningKey::parse(&pem).map_err(|error| anyhow!("{path}: {error}"))?,
             root_ca: root_ca.to_owned(),
         })
     }

@@ -22,6 +22,7 @@ use crate::state::{Verdict, Work};
 use crate::view::Pod;
 use crate::view::pod::SCHEDULED;
 use crate::{events, metrics};
+use claims::ClaimBinding;
 
 /// Executes scheduling decisions against the API server.
 #[derive(Clone)]
@@ -29,6 +30,17 @@ pub(crate) struct Actor {
     pub(crate) client: Client,
     pub(crate) shared: Arc<Shared>,
     pub(crate) recorder: Recorder,
+}
+
+/// The step of a binding cycle that has failed. The text becomes the message of the pod's condition.
+#[derive(Debug, thiserror::Error)]
+enum BindFailure {
+    #[error("running PreBind plugin \"VolumeBinding\": {0}")]
+    Volumes(#[from] volumes::BindError),
+    #[error("running PreBind plugin \"DynamicResources\": {0}")]
+    Claims(#[from] claims::BindError),
+    #[error("running Bind plugin \"DefaultBinder\": {0}")]
+    Binding(#[from] Error),
 }
 
 /// Whether a patch failed because the pod was deleted, or replaced by one with another UID.
@@ -79,27 +91,18 @@ impl Actor {
         // The watch may remove a bound pod from the queue before the response arrives.
         let attempts = self.shared.access(|state| state.attempts(pod));
         let mut claims = self.claim_binding(pod);
-        let bound = match (self.bind_volumes(&placement.volumes).await, &mut claims) {
-            (Ok(()), None) => self.bind_pod(pod, node).await,
-            // Boxed, so that the tasks of other pods stay small.
-            (Ok(()), Some(claims)) => match Box::pin(self.bind_claims(claims)).await {
-                Ok(()) => self.bind_pod(pod, node).await,
-                Err(error) => Err(format!(
-                    "running PreBind plugin \"DynamicResources\": {error}"
-                )),
-            },
-            (Err(error), _) => Err(format!("running PreBind plugin \"VolumeBinding\": {error}")),
-        };
+        let bound = self.try_bind(pod, placement, claims.as_mut()).await;
         if let (Err(_), Some(claims)) = (&bound, &claims) {
             Box::pin(self.unbind_claims(claims)).await;
         }
+        // Releases the assumed devices, which the cache now shows as allocated or free.
         drop(claims);
         metrics::attempted(
             pod,
             if bound.is_ok() { "scheduled" } else { "error" },
             started,
         );
-        let Err(message) = bound else {
+        let Err(failure) = bound else {
             metrics::scheduled(attempts.unwrap_or((1, started)));
             let (namespace, name) = (pod.namespace(), &pod.name);
             tracing::debug!(namespace, name, node, "pod bound to node");
@@ -111,14 +114,15 @@ impl Actor {
         let object = format!("{}/{} ({})", pod.namespace(), pod.name, pod.uid);
         self.shared
             .failures
-            .transient("bind the pod", object, &message);
+            .transient("bind the pod", object, &failure);
         let is_pending = self
             .shared
             .change(|state| state.forget_assumed(pod, Instant::now()));
         if is_pending {
             let verdict = Verdict {
                 is_failure: true,
-                message,
+                message: failure.to_string(),
+                // An empty name clears the nomination.
                 nominated: Some(String::new()),
                 ..Verdict::default()
             };
@@ -126,7 +130,22 @@ impl Actor {
         }
     }
 
-    async fn bind_pod(&self, pod: &Pod, node: &str) -> Result<(), String> {
+    /// PreBind and Bind. The pod comes last, since its kubelet needs the volumes and devices at once.
+    async fn try_bind(
+        &self,
+        pod: &Pod,
+        placement: &Placement,
+        claims: Option<&mut ClaimBinding>,
+    ) -> Result<(), BindFailure> {
+        self.bind_volumes(&placement.volumes).await?;
+        if let Some(claims) = claims {
+            // Boxed, so that the tasks of other pods stay small.
+            Box::pin(self.bind_claims(claims)).await?;
+        }
+        Ok(self.bind_pod(pod, &placement.node).await?)
+    }
+
+    async fn bind_pod(&self, pod: &Pod, node: &str) -> Result<(), Error> {
         let path = pods().object(pod.namespace(), &pod.name);
         let binding = json!({
             "apiVersion": "v1",
@@ -134,8 +153,7 @@ impl Actor {
             "metadata": {"namespace": pod.namespace(), "name": pod.name, "uid": &*pod.uid},
             "target": {"kind": "Node", "name": node},
         });
-        let bound = call::submit(&self.client, &format!("{path}/binding"), &binding).await;
-        bound.map_err(|error| format!("running Bind plugin \"DefaultBinder\": {error}"))
+        call::submit(&self.client, &format!("{path}/binding"), &binding).await
     }
 
     /// Reports why a pod is unschedulable, and runs the preemption plan if there is one.

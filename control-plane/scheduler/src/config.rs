@@ -15,7 +15,7 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 use unenforced::Warnings;
 
-use crate::plugin::{self, Entry};
+use crate::plugin::{self, ArgumentError, Entry};
 use crate::profile::{DEFAULT, Profile};
 use crate::queue::Backoff;
 
@@ -55,21 +55,26 @@ impl Default for Config {
 
 /// Why a configuration is rejected.
 #[derive(Debug, thiserror::Error)]
-pub enum ConfigError {
-    /// The file cannot be read.
+pub(crate) enum ConfigError {
     #[error("open {path}: {source}")]
     Open {
-        /// The path of the configuration file.
         path: String,
-        /// The I/O error.
         source: std::io::Error,
     },
-    /// The file is not valid YAML, or does not match the schema.
     #[error("failed to parse the scheduler configuration: {0}")]
     Form(#[from] serde_norway::Error),
-    /// A setting is unsupported or invalid.
-    #[error("{0}")]
-    Meaning(String),
+    #[error("no kind {kind:?} is registered for version {version:?}")]
+    Kind { kind: String, version: String },
+    #[error("extenders are not supported")]
+    Extenders,
+    #[error("profiles: schedulerName: Required value")]
+    UnnamedProfile,
+    #[error("plugin {0:?} does not exist")]
+    UnknownPlugin(String),
+    #[error("plugins cannot be disabled at the extension point {0}")]
+    FixedPoint(String),
+    #[error(transparent)]
+    Arguments(#[from] ArgumentError),
 }
 
 #[derive(Deserialize)]
@@ -153,26 +158,6 @@ struct PluginConfig {
     args: Value,
 }
 
-impl Config {
-    /// Loads a `KubeSchedulerConfiguration` file.
-    ///
-    /// # Errors
-    ///
-    /// If it cannot be read, or has an unsupported or invalid setting.
-    pub fn open(path: &Path) -> Result<Self, ConfigError> {
-        Loaded::open(path).map(|loaded| loaded.config)
-    }
-
-    /// Reads the text of a file.
-    ///
-    /// # Errors
-    ///
-    /// As [`Config::open`].
-    pub fn parse(text: &str) -> Result<Self, ConfigError> {
-        Loaded::parse(text).map(|loaded| loaded.config)
-    }
-}
-
 /// A configuration, with the parts of its file that only the `kube-scheduler` command needs.
 #[derive(Default)]
 pub(crate) struct Loaded {
@@ -193,14 +178,12 @@ impl Loaded {
     fn parse(text: &str) -> Result<Self, ConfigError> {
         let Parsed { file, tree } = config_file::parse::<File>(text.as_bytes())?;
         let warnings = ignored::check(&tree, &file);
-        let (version, kind) = (&file.api_version, &file.kind);
+        let (version, kind) = (file.api_version, file.kind);
         if version != "kubescheduler.config.k8s.io/v1" || kind != "KubeSchedulerConfiguration" {
-            let message = format!("no kind {kind:?} is registered for version {version:?}");
-            return Err(ConfigError::Meaning(message));
+            return Err(ConfigError::Kind { kind, version });
         }
         if !file.extenders.is_empty() {
-            let message = "extenders are not supported";
-            return Err(ConfigError::Meaning(message.to_owned()));
+            return Err(ConfigError::Extenders);
         }
         let default = Backoff::default();
         let backoff = |seconds: Option<u64>, default| seconds.map_or(default, Duration::from_secs);
@@ -208,7 +191,7 @@ impl Loaded {
         let is_only = file.profiles.len() == 1;
         let mut profiles = Vec::new();
         for written in file.profiles {
-            profiles.push(profile(written, percentage, is_only).map_err(ConfigError::Meaning)?);
+            profiles.push(profile(written, percentage, is_only)?);
         }
         if profiles.is_empty() {
             profiles.push(Profile {
@@ -234,12 +217,16 @@ impl Loaded {
     }
 }
 
-fn profile(written: ProfileConfig, percentage: usize, is_only: bool) -> Result<Profile, String> {
+fn profile(
+    written: ProfileConfig,
+    percentage: usize,
+    is_only: bool,
+) -> Result<Profile, ConfigError> {
     let name = written
         .scheduler_name
         .or_else(|| is_only.then(|| DEFAULT.to_owned()));
     let mut profile = Profile {
-        name: name.ok_or("profiles: schedulerName: Required value")?,
+        name: name.ok_or(ConfigError::UnnamedProfile)?,
         percentage: written.percentage_of_nodes_to_score.unwrap_or(percentage),
         ..Profile::default()
     };
@@ -265,7 +252,7 @@ fn profile(written: ProfileConfig, percentage: usize, is_only: bool) -> Result<P
     Ok(profile)
 }
 
-fn disable(profile: &mut Profile, point: &str, name: &str) -> Result<(), String> {
+fn disable(profile: &mut Profile, point: &str, name: &str) -> Result<(), ConfigError> {
     if matches!(point, "multiPoint" | "postFilter") && matches!(name, "*" | PREEMPTION) {
         profile.preempts = false;
     }
@@ -276,16 +263,12 @@ fn disable(profile: &mut Profile, point: &str, name: &str) -> Result<(), String>
         "preFilter" | "filter" => is_named.for_each(|entry| entry.filters = false),
         "preScore" | "score" => is_named.for_each(|entry| entry.weight = 0),
         "postFilter" => {}
-        _ => {
-            return Err(format!(
-                "plugins cannot be disabled at the extension point {point}"
-            ));
-        }
+        _ => return Err(ConfigError::FixedPoint(point.to_owned())),
     }
     Ok(())
 }
 
-fn enable(profile: &mut Profile, point: &str, plugin: &Named) -> Result<(), String> {
+fn enable(profile: &mut Profile, point: &str, plugin: &Named) -> Result<(), ConfigError> {
     let name = plugin.name.as_str();
     if name == PREEMPTION {
         profile.preempts = true;
@@ -296,7 +279,7 @@ fn enable(profile: &mut Profile, point: &str, plugin: &Named) -> Result<(), Stri
     let mut default = plugin::all().into_iter();
     let default = default.find(|entry| entry.plugin.name() == name);
     let Some(default) = default else {
-        return Err(format!("plugin {name:?} does not exist"));
+        return Err(ConfigError::UnknownPlugin(name.to_owned()));
     };
     let mut entries = profile.plugins.iter_mut();
     let entry = entries.find(|entry| entry.plugin.name() == name);

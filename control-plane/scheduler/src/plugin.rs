@@ -28,8 +28,7 @@ use std::borrow::Cow;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-pub use arguments::configured;
-pub(crate) use arguments::warn_of_unread;
+pub(crate) use arguments::{ArgumentError, configured, warn_of_unread};
 pub use inter_pod_affinity::InterPodAffinity;
 pub use node_resources::{Fit, Ranked, Strategy};
 pub use pod_topology_spread::PodTopologySpread;

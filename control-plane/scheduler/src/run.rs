@@ -40,7 +40,11 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .as_ref()
         .is_some_and(|wanted| wanted != "false")
     {
-        let _ = writeln!(std::io::stdout(), "Kubernetes {}", api::release::VERSION);
+        let _ = writeln!(
+            std::io::stdout(),
+            "Kubernetes {}",
+            api::version::GIT_VERSION
+        );
         return ExitCode::SUCCESS;
     }
     flags.logging.apply();
@@ -54,10 +58,10 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 /// # Errors
 ///
 /// A flag or the config file is invalid.
-pub fn configure(arguments: Vec<String>) -> Result<(Scheduler, Warnings), String> {
-    let parsed = unenforced::parse::<Flags>(arguments, &serving::flags::rules(&RULES));
-    let (mut flags, mut warnings) = parsed.map_err(|error| error.to_string())?;
-    let config = load(&mut flags, &mut warnings).map_err(|error| error.to_string())?;
+pub fn configure(arguments: Vec<String>) -> anyhow::Result<(Scheduler, Warnings)> {
+    let rules = serving::flags::rules(&RULES);
+    let (mut flags, mut warnings) = unenforced::parse::<Flags>(arguments, &rules)?;
+    let config = load(&mut flags, &mut warnings)?;
     Ok((Scheduler { config }, warnings))
 }
 

@@ -47,8 +47,7 @@ pub async fn discover(client: &Client) -> Result<Catalog, Error> {
         } else {
             format!("/api/{version}")
         };
-        let list = call::get(client, &path).await;
-        lists.insert(version.clone(), list.map_err(|error| error.to_string()));
+        lists.insert(version.clone(), call::get(client, &path).await);
     }
     Ok(Catalog::assemble(&groups, lists))
 }

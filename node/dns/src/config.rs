@@ -30,32 +30,47 @@ pub(crate) struct Config {
     wildcards: BTreeMap<Name, Vec<IpAddr>>,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{0}: {1}")]
+pub(crate) struct InvalidKey(String, Cause);
+
+#[derive(Debug, thiserror::Error)]
+enum Cause {
+    #[error("unknown key; expected stubDomains, upstreamNameservers or hosts")]
+    UnknownKey,
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("{0:?} has no server")]
+    NoServer(String),
+    /// A text, and what it should be.
+    #[error("{0:?} is not {1}")]
+    IsNot(String, &'static str),
+}
+
 impl Config {
-    pub(crate) fn parse(data: &Data) -> Result<Self, String> {
+    pub(crate) fn parse(data: &Data) -> Result<Self, InvalidKey> {
         let mut config = Self::default();
         for (key, text) in data.iter().filter(|(_, text)| !text.trim().is_empty()) {
             let parsed = config.parse_key(key, text);
-            parsed.map_err(|cause| format!("{key}: {cause}"))?;
+            parsed.map_err(|cause| InvalidKey(key.clone(), cause))?;
         }
         Ok(config)
     }
 
-    fn parse_key(&mut self, key: &str, text: &str) -> Result<(), String> {
+    fn parse_key(&mut self, key: &str, text: &str) -> Result<(), Cause> {
         match key {
             "stubDomains" => {
-                let domains: BTreeMap<String, Vec<String>> =
-                    serde_json::from_str(text).map_err(|error| error.to_string())?;
+                let domains: BTreeMap<String, Vec<String>> = serde_json::from_str(text)?;
                 for (domain, servers) in domains {
                     if servers.is_empty() {
-                        return Err(format!("{domain:?} has no server"));
+                        return Err(Cause::NoServer(domain));
                     }
                     let entry = (parse_name(&domain)?, parse_servers(&servers)?);
                     self.stub_domains.push(entry);
                 }
             }
             "upstreamNameservers" => {
-                let servers: Vec<String> =
-                    serde_json::from_str(text).map_err(|error| error.to_string())?;
+                let servers: Vec<String> = serde_json::from_str(text)?;
                 self.upstreams = parse_servers(&servers)?;
             }
             "hosts" => {
@@ -68,7 +83,7 @@ impl Config {
                     let Some(address) = words.next() else {
                         continue;
                     };
-                    let invalid = |_| format!("{address:?} is not an IP address");
+                    let invalid = |_| Cause::IsNot(address.to_owned(), "an IP address");
                     let address: IpAddr = address.parse().map_err(invalid)?;
                     for name in words {
                         let (hosts, plain) = match name.strip_prefix("*.") {
@@ -76,17 +91,16 @@ impl Config {
                             None => (&mut self.hosts, name),
                         };
                         if plain.is_empty() || plain.contains('*') {
-                            return Err(format!("{name:?} is not a wildcard like *.home.example"));
+                            return Err(Cause::IsNot(
+                                name.to_owned(),
+                                "a wildcard like *.home.example",
+                            ));
                         }
                         hosts.entry(parse_name(plain)?).or_default().push(address);
                     }
                 }
             }
-            _ => {
-                return Err(
-                    "unknown key; expected stubDomains, upstreamNameservers or hosts".to_owned(),
-                );
-            }
+            _ => return Err(Cause::UnknownKey),
         }
         Ok(())
     }
@@ -120,18 +134,19 @@ impl Config {
     }
 }
 
-fn parse_name(text: &str) -> Result<Name, String> {
-    let name = Name::from_ascii(text).map_err(|_| format!("{text:?} is not a domain name"))?;
+fn parse_name(text: &str) -> Result<Name, Cause> {
+    let name =
+        Name::from_ascii(text).map_err(|_| Cause::IsNot(text.to_owned(), "a domain name"))?;
     let mut name = name.to_lowercase();
     name.set_fqdn(true);
     Ok(name)
 }
 
-fn parse_servers(texts: &[String]) -> Result<Vec<SocketAddr>, String> {
+fn parse_servers(texts: &[String]) -> Result<Vec<SocketAddr>, Cause> {
     let parse = |text: &String| {
         let bare = text.parse().map(|ip| SocketAddr::new(ip, DNS_PORT));
         bare.or_else(|_| text.parse())
-            .map_err(|_| format!("{text:?} is not an IP address with an optional port"))
+            .map_err(|_| Cause::IsNot(text.to_owned(), "an IP address with an optional port"))
     };
     texts.iter().map(parse).collect()
 }
@@ -151,6 +166,7 @@ pub(crate) async fn follow(
             match Config::parse(&data) {
                 Ok(_) => apply(data),
                 Err(cause) => {
+                    let cause = cause.to_string();
                     tracing::warn!(cause, "failed to apply ConfigMap {NAMESPACE}/{NAME}");
                     let events = Recorder::on_node(client, "dns", node);
                     events.record(&*map, EventType::Warning, "InvalidConfiguration", cause);
@@ -169,7 +185,7 @@ mod tests {
 
     use super::*;
 
-    fn parse(entries: &[(&str, &str)]) -> Result<Config, String> {
+    fn parse(entries: &[(&str, &str)]) -> Result<Config, InvalidKey> {
         let data = entries
             .iter()
             .map(|(key, text)| ((*key).into(), (*text).into()));
@@ -235,7 +251,7 @@ mod tests {
             ("stubDomains", r#"{"corp": []}"#, "has no server"),
             ("Corefile", ".:53 {}", "Corefile: unknown key"),
         ] {
-            let error = parse(&[(key, text)]).unwrap_err();
+            let error = parse(&[(key, text)]).unwrap_err().to_string();
             assert!(error.contains(cause), "{error}");
         }
     }

@@ -1,7 +1,6 @@
 //! The regular expressions of one route, which share a memory limit.
 
 use std::cell::Cell;
-use std::fmt;
 
 use regex::bytes::{Regex, RegexBuilder};
 
@@ -14,9 +13,14 @@ const TOTAL_SIZE: usize = 8 << 20;
 pub(crate) struct Regexes(Cell<usize>);
 
 /// Why an expression is refused.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
+    #[error("invalid or too large regular expression {0:?}")]
     Invalid(String),
+    #[error(
+        "the route's regular expressions exceed the limit of {} MiB: use fewer or simpler ones",
+        TOTAL_SIZE >> 20
+    )]
     OverLimit,
 }
 
@@ -53,29 +57,4 @@ pub(crate) fn build(text: &str) -> Option<(Regex, usize)> {
         builder.size_limit(size).dfa_size_limit(size).unicode(false);
         Some((builder.build().ok()?, size))
     })
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Invalid(expression) => write!(
-                out,
-                "invalid or too large regular expression {expression:?}"
-            ),
-            Self::OverLimit => write!(
-                out,
-                "the route's regular expressions exceed the limit of {} MiB: use fewer or simpler ones",
-                TOTAL_SIZE >> 20
-            ),
-        }
-    }
-}
-
-impl std::error::Error for Error {}
-
-/// The message of a route's condition.
-impl From<Error> for String {
-    fn from(error: Error) -> Self {
-        error.to_string()
-    }
 }

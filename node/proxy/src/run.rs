@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use anyhow::anyhow;
 use clap::{ArgAction, Parser};
 use nftables::Prefix;
 use reconcile::{process, supervise};
@@ -107,7 +108,11 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .is_some_and(|wanted| wanted != "false")
     {
         // A failed write to stdout cannot be reported anywhere.
-        let _ = writeln!(std::io::stdout(), "Kubernetes {}", api::release::VERSION);
+        let _ = writeln!(
+            std::io::stdout(),
+            "Kubernetes {}",
+            api::version::GIT_VERSION
+        );
         return ExitCode::SUCCESS;
     }
     process::log(flags.v);
@@ -146,8 +151,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 /// # Errors
 ///
 /// A flag or the config file is invalid.
-pub fn configure(arguments: Vec<String>) -> Result<(Proxy, Warnings), String> {
-    let (mut flags, mut warnings) = parse(arguments).map_err(|error| error.to_string())?;
+pub fn configure(arguments: Vec<String>) -> anyhow::Result<(Proxy, Warnings)> {
+    let (mut flags, mut warnings) = parse(arguments)?;
     flags.merge_file(&mut warnings)?;
     ports::address(flags.healthz_bind_address.as_deref(), ports::HEALTH)?;
     ports::address(flags.metrics_bind_address.as_deref(), ports::METRICS)?;
@@ -159,7 +164,7 @@ pub fn configure(arguments: Vec<String>) -> Result<(Proxy, Warnings), String> {
 pub async fn serve_ports(client: kube::Client, node: String, health: String, metrics: String) {
     match Ports::bind(Some(&health), Some(&metrics), false).await {
         Ok(ports) => match ports.serve(client, &node).await {},
-        Err(error) => tracing::warn!(error, "failed to open kube-proxy's ports"),
+        Err(error) => tracing::warn!(%error, "failed to open kube-proxy's ports"),
     }
 }
 
@@ -174,11 +179,11 @@ fn parse(arguments: Vec<impl Into<OsString> + Clone>) -> Result<(Flags, Warnings
 }
 
 impl Flags {
-    fn merge_file(&mut self, warnings: &mut Warnings) -> Result<(), String> {
+    fn merge_file(&mut self, warnings: &mut Warnings) -> anyhow::Result<()> {
         let Some(path) = self.config.clone() else {
             return Ok(());
         };
-        file::merge(&path, self, warnings).map_err(|error| format!("{}: {error}", path.display()))
+        file::merge(&path, self, warnings).map_err(|error| anyhow!("{}: {error}", path.display()))
     }
 
     fn proxy(&self) -> Proxy {

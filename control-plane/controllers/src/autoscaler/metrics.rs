@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::quantity::{Format, Quantity};
-use api::selector::LabelSelector;
+use api::selector::{LabelSelector, SelectorError};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{
     ExternalMetricSource, ExternalMetricStatus, HPAScalingRules, HorizontalPodAutoscalerBehavior,
@@ -25,7 +25,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use kube::Client;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reconcile::{call, discovery};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 use super::status::{status, target};
@@ -35,6 +35,62 @@ use super::usage::{self, Proposal, Target, Usage};
 const DEFAULT_TOLERANCE: f64 = 0.1;
 const CUSTOM: &str = "custom.metrics.k8s.io";
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+/// Why a metric recommends nothing. The text goes into the HPA's status, as in Kubernetes.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("unknown metric source type {0:?}")]
+    UnknownSource(String),
+    #[error(
+        "invalid resource metric source: neither an average utilization target nor an average value (usage) target \
+         was set"
+    )]
+    NoResourceTarget,
+    #[error("invalid pods metric source: no average value target was set")]
+    NoPodsTarget,
+    #[error("neither a value target nor an average value target was set")]
+    NoValueTarget,
+    #[error("unable to get metrics for resource: {0}")]
+    Resource(Arc<reconcile::Error>),
+    #[error("unable to get metric {name}: {cause}")]
+    Pods { name: String, cause: ReadError },
+    #[error("unable to get metric {name}: {object}/{cause}")]
+    Object {
+        name: String,
+        object: String,
+        cause: ReadError,
+    },
+    #[error("unable to get external metric {name}: {cause}")]
+    External { name: String, cause: ReadError },
+    #[error("unable to calculate ready pods: {0}")]
+    ReadyPods(usage::Error),
+    #[error(transparent)]
+    Usage(#[from] usage::Error),
+    #[error(transparent)]
+    Selector(#[from] SelectorError),
+}
+
+/// Why the `custom` or the `external` metrics API has given no value.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReadError {
+    #[error(
+        "unable to fetch metrics from custom metrics API: no custom metrics API ({}) registered",
+        CUSTOM
+    )]
+    NoCustomApi,
+    #[error("unable to fetch metrics from {0} metrics API: {1}")]
+    Fetch(&'static str, Box<reconcile::Error>),
+    #[error("no metrics returned from {0} metrics API")]
+    Empty(&'static str),
+    #[error("the metric has no value")]
+    NoValue,
+    #[error("no matches for kind {kind:?} in version {api_version:?}")]
+    UnknownKind { kind: String, api_version: String },
+    #[error(transparent)]
+    Discovery(Box<reconcile::Error>),
+    #[error(transparent)]
+    Selector(#[from] SelectorError),
+}
 
 /// What one metric recommends.
 #[derive(Debug)]
@@ -56,12 +112,12 @@ pub(super) struct Workload<'a> {
     pub(super) status_replicas: i32,
     pub(super) behavior: Option<&'a HorizontalPodAutoscalerBehavior>,
     /// The PodMetrics, which all resource metrics share.
-    pub(super) pod_metrics: OnceCell<Result<Vec<Value>, String>>,
+    pub(super) pod_metrics: OnceCell<Result<Vec<Value>, Arc<reconcile::Error>>>,
 }
 
 impl Workload<'_> {
-    /// Reads a metric, and computes its recommendation. The error is for the HPA's status.
-    pub(super) async fn recommend(&self, metric: &MetricSpec) -> Result<Recommendation, String> {
+    /// Reads a metric, and computes its recommendation.
+    pub(super) async fn recommend(&self, metric: &MetricSpec) -> Result<Recommendation, Error> {
         let mut found = if let Some(source) = &metric.resource {
             self.resource(metric, (&source.name, ""), &source.target)
                 .await
@@ -75,7 +131,7 @@ impl Workload<'_> {
         } else if let Some(source) = &metric.external {
             self.external(source).await
         } else {
-            Err(format!("unknown metric source type {:?}", metric.type_))
+            Err(Error::UnknownSource(metric.type_.clone()))
         }?;
         found.status.type_.clone_from(&metric.type_);
         Ok(found)
@@ -86,16 +142,17 @@ impl Workload<'_> {
         metric: &MetricSpec,
         (resource, container): (&str, &str),
         wanted: &MetricTarget,
-    ) -> Result<Recommendation, String> {
-        let target = target(wanted)?;
+    ) -> Result<Recommendation, Error> {
+        let target = target(wanted).ok_or(Error::NoResourceTarget)?;
         let (namespace, selector) = (self.namespace, escape(self.selector));
         let path = format!(
             "/apis/metrics.k8s.io/v1beta1/namespaces/{namespace}/pods?labelSelector={selector}"
         );
-        let items = self.pod_metrics.get_or_init(|| self.list(&path)).await;
+        let list = || async { self.list(&path).await.map_err(Arc::new) };
+        let items = self.pod_metrics.get_or_init(list).await;
         let items = items
             .as_ref()
-            .map_err(|error| format!("unable to get metrics for resource: {error}"))?;
+            .map_err(|error| Error::Resource(error.clone()))?;
         let usage = usage::read(items, resource, container);
         let proposal = self.propose(&usage, (resource, container), target)?;
         let description = match target {
@@ -114,12 +171,14 @@ impl Workload<'_> {
         })
     }
 
-    async fn per_pod(&self, source: &PodsMetricSource) -> Result<Recommendation, String> {
+    async fn per_pod(&self, source: &PodsMetricSource) -> Result<Recommendation, Error> {
         let name = &source.metric.name;
-        let target = milli(source.target.average_value.as_ref())
-            .ok_or("invalid pods metric source: no average value target was set")?;
+        let target = milli(source.target.average_value.as_ref()).ok_or(Error::NoPodsTarget)?;
         let items = self.custom("pods/*", &source.metric, self.selector).await;
-        let items = items.map_err(|error| format!("unable to get metric {name}: {error}"))?;
+        let items = items.map_err(|cause| Error::Pods {
+            name: name.clone(),
+            cause,
+        })?;
         let usage = items.iter().filter_map(|item| {
             let pod = call::text(item, "/describedObject/name");
             Some((pod.to_owned(), Usage::of_value(value_of(item)?)))
@@ -141,7 +200,7 @@ impl Workload<'_> {
         })
     }
 
-    async fn object(&self, source: &ObjectMetricSource) -> Result<Recommendation, String> {
+    async fn object(&self, source: &ObjectMetricSource) -> Result<Recommendation, Error> {
         let (object, name) = (&source.described_object, &source.metric.name);
         let read = async {
             let api_version = object.api_version.as_deref().unwrap_or("v1");
@@ -153,11 +212,12 @@ impl Workload<'_> {
                 format!("{resource}/{}", escape(&object.name))
             };
             let items = self.custom(&path, &source.metric, "").await?;
-            value_of(&items[0]).ok_or_else(|| "the metric has no value".to_owned())
+            value_of(&items[0]).ok_or(ReadError::NoValue)
         };
-        let total = read.await.map_err(|error| {
-            let (kind, namespace, object) = (&object.kind, self.namespace, &object.name);
-            format!("unable to get metric {name}: {kind} on {namespace} {object}/{error}")
+        let total = read.await.map_err(|cause| Error::Object {
+            name: name.clone(),
+            object: format!("{} on {} {}", object.kind, self.namespace, object.name),
+            cause,
         })?;
         let (replicas, current) = self.for_total(total, &source.target)?;
         Ok(Recommendation {
@@ -174,7 +234,7 @@ impl Workload<'_> {
         })
     }
 
-    async fn external(&self, source: &ExternalMetricSource) -> Result<Recommendation, String> {
+    async fn external(&self, source: &ExternalMetricSource) -> Result<Recommendation, Error> {
         let (namespace, name) = (self.namespace, &source.metric.name);
         let selector = selector_of(&source.metric)?;
         let path = format!(
@@ -182,20 +242,17 @@ impl Workload<'_> {
             escape(name),
             escape(&selector)
         );
-        let failed = |error: String| {
-            format!("unable to get external metric {namespace}/{name}/{selector}: {error}")
+        let failed = |cause| Error::External {
+            name: format!("{namespace}/{name}/{selector}"),
+            cause,
         };
-        let items = self.list(&path).await.map_err(|error| {
-            failed(format!(
-                "unable to fetch metrics from external metrics API: {error}"
-            ))
-        })?;
+        let items = self.list(&path).await;
+        let items = items.map_err(|error| failed(ReadError::Fetch("external", error.into())))?;
         let total = items
             .iter()
             .filter_map(value_of)
             .reduce(i64::saturating_add);
-        let total =
-            total.ok_or_else(|| failed("no metrics returned from external metrics API".into()))?;
+        let total = total.ok_or_else(|| failed(ReadError::Empty("external")))?;
         let (replicas, current) = self.for_total(total, &source.target)?;
         Ok(Recommendation {
             replicas,
@@ -219,7 +276,7 @@ impl Workload<'_> {
         usage: &BTreeMap<String, Usage>,
         of: (&str, &str),
         target: Target,
-    ) -> Result<Proposal, String> {
+    ) -> Result<Proposal, usage::Error> {
         let (current, now) = (self.spec_replicas, Timestamp::now());
         let within =
             |tolerance| usage::propose(&self.pods, usage, of, target, current, tolerance, now);
@@ -232,7 +289,7 @@ impl Workload<'_> {
         &self,
         total: i64,
         target: &MetricTarget,
-    ) -> Result<(i32, MetricValueStatus), String> {
+    ) -> Result<(i32, MetricValueStatus), Error> {
         let is_tolerated = |ratio: f64| (ratio - 1.0).abs() <= self.tolerance(ratio > 1.0);
         let mut current = MetricValueStatus::default();
         let replicas = match (
@@ -260,16 +317,14 @@ impl Workload<'_> {
                     (ratio * self.ready_pods()? as f64).ceil() as i32
                 }
             }
-            _ => return Err("neither a value target nor an average value target was set".into()),
+            _ => return Err(Error::NoValueTarget),
         };
         Ok((replicas.max(0), current))
     }
 
-    fn ready_pods(&self) -> Result<usize, &'static str> {
+    fn ready_pods(&self) -> Result<usize, Error> {
         if self.pods.is_empty() {
-            return Err(
-                "unable to calculate ready pods: no pods returned by selector while calculating replica count",
-            );
+            return Err(Error::ReadyPods(usage::Error::NoPods));
         }
         let running = self
             .pods
@@ -295,12 +350,9 @@ impl Workload<'_> {
         objects: &str,
         metric: &MetricIdentifier,
         selector: &str,
-    ) -> Result<Vec<Value>, String> {
-        let failed =
-            |error: String| format!("unable to fetch metrics from custom metrics API: {error}");
+    ) -> Result<Vec<Value>, ReadError> {
         let group = call::get(self.client, &format!("/apis/{CUSTOM}")).await;
-        let group =
-            group.map_err(|_| failed(format!("no custom metrics API ({CUSTOM}) registered")))?;
+        let group = group.map_err(|_| ReadError::NoCustomApi)?;
         let path = format!(
             "/apis/{CUSTOM}/{}/namespaces/{}/{objects}/{}?labelSelector={}&metricLabelSelector={}",
             call::text(&group, "/preferredVersion/version"),
@@ -309,29 +361,31 @@ impl Workload<'_> {
             escape(selector),
             escape(&selector_of(metric)?)
         );
-        let items = self.list(&path).await.map_err(failed)?;
+        let items = self.list(&path).await;
+        let items = items.map_err(|error| ReadError::Fetch("custom", error.into()))?;
         if items.is_empty() {
-            return Err("no metrics returned from custom metrics API".to_owned());
+            return Err(ReadError::Empty("custom"));
         }
         Ok(items)
     }
 
     /// The resource of a kind, as `ingresses.networking.k8s.io`.
-    async fn resource_of(&self, api_version: &str, kind: &str) -> Result<String, String> {
+    async fn resource_of(&self, api_version: &str, kind: &str) -> Result<String, ReadError> {
         let catalog = discovery::discover(self.client).await;
-        let catalog = catalog.map_err(|error| error.to_string())?;
+        let catalog = catalog.map_err(|error| ReadError::Discovery(error.into()))?;
         let found = catalog.by_group_kind(api_version, kind);
-        let found = found
-            .ok_or_else(|| format!("no matches for kind {kind:?} in version {api_version:?}"))?;
+        let found = found.ok_or_else(|| ReadError::UnknownKind {
+            kind: kind.to_owned(),
+            api_version: api_version.to_owned(),
+        })?;
         Ok(match &*found.group {
             "" => found.plural.clone(),
             group => format!("{}.{group}", found.plural),
         })
     }
 
-    async fn list(&self, path: &str) -> Result<Vec<Value>, String> {
-        let list = call::get(self.client, path).await;
-        let list = list.map_err(|error| error.to_string())?;
+    async fn list(&self, path: &str) -> Result<Vec<Value>, reconcile::Error> {
+        let list = call::get(self.client, path).await?;
         Ok(call::array(&list, "/items").to_vec())
     }
 }
@@ -362,13 +416,11 @@ fn escape(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-fn selector_of(metric: &MetricIdentifier) -> Result<String, String> {
+fn selector_of(metric: &MetricIdentifier) -> Result<String, SelectorError> {
     let Some(selector) = &metric.selector else {
         return Ok(String::new());
     };
-    let selector = serde_json::to_value(selector).map_err(|error| error.to_string())?;
-    let selector = LabelSelector::from_object(&selector).map_err(|error| error.to_string())?;
-    Ok(selector.to_string())
+    Ok(LabelSelector::from_object(&json!(selector))?.to_string())
 }
 
 /// The value of a custom or external metric, in thousandths.

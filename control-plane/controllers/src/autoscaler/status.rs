@@ -11,19 +11,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::usage::{Proposal, Target};
 
-/// The target of a metric.
-pub(super) fn target(wanted: &MetricTarget) -> Result<Target, String> {
+/// The target of a resource metric.
+pub(super) fn target(wanted: &MetricTarget) -> Option<Target> {
     let value = wanted.average_value.as_ref();
     let value = value.and_then(|value| api::quantity::Quantity::parse(&value.0).ok());
-    match (value, wanted.average_utilization) {
-        (Some(value), _) => Ok(Target::Value(value.milli_value())),
-        (None, Some(percent)) => Ok(Target::Utilization(percent)),
-        (None, None) => Err(
-            "invalid resource metric source: neither an average utilization target nor an average value (usage) \
-             target was set"
-                .to_owned(),
-        ),
-    }
+    let value = value.map(|value| Target::Value(value.milli_value()));
+    value.or(wanted.average_utilization.map(Target::Utilization))
 }
 
 /// The condition's reason for a failure to get a metric of this type.

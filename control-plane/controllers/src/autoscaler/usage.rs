@@ -23,6 +23,25 @@ const CPU_INITIALIZATION_PERIOD: SignedDuration = SignedDuration::from_mins(5);
 /// How long after its start a pod may become ready for the first time.
 const INITIAL_READINESS_DELAY: SignedDuration = SignedDuration::from_secs(30);
 
+/// Why no replica count can be computed, with the same message as Kubernetes.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Error {
+    #[error("no pods returned by selector while calculating replica count")]
+    NoPods,
+    #[error("did not receive metrics for targeted pods (pods might be unready)")]
+    NoMetrics,
+    #[error("container {container} not found in Pod {pod}")]
+    UnknownContainer { container: String, pod: String },
+    #[error("missing pod-level request for {resource} in Pod {pod}")]
+    PodRequest { resource: String, pod: String },
+    #[error("missing request for {resource} in container {container} of Pod {pod}")]
+    ContainerRequest {
+        resource: String,
+        container: String,
+        pod: String,
+    },
+}
+
 /// A pod's usage in milli-units, and when it was measured.
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {
@@ -145,7 +164,7 @@ fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> St
 }
 
 /// A pod's request of a resource, in milli-units.
-fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
+fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, Error> {
     if container.is_empty() && pod_resources::sets_pod_level(&TypedPod(pod), Field::Requests) {
         let options = Options {
             skip_overhead: true,
@@ -155,9 +174,9 @@ fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
         return total
             .get(resource)
             .map(Quantity::milli_value)
-            .ok_or_else(|| {
-                let pod = pod.name_any();
-                format!("missing pod-level request for {resource} in Pod {pod}")
+            .ok_or_else(|| Error::PodRequest {
+                resource: resource.to_owned(),
+                pod: pod.name_any(),
             });
     }
     let spec = pod.spec.clone().unwrap_or_default();
@@ -168,19 +187,21 @@ fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
         .filter(|it| container.is_empty() || it.name == container)
         .peekable();
     if all.peek().is_none() {
-        return Err(format!(
-            "container {container} not found in Pod {}",
-            pod.name_any()
-        ));
+        return Err(Error::UnknownContainer {
+            container: container.to_owned(),
+            pod: pod.name_any(),
+        });
     }
-    let of = |container: Container| {
+    let of = |container: Container| -> Result<i64, Error> {
         let requests = container.resources.and_then(|resources| resources.requests);
         let found = requests.and_then(|requests| requests.get(resource).cloned());
         let found = found.and_then(|quantity| Quantity::parse(&quantity.0).ok());
-        found.map(|quantity| quantity.milli_value()).ok_or_else(|| {
-            let (container, pod) = (container.name, pod.name_any());
-            format!("missing request for {resource} in container {container} of Pod {pod}")
-        })
+        let found = found.ok_or_else(|| Error::ContainerRequest {
+            resource: resource.to_owned(),
+            container: container.name,
+            pod: pod.name_any(),
+        });
+        Ok(found?.milli_value())
     };
     all.map(of).sum()
 }
@@ -194,11 +215,7 @@ fn sum(pairs: &[(i64, i64)]) -> i64 {
 }
 
 /// Computes the replica count at which each pod's usage meets the target.
-///
-/// # Errors
-///
-/// Why it cannot be computed, with the same message as Kubernetes.
-pub fn propose(
+pub(super) fn propose(
     pods: &[Arc<Pod>],
     usage: &BTreeMap<String, Usage>,
     (resource, container): (&str, &str),
@@ -206,9 +223,9 @@ pub fn propose(
     current: i32,
     tolerance: f64,
     now: Timestamp,
-) -> Result<Proposal, String> {
+) -> Result<Proposal, Error> {
     if pods.is_empty() {
-        return Err("no pods returned by selector while calculating replica count".to_owned());
+        return Err(Error::NoPods);
     }
     let mut all = Vec::new();
     for pod in pods {
@@ -238,7 +255,7 @@ pub fn propose(
     });
     let known: Vec<(i64, i64)> = known.collect();
     if known.is_empty() {
-        return Err("did not receive metrics for targeted pods (pods might be unready)".to_owned());
+        return Err(Error::NoMetrics);
     }
     let first = ratio(&known);
     let used = sum(&known);

@@ -8,6 +8,7 @@ mod tests;
 use std::collections::BTreeSet;
 
 use x509_parser::certification_request::X509CertificationRequest;
+use x509_parser::error::X509Error;
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::prelude::FromDer;
 
@@ -32,16 +33,48 @@ pub struct Request {
     uris: usize,
 }
 
+/// Why a request cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum Malformed {
+    /// It is not the PEM block of a request.
+    #[error("PEM block type must be CERTIFICATE REQUEST")]
+    Pem,
+    /// It is not PKCS#10.
+    #[error(transparent)]
+    Der(#[from] x509_parser::nom::Err<X509Error>),
+    /// Its key has not signed it.
+    #[error(transparent)]
+    Signature(X509Error),
+}
+
+/// Why a built-in signer rejects a request, with the same message as Kubernetes.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Rejection {
+    #[error("subject organization is not system:nodes")]
+    Organization,
+    #[error("subject common name does not begin with system:node:")]
+    CommonName,
+    #[error("DNS or IP subjectAltName is required")]
+    NoAltName,
+    #[error("{0} subjectAltNames are not allowed")]
+    AltName(&'static str),
+    #[error("usages did not match [{}]", .0.join(" "))]
+    NodeUsages(Vec<&'static str>),
+    #[error("invalid usage for client certificate: {0}")]
+    ClientUsage(String),
+    #[error("missing required usage for client certificate: client auth")]
+    NoClientAuth,
+}
+
 /// Decodes a PEM certificate request to DER.
 ///
 /// # Errors
 ///
 /// If it is not a PEM certificate request.
-pub fn decode(pem: &[u8]) -> Result<Vec<u8>, String> {
-    let invalid = || "PEM block type must be CERTIFICATE REQUEST".to_owned();
-    let (_, block) = x509_parser::pem::parse_x509_pem(pem).map_err(|_| invalid())?;
+pub fn decode(pem: &[u8]) -> Result<Vec<u8>, Malformed> {
+    let (_, block) = x509_parser::pem::parse_x509_pem(pem).map_err(|_| Malformed::Pem)?;
     if block.label != "CERTIFICATE REQUEST" {
-        return Err(invalid());
+        return Err(Malformed::Pem);
     }
     Ok(block.contents)
 }
@@ -52,13 +85,10 @@ impl Request {
     /// # Errors
     ///
     /// If it is malformed or the signature is invalid.
-    pub fn parse(pem: &[u8]) -> Result<Self, String> {
+    pub fn parse(pem: &[u8]) -> Result<Self, Malformed> {
         let der = decode(pem)?;
-        let (_, request) =
-            X509CertificationRequest::from_der(&der).map_err(|error| error.to_string())?;
-        request
-            .verify_signature()
-            .map_err(|error| error.to_string())?;
+        let (_, request) = X509CertificationRequest::from_der(&der)?;
+        request.verify_signature().map_err(Malformed::Signature)?;
         let subject = &request.certification_request_info.subject;
         let text =
             |it: &x509_parser::x509::AttributeTypeAndValue<'_>| it.as_str().map(str::to_owned);
@@ -92,23 +122,17 @@ impl Request {
     }
 
     /// Validates the request for one of the built-in signers.
-    ///
-    /// # Errors
-    ///
-    /// Why it is rejected, with the same message as Kubernetes.
-    pub fn check(&self, signer: &str, usages: &[String]) -> Result<(), String> {
+    pub(super) fn check(&self, signer: &str, usages: &[String]) -> Result<(), Rejection> {
         match signer {
             SERVING => self.check_node(usages, "server auth"),
             KUBELET => self.check_node(usages, "client auth"),
             CLIENT => {
                 let allowed = ["digital signature", "key encipherment", "client auth"];
                 if let Some(other) = usages.iter().find(|it| !allowed.contains(&it.as_str())) {
-                    return Err(format!("invalid usage for client certificate: {other}"));
+                    return Err(Rejection::ClientUsage(other.clone()));
                 }
                 if !usages.iter().any(|usage| usage == "client auth") {
-                    return Err(
-                        "missing required usage for client certificate: client auth".to_owned()
-                    );
+                    return Err(Rejection::NoClientAuth);
                 }
                 Ok(())
             }
@@ -116,32 +140,31 @@ impl Request {
         }
     }
 
-    fn check_node(&self, usages: &[String], purpose: &str) -> Result<(), String> {
+    fn check_node(&self, usages: &[String], purpose: &'static str) -> Result<(), Rejection> {
         let is_server = purpose == "server auth";
         let usages: BTreeSet<&str> = usages.iter().map(String::as_str).collect();
         let needed = BTreeSet::from(["digital signature", purpose]);
         let mut usual = needed.clone();
         usual.insert("key encipherment");
-        let message = if self.organizations != ["system:nodes"] {
-            "subject organization is not system:nodes"
+        let rejection = if self.organizations != ["system:nodes"] {
+            Rejection::Organization
         } else if is_server && self.dns == 0 && self.addresses == 0 {
-            "DNS or IP subjectAltName is required"
+            Rejection::NoAltName
         } else if !is_server && self.dns > 0 {
-            "DNS subjectAltNames are not allowed"
+            Rejection::AltName("DNS")
         } else if self.emails > 0 {
-            "Email subjectAltNames are not allowed"
+            Rejection::AltName("Email")
         } else if !is_server && self.addresses > 0 {
-            "IP subjectAltNames are not allowed"
+            Rejection::AltName("IP")
         } else if self.uris > 0 {
-            "URI subjectAltNames are not allowed"
+            Rejection::AltName("URI")
         } else if !self.common_name.starts_with("system:node:") {
-            "subject common name does not begin with system:node:"
+            Rejection::CommonName
         } else if usages != needed && usages != usual {
-            let usual: Vec<_> = usual.into_iter().collect();
-            return Err(format!("usages did not match [{}]", usual.join(" ")));
+            Rejection::NodeUsages(usual.into_iter().collect())
         } else {
             return Ok(());
         };
-        Err(message.to_owned())
+        Err(rejection)
     }
 }

@@ -23,6 +23,8 @@ use x509_parser::prelude::{FromDer, ParsedCriAttribute, X509Certificate};
 use yasna::models::{GeneralizedTime, ObjectIdentifier, UTCTime};
 use yasna::{DERWriter, Tag};
 
+use super::rules::{self, Malformed};
+
 /// How far `NotBefore` is backdated, to tolerate clock skew.
 const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
 /// The expiry of certificates with a shorter lifetime than this is not backdated.
@@ -39,6 +41,29 @@ pub struct Signer {
     pub key: PathBuf,
     /// The maximum lifetime of issued certificates.
     pub duration: Duration,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("{}: {}", .0.display(), .1)]
+    Read(PathBuf, std::io::Error),
+    /// The CA's certificate or key is unusable.
+    #[error(transparent)]
+    Ca(Box<dyn std::error::Error + Send + Sync>),
+    #[error("unsupported key type for signing certificates")]
+    KeyType,
+    #[error("the signer has expired: NotAfter={0}")]
+    Expired(Timestamp),
+    #[error(transparent)]
+    Request(#[from] Malformed),
+    #[error(transparent)]
+    Time(#[from] jiff::Error),
+}
+
+impl Error {
+    fn ca(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        Self::Ca(cause.into())
+    }
 }
 
 /// Key usages, with their bits in the extension.
@@ -70,37 +95,30 @@ const EXTENDED_KEY_USAGES: [(&str, u64); 10] = [
 
 impl Signer {
     /// Signs a PEM request for these usages and the requested lifetime, if any. Returns the PEM certificate.
-    ///
-    /// # Errors
-    ///
-    /// If a file cannot be read, the request is malformed, or the CA has expired.
-    pub fn sign(
+    pub(super) fn sign(
         &self,
         request: &[u8],
         usages: &[String],
         seconds: Option<i32>,
         now: Timestamp,
-    ) -> Result<String, String> {
+    ) -> Result<String, Error> {
         let read = |path: &PathBuf| {
-            osutil::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))
+            osutil::fs::read(path).map_err(|error| Error::Read(path.clone(), error))
         };
         let (certificate, key) = (read(&self.certificate)?, read(&self.key)?);
-        let key = String::from_utf8(key).map_err(|error| error.to_string())?;
-        let key = KeyPair::from_pem(&pki::to_pkcs8(&key)?).map_err(|error| error.to_string())?;
-        let (_, certificate) =
-            x509_parser::pem::parse_x509_pem(&certificate).map_err(|error| error.to_string())?;
-        let ca = certificate
-            .parse_x509()
-            .map_err(|error| error.to_string())?;
-        let der = super::rules::decode(request)?;
-        let (_, request) =
-            X509CertificationRequest::from_der(&der).map_err(|error| error.to_string())?;
+        let key = String::from_utf8(key).map_err(Error::ca)?;
+        let key = pki::to_pkcs8(&key).map_err(Error::ca)?;
+        let key = KeyPair::from_pem(&key).map_err(Error::ca)?;
+        let (_, certificate) = x509_parser::pem::parse_x509_pem(&certificate).map_err(Error::ca)?;
+        let ca = certificate.parse_x509().map_err(Error::ca)?;
+        let der = rules::decode(request)?;
+        let (_, request) = X509CertificationRequest::from_der(&der).map_err(Malformed::Der)?;
         let validity = self.validity(seconds, &ca, now)?;
         let algorithm = algorithm(&key)?;
         let body = yasna::construct_der(|writer| {
             write_body(writer, &algorithm, &ca, &request, validity, usages);
         });
-        let signature = key.sign(&body).map_err(|error| error.to_string())?;
+        let signature = key.sign(&body).map_err(Error::ca)?;
         let der = yasna::construct_der(|writer| {
             writer.write_sequence(|writer| {
                 writer.next().write_der(&body);
@@ -118,7 +136,7 @@ impl Signer {
         seconds: Option<i32>,
         ca: &X509Certificate<'_>,
         now: Timestamp,
-    ) -> Result<(Timestamp, Timestamp), String> {
+    ) -> Result<(Timestamp, Timestamp), Error> {
         let most = SignedDuration::try_from(self.duration).unwrap_or(SignedDuration::MAX);
         let requested = seconds.map(|seconds| SignedDuration::from_secs(seconds.into()));
         let length = requested.map_or(most, |requested| requested.max(MIN_LIFETIME).min(most));
@@ -128,17 +146,17 @@ impl Signer {
             length - BACKDATE
         };
         let last = ca.validity().not_after.timestamp();
-        let last = Timestamp::from_second(last).map_err(|error| error.to_string())?;
+        let last = Timestamp::from_second(last)?;
         if now >= last {
-            return Err(format!("the signer has expired: NotAfter={last}"));
+            return Err(Error::Expired(last));
         }
-        let end = now.checked_add(end).map_err(|error| error.to_string())?;
+        let end = now.checked_add(end)?;
         Ok((now - BACKDATE, end.min(last)))
     }
 }
 
 /// The DER `AlgorithmIdentifier` of a key's signatures.
-fn algorithm(key: &KeyPair) -> Result<Vec<u8>, String> {
+fn algorithm(key: &KeyPair) -> Result<Vec<u8>, Error> {
     let known: [(&rcgen::SignatureAlgorithm, &[u64], bool); 4] = [
         (
             &rcgen::PKCS_ECDSA_P256_SHA256,
@@ -160,7 +178,7 @@ fn algorithm(key: &KeyPair) -> Result<Vec<u8>, String> {
     let found = known
         .iter()
         .find(|(algorithm, ..)| *algorithm == key.algorithm());
-    let (_, id, has_null) = found.ok_or("unsupported key type for signing certificates")?;
+    let (_, id, has_null) = found.ok_or(Error::KeyType)?;
     Ok(yasna::construct_der(|writer| {
         writer.write_sequence(|writer| {
             writer.next().write_oid(&ObjectIdentifier::from_slice(id));

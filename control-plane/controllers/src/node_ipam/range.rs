@@ -26,23 +26,24 @@ pub(super) struct LeftBehind {
     pub(super) others: Vec<IpNet>,
 }
 
+/// Why there is no such [`Range`].
+#[derive(Debug, thiserror::Error)]
+pub enum RangeError {
+    /// The text is no CIDR.
+    #[error("invalid CIDR {0}")]
+    Invalid(String),
+    /// The prefix length of node CIDRs does not fit that of the cluster CIDR.
+    #[error("node CIDR mask size /{0} is invalid for a cluster CIDR of /{1}")]
+    NodeMask(u8, u8),
+}
+
 impl FromStr for Range {
-    type Err = String;
+    type Err = RangeError;
 
     /// Parses a CIDR such as `10.244.0.0/16`. Node CIDRs default to /24 for IPv4 and /64 for IPv6.
-    fn from_str(text: &str) -> Result<Self, String> {
-        let network = parse(text).ok_or_else(|| format!("invalid CIDR {text}"))?;
-        let node_mask = if network.addr().is_ipv4() { 24 } else { 64 };
-        if network.prefix_len() > node_mask {
-            return Err(format!(
-                "CIDR {text} is too small for node CIDRs of /{node_mask}"
-            ));
-        }
-        Ok(Self {
-            network,
-            node_mask,
-            services: None,
-        })
+    fn from_str(text: &str) -> Result<Self, RangeError> {
+        let range = Self::undivided(text).ok_or_else(|| RangeError::Invalid(text.to_owned()))?;
+        range.with_node_mask(if range.is_ipv4() { 24 } else { 64 })
     }
 }
 
@@ -62,19 +63,16 @@ impl Range {
     /// # Errors
     ///
     /// If the node mask is shorter than the cluster CIDR's, or longer than an address.
-    pub fn with_node_mask(self, node_mask: u8) -> Result<Self, String> {
+    pub fn with_node_mask(self, node_mask: u8) -> Result<Self, RangeError> {
         if node_mask < self.network.prefix_len() || node_mask > self.network.max_prefix_len() {
-            return Err(format!(
-                "node CIDR mask size /{node_mask} is invalid for a cluster CIDR of /{}",
-                self.network.prefix_len()
-            ));
+            return Err(RangeError::NodeMask(node_mask, self.network.prefix_len()));
         }
         Ok(Self { node_mask, ..self })
     }
 
     /// Keeps node CIDRs out of a Service CIDR; one of the other IP family changes nothing.
-    pub(crate) fn without(self, services: &str) -> Result<Self, String> {
-        let services = parse(services).ok_or_else(|| format!("invalid CIDR {services}"))?;
+    pub(crate) fn without(self, services: &str) -> Result<Self, RangeError> {
+        let services = parse(services).ok_or_else(|| RangeError::Invalid(services.to_owned()))?;
         let services = Some(services).filter(|it| it.addr().is_ipv4() == self.is_ipv4());
         Ok(Self {
             services: services.or(self.services),

@@ -65,38 +65,47 @@ pub(super) fn is_too_small(volume: &PersistentVolume, claim: &PersistentVolumeCl
     request.is_some_and(|request| size(volume) < bytes(&request.0))
 }
 
+/// Why a volume cannot serve a claim, with the same message as in Kubernetes.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Mismatch {
+    #[error("the volume is marked for deletion {0:?}")]
+    Deleting(String),
+    #[error("requested PV is too small")]
+    TooSmall,
+    #[error("{0} does not match")]
+    Class(&'static str),
+    #[error("incompatible {0}")]
+    Mode(&'static str),
+}
+
 /// Checks whether a volume can serve a claim. One that is reserved for the claim may be of any class.
-///
-/// # Errors
-///
-/// The mismatch, with the same message as in Kubernetes.
-pub fn check(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Result<(), String> {
+pub(super) fn check(
+    volume: &PersistentVolume,
+    claim: &PersistentVolumeClaim,
+) -> Result<(), Mismatch> {
     let wanted = claim.spec.clone().unwrap_or_default();
     let spec = volume.spec.clone().unwrap_or_default();
     let mode = |mode: Option<String>| mode.unwrap_or_else(|| "Filesystem".to_owned());
     let modes = spec.access_modes.unwrap_or_default();
     let needed = wanted.access_modes.unwrap_or_default();
-    let message = if volume.metadata.deletion_timestamp.is_some() {
-        return Err(format!(
-            "the volume is marked for deletion {:?}",
-            volume.name_any()
-        ));
+    let mismatch = if volume.metadata.deletion_timestamp.is_some() {
+        Mismatch::Deleting(volume.name_any())
     } else if is_too_small(volume, claim) {
-        "requested PV is too small"
+        Mismatch::TooSmall
     } else if !is_for(volume, claim) && class(volume) != class_of(claim).unwrap_or_default() {
-        "storageClassName does not match"
+        Mismatch::Class("storageClassName")
     } else if wanted.volume_attributes_class_name.unwrap_or_default()
         != spec.volume_attributes_class_name.unwrap_or_default()
     {
-        "volumeAttributesClassName does not match"
+        Mismatch::Class("volumeAttributesClassName")
     } else if mode(wanted.volume_mode) != mode(spec.volume_mode) {
-        "incompatible volumeMode"
+        Mismatch::Mode("volumeMode")
     } else if !needed.iter().all(|mode| modes.contains(mode)) {
-        "incompatible accessMode"
+        Mismatch::Mode("accessMode")
     } else {
         return Ok(());
     };
-    Err(message.to_owned())
+    Err(mismatch)
 }
 
 /// The PV that is pre-bound to a PVC, or else the smallest match. With `is_delayed` (`WaitForFirstConsumer`), the

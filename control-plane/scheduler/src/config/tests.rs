@@ -2,7 +2,10 @@ use super::*;
 
 fn parse(rest: &str) -> Result<Config, String> {
     let head = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n";
-    Config::parse(&format!("{head}{rest}")).map_err(|error| error.to_string())
+    let loaded = Loaded::parse(&format!("{head}{rest}"));
+    loaded
+        .map(|it| it.config)
+        .map_err(|error| error.to_string())
 }
 
 fn entry<'a>(profile: &'a Profile, name: &str) -> &'a Entry {

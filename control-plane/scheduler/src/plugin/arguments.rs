@@ -84,12 +84,29 @@ struct NodeAffinityArgs {
     added_affinity: Option<Added>,
 }
 
+/// Why a plugin cannot be built from its arguments.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ArgumentError {
+    #[error("arguments for plugin {0} are not supported")]
+    Plugin(String),
+    #[error("invalid arguments for plugin {0}: {1}")]
+    Form(String, serde_json::Error),
+    #[error("scoring strategy {0} is not supported")]
+    Strategy(String),
+    #[error("utilization values must be sorted in increasing order")]
+    UnsortedPoints,
+    #[error("at least one point must be specified")]
+    NoPoints,
+    #[error("defaultingType {0:?} is not supported")]
+    DefaultingType(String),
+    #[error("when .defaultingType is System, defaultConstraints must be empty")]
+    SystemConstraints,
+    #[error("constraint must not define a selector, as they deduced for each pod")]
+    ConstraintSelector,
+}
+
 /// The plugin of that name with these arguments.
-///
-/// # Errors
-///
-/// If the plugin takes no arguments, or these are invalid.
-pub fn configured(name: &str, arguments: &Value) -> Result<Arc<dyn Plugin>, String> {
+pub(crate) fn configured(name: &str, arguments: &Value) -> Result<Arc<dyn Plugin>, ArgumentError> {
     Ok(match name {
         "NodeResourcesFit" => Arc::new(fit(read(name, arguments)?)?),
         "NodeResourcesBalancedAllocation" => {
@@ -112,7 +129,7 @@ pub fn configured(name: &str, arguments: &Value) -> Result<Arc<dyn Plugin>, Stri
                 added: AddedAffinity::read(None, arguments.added_affinity.as_ref()),
             })
         }
-        _ => return Err(format!("arguments for plugin {name} are not supported")),
+        _ => return Err(ArgumentError::Plugin(name.to_owned())),
     })
 }
 
@@ -129,9 +146,8 @@ pub(crate) fn warn_of_unread(name: &str, arguments: &Value, prefix: &str, warnin
     add_fields(warnings, prefix, arguments, &[]);
 }
 
-fn read<T: DeserializeOwned>(name: &str, arguments: &Value) -> Result<T, String> {
-    T::deserialize(arguments)
-        .map_err(|error| format!("invalid arguments for plugin {name}: {error}"))
+fn read<T: DeserializeOwned>(name: &str, arguments: &Value) -> Result<T, ArgumentError> {
+    T::deserialize(arguments).map_err(|error| ArgumentError::Form(name.to_owned(), error))
 }
 
 /// Upstream's defaults where nothing is named; a weight of nothing is 1.
@@ -146,7 +162,7 @@ fn ranked(resources: Vec<Resource>) -> Vec<Ranked> {
     resources.into_iter().map(ranked).collect()
 }
 
-fn fit(arguments: FitArgs) -> Result<Fit, String> {
+fn fit(arguments: FitArgs) -> Result<Fit, ArgumentError> {
     let strategy = arguments.scoring_strategy;
     let points = strategy.requested_to_capacity_ratio.shape.into_iter();
     let points = points.map(|point| {
@@ -161,15 +177,15 @@ fn fit(arguments: FitArgs) -> Result<Fit, String> {
             "" | "LeastAllocated" => Strategy::LeastAllocated,
             "MostAllocated" => Strategy::MostAllocated,
             "RequestedToCapacityRatio" if !points.is_sorted_by(|a, b| a.0 < b.0) => {
-                return Err("utilization values must be sorted in increasing order".to_owned());
+                return Err(ArgumentError::UnsortedPoints);
             }
             "RequestedToCapacityRatio" if !points.is_empty() => {
                 Strategy::RequestedToCapacityRatio(points)
             }
             "RequestedToCapacityRatio" => {
-                return Err("at least one point must be specified".to_owned());
+                return Err(ArgumentError::NoPoints);
             }
-            other => return Err(format!("scoring strategy {other} is not supported")),
+            other => return Err(ArgumentError::Strategy(other.to_owned())),
         },
         ranked: ranked(strategy.resources),
         ignored: arguments.ignored_resources,
@@ -177,16 +193,13 @@ fn fit(arguments: FitArgs) -> Result<Fit, String> {
     })
 }
 
-fn spread(arguments: SpreadArgs) -> Result<PodTopologySpread, String> {
+fn spread(arguments: SpreadArgs) -> Result<PodTopologySpread, ArgumentError> {
     let constraints = arguments.default_constraints;
     match arguments.defaulting_type.as_str() {
         "" | "System" if constraints.is_empty() => Ok(PodTopologySpread::default()),
-        "" | "System" => {
-            Err("when .defaultingType is System, defaultConstraints must be empty".to_owned())
-        }
+        "" | "System" => Err(ArgumentError::SystemConstraints),
         "List" if constraints.iter().any(|one| one.label_selector.is_some()) => {
-            let reason = "constraint must not define a selector, as they deduced for each pod";
-            Err(reason.to_owned())
+            Err(ArgumentError::ConstraintSelector)
         }
         "List" => Ok(PodTopologySpread {
             defaults: constraints
@@ -195,6 +208,6 @@ fn spread(arguments: SpreadArgs) -> Result<PodTopologySpread, String> {
                 .collect(),
             is_lenient: false,
         }),
-        other => Err(format!("defaultingType {other:?} is not supported")),
+        other => Err(ArgumentError::DefaultingType(other.to_owned())),
     }
 }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use serde_json::Value;
 
 use super::string;
+use crate::Error;
 pub use crate::resource::Resource;
 
 /// A group and its versions, as `v1` or `apps/v1`, the preferred one first.
@@ -32,7 +33,7 @@ pub struct Catalog {
 impl Catalog {
     /// Puts the documents of group versions together. Subresources are left out.
     #[must_use]
-    pub fn assemble(groups: &[Group], mut lists: BTreeMap<String, Result<Value, String>>) -> Self {
+    pub fn assemble(groups: &[Group], mut lists: BTreeMap<String, Result<Value, Error>>) -> Self {
         let mut catalog = Self::default();
         for group in groups {
             let mut known = BTreeSet::new();
@@ -40,7 +41,7 @@ impl Catalog {
                 let list = match lists.remove(version) {
                     Some(Ok(list)) => list,
                     Some(Err(reason)) => {
-                        catalog.failures.insert(version.clone(), reason);
+                        catalog.failures.insert(version.clone(), reason.to_string());
                         continue;
                     }
                     None => continue,

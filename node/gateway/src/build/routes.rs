@@ -106,7 +106,7 @@ impl Builder<'_> {
         parent: &Parent,
     ) -> Result<Vec<usize>, Problem> {
         if let Err(cause) = &route.rules {
-            return Err(Problem::new("UnsupportedValue", cause));
+            return Err(Problem::new("UnsupportedValue", cause.to_string()));
         }
         let gateway = &self.outcome.gateways[&parent.gateway];
         let listeners = &gateway.object.spec.listeners;

@@ -6,8 +6,26 @@ use reconcile::call::{array, text};
 use serde_json::Value;
 
 use crate::filter::{Filters, HeaderChanges, PathChange, Redirect};
+use crate::regexes;
 
-pub(super) fn parse(list: &[Value]) -> Result<Option<Box<Filters>>, String> {
+/// Why a rule of a route is refused.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RuleError {
+    #[error("{0} is not supported")]
+    Field(&'static str),
+    /// A kind of thing, and its type.
+    #[error("{0} {1} is not supported")]
+    Unsupported(&'static str, String),
+    /// A kind of value, and its text.
+    #[error("invalid {0} {1:?}")]
+    Invalid(&'static str, String),
+    #[error("header {0} cannot be changed")]
+    FixedHeader(HeaderName),
+    #[error(transparent)]
+    Regex(#[from] regexes::Error),
+}
+
+pub(super) fn parse(list: &[Value]) -> Result<Option<Box<Filters>>, RuleError> {
     let mut filters = Filters::default();
     for filter in list {
         match text(filter, "/type") {
@@ -23,20 +41,20 @@ pub(super) fn parse(list: &[Value]) -> Result<Option<Box<Filters>>, String> {
                 filters.host = rewrite["hostname"].as_str().map(header_value).transpose()?;
                 filters.path = path(&rewrite["path"])?;
             }
-            other => return Err(format!("filter {other} is not supported")),
+            other => return Err(RuleError::Unsupported("filter", other.to_owned())),
         }
     }
     Ok((!list.is_empty()).then(|| Box::new(filters)))
 }
 
-fn headers(changes: &Value) -> Result<HeaderChanges, String> {
+fn headers(changes: &Value) -> Result<HeaderChanges, RuleError> {
     let name = |text: &str| {
         let name = header_name(text)?;
-        nginxcompat::value::header_name(text)
-            .ok_or_else(|| format!("header {name} cannot be changed"))
+        nginxcompat::value::header_name(text).ok_or(RuleError::FixedHeader(name))
     };
-    let pair =
-        |it: &Value| Ok::<_, String>((name(text(it, "/name"))?, header_value(text(it, "/value"))?));
+    let pair = |it: &Value| {
+        Ok::<_, RuleError>((name(text(it, "/name"))?, header_value(text(it, "/value"))?))
+    };
     Ok(HeaderChanges {
         set: array(changes, "/set")
             .iter()
@@ -53,7 +71,7 @@ fn headers(changes: &Value) -> Result<HeaderChanges, String> {
     })
 }
 
-fn redirect(redirect: &Value) -> Result<Redirect, String> {
+fn redirect(redirect: &Value) -> Result<Redirect, RuleError> {
     let number = |field: &str| {
         redirect[field]
             .as_u64()
@@ -69,7 +87,7 @@ fn redirect(redirect: &Value) -> Result<Redirect, String> {
     })
 }
 
-fn path(change: &Value) -> Result<Option<PathChange>, String> {
+fn path(change: &Value) -> Result<Option<PathChange>, RuleError> {
     let checked = |field: &str| {
         let path = text(change, field);
         let is_valid = path.starts_with('/')
@@ -78,23 +96,23 @@ fn path(change: &Value) -> Result<Option<PathChange>, String> {
                 .is_ok_and(|it| it.path() == path);
         match is_valid || path.is_empty() {
             true => Ok(path.to_owned()),
-            false => Err(format!("invalid path {path:?}")),
+            false => Err(RuleError::Invalid("path", path.to_owned())),
         }
     };
     Ok(match text(change, "/type") {
         "" => None,
         "ReplaceFullPath" => Some(PathChange::Full(checked("/replaceFullPath")?)),
         "ReplacePrefixMatch" => Some(PathChange::Prefix(checked("/replacePrefixMatch")?)),
-        other => return Err(format!("path modifier {other} is not supported")),
+        other => return Err(RuleError::Unsupported("path modifier", other.to_owned())),
     })
 }
 
-pub(super) fn header_name(text: &str) -> Result<HeaderName, String> {
+pub(super) fn header_name(text: &str) -> Result<HeaderName, RuleError> {
     text.parse()
-        .map_err(|_| format!("invalid header name {text:?}"))
+        .map_err(|_| RuleError::Invalid("header name", text.to_owned()))
 }
 
-fn header_value(text: &str) -> Result<HeaderValue, String> {
+fn header_value(text: &str) -> Result<HeaderValue, RuleError> {
     text.parse()
-        .map_err(|_| format!("invalid header value {text:?}"))
+        .map_err(|_| RuleError::Invalid("header value", text.to_owned()))
 }

@@ -10,7 +10,8 @@ use reconcile::informer::Key;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{Object, Reference, filters};
+use super::filters::{self, RuleError};
+use super::{Object, Reference};
 use crate::GROUP;
 use crate::host::intersect;
 use crate::regexes::Regexes;
@@ -51,10 +52,18 @@ pub(crate) struct Route {
     pub(crate) version: Box<str>,
     pub(crate) parents: Box<[Parent]>,
     pub(crate) hostnames: Box<[Box<str>]>,
-    /// The error names what is invalid or not supported.
-    pub(crate) rules: Result<Box<[Arc<Rule>]>, String>,
+    pub(crate) rules: Result<Box<[Arc<Rule>]>, RouteError>,
     /// Why some of its rules respond with 500.
     pub(crate) closure: Option<String>,
+}
+
+/// Why a route is not accepted.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RouteError {
+    #[error("spec.rules[{0}]: {1}")]
+    Rule(usize, RuleError),
+    #[error("a TLSRoute must have one rule, with all its backendRefs")]
+    TlsRules,
 }
 
 /// A reference to a Gateway.
@@ -122,7 +131,7 @@ fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
         let it = closed.as_ref().unwrap_or(it);
         let owner = Owner::new(kind.name(), &object.metadata);
         let parsed = rule(it, kind, namespace, regexes).map(|it| Arc::new(Rule { owner, ..it }));
-        parsed.map_err(|cause| format!("spec.rules[{index}]: {cause}"))
+        parsed.map_err(|cause| RouteError::Rule(index, cause))
     });
     let version = object
         .types
@@ -140,7 +149,7 @@ fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
         closure,
     };
     if kind == RouteKind::Tls && array(spec, "/rules").len() != 1 {
-        route.rules = Err("a TLSRoute must have one rule, with all its backendRefs".to_owned());
+        route.rules = Err(RouteError::TlsRules);
     }
     Object::new(object.metadata, &object.data["status"], route)
 }
@@ -156,12 +165,17 @@ fn unknown_guard(rule: &Value) -> Option<&str> {
         .find(|it| matches!(*it, "ExtensionRef" | "ExternalAuth"))
 }
 
-fn rule(rule: &Value, kind: RouteKind, namespace: &str, regexes: &Regexes) -> Result<Rule, String> {
+fn rule(
+    rule: &Value,
+    kind: RouteKind,
+    namespace: &str,
+    regexes: &Regexes,
+) -> Result<Rule, RuleError> {
     if let Some(field) = ["retry", "sessionPersistence"]
-        .iter()
-        .find(|it| rule.get(it).is_some())
+        .into_iter()
+        .find(|it| rule.get(*it).is_some())
     {
-        return Err(format!("{field} is not supported"));
+        return Err(RuleError::Field(field));
     }
     let matches = match array(rule, "/matches") {
         [] => &[Value::Null],
@@ -196,14 +210,14 @@ fn rule(rule: &Value, kind: RouteKind, namespace: &str, regexes: &Regexes) -> Re
         backends: array(rule, "/backendRefs")
             .iter()
             .map(backend)
-            .collect::<Result<_, String>>()?,
+            .collect::<Result<_, RuleError>>()?,
         timeout: timeouts.filter(|it| *it != Duration::ZERO).min(),
         is_grpc: kind == RouteKind::Grpc,
         ..Rule::default()
     })
 }
 
-fn condition(condition: &Value, kind: RouteKind, regexes: &Regexes) -> Result<Match, String> {
+fn condition(condition: &Value, kind: RouteKind, regexes: &Regexes) -> Result<Match, RuleError> {
     let header = |it: &Value| {
         Ok((
             filters::header_name(text(it, "/name"))?,
@@ -212,7 +226,7 @@ fn condition(condition: &Value, kind: RouteKind, regexes: &Regexes) -> Result<Ma
     };
     let parameter = |it: &Value| Ok((text(it, "/name").to_owned(), pattern(it, regexes)?));
     let method = condition["method"].as_str();
-    let headers: Result<Box<[(HeaderName, Pattern)]>, String> =
+    let headers: Result<Box<[(HeaderName, Pattern)]>, RuleError> =
         array(condition, "/headers").iter().map(header).collect();
     Ok(Match {
         path: match kind {
@@ -221,27 +235,30 @@ fn condition(condition: &Value, kind: RouteKind, regexes: &Regexes) -> Result<Ma
             RouteKind::Grpc => grpc_path(&condition["method"], regexes)?,
         },
         method: method
-            .map(|it| it.parse().map_err(|_| format!("invalid method {it:?}")))
+            .map(|it| {
+                it.parse()
+                    .map_err(|_| RuleError::Invalid("method", it.to_owned()))
+            })
             .transpose()?,
         headers: headers?,
         query: array(condition, "/queryParams")
             .iter()
             .map(parameter)
-            .collect::<Result<_, String>>()?,
+            .collect::<Result<_, RuleError>>()?,
     })
 }
 
-fn http_path(path: &Value, regexes: &Regexes) -> Result<PathMatch, String> {
+fn http_path(path: &Value, regexes: &Regexes) -> Result<PathMatch, RuleError> {
     let value = text(path, "/value");
     match text(path, "/type") {
         "" | "PathPrefix" => Ok(PathMatch::prefix(value)),
         "Exact" => Ok(PathMatch::exact(value)),
         "RegularExpression" => Ok(PathMatch::Regex(regexes.compile(value)?)),
-        other => Err(format!("path type {other} is not supported")),
+        other => Err(RuleError::Unsupported("path type", other.to_owned())),
     }
 }
 
-fn grpc_path(method: &Value, regexes: &Regexes) -> Result<PathMatch, String> {
+fn grpc_path(method: &Value, regexes: &Regexes) -> Result<PathMatch, RuleError> {
     let is_regex = text(method, "/type") == "RegularExpression";
     Ok(match (text(method, "/service"), text(method, "/method")) {
         ("", "") => PathMatch::default(),
@@ -267,11 +284,11 @@ fn grpc_path(method: &Value, regexes: &Regexes) -> Result<PathMatch, String> {
     })
 }
 
-fn pattern(condition: &Value, regexes: &Regexes) -> Result<Pattern, String> {
+fn pattern(condition: &Value, regexes: &Regexes) -> Result<Pattern, RuleError> {
     let value = text(condition, "/value");
     match text(condition, "/type") {
         "" | "Exact" => Ok(Pattern::Exact(value.to_owned())),
         "RegularExpression" => Ok(Pattern::Regex(regexes.compile(value)?)),
-        other => Err(format!("match type {other} is not supported")),
+        other => Err(RuleError::Unsupported("match type", other.to_owned())),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use anyhow::{anyhow, bail};
 use nftables::{InvalidPrefix, Prefix};
 use serde::Deserialize;
 use serde_json::Value;
@@ -64,19 +65,15 @@ struct Backend {
 }
 
 /// Reads the file into the flags. A flag that is on the command line takes precedence.
-pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> Result<(), String> {
-    let bytes = std::fs::File::open(path)
-        .and_then(osutil::fs::read_settings)
-        .map_err(|error| error.to_string())?;
-    let (json, _) = api::wire::yaml::to_json(&bytes).map_err(|error| error.to_string())?;
-    let tree: Value = serde_json::from_slice(&json).map_err(|error| error.to_string())?;
+pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> anyhow::Result<()> {
+    let bytes = std::fs::File::open(path).and_then(osutil::fs::read_settings)?;
+    let (json, _) = api::wire::yaml::to_json(&bytes)?;
+    let tree: Value = serde_json::from_slice(&json)?;
     let (version, kind) = (&tree["apiVersion"], &tree["kind"]);
     if version != API_VERSION || kind != KIND {
-        return Err(format!(
-            "expected a {KIND} of {API_VERSION}, found kind {kind} of {version}"
-        ));
+        bail!("expected a {KIND} of {API_VERSION}, found kind {kind} of {version}");
     }
-    let file = File::deserialize(&tree).map_err(|error| error.to_string())?;
+    let file = File::deserialize(&tree)?;
     warnings.add_fields::<File>("", &tree, FIELDS);
     let set = |text: Option<String>| text.filter(|text| !text.is_empty());
     let backend = match set(file.mode).as_deref() {
@@ -86,7 +83,7 @@ pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> 
             warnings.add_field(format_args!("mode={mode}"), ONLY_MODE);
             file.iptables
         }
-        Some(mode) => return Err(format!("mode: unknown proxy mode {mode:?}")),
+        Some(mode) => bail!("mode: unknown proxy mode {mode:?}"),
     };
     if warnings.values("masquerade-all").is_empty() {
         flags.masquerade_all = backend.and_then(|it| it.masquerade_all).unwrap_or_default();
@@ -120,8 +117,8 @@ fn prefixes<'a>(
     field: &str,
     texts: impl Iterator<Item = &'a str>,
     parse: fn(&str) -> Result<Prefix, InvalidPrefix>,
-) -> Result<Vec<Prefix>, String> {
+) -> anyhow::Result<Vec<Prefix>> {
     let texts = texts.map(str::trim).filter(|text| !text.is_empty());
     let prefixes: Result<Vec<Prefix>, _> = texts.map(parse).collect();
-    prefixes.map_err(|error| format!("{field}: {error}"))
+    prefixes.map_err(|error| anyhow!("{field}: {error}"))
 }

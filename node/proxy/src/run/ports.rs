@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::future::{pending, ready};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use anyhow::anyhow;
 use http::StatusCode;
 use http::request::Parts;
 use jiff::Timestamp;
@@ -34,7 +35,7 @@ impl Ports {
         health: Option<&str>,
         metrics: Option<&str>,
         is_required: bool,
-    ) -> Result<Self, String> {
+    ) -> anyhow::Result<Self> {
         Ok(Self {
             health: bind("--healthz-bind-address", health, HEALTH, is_required).await?,
             metrics: bind("--metrics-bind-address", metrics, METRICS, is_required).await?,
@@ -84,7 +85,7 @@ impl Ports {
 pub(super) fn address(
     text: Option<&str>,
     default: SocketAddr,
-) -> Result<Option<SocketAddr>, String> {
+) -> anyhow::Result<Option<SocketAddr>> {
     match text {
         None => Ok(Some(default)),
         Some("") => Ok(None),
@@ -93,7 +94,7 @@ pub(super) fn address(
             let parsed = text.parse().or_else(without_port);
             parsed
                 .map(Some)
-                .map_err(|_| format!("{text:?} is neither an IP address nor IP:port"))
+                .map_err(|_| anyhow!("{text:?} is neither an IP address nor IP:port"))
         }
     }
 }
@@ -103,9 +104,12 @@ async fn bind(
     text: Option<&str>,
     default: SocketAddr,
     is_required: bool,
-) -> Result<Option<Port>, String> {
-    match address(text, default).map_err(|error| format!("{flag}: {error}"))? {
-        Some(address) => Port::bind(address, flag, is_required).await.map(Some),
+) -> anyhow::Result<Option<Port>> {
+    match address(text, default).map_err(|error| anyhow!("{flag}: {error}"))? {
+        Some(address) => Port::bind(address, flag, is_required)
+            .await
+            .map(Some)
+            .map_err(anyhow::Error::msg),
         None => Ok(None),
     }
 }

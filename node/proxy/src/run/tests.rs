@@ -31,7 +31,7 @@ fn flags_match_kube_proxy() {
     }
 }
 
-fn with_file(fields: &str, flags: &[&str]) -> Result<(Proxy, Warnings), String> {
+fn with_file(fields: &str, flags: &[&str]) -> anyhow::Result<(Proxy, Warnings)> {
     let file = tempfile::NamedTempFile::new().unwrap();
     let head = "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\n";
     std::fs::write(&file, format!("{head}{fields}")).unwrap();
@@ -67,7 +67,7 @@ typo: 1
         ("clusterCIDR: 10.0.0.0", "clusterCIDR: "),
         ("mode: fast", "\"fast\""),
     ] {
-        let error = with_file(fields, &[]).unwrap_err();
+        let error = with_file(fields, &[]).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
     }
 }
@@ -79,7 +79,7 @@ fn a_bind_address_may_lack_its_port() {
     assert_eq!(address(None).unwrap().unwrap(), "127.0.0.1:10249");
     assert_eq!(address(Some("::")).unwrap().unwrap(), "[::]:10249");
     assert_eq!(address(Some("0.0.0.0:1")).unwrap().unwrap(), "0.0.0.0:1");
-    assert_eq!(address(Some("")), Ok(None));
+    assert_eq!(address(Some("")).unwrap(), None);
     assert!(address(Some("localhost:1")).is_err());
 }
 

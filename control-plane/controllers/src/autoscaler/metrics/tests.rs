@@ -41,7 +41,7 @@ fn respond(uri: &str) -> Option<Value> {
 }
 
 /// The recommendation for a workload of ready pods, and the metric's current value.
-async fn recommend(replicas: i32, behavior: Value, metric: Value) -> Result<(i32, Value), String> {
+async fn recommend(replicas: i32, behavior: Value, metric: Value) -> Result<(i32, Value), Error> {
     let service = tower::service_fn(move |request: http::Request<Body>| {
         let uri = request.uri().to_string();
         let pod = |at| {
@@ -124,7 +124,10 @@ async fn external_metrics_are_summed_and_scale_from_zero() {
 #[tokio::test]
 async fn a_missing_metric_is_an_error_and_not_zero() {
     let metric = external("other", &json!({"type": "Value", "value": "1"}));
-    let error = recommend(2, Value::Null, metric).await.unwrap_err();
+    let error = recommend(2, Value::Null, metric)
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(
         error.starts_with("unable to get external metric shop/other/queue=a: "),
         "{error}"

@@ -44,16 +44,8 @@ fn replicas_are_proportional_to_usage() {
             vec![("a", "2")],
             Ok((8, 400)),
         ),
-        (
-            &two[..],
-            vec![],
-            Err("did not receive metrics for targeted pods (pods might be unready)"),
-        ),
-        (
-            &[][..],
-            vec![],
-            Err("no pods returned by selector while calculating replica count"),
-        ),
+        (&two[..], vec![], Err(Error::NoMetrics)),
+        (&[][..], vec![], Err(Error::NoPods)),
     ] {
         let (now, target) = (NOW.parse().unwrap(), Target::Utilization(50));
         let found = propose(
@@ -66,11 +58,7 @@ fn replicas_are_proportional_to_usage() {
             now,
         );
         let found = found.map(|it| (it.replicas, it.utilization.unwrap()));
-        assert_eq!(
-            found,
-            expected.map_err(str::to_owned),
-            "{existing:?} {used:?}"
-        );
+        assert_eq!(found, expected, "{existing:?} {used:?}");
     }
     let (now, target) = (NOW.parse().unwrap(), Target::Value(100));
     let used = usage(&[("a", "200m"), ("b", "200m")]);

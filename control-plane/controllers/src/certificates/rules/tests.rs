@@ -59,7 +59,7 @@ fn kubelet_requests_are_validated() {
     ] {
         let expected = expected.map_err(str::to_owned);
         assert_eq!(
-            request.check(signer, usages),
+            request.check(signer, usages).map_err(|it| it.to_string()),
             expected,
             "{request:?} {signer}"
         );

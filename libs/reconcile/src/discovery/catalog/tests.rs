@@ -39,7 +39,9 @@ fn catalog() -> Catalog {
             ("autoscaling/v2".to_owned(), scalers(&[])),
             (
                 "broken.example/v1".to_owned(),
-                Err("the server is currently unable to handle the request".to_owned()),
+                Err(Error::Malformed(
+                    "the server is currently unable to handle the request".to_owned(),
+                )),
             ),
         ]),
     )
