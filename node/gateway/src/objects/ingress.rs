@@ -149,7 +149,7 @@ impl Parser {
             Err(error) => {
                 self.ingress
                     .problems
-                    .push(Problem::new("InvalidPath", error));
+                    .push(Problem::new("InvalidPath", error.to_string()));
                 if !self.is_protected() {
                     return;
                 }
