@@ -12,11 +12,12 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Finds a program on `PATH` or in the system directories, which `PATH` lacks after a plain `su`.
 pub(crate) fn find(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let system = ["/usr/sbin", "/sbin", "/usr/bin", "/bin"].map(PathBuf::from);
-    let directories = std::env::split_paths(&path).chain(system);
-    let mut candidates = directories.map(|directory| directory.join(name));
-    candidates.find(|candidate| candidate.is_absolute() && candidate.is_file())
+    let mut path = std::env::var_os("PATH").unwrap_or_default();
+    path.push(":/usr/sbin:/sbin:/usr/bin:/bin");
+    // A relative entry would run whatever the working directory has, as root.
+    which::which_in_global(name, Some(path))
+        .ok()?
+        .find(|it| it.is_absolute())
 }
 
 /// As [`find`], with an error that names the missing program.

@@ -18,6 +18,8 @@ use std::{fs, io};
 
 use futures::TryStreamExt as _;
 use nftables::{Batch, Chain, Family, Field, Hook, Prefix, Rule, Table, Value, priority};
+use procfs::FromRead as _;
+use procfs::net::InterfaceDeviceStatus;
 use rtnetlink::packet_route::link::LinkAttribute;
 use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteScope};
 use rtnetlink::{Handle, RouteMessageBuilder};
@@ -331,12 +333,7 @@ async fn apply(batch: Batch) -> io::Result<()> {
 
 /// The names of the interfaces, without the veth ends that come and go with containers.
 fn interfaces() -> io::Result<BTreeSet<String>> {
-    let text = fs::read_to_string("/proc/thread-self/net/dev")?;
-    let names = text
-        .lines()
-        .filter_map(|line| Some(line.split_once(':')?.0.trim()));
-    Ok(names
-        .filter(|name| !name.starts_with("veth"))
-        .map(str::to_owned)
-        .collect())
+    let devices = InterfaceDeviceStatus::from_file("/proc/thread-self/net/dev");
+    let names = devices.map_err(io::Error::other)?.0.into_keys();
+    Ok(names.filter(|name| !name.starts_with("veth")).collect())
 }

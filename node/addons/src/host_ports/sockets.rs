@@ -1,37 +1,41 @@
 //! The bound sockets of this network namespace and their processes, from `/proc`.
 
 use std::collections::BTreeSet;
-use std::fs;
 
-/// The states in `/proc/net` of a TCP listener and of a UDP socket that is not connected.
-const LISTEN: &str = "0A";
-const UNCONNECTED: &str = "07";
+use procfs::net::{TcpNetEntries, TcpState, UdpNetEntries, UdpState};
+use procfs::process::{FDTarget, Process, all_processes};
+use procfs::{FromReadSI, current_system_info};
 
-/// A socket's port, and the target of a descriptor's link to it.
-pub type Bound = (u16, String);
+/// A socket's port and inode.
+pub type Bound = (u16, u64);
 
 /// The listening TCP sockets.
 #[must_use]
 pub fn listeners() -> Vec<Bound> {
-    read(["tcp", "tcp6"], LISTEN)
+    let sockets = read::<TcpNetEntries>(["tcp", "tcp6"]).flat_map(|it| it.0);
+    let listening = sockets.filter(|it| it.state == TcpState::Listen);
+    listening
+        .map(|it| (it.local_address.port(), it.inode))
+        .collect()
 }
 
+/// The UDP sockets that are not connected.
 pub(super) fn udp() -> Vec<Bound> {
-    read(["udp", "udp6"], UNCONNECTED)
+    let sockets = read::<UdpNetEntries>(["udp", "udp6"]).flat_map(|it| it.0);
+    let unconnected = sockets.filter(|it| it.state == UdpState::Close);
+    unconnected
+        .map(|it| (it.local_address.port(), it.inode))
+        .collect()
 }
 
 /// The ports of those sockets that a process has.
 #[must_use]
 pub fn ports_of(pid: u32, sockets: &[Bound]) -> BTreeSet<u16> {
-    let descriptors = fs::read_dir(format!("/proc/{pid}/fd"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let links = descriptors.filter_map(|entry| fs::read_link(entry.path()).ok());
-    let found = links.filter_map(|link| {
-        sockets
-            .iter()
-            .find(|(_, socket)| link.as_os_str() == socket.as_str())
+    let descriptors = Process::new(pid.cast_signed()).and_then(|it| it.fd());
+    let descriptors = descriptors.into_iter().flatten().flatten();
+    let found = descriptors.filter_map(|it| match it.target {
+        FDTarget::Socket(inode) => sockets.iter().find(|socket| socket.1 == inode),
+        _ => None,
     });
     found.map(|(port, _)| *port).collect()
 }
@@ -39,28 +43,21 @@ pub fn ports_of(pid: u32, sockets: &[Bound]) -> BTreeSet<u16> {
 /// The ID and the name of the process that has a port, as far as this one may see.
 #[must_use]
 pub fn program(port: u16, sockets: &[Bound]) -> Option<(u32, String)> {
-    let sockets = Vec::from_iter(sockets.iter().filter(|it| it.0 == port).cloned());
+    let sockets = Vec::from_iter(sockets.iter().filter(|it| it.0 == port).copied());
     sockets.first()?;
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-    let pid = pids.find(|pid| !ports_of(*pid, &sockets).is_empty())?;
-    let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
-    Some((pid, name.trim().to_owned()))
+    let mut processes = all_processes().into_iter().flatten().flatten();
+    let process = processes.find(|it| !ports_of(it.pid.cast_unsigned(), &sockets).is_empty())?;
+    let name = process.stat().map(|it| it.comm).unwrap_or_default();
+    Some((process.pid.cast_unsigned(), name))
 }
 
-fn read(tables: [&str; 2], state: &str) -> Vec<Bound> {
-    let read =
-        |name| fs::read_to_string(format!("/proc/thread-self/net/{name}")).unwrap_or_default();
-    let parse = |line: &str| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let port = u16::from_str_radix(fields.get(1)?.rsplit_once(':')?.1, 16).ok()?;
-        let link = format!("socket:[{}]", fields.get(9)?);
-        (fields[3] == state).then_some((port, link))
+/// A kernel without IPv6 lacks the second table.
+fn read<T: FromReadSI>(tables: [&'static str; 2]) -> impl Iterator<Item = T> {
+    let read = |name| {
+        T::from_file(
+            format!("/proc/thread-self/net/{name}"),
+            current_system_info(),
+        )
     };
-    tables
-        .map(read)
-        .concat()
-        .lines()
-        .filter_map(parse)
-        .collect()
+    tables.into_iter().flat_map(read)
 }

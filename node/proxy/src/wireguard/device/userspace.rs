@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use std::{fs, io};
 
+use data_encoding::HEXLOWER;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::process::Command;
@@ -81,7 +82,7 @@ pub(super) async fn read(name: &str) -> io::Result<State> {
 pub(super) async fn set_identity(name: &str, key: &PrivateKey, port: u16) -> io::Result<()> {
     let lines = format!(
         "set=1\nprivate_key={}\nlisten_port={port}\n",
-        to_hex(key.as_bytes())
+        HEXLOWER.encode(key.as_bytes())
     );
     request(name, &lines).await.map(drop)
 }
@@ -99,7 +100,7 @@ pub(super) async fn apply(name: &str, change: &Change) -> io::Result<()> {
     };
     request(
         name,
-        &format!("set=1\npublic_key={}\n{lines}", to_hex(&key.0)),
+        &format!("set=1\npublic_key={}\n{lines}", HEXLOWER.encode(&key.0)),
     )
     .await
     .map(drop)
@@ -125,15 +126,6 @@ async fn request(name: &str, lines: &str) -> io::Result<String> {
     }
 }
 
-fn to_hex(key: &[u8; 32]) -> String {
-    key.map(|byte| format!("{byte:02x}")).concat()
-}
-
 fn from_hex(text: &str) -> Option<[u8; 32]> {
-    let byte = |index: usize| u8::from_str_radix(text.get(2 * index..2 * index + 2)?, 16).ok();
-    (0..32)
-        .map(byte)
-        .collect::<Option<Vec<_>>>()?
-        .try_into()
-        .ok()
+    HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok()
 }
