@@ -8,36 +8,25 @@
 //! harnesses look for every name.
 
 mod absent;
-mod disk;
+mod groups;
 mod grpc;
 mod health;
 mod latency;
-mod lease;
-mod mvcc;
-mod network;
 mod optional;
 mod peer;
 mod process;
-mod proxy;
 mod register;
-mod repair;
 mod requests;
 mod server;
-mod watch;
 
-pub use disk::Disk;
+pub use groups::{Disk, Lease, Mvcc, Network, Proxy, Watch};
 pub use grpc::{Call, Code, Grpc};
 pub use health::Health;
 pub use latency::Latency;
-pub use lease::Lease;
-pub use mvcc::Mvcc;
-pub use network::Network;
 pub(crate) use optional::Snapshots;
 pub use peer::{Peer, PeerMetrics, SnapshotMetrics};
-pub use proxy::Proxy;
 pub use requests::Requests;
 pub use server::Server;
-pub use watch::Watch;
 
 use prometheus::{Registry, TextEncoder};
 use register::Register;
@@ -81,7 +70,7 @@ pub struct Metrics {
     pub proxy: Proxy,
     /// Requests of clients.
     pub requests: Requests,
-    pub(crate) repair: repair::Repair,
+    pub(crate) repair: groups::Repair,
     process: process::Process,
 }
 
@@ -95,22 +84,23 @@ impl Metrics {
         let metrics = Self {
             grpc: Grpc::new(&mut register, extensive)?,
             server: Server::new(&mut register)?,
-            mvcc: Mvcc::new(&mut register)?,
-            disk: Disk::new(&mut register)?,
-            lease: Lease::new(&mut register)?,
-            watch: Watch::new(&mut register)?,
-            network: Network::new(&mut register)?,
-            peer: Peer::new(&mut register)?,
-            health: Health::new(&mut register)?,
-            proxy: Proxy::new(&mut register)?,
+            mvcc: Mvcc::register(&mut register)?,
+            disk: Disk::register(&mut register)?,
+            lease: Lease::register(&mut register)?,
+            watch: Watch::register(&mut register)?,
+            network: Network::register(&mut register)?,
+            peer: Peer::register(&mut register)?,
+            health: Health::register(&mut register)?,
+            proxy: Proxy::register(&mut register)?,
             requests: Requests::new(&mut register)?,
-            repair: repair::Repair::new(&mut register)?,
+            repair: groups::Repair::register(&mut register)?,
             process: process::Process::new(&mut register)?,
             registry: {
                 absent::register(&mut register)?;
                 register.registry
             },
         };
+        metrics.mvcc.compact_revision.set(-1);
         Ok(metrics)
     }
 

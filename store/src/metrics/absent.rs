@@ -43,27 +43,12 @@ const COUNTERS: &[&str] = &[
 ];
 
 /// Histograms of bbolt and of snapshots between Go members: name, first bound, bounds.
+#[rustfmt::skip]
 const HISTOGRAMS: &[(&str, f64, usize)] = &[
-    (
-        "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
-        0.001,
-        14,
-    ),
-    (
-        "etcd_debugging_disk_backend_commit_spill_duration_seconds",
-        0.001,
-        14,
-    ),
-    (
-        "etcd_debugging_disk_backend_commit_write_duration_seconds",
-        0.001,
-        14,
-    ),
-    (
-        "etcd_debugging_snap_save_marshalling_duration_seconds",
-        0.001,
-        14,
-    ),
+    ("etcd_debugging_disk_backend_commit_rebalance_duration_seconds", 0.001, 14),
+    ("etcd_debugging_disk_backend_commit_spill_duration_seconds", 0.001, 14),
+    ("etcd_debugging_disk_backend_commit_write_duration_seconds", 0.001, 14),
+    ("etcd_debugging_snap_save_marshalling_duration_seconds", 0.001, 14),
     ("etcd_snap_db_fsync_duration_seconds", 0.001, 14),
     ("etcd_snap_db_save_total_duration_seconds", 0.1, 10),
 ];

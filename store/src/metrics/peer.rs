@@ -6,28 +6,29 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::Error;
 use super::Latency;
-use super::register::Register;
+use super::register::table;
 use prometheus::{Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
-/// Metric families of peer traffic.
-pub struct Peer {
-    active: IntGaugeVec,
-    disconnected: IntCounterVec,
-    sent_bytes: IntCounterVec,
-    received_bytes: IntCounterVec,
-    sent_failures: IntCounterVec,
-    received_failures: IntCounterVec,
-    round_trip: HistogramVec,
-    snapshot_sent: IntCounterVec,
-    snapshot_sending: IntGaugeVec,
-    snapshot_send_failures: IntCounterVec,
-    snapshot_send_seconds: HistogramVec,
-    snapshot_received: IntCounterVec,
-    snapshot_receiving: IntGaugeVec,
-    snapshot_receive_failures: IntCounterVec,
-    snapshot_receive_seconds: HistogramVec,
+table! {
+    /// Metric families of peer traffic.
+    pub struct Peer {
+        active: IntGaugeVec = gauges("etcd_network_active_peers", "1 for each peer with an active connection.", &["Local", "Remote"]);
+        disconnected: IntCounterVec = counters("etcd_network_disconnected_peers_total", "Disconnections from each peer.", &["Local", "Remote"]);
+        sent_bytes: IntCounterVec = counters("etcd_network_peer_sent_bytes_total", "Bytes sent to peers.", &["To"]);
+        received_bytes: IntCounterVec = counters("etcd_network_peer_received_bytes_total", "Bytes received from peers.", &["From"]);
+        sent_failures: IntCounterVec = counters("etcd_network_peer_sent_failures_total", "Messages to peers that were dropped.", &["To"]);
+        received_failures: IntCounterVec = counters("etcd_network_peer_received_failures_total", "Peer streams that ended in the middle of a message.", &["From"]);
+        round_trip: HistogramVec = histograms("etcd_network_peer_round_trip_time_seconds", "Round-trip time to peers, in seconds.", 0.0001, 16, &["To"]);
+        snapshot_sent: IntCounterVec = counters("etcd_network_snapshot_send_success", "Snapshots sent.", &["To"]);
+        snapshot_sending: IntGaugeVec = gauges("etcd_network_snapshot_send_inflights_total", "Snapshot sends in flight.", &["To"]);
+        snapshot_send_failures: IntCounterVec = counters("etcd_network_snapshot_send_failures", "Failed snapshot sends.", &["To"]);
+        snapshot_send_seconds: HistogramVec = histograms("etcd_network_snapshot_send_total_duration_seconds", "Duration of snapshot sends, in seconds.", 0.1, 10, &["To"]);
+        snapshot_received: IntCounterVec = counters("etcd_network_snapshot_receive_success", "Snapshots received.", &["From"]);
+        snapshot_receiving: IntGaugeVec = gauges("etcd_network_snapshot_receive_inflights_total", "Snapshot receives in flight.", &["From"]);
+        snapshot_receive_failures: IntCounterVec = counters("etcd_network_snapshot_receive_failures", "Failed snapshot receives.", &["From"]);
+        snapshot_receive_seconds: HistogramVec = histograms("etcd_network_snapshot_receive_total_duration_seconds", "Duration of snapshot receives, in seconds.", 0.1, 10, &["From"]);
+    }
 }
 
 /// The metrics of one peer.
@@ -60,93 +61,6 @@ pub struct SnapshotMetrics {
 }
 
 impl Peer {
-    pub(super) fn new(r: &mut Register) -> Result<Self, Error> {
-        let pair = ["Local", "Remote"];
-        Ok(Self {
-            active: r.gauges(
-                "etcd_network_active_peers",
-                "1 for each peer with an active connection.",
-                &pair,
-            )?,
-            disconnected: r.counters(
-                "etcd_network_disconnected_peers_total",
-                "Disconnections from each peer.",
-                &pair,
-            )?,
-            sent_bytes: r.counters(
-                "etcd_network_peer_sent_bytes_total",
-                "Bytes sent to peers.",
-                &["To"],
-            )?,
-            received_bytes: r.counters(
-                "etcd_network_peer_received_bytes_total",
-                "Bytes received from peers.",
-                &["From"],
-            )?,
-            sent_failures: r.counters(
-                "etcd_network_peer_sent_failures_total",
-                "Messages to peers that were dropped.",
-                &["To"],
-            )?,
-            received_failures: r.counters(
-                "etcd_network_peer_received_failures_total",
-                "Peer streams that ended in the middle of a message.",
-                &["From"],
-            )?,
-            round_trip: r.histograms(
-                "etcd_network_peer_round_trip_time_seconds",
-                "Round-trip time to peers, in seconds.",
-                0.0001,
-                16,
-                &["To"],
-            )?,
-            snapshot_sent: r.counters(
-                "etcd_network_snapshot_send_success",
-                "Snapshots sent.",
-                &["To"],
-            )?,
-            snapshot_sending: r.gauges(
-                "etcd_network_snapshot_send_inflights_total",
-                "Snapshot sends in flight.",
-                &["To"],
-            )?,
-            snapshot_send_failures: r.counters(
-                "etcd_network_snapshot_send_failures",
-                "Failed snapshot sends.",
-                &["To"],
-            )?,
-            snapshot_send_seconds: r.histograms(
-                "etcd_network_snapshot_send_total_duration_seconds",
-                "Duration of snapshot sends, in seconds.",
-                0.1,
-                10,
-                &["To"],
-            )?,
-            snapshot_received: r.counters(
-                "etcd_network_snapshot_receive_success",
-                "Snapshots received.",
-                &["From"],
-            )?,
-            snapshot_receiving: r.gauges(
-                "etcd_network_snapshot_receive_inflights_total",
-                "Snapshot receives in flight.",
-                &["From"],
-            )?,
-            snapshot_receive_failures: r.counters(
-                "etcd_network_snapshot_receive_failures",
-                "Failed snapshot receives.",
-                &["From"],
-            )?,
-            snapshot_receive_seconds: r.histograms(
-                "etcd_network_snapshot_receive_total_duration_seconds",
-                "Duration of snapshot receives, in seconds.",
-                0.1,
-                10,
-                &["From"],
-            )?,
-        })
-    }
-
     /// Returns the metrics of the peer `remote`, as seen by member `local`.
     pub fn for_peer(&self, local: u64, remote: u64) -> PeerMetrics {
         let (local, remote) = (format!("{local:x}"), format!("{remote:x}"));

@@ -1,62 +1,35 @@
 //! Process metrics (`process_*`): memory, CPU time and file descriptors, read from `/proc` at each scrape.
 
 use super::Error;
-use super::register::Register;
+use super::register::{Register, table};
 use osutil::process::{self, Stat};
 use prometheus::{Counter, Gauge, IntGauge};
 
-pub(super) struct Process {
-    cpu_seconds: Counter,
-    resident_bytes: IntGauge,
-    virtual_bytes: IntGauge,
-    virtual_bytes_max: Gauge,
-    open_files: IntGauge,
-    files_max: IntGauge,
-    fd_used: IntGauge,
-    fd_limit: IntGauge,
-    threads: IntGauge,
-    network_received: Counter,
-    network_sent: Counter,
-    failed_ca_reloads: Counter,
+table! {
+    /// Those that Go's exporter has of every process.
+    pub(super) struct Process {
+        cpu_seconds: Counter = float_counter("process_cpu_seconds_total", "User and system CPU time used, in seconds.");
+        resident_bytes: IntGauge = gauge("process_resident_memory_bytes", "Resident memory, in bytes.");
+        virtual_bytes: IntGauge = gauge("process_virtual_memory_bytes", "Virtual memory, in bytes.");
+        virtual_bytes_max: Gauge = float_gauge("process_virtual_memory_max_bytes", "Limit on virtual memory, in bytes.");
+        open_files: IntGauge = gauge("process_open_fds", "Open file descriptors.");
+        files_max: IntGauge = gauge("process_max_fds", "Limit on open file descriptors.");
+        fd_used: IntGauge = gauge("os_fd_used", "Open file descriptors.");
+        fd_limit: IntGauge = gauge("os_fd_limit", "Limit on open file descriptors.");
+        threads: IntGauge = gauge("go_threads", "Threads of the process.");
+        network_received: Counter = float_counter("process_network_receive_bytes_total", "Network bytes received by the host.");
+        network_sent: Counter = float_counter("process_network_transmit_bytes_total", "Network bytes sent by the host.");
+        failed_ca_reloads: Counter = float_counter("pintle_ca_reload_failures_total", "Versions of a trusted CA file that could not be used.");
+        start_time: Gauge = float_gauge("process_start_time_seconds", "Start time of the process, in seconds since the Unix epoch.");
+    }
 }
 
 impl Process {
     pub(super) fn new(r: &mut Register) -> Result<Self, Error> {
-        let start = "process_start_time_seconds";
-        let start = r.add(Gauge::new(
-            start,
-            "Start time of the process, in seconds since the Unix epoch.",
-        ))?;
-        start.set(process::start_time().unwrap_or_default().as_secs_f64());
-        let max = "process_virtual_memory_max_bytes";
-        let received = "process_network_receive_bytes_total";
-        let sent = "process_network_transmit_bytes_total";
-        Ok(Self {
-            cpu_seconds: r.add(Counter::new(
-                "process_cpu_seconds_total",
-                "User and system CPU time used, in seconds.",
-            ))?,
-            resident_bytes: r.gauge(
-                "process_resident_memory_bytes",
-                "Resident memory, in bytes.",
-            )?,
-            virtual_bytes: r.gauge("process_virtual_memory_bytes", "Virtual memory, in bytes.")?,
-            virtual_bytes_max: r.add(Gauge::new(max, "Limit on virtual memory, in bytes."))?,
-            open_files: r.gauge("process_open_fds", "Open file descriptors.")?,
-            files_max: r.gauge("process_max_fds", "Limit on open file descriptors.")?,
-            fd_used: r.gauge("os_fd_used", "Open file descriptors.")?,
-            fd_limit: r.gauge("os_fd_limit", "Limit on open file descriptors.")?,
-            threads: r.gauge("go_threads", "Threads of the process.")?,
-            network_received: r.add(Counter::new(
-                received,
-                "Network bytes received by the host.",
-            ))?,
-            network_sent: r.add(Counter::new(sent, "Network bytes sent by the host."))?,
-            failed_ca_reloads: r.add(Counter::new(
-                "pintle_ca_reload_failures_total",
-                "Versions of a trusted CA file that could not be used.",
-            ))?,
-        })
+        let metrics = Self::register(r)?;
+        let started = process::start_time().unwrap_or_default();
+        metrics.start_time.set(started.as_secs_f64());
+        Ok(metrics)
     }
 
     /// Refreshes all metrics. One that cannot be read keeps its value.

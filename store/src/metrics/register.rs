@@ -1,11 +1,37 @@
-//! Helpers that create a Prometheus metric and register it in one step.
+//! Declares metrics as tables, and creates and registers each in one step.
 
 use super::Error;
 use prometheus::core::Collector;
 use prometheus::{
-    Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
-    Registry,
+    Counter, Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
+    IntGaugeVec, Opts, Registry,
 };
+
+/// Declares a struct of metrics, with a constructor `register`. A row names a method of [`Register`] with its arguments.
+macro_rules! table {
+    (
+        $(#[$doc:meta])*
+        $visibility:vis struct $group:ident {
+            $($access:vis $field:ident: $kind:ty = $method:ident($name:literal, $help:literal $(, $more:expr)*);)*
+        }
+    ) => {
+        $(#[$doc])*
+        $visibility struct $group {
+            $(#[doc = $help] $access $field: $kind,)*
+        }
+
+        impl $group {
+            pub(super) fn register(
+                register: &mut $crate::metrics::register::Register,
+            ) -> Result<Self, $crate::metrics::Error> {
+                Ok(Self {
+                    $($field: register.$method($name, $help $(, $more)*)?,)*
+                })
+            }
+        }
+    };
+}
+pub(super) use table;
 
 /// Adds metrics to a registry.
 pub(super) struct Register {
@@ -36,6 +62,14 @@ impl Register {
 
     pub(super) fn gauge(&mut self, name: &str, help: &str) -> Result<IntGauge, Error> {
         self.add(IntGauge::new(name, help))
+    }
+
+    pub(super) fn float_counter(&mut self, name: &str, help: &str) -> Result<Counter, Error> {
+        self.add(Counter::new(name, help))
+    }
+
+    pub(super) fn float_gauge(&mut self, name: &str, help: &str) -> Result<Gauge, Error> {
+        self.add(Gauge::new(name, help))
     }
 
     pub(super) fn counters(
