@@ -6,77 +6,37 @@ use super::amounts::positive;
 use super::meta::immutable;
 use super::shown::shown;
 use super::tree::{is_set, items, map, text};
-use super::volume::{Check, ONE, block, disk, driver, path as paths, share};
+use super::volume::{Source, block, disk, driver, path as paths, share};
 use super::{diff, pod, pvc};
 use crate::status::field::{Error, Path};
 use crate::status::text::json;
 
 const SPEC: Path<'static> = Path::new("spec");
 const INLINE: &str = "may not be specified in the context of inline volumes";
-/// The volume sources in Kubernetes' order: the field, its name in the error about a second source, its name in other
-/// errors, and its check.
-const SOURCES: [(&str, &str, &str, Check); 21] = [
-    ("hostPath", "hostPath", "hostPath", paths::host),
-    (
-        "gcePersistentDisk",
-        "gcePersistentDisk",
-        "persistentDisk",
-        disk::gce,
-    ),
-    (
-        "awsElasticBlockStore",
-        "awsElasticBlockStore",
-        "awsElasticBlockStore",
-        disk::aws,
-    ),
-    (
-        "glusterfs",
-        "glusterfs",
-        "glusterfs",
-        share::persistent_gluster,
-    ),
-    ("flocker", "flocker", "flocker", driver::flocker),
-    ("nfs", "nfs", "nfs", share::nfs),
-    ("rbd", "rbd", "rbd", block::rbd),
-    ("quobyte", "quobyte", "quobyte", share::quobyte),
-    ("cephfs", "cephFS", "cephfs", share::ceph),
-    ("iscsi", "iscsi", "iscsi", block::iscsi),
-    ("cinder", "cinder", "cinder", disk::persistent_cinder),
-    ("fc", "fc", "fc", block::fibre),
-    ("flexVolume", "flexVolume", "flexVolume", driver::flex),
-    (
-        "azureFile",
-        "azureFile",
-        "azureFile",
-        share::persistent_azure,
-    ),
-    (
-        "vsphereVolume",
-        "vsphereVolume",
-        "vsphereVolume",
-        disk::vsphere,
-    ),
-    (
-        "photonPersistentDisk",
-        "photonPersistentDisk",
-        "photonPersistentDisk",
-        disk::photon,
-    ),
-    (
-        "portworxVolume",
-        "portworxVolume",
-        "portworxVolume",
-        disk::portworx,
-    ),
-    ("azureDisk", "azureDisk", "azureDisk", disk::azure),
-    ("scaleIO", "scaleIO", "scaleIO", driver::scale_io),
-    ("local", "local", "local", paths::of_node),
-    (
-        "storageos",
-        "storageos",
-        "storageos",
-        driver::persistent_storage_os,
-    ),
+/// The volume sources in Kubernetes' order.
+const SOURCES: &[Source] = &[
+    Source::new("hostPath", paths::host),
+    Source::new("gcePersistentDisk", disk::gce),
+    Source::new("awsElasticBlockStore", disk::aws),
+    Source::new("glusterfs", share::persistent_gluster),
+    Source::new("flocker", driver::flocker),
+    Source::new("nfs", share::nfs),
+    Source::new("rbd", block::rbd),
+    Source::new("quobyte", share::quobyte),
+    Source::new("cephfs", share::ceph),
+    Source::new("iscsi", block::iscsi),
+    Source::new("cinder", disk::persistent_cinder),
+    Source::new("fc", block::fibre),
+    Source::new("flexVolume", driver::flex),
+    Source::new("azureFile", share::persistent_azure),
+    Source::new("vsphereVolume", disk::vsphere),
+    Source::new("photonPersistentDisk", disk::photon),
+    Source::new("portworxVolume", disk::portworx),
+    Source::new("azureDisk", disk::azure),
+    Source::new("scaleIO", driver::scale_io),
+    Source::new("local", paths::of_node),
+    Source::new("storageos", driver::persistent_storage_os),
+    Source::new("csi", driver::persistent_csi),
 ];
 
 pub(super) fn create(object: &Value) -> Vec<Error> {
@@ -225,23 +185,23 @@ fn affinity(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
 
 fn source(spec: &Value, name: Option<&str>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut has_one = false;
-    let last = ("csi", "csi", "csi", driver::persistent_csi as Check);
-    for (field, twice, reported, check) in SOURCES.into_iter().chain([last]) {
+    for kind in SOURCES {
+        let field = kind.field;
         let source = &spec[field];
         if !is_set(source) {
             continue;
         }
         // Kubernetes does not check `flexVolume` for an earlier source.
         if has_one && field != "flexVolume" {
-            errors.push(Error::forbidden(&path.child(twice), ONE));
+            errors.push(kind.as_second(path));
             continue;
         }
         has_one = true;
-        let at = path.child(reported);
+        let at = path.child(kind.shown());
         if field == "iscsi" {
             block::persistent_iscsi(source, name.unwrap_or_default(), &at, errors);
         } else {
-            check(source, &at, errors);
+            (kind.check)(source, &at, errors);
         }
         if field == "local" && (name.is_none() || !is_set(&spec["nodeAffinity"])) {
             let at = path.child("nodeAffinity");
@@ -260,7 +220,7 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     errors.extend_from_within(..);
     let (spec, before) = (&new["spec"], &old["spec"]);
     let of = |spec: &Value| -> Value {
-        let fields = SOURCES.iter().map(|(field, ..)| *field).chain(["csi"]);
+        let fields = SOURCES.iter().map(|kind| kind.field);
         let found = fields.filter(|field| is_set(&spec[*field]));
         found
             .map(|field| (field.to_owned(), spec[field].clone()))

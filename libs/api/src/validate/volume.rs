@@ -14,8 +14,37 @@ use super::name;
 use super::tree::{is_set, text};
 use crate::status::field::{Error, Path};
 
-/// Validates one volume source.
-pub(super) type Check = fn(&Value, &Path<'_>, &mut Vec<Error>);
+/// A field of a volume that holds its source.
+pub(super) struct Source {
+    pub(super) field: &'static str,
+    pub(super) check: Check,
+}
+
+type Check = fn(&Value, &Path<'_>, &mut Vec<Error>);
+
+impl Source {
+    pub(super) const fn new(field: &'static str, check: Check) -> Self {
+        Self { field, check }
+    }
+
+    /// The field's name in the errors of its check.
+    pub(super) fn shown(&self) -> &'static str {
+        match self.field {
+            "gcePersistentDisk" => "persistentDisk",
+            field => field,
+        }
+    }
+
+    /// The error for a volume that has an earlier source. The spellings are Kubernetes'.
+    pub(super) fn as_second(&self, volume: &Path<'_>) -> Error {
+        let shown = match self.field {
+            "cephfs" => "cephFS",
+            "downwardAPI" => "downwarAPI",
+            field => field,
+        };
+        Error::forbidden(&volume.child(shown), ONE)
+    }
+}
 
 /// The error detail for a second source.
 pub(super) const ONE: &str = "may not specify more than 1 volume type";

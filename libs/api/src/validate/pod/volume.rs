@@ -10,70 +10,39 @@ use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 use crate::validate::meta::invalid_each;
 use crate::validate::tree::{int, is_set, items, text};
-use crate::validate::volume::{Check, ONE, block, disk, driver, path as paths, share};
+use crate::validate::volume::{ONE, Source, block, disk, driver, path as paths, share};
 use crate::validate::{amounts, name, pvc};
 
-/// The volume sources that are validated without context, in Kubernetes' order: the field, its name in the error about
-/// a second source, its name in other errors, and its check.
-const SOURCES: [(&str, &str, &str, Check); 28] = [
-    ("hostPath", "hostPath", "hostPath", paths::host),
-    ("gitRepo", "gitRepo", "gitRepo", git),
-    (
-        "gcePersistentDisk",
-        "gcePersistentDisk",
-        "persistentDisk",
-        disk::gce,
-    ),
-    (
-        "awsElasticBlockStore",
-        "awsElasticBlockStore",
-        "awsElasticBlockStore",
-        disk::aws,
-    ),
-    ("secret", "secret", "secret", files::secret),
-    ("nfs", "nfs", "nfs", share::nfs),
-    ("iscsi", "iscsi", "iscsi", block::iscsi),
-    ("glusterfs", "glusterfs", "glusterfs", share::gluster),
-    ("flocker", "flocker", "flocker", driver::flocker),
-    (
-        "persistentVolumeClaim",
-        "persistentVolumeClaim",
-        "persistentVolumeClaim",
-        claimed,
-    ),
-    ("rbd", "rbd", "rbd", block::rbd),
-    ("cinder", "cinder", "cinder", disk::cinder),
-    ("cephfs", "cephFS", "cephfs", share::ceph),
-    ("quobyte", "quobyte", "quobyte", share::quobyte),
-    ("downwardAPI", "downwarAPI", "downwardAPI", files::downward),
-    ("fc", "fc", "fc", block::fibre),
-    ("flexVolume", "flexVolume", "flexVolume", driver::flex),
-    ("configMap", "configMap", "configMap", files::config_map),
-    ("azureFile", "azureFile", "azureFile", share::azure),
-    (
-        "vsphereVolume",
-        "vsphereVolume",
-        "vsphereVolume",
-        disk::vsphere,
-    ),
-    (
-        "photonPersistentDisk",
-        "photonPersistentDisk",
-        "photonPersistentDisk",
-        disk::photon,
-    ),
-    (
-        "portworxVolume",
-        "portworxVolume",
-        "portworxVolume",
-        disk::portworx,
-    ),
-    ("azureDisk", "azureDisk", "azureDisk", disk::azure),
-    ("storageos", "storageos", "storageos", driver::storage_os),
-    ("projected", "projected", "projected", files::projected),
-    ("scaleIO", "scaleIO", "scaleIO", driver::scale_io),
-    ("csi", "csi", "csi", driver::csi),
-    ("ephemeral", "ephemeral", "ephemeral", ephemeral),
+/// The volume sources that are validated without context, in Kubernetes' order.
+const SOURCES: &[Source] = &[
+    Source::new("hostPath", paths::host),
+    Source::new("gitRepo", git),
+    Source::new("gcePersistentDisk", disk::gce),
+    Source::new("awsElasticBlockStore", disk::aws),
+    Source::new("secret", files::secret),
+    Source::new("nfs", share::nfs),
+    Source::new("iscsi", block::iscsi),
+    Source::new("glusterfs", share::gluster),
+    Source::new("flocker", driver::flocker),
+    Source::new("persistentVolumeClaim", claimed),
+    Source::new("rbd", block::rbd),
+    Source::new("cinder", disk::cinder),
+    Source::new("cephfs", share::ceph),
+    Source::new("quobyte", share::quobyte),
+    Source::new("downwardAPI", files::downward),
+    Source::new("fc", block::fibre),
+    Source::new("flexVolume", driver::flex),
+    Source::new("configMap", files::config_map),
+    Source::new("azureFile", share::azure),
+    Source::new("vsphereVolume", disk::vsphere),
+    Source::new("photonPersistentDisk", disk::photon),
+    Source::new("portworxVolume", disk::portworx),
+    Source::new("azureDisk", disk::azure),
+    Source::new("storageos", driver::storage_os),
+    Source::new("projected", files::projected),
+    Source::new("scaleIO", driver::scale_io),
+    Source::new("csi", driver::csi),
+    Source::new("ephemeral", ephemeral),
 ];
 
 /// Validates the volumes, and returns the valid ones by name.
@@ -131,17 +100,18 @@ fn source(pod: &Pod<'_>, volume: &Value, owner: &str, path: &Path<'_>, errors: &
         errors.push(Error::forbidden(&path.child("emptyDir.sizeLimit"), detail));
     }
     let name = text(&volume["name"]);
-    for (field, twice, shown, check) in SOURCES {
+    for kind in SOURCES {
+        let field = kind.field;
         let source = &volume[field];
         if !is_set(source) {
             continue;
         }
         if has_one {
-            errors.push(Error::forbidden(&path.child(twice), ONE));
+            errors.push(kind.as_second(path));
         } else if field == "projected" {
-            files::projected_over(source, pod.old, &path.child(shown), errors);
+            files::projected_over(source, pod.old, &path.child(kind.shown()), errors);
         } else {
-            check(source, &path.child(shown), errors);
+            (kind.check)(source, &path.child(kind.shown()), errors);
         }
         match field {
             "iscsi" => errors.extend(block::too_long(source, name, &path.child("name"), name)),
