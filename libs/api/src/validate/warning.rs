@@ -40,59 +40,10 @@ fn of_write(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
         }
         return all;
     }
-    let is_new = old.is_null();
-    let spec = &new["spec"];
-    let is_other = match of.kind {
-        "DaemonSet" => spec["template"] != old["spec"]["template"],
-        _ => new["metadata"]["generation"] != old["metadata"]["generation"],
-    };
-    let named_like_pods = match (of.group, of.kind) {
-        ("", "Pod") => Some("the Pod's hostname"),
-        ("", "ReplicationController")
-        | ("apps", "Deployment" | "ReplicaSet")
-        | ("batch", "Job" | "CronJob") => Some(NAMES),
-        _ => None,
-    };
-    if is_new && let Some(used) = named_like_pods {
-        all.extend(pod::warnings::named(new, used));
-    }
-    let template = |template: &Value, at: &'static str, all: &mut Vec<String>| {
-        if is_set(template) && (is_new || is_other) {
-            all.extend(pod::warnings::of(template, &Path::new(at), true));
-        }
-    };
+    workload(of, new, old, &mut all);
+    storage(of, new, old, &mut all);
+    let (is_new, spec) = (old.is_null(), &new["spec"]);
     match (of.group, of.kind) {
-        ("", "Pod") if is_new => all.extend(pod::warnings::of(new, &Path::EMPTY, false)),
-        ("", "PodTemplate") => template(&new["template"], "template", &mut all),
-        ("", "ReplicationController") | ("apps", "DaemonSet" | "Deployment" | "ReplicaSet") => {
-            template(&spec["template"], "spec.template", &mut all);
-        }
-        ("apps", "StatefulSet") => {
-            template(&spec["template"], "spec.template", &mut all);
-            let path = Path::new("spec.volumeClaimTemplates");
-            for (at, claim) in items(&spec["volumeClaimTemplates"]).iter().enumerate() {
-                let at = path.index(at);
-                let at = if is_new { at } else { at.child("Spec") };
-                claim_spec(&claim["spec"], &at, &mut all);
-            }
-            if int(&spec["revisionHistoryLimit"]) < 0 {
-                all.push("spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended".to_owned());
-            }
-        }
-        ("batch", "Job") if is_new || is_other => {
-            many(spec, "spec", &mut all);
-            template(&spec["template"], "spec.template", &mut all);
-        }
-        ("batch", "CronJob") => {
-            let job = &spec["jobTemplate"]["spec"];
-            if is_new || is_other {
-                many(job, "spec.jobTemplate.spec", &mut all);
-                template(&job["template"], "spec.jobTemplate.spec.template", &mut all);
-            }
-            if !is_new && text(&spec["schedule"]).contains("TZ") {
-                all.push("cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details".to_owned());
-            }
-        }
         ("", "Endpoints") => network::endpoints(new, &mut all),
         ("", "Node") => node(new, &mut all),
         ("", "Secret") if new["type"] == "kubernetes.io/tls" => {
@@ -119,12 +70,86 @@ fn of_write(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
                 all.push(format!("spec.driver: driver names should be lowercase; {} contains uppercase characters", quote(driver)));
             }
         }
-        ("", "PersistentVolume") => volume(new, &mut all),
+        ("node.k8s.io", "RuntimeClass") => {
+            let keys = map(&new["scheduling"]["nodeSelector"]);
+            let reported = keys.filter_map(|(key, _)| label(key));
+            all.extend(reported.map(|reason| format!("scheduling.nodeSelector: {reason}")));
+        }
+        _ => {}
+    }
+    all
+}
+
+/// Warns about pods, and about the kinds that have a pod template.
+fn workload(of: Subject<'_>, new: &Value, old: &Value, all: &mut Vec<String>) {
+    let is_new = old.is_null();
+    let spec = &new["spec"];
+    // An update repeats the warnings about a template only if it changes the spec.
+    let is_other = match of.kind {
+        "DaemonSet" => spec["template"] != old["spec"]["template"],
+        _ => new["metadata"]["generation"] != old["metadata"]["generation"],
+    };
+    let named_like_pods = match (of.group, of.kind) {
+        ("", "Pod") => Some("the Pod's hostname"),
+        ("", "ReplicationController")
+        | ("apps", "Deployment" | "ReplicaSet")
+        | ("batch", "Job" | "CronJob") => Some(NAMES),
+        _ => None,
+    };
+    if is_new && let Some(used) = named_like_pods {
+        all.extend(pod::warnings::named(new, used));
+    }
+    let template = |template: &Value, at: &'static str, all: &mut Vec<String>| {
+        if is_set(template) && (is_new || is_other) {
+            all.extend(pod::warnings::of(template, &Path::new(at), true));
+        }
+    };
+    match (of.group, of.kind) {
+        ("", "Pod") if is_new => all.extend(pod::warnings::of(new, &Path::EMPTY, false)),
+        ("", "PodTemplate") => template(&new["template"], "template", all),
+        ("", "ReplicationController") | ("apps", "DaemonSet" | "Deployment" | "ReplicaSet") => {
+            template(&spec["template"], "spec.template", all);
+        }
+        ("apps", "StatefulSet") => {
+            template(&spec["template"], "spec.template", all);
+            let path = Path::new("spec.volumeClaimTemplates");
+            for (at, claim) in items(&spec["volumeClaimTemplates"]).iter().enumerate() {
+                let at = path.index(at);
+                let at = if is_new { at } else { at.child("Spec") };
+                claim_spec(&claim["spec"], &at, all);
+            }
+            if int(&spec["revisionHistoryLimit"]) < 0 {
+                all.push("spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended".to_owned());
+            }
+        }
+        ("batch", "Job") if is_new || is_other => {
+            many(spec, "spec", all);
+            template(&spec["template"], "spec.template", all);
+        }
+        ("batch", "CronJob") => {
+            let job = &spec["jobTemplate"]["spec"];
+            if is_new || is_other {
+                many(job, "spec.jobTemplate.spec", all);
+                template(&job["template"], "spec.jobTemplate.spec.template", all);
+            }
+            if !is_new && text(&spec["schedule"]).contains("TZ") {
+                all.push("cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details".to_owned());
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Warns about volumes, claims and the kinds of `storage.k8s.io`.
+fn storage(of: Subject<'_>, new: &Value, old: &Value, all: &mut Vec<String>) {
+    let spec = &new["spec"];
+    match (of.group, of.kind) {
+        ("", "PersistentVolume") => volume(new, all),
         ("", "PersistentVolumeClaim") => {
             if is_set(&new["metadata"]["annotations"][CLASS]) {
                 all.push(format!("metadata.annotations[{CLASS}]: deprecated since v1.8; use \"storageClassName\" attribute instead"));
             }
-            claim_spec(spec, &Path::new("spec"), &mut all);
+            claim_spec(spec, &Path::new("spec"), all);
         }
         ("storage.k8s.io", "StorageClass") => {
             for (at, one) in items(&new["allowedTopologies"]).iter().enumerate() {
@@ -146,21 +171,15 @@ fn of_write(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
         }
         ("storage.k8s.io", "CSIStorageCapacity") => {
             let (topology, path) = (&new["nodeTopology"], Path::new("nodeTopology"));
-            term(topology, false, &path, &mut all);
+            term(topology, false, &path, all);
             for (key, _) in map(&topology["matchLabels"]) {
                 if let Some(reason) = label(key) {
                     all.push(format!("nodeTopology.matchLabels.{key}: {reason}"));
                 }
             }
         }
-        ("node.k8s.io", "RuntimeClass") => {
-            let keys = map(&new["scheduling"]["nodeSelector"]);
-            let reported = keys.filter_map(|(key, _)| label(key));
-            all.extend(reported.map(|reason| format!("scheduling.nodeSelector: {reason}")));
-        }
         _ => {}
     }
-    all
 }
 
 fn node(node: &Value, all: &mut Vec<String>) {

@@ -28,54 +28,19 @@ const MAX_WARNINGS: usize = 100;
 /// Linux's limit for a path, and Kubernetes' for a name.
 const MAX_PATH: usize = 4096;
 const MAX_NAME: usize = 253;
-/// Deprecated volume sources: the field, its name in the warning, and the message.
-const VOLUMES: [(&str, &str, &str); 10] = [
-    (
-        "photonPersistentDisk",
-        "photonPersistentDisk",
-        "deprecated in v1.11, non-functional in v1.16+",
-    ),
-    (
-        "gitRepo",
-        "gitRepo",
-        "deprecated in v1.11, and disabled by default in v1.33+",
-    ),
-    (
-        "scaleIO",
-        "scaleIO",
-        "deprecated in v1.16, non-functional in v1.22+",
-    ),
-    (
-        "flocker",
-        "flocker",
-        "deprecated in v1.22, non-functional in v1.25+",
-    ),
-    (
-        "storageos",
-        "storageOS",
-        "deprecated in v1.22, non-functional in v1.25+",
-    ),
-    (
-        "quobyte",
-        "quobyte",
-        "deprecated in v1.22, non-functional in v1.25+",
-    ),
-    (
-        "glusterfs",
-        "glusterfs",
-        "deprecated in v1.25, non-functional in v1.26+",
-    ),
-    ("ephemeral", "", ""),
-    (
-        "cephfs",
-        "cephfs",
-        "deprecated in v1.28, non-functional in v1.31+",
-    ),
-    (
-        "rbd",
-        "rbd",
-        "deprecated in v1.28, non-functional in v1.31+",
-    ),
+/// The volume sources that get a warning, in Kubernetes' order. That of `ephemeral` depends on its claim.
+#[rustfmt::skip]
+const VOLUMES: [(&str, &str); 10] = [
+    ("photonPersistentDisk", "deprecated in v1.11, non-functional in v1.16+"),
+    ("gitRepo", "deprecated in v1.11, and disabled by default in v1.33+"),
+    ("scaleIO", "deprecated in v1.16, non-functional in v1.22+"),
+    ("flocker", "deprecated in v1.22, non-functional in v1.25+"),
+    ("storageos", "deprecated in v1.22, non-functional in v1.25+"),
+    ("quobyte", "deprecated in v1.22, non-functional in v1.25+"),
+    ("glusterfs", "deprecated in v1.25, non-functional in v1.26+"),
+    ("ephemeral", ""),
+    ("cephfs", "deprecated in v1.28, non-functional in v1.31+"),
+    ("rbd", "deprecated in v1.28, non-functional in v1.31+"),
 ];
 
 /// The warnings about a pod, or about a template at its path.
@@ -89,25 +54,7 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
             all.push(format!("{}: {reason}", notes.key(key)));
         }
     }
-    for (at, volume) in items(&spec["volumes"]).iter().enumerate() {
-        let path = path.child("volumes");
-        let path = path.index(at);
-        for (field, shown, reason) in VOLUMES {
-            if field == "ephemeral" {
-                let path = path.child("ephemeral.volumeClaimTemplate.spec");
-                claim_spec(
-                    &volume[field]["volumeClaimTemplate"]["spec"],
-                    &path,
-                    &mut all,
-                );
-            } else if is_set(&volume[field]) {
-                all.push(format!("{}: {reason}", path.child(shown)));
-            }
-        }
-    }
-    for volume in items(&spec["volumes"]) {
-        overlaps(volume, &mut all);
-    }
+    volumes(items(&spec["volumes"]), &path.child("volumes"), &mut all);
     duplicates(
         &spec["hostAliases"],
         "ip",
@@ -180,6 +127,30 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
         ip(text(&alias["ip"]), &path.index(at).child("ip"), &mut all);
     }
     all
+}
+
+/// Warns about deprecated sources, and then about files that hide each other.
+fn volumes(volumes: &[Value], path: &Path<'_>, all: &mut Vec<String>) {
+    for (at, volume) in volumes.iter().enumerate() {
+        let path = path.index(at);
+        for (field, reason) in VOLUMES {
+            let source = &volume[field];
+            if field == "ephemeral" {
+                let path = path.child("ephemeral.volumeClaimTemplate.spec");
+                claim_spec(&source["volumeClaimTemplate"]["spec"], &path, all);
+            } else if is_set(source) {
+                let shown = if field == "storageos" {
+                    "storageOS"
+                } else {
+                    field
+                };
+                all.push(format!("{}: {reason}", path.child(shown)));
+            }
+        }
+    }
+    for volume in volumes {
+        overlaps(volume, all);
+    }
 }
 
 /// Warns about deprecated node labels.
