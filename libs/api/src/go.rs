@@ -7,7 +7,8 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Number, Value};
 
-pub(crate) use crate::status::text::{json_text, printable, quote};
+use crate::status::text::write_json;
+pub(crate) use crate::status::text::{float_plain, json_text, printable, quote};
 
 /// A number as Go's decoder holds it.
 #[derive(Clone, Copy, Debug)]
@@ -170,91 +171,11 @@ fn write_map(out: &mut String, map: &Map<String, Value>, verb: Verb) {
     out.push(']');
 }
 
-/// A `float64` as `%v` prints it: with an exponent from a million on and below one ten-thousandth.
-pub(crate) fn float_plain(float: f64) -> String {
-    if float == 0.0 {
-        return if float.is_sign_negative() { "-0" } else { "0" }.into();
-    }
-    if (-4..6).contains(&exponent(float)) {
-        float.to_string()
-    } else {
-        scientific(float)
-    }
-}
-
-/// The power of ten of the first digit.
-fn exponent(float: f64) -> i32 {
-    let printed = format!("{float:e}");
-    let (_, exponent) = printed.split_once('e').unwrap_or(("", "0"));
-    exponent.parse().unwrap_or(0)
-}
-
-/// With an exponent of at least two digits and a sign: `1e+06`.
-fn scientific(float: f64) -> String {
-    let printed = format!("{float:e}");
-    let (digits, _) = printed.split_once('e').unwrap_or((&printed, "0"));
-    let exponent = exponent(float);
-    let sign = if exponent < 0 { '-' } else { '+' };
-    format!("{digits}e{sign}{:02}", exponent.abs())
-}
-
 /// JSON as Go's encoder writes it: keys in order, `<`, `>`, `&` and line separators escaped.
 pub(crate) fn json(value: &Value) -> String {
     let mut out = String::new();
-    write_json(&mut out, value);
+    write_json(&mut out, value, |number| !number.is_i64());
     out
-}
-
-fn write_json(out: &mut String, value: &Value) {
-    match value {
-        Value::Null => out.push_str("null"),
-        Value::Bool(true) => out.push_str("true"),
-        Value::Bool(false) => out.push_str("false"),
-        Value::Number(number) => match num(number) {
-            Num::Int(int) => {
-                let _ = write!(out, "{int}");
-            }
-            Num::Float(float) => out.push_str(&float_json(float)),
-        },
-        Value::String(text) => json_text(out, text),
-        Value::Array(list) => {
-            out.push('[');
-            for (at, item) in list.iter().enumerate() {
-                if at > 0 {
-                    out.push(',');
-                }
-                write_json(out, item);
-            }
-            out.push(']');
-        }
-        Value::Object(map) => {
-            out.push('{');
-            for (at, (key, value)) in map.iter().enumerate() {
-                if at > 0 {
-                    out.push(',');
-                }
-                json_text(out, key);
-                out.push(':');
-                write_json(out, value);
-            }
-            out.push('}');
-        }
-    }
-}
-
-/// A `float64` as JSON: with an exponent below a millionth and from 10²¹ on.
-fn float_json(float: f64) -> String {
-    let size = float.abs();
-    if size != 0.0 && !(1e-6..1e21).contains(&size) {
-        let printed = scientific(float);
-        // One digit is enough for a small negative exponent.
-        match printed.split_once("e-0") {
-            Some((digits, exponent)) => format!("{digits}e-{exponent}"),
-            None => printed,
-        }
-    } else {
-        float.to_string()
-    }
 }
 
 #[cfg(test)]

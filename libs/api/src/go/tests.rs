@@ -1,6 +1,7 @@
 use serde_json::json;
 
 use super::*;
+use crate::status::text::float_json;
 
 #[test]
 fn numbers_as_go_prints_them() {

@@ -25,9 +25,19 @@ pub fn number(of: &Number) -> String {
     match (of.as_i64(), of.as_u64(), of.as_f64()) {
         (Some(integer), ..) => integer.to_string(),
         (_, Some(integer), _) => integer.to_string(),
-        (_, _, Some(float)) => float64(float, 1e-4, 1e6, true),
+        (_, _, Some(float)) => float_plain(float),
         _ => of.to_string(),
     }
+}
+
+/// A `float64` as `%v` prints it.
+pub(crate) fn float_plain(value: f64) -> String {
+    float64(value, 1e-4, 1e6, true)
+}
+
+/// A `float64` as JSON.
+pub(crate) fn float_json(value: f64) -> String {
+    float64(value, 1e-6, 1e21, false)
 }
 
 /// Formats a float, with an exponent if it is outside the given bounds. `padded` exponents have two digits.
@@ -56,17 +66,18 @@ fn float64(value: f64, min: f64, max: f64, padded: bool) -> String {
 #[must_use]
 pub fn json(value: &Value) -> String {
     let mut out = String::new();
-    write_json(&mut out, value);
+    write_json(&mut out, value, Number::is_f64);
     out
 }
 
-fn write_json(out: &mut String, value: &Value) {
+/// `is_float` says which numbers Go holds as a `float64`.
+pub(crate) fn write_json(out: &mut String, value: &Value, is_float: fn(&Number) -> bool) {
     match value {
         Value::Null => out.push_str("null"),
         Value::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
         Value::Number(value) => match value.as_f64() {
-            Some(float) if value.is_f64() => out.push_str(&float64(float, 1e-6, 1e21, false)),
-            _ => out.push_str(&value.to_string()),
+            Some(float) if is_float(value) => out.push_str(&float_json(float)),
+            _ => write!(out, "{value}").expect("writing to a String cannot fail"),
         },
         Value::String(text) => json_text(out, text),
         Value::Array(items) => {
@@ -75,7 +86,7 @@ fn write_json(out: &mut String, value: &Value) {
                 if at > 0 {
                     out.push(',');
                 }
-                write_json(out, item);
+                write_json(out, item, is_float);
             }
             out.push(']');
         }
@@ -87,7 +98,7 @@ fn write_json(out: &mut String, value: &Value) {
                 }
                 json_text(out, key);
                 out.push(':');
-                write_json(out, item);
+                write_json(out, item, is_float);
             }
             out.push('}');
         }
