@@ -7,8 +7,6 @@
 mod extension;
 mod protobuf;
 
-use std::fmt::Write as _;
-
 pub use extension::Extension;
 pub use protobuf::to_protobuf;
 
@@ -242,11 +240,7 @@ fn shown_kind(whole: bool, group: &str, version: &str, kind: &str) -> Value {
 /// The entity tag of a document, without quotes: its SHA-512 in upper-case hexadecimal digits.
 #[must_use]
 pub fn etag(document: &[u8]) -> String {
-    let mut tag = String::with_capacity(128);
-    for byte in Sha512::digest(document) {
-        write!(tag, "{byte:02X}").expect("writing to a String cannot fail");
-    }
-    tag
+    data_encoding::HEXUPPER.encode(&Sha512::digest(document))
 }
 
 #[cfg(test)]

@@ -11,7 +11,6 @@ mod schemas;
 mod v2;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha512};
@@ -98,11 +97,7 @@ pub fn fingerprint(source: Source<'_>, group: &str, version: &str) -> String {
             }
         }
     }
-    let mut text = String::with_capacity(128);
-    for byte in digest.finalize() {
-        write!(text, "{byte:02X}").expect("writing to a String cannot fail");
-    }
-    text
+    data_encoding::HEXUPPER.encode(&digest.finalize())
 }
 
 /// The index `/openapi/v3`, from each document's [`path`] and hash. A URL with a hash is immutable.

@@ -3,7 +3,6 @@
 //! As in etcd, only the serial numbers are used: a CRL's signature and validity period are not checked.
 
 use std::collections::HashSet;
-use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -41,12 +40,7 @@ impl Revoked {
             };
             let serial = plain(certificate.raw_serial());
             if serials.contains(serial) {
-                let mut text = String::new();
-                for byte in serial {
-                    // Writing to a string cannot fail.
-                    let _ = write!(text, "{byte:02x}");
-                }
-                return Err(Rejected::Revoked(text));
+                return Err(Rejected::Revoked(data_encoding::HEXLOWER.encode(serial)));
             }
         }
         Ok(())
