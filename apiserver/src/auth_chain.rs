@@ -101,16 +101,8 @@ fn read(path: &Path) -> std::result::Result<String, Failure> {
 }
 
 impl AuthChain {
-    /// Builds the chain from the flags.
-    ///
-    /// # Errors
-    /// A file is unreadable or invalid, or a flag has an unsupported value.
-    pub fn new(flags: &Flags, cache: &Arc<Cache>) -> std::result::Result<Self, Failure> {
-        Self::with_auth_flags(flags, &AuthFlags::default(), cache)
-    }
-
-    /// As [`AuthChain::new`], with OIDC, webhooks and configuration files.
-    pub(crate) fn with_auth_flags(
+    /// Builds the chain from the flags and the files that they name.
+    pub(crate) fn new(
         flags: &Flags,
         auth: &AuthFlags,
         cache: &Arc<Cache>,

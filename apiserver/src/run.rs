@@ -68,7 +68,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     // The caller has no access to this server's cache.
     options.reads_events_from_store = true;
     options.logging.apply();
-    log(options.flags.v.max(1));
+    telemetry::log::init(options.flags.v.max(1));
     warnings.log();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK)
@@ -121,17 +121,13 @@ fn parse(
     Ok((options, warnings))
 }
 
-/// Sets up logging to stderr at verbosity `v`.
-pub fn log(v: u8) {
-    telemetry::log::init(v);
-}
-
 /// Serves until a termination signal arrives.
 async fn serve_until_signal(options: Options) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (stop, stopped) = watch::channel(false);
-    let serving = serve(options, stopped);
+    let route = route::to_servers(&options.flags.etcd_servers, store_tls(&options.flags)?)?;
+    let serving = serve_with_plugin(options, None, route, stopped, oneshot::channel().0);
     tokio::pin!(serving);
     tokio::select! {
         ended = &mut serving => return ended,
@@ -142,50 +138,15 @@ async fn serve_until_signal(options: Options) -> Result<(), Failure> {
     serving.await
 }
 
-/// Serves until `stop` turns true.
+/// Serves on a store connection until `stop` turns true. `plugin` runs after the built-in admission plugins, and `ready`
+/// is notified once the bootstrap objects exist.
 ///
-/// # Errors
-/// A flag has an unsupported value, a file is unreadable, or the address is in use.
-pub async fn serve(
-    options: impl Into<Options>,
-    stop: watch::Receiver<bool>,
-) -> Result<(), Failure> {
-    let options = options.into();
-    let tls = store_tls(&options.flags)?;
-    let route = route::to_servers(&options.flags.etcd_servers, tls)?;
-    serve_on(options, route, stop, oneshot::channel().0).await
-}
-
-/// Serves on an existing store connection. `ready` is notified once the bootstrap objects exist.
-///
-/// # Errors
-/// A flag has an unsupported value, a file is unreadable, or the address is in use.
-pub async fn serve_on(
-    options: impl Into<Options>,
-    route: Route,
-    stop: watch::Receiver<bool>,
-    ready: oneshot::Sender<Ready>,
-) -> Result<(), Failure> {
-    serve_with_plugin(options.into(), None, route, stop, ready).await
-}
-
-/// As [`serve_on`], with an admission plugin that runs after the built-in ones.
-///
-/// # Errors
-/// As [`serve_on`].
-pub async fn serve_with_plugin(
-    options: Options,
-    plugin: Option<Arc<dyn crate::admission::Plugin>>,
-    route: Route,
-    stop: watch::Receiver<bool>,
-    ready: oneshot::Sender<Ready>,
-) -> Result<(), Failure> {
-    serve_boxed(options, plugin, route, stop, ready).await
-}
-
 /// Without the box, a caller's crate would compile its own copy of the server, with its own optimization.
+///
+/// # Errors
+/// A flag has an unsupported value, a file is unreadable, or the address is in use.
 #[inline(never)]
-fn serve_boxed(
+pub fn serve_with_plugin(
     options: Options,
     plugin: Option<Arc<dyn crate::admission::Plugin>>,
     route: Route,
@@ -224,7 +185,7 @@ async fn serve_until_stopped(
     }
     cache.has_short_paths = flags.short_paths;
     let cache = Arc::new(cache);
-    let auth_chain = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
+    let auth_chain = Arc::new(AuthChain::new(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
     let mut plugin_config =
         crate::admission::config::Config::read(options.admission_control_config_file.as_deref())?;
@@ -244,7 +205,7 @@ async fn serve_until_stopped(
         &flags.service_cluster_ip_range,
         &flags.service_node_port_range,
     )?;
-    let mut kubelets = Kubelets::with_tunnels(&flags, options.accepts_tunnels)?;
+    let mut kubelets = Kubelets::new(&flags, options.accepts_tunnels)?;
     kubelets.instance = options.instance;
     let mut shared = Shared::new(
         auth_chain.clone(),
@@ -300,7 +261,7 @@ async fn serve_until_stopped(
     let aggregating = spawn_controller("APIServices", controllers, move |server, stop| {
         aggregate::run(server, trust.clone(), stop)
     });
-    let publishing = crate::controllers::kubernetes_service::run_with(
+    let publishing = crate::controllers::kubernetes_service::run(
         server.clone(),
         address,
         flags.advertise_address,

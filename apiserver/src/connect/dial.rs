@@ -40,15 +40,8 @@ pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 
 impl Kubelets {
-    /// Builds the settings from the flags.
-    ///
-    /// # Errors
-    /// A certificate or key file is unreadable or malformed.
-    pub fn new(flags: &Flags) -> Result<Self, tls::Error> {
-        Self::with_tunnels(flags, false)
-    }
-
-    pub(crate) fn with_tunnels(flags: &Flags, accepts_tunnels: bool) -> Result<Self, tls::Error> {
+    /// Builds the settings from the flags, and reads the certificates that they name.
+    pub(crate) fn new(flags: &Flags, accepts_tunnels: bool) -> Result<Self, tls::Error> {
         let path = |file: &Option<PathBuf>| file.clone().unwrap_or_default();
         let settings = tls::Settings {
             cert: path(&flags.kubelet_client_certificate),

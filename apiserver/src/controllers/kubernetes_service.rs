@@ -37,20 +37,10 @@ const STARTUP_POLL: Duration = Duration::from_millis(10);
 /// How long shutdown waits for the store.
 const WITHDRAW_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// [`run_with`] the lease reconciler.
-pub async fn run(
-    server: Arc<Server>,
-    address: SocketAddr,
-    advertised: Option<IpAddr>,
-    stop: watch::Receiver<bool>,
-) {
-    run_with(server, address, advertised, Reconciler::Lease, stop).await;
-}
-
 /// Reconciles the Service and repairs leaked ClusterIPs and node ports until `stop` turns true, then withdraws
 /// this server's address if others remain. `address` is where the server listens, `advertised` where others reach
 /// it. The watch cache must be fed until this returns.
-pub async fn run_with(
+pub async fn run(
     server: Arc<Server>,
     address: SocketAddr,
     advertised: Option<IpAddr>,

@@ -47,23 +47,9 @@ pub(super) struct Checks {
 }
 
 impl Custom {
-    /// Builds one version of a CRD.
-    ///
-    /// # Errors
-    /// It has no such version, or its schema nests too deeply.
-    pub fn new(
-        definition: &Arc<Value>,
-        name: &str,
-        shapes: &Arc<Shapes>,
-    ) -> Result<Self, SchemaError> {
-        let (schema, id) = crd::schema(definition, name)?;
-        let lazy = Self::lazy(definition, definition, name, shapes)?;
-        Ok(Self { schema, id, ..lazy })
-    }
-
-    /// As [`Custom::new`], but `definition`, `declared` and `validator` are those of `outline`: the CRD without its
-    /// schemas, which take megabytes as trees. `schema` has no value validations.
-    pub(crate) fn lazy(
+    /// Builds one version of a CRD. `definition`, `declared` and `validator` are those of `outline`: the CRD without
+    /// its schemas, which take megabytes as trees. `schema` has no value validations.
+    pub(crate) fn new(
         definition: &Value,
         outline: &Arc<Value>,
         name: &str,

@@ -110,7 +110,7 @@ fn endpoints(
     let selectable = Arc::new(crd::selectable(definition));
     let outline = Arc::new(without_schemas(definition));
     let built = resources.into_iter().map(|resource| {
-        let custom = Custom::lazy(definition, &outline, &resource.version, &shapes)?;
+        let custom = Custom::new(definition, &outline, &resource.version, &shapes)?;
         Ok(Arc::new(ServedResource::custom(
             resource,
             custom,

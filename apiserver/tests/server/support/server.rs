@@ -206,7 +206,7 @@ fn parse(mut arguments: Vec<String>) -> Result<Options, clap::Error> {
 /// Runs Pintle's server on a runtime of its own. `PINTLE_TEST_LOG` sets a log verbosity.
 async fn start_thread(options: Options) -> Result<(Process, run::Ready), String> {
     if let Ok(verbosity) = std::env::var("PINTLE_TEST_LOG") {
-        run::log(verbosity.parse().unwrap());
+        telemetry::log::init(verbosity.parse().unwrap());
     }
     let (stop, stopped) = watch::channel(false);
     let (ready, is_ready) = oneshot::channel();
@@ -216,7 +216,7 @@ async fn start_thread(options: Options) -> Result<(Process, run::Ready), String>
         let runtime = runtime.thread_stack_size(run::THREAD_STACK).enable_all();
         runtime.build().unwrap().block_on(async {
             let route = route::to_servers(&options.flags.etcd_servers, None).unwrap();
-            let serving = run::serve_on(options, route, stopped, ready);
+            let serving = run::serve_with_plugin(options, None, route, stopped, ready);
             serving.await.map_err(|error| error.to_string())
         })
     });
