@@ -31,6 +31,23 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let descriptors = protox::compile(FILES, ["proto"])?;
     let out = std::path::PathBuf::from(std::env::var("OUT_DIR")?);
     std::fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
+    let mut methods = String::new();
+    for file in &descriptors.file {
+        let package = file.package();
+        let is_public = !package.starts_with("pintle.") && package != "runtime.v1";
+        for service in file.service.iter().filter(|_| is_public) {
+            for method in &service.method {
+                methods += &format!(
+                    "Method {{ service: \"{package}.{}\", name: {:?}, streams_requests: {}, streams_responses: {} }},\n",
+                    service.name(),
+                    method.name(),
+                    method.client_streaming(),
+                    method.server_streaming(),
+                );
+            }
+        }
+    }
+    std::fs::write(out.join("client_methods.rs"), format!("&[{methods}]"))?;
     tonic_prost_build::configure()
         .bytes(".")
         .codec_path(CODEC)

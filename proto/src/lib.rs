@@ -17,6 +17,20 @@ pub mod txn_size;
 /// All definitions as a `FileDescriptorSet`, for reflection by field name.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
+/// The methods of [`DESCRIPTORS`] that a member serves to its clients. Metrics are made from this list, and tests require
+/// a gateway route, an entry in etcdctl and an authorization case for each.
+pub const CLIENT_METHODS: &[Method] = include!(concat!(env!("OUT_DIR"), "/client_methods.rs"));
+
+/// A gRPC method.
+#[derive(Clone, Copy, Debug)]
+pub struct Method {
+    /// With its package: `etcdserverpb.KV`.
+    pub service: &'static str,
+    pub name: &'static str,
+    pub streams_requests: bool,
+    pub streams_responses: bool,
+}
+
 /// KV, Watch, Lease, Cluster, Maintenance and Auth.
 pub mod etcdserverpb {
     tonic::include_proto!("etcdserverpb");

@@ -38,6 +38,8 @@ macro_rules! methods {
             pub(crate) const $name: Method<$package::$request, $package::$reply> =
                 Method::$how($path);
         )*
+        #[cfg(test)]
+        const PATHS: &[&str] = &[$($path),*];
     };
 }
 
@@ -84,4 +86,14 @@ methods! {
     ROLE_DELETE: once "/etcdserverpb.Auth/RoleDelete", pb::AuthRoleDeleteRequest => AuthRoleDeleteResponse;
     ROLE_GRANT_PERMISSION: once "/etcdserverpb.Auth/RoleGrantPermission", pb::AuthRoleGrantPermissionRequest => AuthRoleGrantPermissionResponse;
     ROLE_REVOKE_PERMISSION: once "/etcdserverpb.Auth/RoleRevokePermission", pb::AuthRoleRevokePermissionRequest => AuthRoleRevokePermissionResponse;
+}
+
+#[test]
+fn every_method_has_an_entry_unless_no_command_calls_it() {
+    // `lock` and `elect` are made of leases, transactions and watches.
+    let lacking = proto::CLIENT_METHODS.iter().filter(|method| {
+        let path = format!("/{}/{}", method.service, method.name);
+        method.service.starts_with("etcdserverpb.") && !PATHS.contains(&path.as_str())
+    });
+    assert_eq!(Vec::from_iter(lacking.map(|method| method.name)), ["Hash"]);
 }

@@ -10,95 +10,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// The service of each group, its methods, and the kind of each.
-const SERVICES: &[(&str, &[(&str, &str)])] = &[
-    (
-        "etcdserverpb.KV",
-        &[
-            ("Range", UNARY),
-            ("RangeStream", SERVER),
-            ("Put", UNARY),
-            ("DeleteRange", UNARY),
-            ("Txn", UNARY),
-            ("Compact", UNARY),
-        ],
-    ),
-    ("etcdserverpb.Watch", &[("Watch", BIDI)]),
-    (
-        "etcdserverpb.Lease",
-        &[
-            ("LeaseGrant", UNARY),
-            ("LeaseRevoke", UNARY),
-            ("LeaseKeepAlive", BIDI),
-            ("LeaseTimeToLive", UNARY),
-            ("LeaseLeases", UNARY),
-        ],
-    ),
-    (
-        "etcdserverpb.Cluster",
-        &[
-            ("MemberAdd", UNARY),
-            ("MemberRemove", UNARY),
-            ("MemberUpdate", UNARY),
-            ("MemberList", UNARY),
-            ("MemberPromote", UNARY),
-        ],
-    ),
-    (
-        "etcdserverpb.Maintenance",
-        &[
-            ("Alarm", UNARY),
-            ("Status", UNARY),
-            ("Defragment", UNARY),
-            ("Hash", UNARY),
-            ("HashKV", UNARY),
-            ("Snapshot", SERVER),
-            ("MoveLeader", UNARY),
-            ("Downgrade", UNARY),
-        ],
-    ),
-    (
-        "etcdserverpb.Auth",
-        &[
-            ("AuthEnable", UNARY),
-            ("AuthDisable", UNARY),
-            ("AuthStatus", UNARY),
-            ("Authenticate", UNARY),
-            ("UserAdd", UNARY),
-            ("UserGet", UNARY),
-            ("UserList", UNARY),
-            ("UserDelete", UNARY),
-            ("UserChangePassword", UNARY),
-            ("UserGrantRole", UNARY),
-            ("UserRevokeRole", UNARY),
-            ("RoleAdd", UNARY),
-            ("RoleGet", UNARY),
-            ("RoleList", UNARY),
-            ("RoleDelete", UNARY),
-            ("RoleGrantPermission", UNARY),
-            ("RoleRevokePermission", UNARY),
-        ],
-    ),
-    ("v3lockpb.Lock", &[("Lock", UNARY), ("Unlock", UNARY)]),
-    (
-        "v3electionpb.Election",
-        &[
-            ("Campaign", UNARY),
-            ("Proclaim", UNARY),
-            ("Leader", UNARY),
-            ("Observe", SERVER),
-            ("Resign", UNARY),
-        ],
-    ),
-    (
-        "grpc.health.v1.Health",
-        &[("Check", UNARY), ("List", UNARY), ("Watch", SERVER)],
-    ),
-];
-
-const UNARY: &str = "unary";
-const SERVER: &str = "server_stream";
-const BIDI: &str = "bidi_stream";
+/// etcd serves this method too, so its series exist.
+const HEALTH_LIST: proto::Method = proto::Method {
+    service: "grpc.health.v1.Health",
+    name: "List",
+    streams_requests: false,
+    streams_responses: false,
+};
 
 /// The names of the status codes, indexed by number.
 const CODES: [&str; 17] = [
@@ -195,23 +113,27 @@ impl Grpc {
         )?;
         let seconds = extensive.then(|| seconds(r, &labels)).transpose()?;
         let mut by_path = HashMap::new();
-        for (service, methods) in SERVICES {
-            for (method, kind) in *methods {
-                let labels = [*kind, *service, *method];
-                let by_code =
-                    |code: &&str| handled.with_label_values(&[*kind, *service, *method, *code]);
-                let made = Method {
-                    is_unary: *kind == UNARY,
-                    started: started.with_label_values(&labels),
-                    received: received.with_label_values(&labels),
-                    sent: sent.with_label_values(&labels),
-                    handled: CODES.iter().map(by_code).collect(),
-                    seconds: seconds
-                        .as_ref()
-                        .map(|family| family.with_label_values(&labels)),
-                };
-                by_path.insert(format!("/{service}/{method}"), Arc::new(made));
-            }
+        for method in proto::CLIENT_METHODS.iter().chain([&HEALTH_LIST]) {
+            let kind = match (method.streams_requests, method.streams_responses) {
+                (false, false) => "unary",
+                (false, true) => "server_stream",
+                (true, false) => "client_stream",
+                (true, true) => "bidi_stream",
+            };
+            let (service, name) = (method.service, method.name);
+            let labels = [kind, service, name];
+            let by_code = |code: &&str| handled.with_label_values(&[kind, service, name, *code]);
+            let made = Method {
+                is_unary: kind == "unary",
+                started: started.with_label_values(&labels),
+                received: received.with_label_values(&labels),
+                sent: sent.with_label_values(&labels),
+                handled: CODES.iter().map(by_code).collect(),
+                seconds: seconds
+                    .as_ref()
+                    .map(|family| family.with_label_values(&labels)),
+            };
+            by_path.insert(format!("/{service}/{name}"), Arc::new(made));
         }
         Ok(Self { by_path })
     }
@@ -228,7 +150,7 @@ impl Grpc {
     /// Whether this service has any methods.
     #[must_use]
     pub fn is_service(name: &str) -> bool {
-        SERVICES.iter().any(|(service, _)| *service == name)
+        proto::CLIENT_METHODS.iter().any(|it| it.service == name)
     }
 }
 

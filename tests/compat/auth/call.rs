@@ -56,3 +56,27 @@ pub(crate) enum Call {
     Unlock(proto::v3lockpb::UnlockRequest),
     Leader(proto::v3electionpb::LeaderRequest),
 }
+
+#[test]
+fn every_method_is_generated_unless_it_cannot_be_compared() {
+    /// These wait, or change the cluster, or their responses differ between servers. tests/e2e/methods.rs checks who may
+    /// call them.
+    const NOT_COMPARED: &str = "Campaign Check Downgrade Hash MemberAdd MemberRemove MemberUpdate Observe Proclaim Resign Snapshot";
+
+    let mut generator = super::generate::Generator::new(1);
+    let mut generated = std::collections::BTreeSet::new();
+    for _ in 0..10_000 {
+        let (_, call) = generator.next();
+        generator.learn(&call, "Ok");
+        let shown = format!("{call:?}");
+        generated.insert(match call {
+            Call::Enable | Call::Disable => format!("Auth{shown}"),
+            Call::HashKv => "HashKV".to_owned(),
+            _ => shown.split('(').next().unwrap().to_owned(),
+        });
+    }
+    let names = proto::CLIENT_METHODS.iter().map(|method| method.name);
+    let mut lacking: Vec<&str> = names.filter(|name| !generated.contains(*name)).collect();
+    lacking.sort_unstable();
+    assert_eq!(lacking.join(" "), NOT_COMPARED);
+}
