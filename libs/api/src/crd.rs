@@ -40,7 +40,7 @@ pub use object::{validate_embedded, validate_kind, validate_scale};
 pub use prepare::prepare;
 pub use scale::{ScaleError, ScalePaths};
 pub use schema::{SchemaError, schema, structure, type_name, version};
-pub use values::{Correlation, Validator, validate_value};
+pub use values::{Correlation, Validator};
 pub use warnings::definition_warnings;
 
 pub use crate::defaults::crd::default_definition;

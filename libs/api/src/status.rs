@@ -253,14 +253,6 @@ impl Status {
         Self::failure(Reason::NotAcceptable, message)
     }
 
-    /// 406: in none of the media types of the client can the response be encoded as `target`.
-    #[must_use]
-    pub fn not_acceptable_conversion(target: &str, accepted: &[&str]) -> Self {
-        let accepted = accepted.join(", ");
-        let message = format!("{NOT_ACCEPTED} when converting to {target}: {accepted}");
-        Self::failure(Reason::NotAcceptable, message)
-    }
-
     /// 415: the body is of none of these media types.
     #[must_use]
     pub fn unsupported_media_type(accepted: &[&str]) -> Self {
@@ -302,17 +294,6 @@ impl Status {
     #[must_use]
     pub fn too_many_requests(message: impl Into<String>, retry: u32) -> Self {
         Self::failure(Reason::TooManyRequests, message).retry_after(retry)
-    }
-
-    /// 500: the operation did not complete, and may be retried.
-    #[must_use]
-    pub fn server_timeout(group: &str, resource: &str, operation: &str, retry: u32) -> Self {
-        let message = format!(
-            "The {operation} operation against {} could not be completed at this time, please try \
-             again.",
-            full(group, resource)
-        );
-        Self::about(Reason::ServerTimeout, group, resource, operation, message).retry_after(retry)
     }
 
     /// 500: the server failed.

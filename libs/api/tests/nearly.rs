@@ -285,7 +285,7 @@ fn crds_are_usable_or_rejected() {
             let (printer, _) = crd::columns(version);
             let _ = printer.columns();
             let name = version["name"].as_str().unwrap_or_default();
-            let _ = crd::validate_value(&definition, name, &object);
+            let _ = crd::Validator::of_version(&definition, name).map(|it| it.validate(&object));
             let Ok((schema, id)) = crd::schema(&definition, name) else {
                 continue;
             };

@@ -149,15 +149,7 @@ impl FieldSet {
         self.update_common_children(other, Self::subtract);
     }
 
-    /// The paths that are neither in `other` nor below one of its paths.
-    #[must_use]
-    pub fn recursive_difference(&self, other: &Self) -> Self {
-        let mut rest = self.clone();
-        rest.subtract_recursively(other);
-        rest
-    }
-
-    /// [`FieldSet::recursive_difference`] in place.
+    /// Removes the paths that are in `other` or below one of its paths.
     pub(super) fn subtract_recursively(&mut self, other: &Self) {
         for member in &other.members {
             self.members.remove(member);

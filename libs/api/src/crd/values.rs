@@ -79,19 +79,6 @@ impl Validator {
     }
 }
 
-/// Validates an object against a CRD version. For many objects, keep a [`Validator`].
-///
-/// # Errors
-///
-/// If there is no such version, or if its schema nests too deeply.
-pub fn validate_value(
-    definition: &Value,
-    version: &str,
-    object: &Value,
-) -> Result<Vec<Error>, SchemaError> {
-    Ok(Validator::of_version(definition, version)?.validate(object))
-}
-
 /// Whether a format is checked for values of a type, which may be empty.
 pub(super) fn is_recognized_format(of: &str, format: &str) -> bool {
     format::applies(&[if of.is_empty() { "string" } else { of }.into()], format)

@@ -286,14 +286,6 @@ impl Error {
         Self::new(Kind::TooLong, path, None, detail)
     }
 
-    /// A value of less than `min` characters.
-    #[must_use]
-    pub fn too_short(path: &Path<'_>, min: usize) -> Self {
-        let unit = plural(min, "character", "characters");
-        let detail = format!("must be at least {min} {unit}");
-        Self::new(Kind::TooShort, path, None, detail)
-    }
-
     /// A list of more than `max` items; without `actual` their number is not reported.
     #[must_use]
     pub fn too_many(path: &Path<'_>, actual: Option<usize>, max: usize) -> Self {

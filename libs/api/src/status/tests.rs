@@ -90,11 +90,6 @@ fn messages_match_kubernetes() {
             "Request entity too large: limit is 3145728",
         ),
         (
-            Status::server_timeout("", "pods", "create", 2),
-            500,
-            "The create operation against pods could not be completed at this time, please try again.",
-        ),
-        (
             Status::internal("boom"),
             500,
             "Internal error occurred: boom",
@@ -191,10 +186,6 @@ fn field_errors_match_kubernetes() {
         (
             Error::too_long_characters(&at, 1),
             "f: Too long: may not be more than 1 character",
-        ),
-        (
-            Error::too_short(&at, 2),
-            "f: Too short: must be at least 2 characters",
         ),
         (
             Error::too_many(&at, Some(9), 8),

@@ -57,7 +57,9 @@ fn differences() {
     let child = FieldSet::of(&["a.x", "b.y", "c"]);
     assert_eq!(parent.difference(&child), parent);
     assert_eq!(child.difference(&parent), child);
-    assert_eq!(child.recursive_difference(&parent), FieldSet::of(&["c"]));
+    let mut rest = child.clone();
+    rest.subtract_recursively(&parent);
+    assert_eq!(rest, FieldSet::of(&["c"]));
     assert_eq!(
         child.intersection(&FieldSet::of(&["c", "a.z"])),
         FieldSet::of(&["c"])
@@ -113,13 +115,15 @@ proptest! {
         let both = left.union(&right);
         prop_assert_eq!(&both, &right.union(&left));
         prop_assert_eq!(left.difference(&right).union(&left.intersection(&right)), left.clone());
+        let mut rest = left.clone();
+        rest.subtract_recursively(&right);
         for path in both.paths() {
             let (l, r) = (left.has(&path), right.has(&path));
             prop_assert!(l || r);
             prop_assert_eq!(left.intersection(&right).has(&path), l && r);
             prop_assert_eq!(left.difference(&right).has(&path), l && !r);
             let above = (1..=path.len()).any(|end| right.has(&path[..end]));
-            prop_assert_eq!(left.recursive_difference(&right).has(&path), l && !above);
+            prop_assert_eq!(rest.has(&path), l && !above);
         }
     }
 

@@ -15,8 +15,9 @@ fn check(schema: &Value, value: &Value) -> Vec<String> {
 
 #[test]
 fn cron_tabs_are_checked_with_kubernetes_messages() {
+    let validator = Validator::of_version(&cron_tab(), "v1").unwrap();
     let object = json!({"spec": {"replicas": "x", "mode": "C", "labels": {"a": 1}}});
-    let errors = validate_value(&cron_tab(), "v1", &object).unwrap();
+    let errors = validator.validate(&object);
     assert_eq!(
         texts(&errors),
         [
@@ -27,7 +28,7 @@ fn cron_tabs_are_checked_with_kubernetes_messages() {
         ]
     );
     let object = json!({"spec": {"replicas": 0, "cronSpec": "no"}});
-    let errors = validate_value(&cron_tab(), "v1", &object).unwrap();
+    let errors = validator.validate(&object);
     assert_eq!(
         texts(&errors),
         [
@@ -36,11 +37,7 @@ fn cron_tabs_are_checked_with_kubernetes_messages() {
         ]
     );
     let object = json!({"spec": {"replicas": 3, "cronSpec": "* * * * */5", "ports": [{"name": "a", "at": "b"}]}});
-    assert!(
-        validate_value(&cron_tab(), "v1", &object)
-            .unwrap()
-            .is_empty()
-    );
+    assert!(validator.validate(&object).is_empty());
 }
 
 #[test]
