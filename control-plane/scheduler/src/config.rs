@@ -62,7 +62,7 @@ pub(crate) enum ConfigError {
         source: std::io::Error,
     },
     #[error("failed to parse the scheduler configuration: {0}")]
-    Form(#[from] serde_norway::Error),
+    Form(#[from] config_file::Error),
     #[error("no kind {kind:?} is registered for version {version:?}")]
     Kind { kind: String, version: String },
     #[error("extenders are not supported")]

@@ -93,11 +93,13 @@ fn a_specific_extension_point_overrides_multi_point() {
 }
 
 #[test]
-fn both_dialects_of_yaml_are_read() {
+fn a_file_is_read_as_kubernetes_reads_it() {
     let elects = "leaderElection: {leaderElect: yes}\n";
     assert_eq!(parse(elects).unwrap().elects, Some(true));
-    let config = parse("profiles: [{schedulerName: on}]").unwrap();
-    assert_eq!(config.profiles[0].name, "on");
+    let saved = "\u{feff}apiVersion: kubescheduler.config.k8s.io/v1\r\nkind: KubeSchedulerConfiguration\r\nprofiles:\r\n";
+    assert_eq!(Loaded::parse(saved).unwrap().config.profiles.len(), 1);
+    let error = parse("profiles:\n- schedulerName: on\nparallelism: 1").unwrap_err();
+    assert!(error.contains("line 4: invalid type: boolean"), "{error}");
 
     let error = parse(&format!("{elects}profile: []")).unwrap_err();
     assert!(error.contains("unknown field `profile`"), "{error}");
