@@ -1,7 +1,7 @@
 //! Type schemas of API kinds: their fields, and how each is encoded, merged and defaulted.
 //!
 //! A [`Schema`] holds types that refer to each other by number. The schema of the built-in kinds ([`builtin`]) is read
-//! from a table that `cargo xtask codegen` generates from Kubernetes' Go modules. Each CRD gets a schema of its own.
+//! from a table that `cargo xtask kinds` generates from Kubernetes' Go modules. Each CRD gets a schema of its own.
 //!
 //! Sources: struct tags of k8s.io/api (JSON name, protobuf number, patch strategy), and Kubernetes' OpenAPI v3
 //! documents (list and map types, defaults, required fields).
