@@ -45,5 +45,5 @@ pub mod regexp;
 pub mod schema;
 pub mod status;
 pub mod sysctls;
-mod unstructured;
+pub mod unstructured;
 pub mod version;

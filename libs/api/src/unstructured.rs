@@ -1,4 +1,5 @@
-//! Accessors for the fields of unstructured objects.
+//! Accessors for the fields of unstructured objects. Each takes the field itself, as in `text(&pod["spec"]["nodeName"])`,
+//! and reads a missing or mistyped one as Go's zero value.
 
 use serde_json::{Map, Value};
 

@@ -71,8 +71,8 @@ use serde_json::Value;
 use self::field::{Field, collect};
 pub use self::host::Host;
 pub use self::metadata::rule;
-use self::tree::text;
 use crate::status::field::{Error, Path};
+use crate::unstructured::text;
 
 /// The kind of the object under validation, and the subresource that is written.
 #[derive(Clone, Copy, Debug)]

@@ -7,6 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Resource, Subresource, Verb, Verbs};
 use crate::schema::{Gvk, builtin};
+use crate::unstructured::{items, text};
 
 /// One resource per served version of an established CRD, named by `status.acceptedNames`. While the CRD is
 /// terminating, its objects can only be read and deleted.
@@ -27,7 +28,7 @@ pub fn custom(definition: &Value) -> Vec<Resource> {
     } else {
         Verb::ALL.into_iter().collect()
     };
-    let versions = spec["versions"].as_array().map_or(&[][..], Vec::as_slice);
+    let versions = items(&spec["versions"]);
     let stored = versions.iter().find(|it| it["storage"] == true);
     // Kubernetes writes the hash only if the stored version is served, too.
     let stored = stored.filter(|it| it["served"] == true);
@@ -97,12 +98,7 @@ fn holds(status: &Value, condition: &str) -> bool {
     })
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
 fn texts(value: &Value) -> Vec<Box<str>> {
-    let items = value.as_array().map_or(&[][..], Vec::as_slice);
-    let texts = items.iter().filter_map(Value::as_str);
+    let texts = items(value).iter().filter_map(Value::as_str);
     texts.map(Into::into).collect()
 }

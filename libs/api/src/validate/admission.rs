@@ -11,9 +11,9 @@ pub(crate) mod webhook;
 use serde_json::Value;
 
 pub use self::expression::{Compiler, Role};
-use super::tree::{is_set, text};
 use super::{Subject, condition, field, metadata};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, text};
 
 const STATIC_SUFFIX: &str = ".static.k8s.io";
 

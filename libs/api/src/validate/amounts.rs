@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::meta::invalid_each;
 use super::name;
-use super::tree::text;
 use crate::quantity::Quantity;
 use crate::status::field::{Error, Path};
+use crate::unstructured::text;
 
 const HUGE: &str = "hugepages-";
 /// The unprefixed quota resources that are object counts.

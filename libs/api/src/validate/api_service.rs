@@ -6,8 +6,8 @@ mod tests;
 use serde_json::Value;
 
 use super::name;
-use super::tree::{int, is_set, is_true, items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, is_true, items, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 

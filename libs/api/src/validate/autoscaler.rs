@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::amounts::{self, amount};
 use super::meta::{invalid_each, not_negative};
 use super::name;
-use super::tree::{int, is_set, items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, text};
 use crate::versions;
 
 const SPEC: Path<'static> = Path::new("spec");

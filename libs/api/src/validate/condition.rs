@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::field::Field;
 use super::name;
-use super::tree::{items, text};
+use crate::unstructured::{items, text};
 
 pub(super) const STATUSES: [&str; 3] = ["False", "True", "Unknown"];
 const REASON_BYTES_MAX: usize = 1024;

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::bound::is_full;
 use super::meta::invalid_each;
 use super::name;
-use super::tree::{map, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{map, text};
 
 /// The maximum total size of a ConfigMap's or Secret's values, in bytes.
 pub(super) const MAX: usize = 1024 * 1024;

@@ -8,9 +8,9 @@ use serde_json::Value;
 use super::job;
 use super::meta::not_negative;
 use super::shown::shown;
-use super::tree::text;
 use crate::cron;
 use crate::status::field::{Error, Path};
+use crate::unstructured::text;
 
 const SPEC: Path<'static> = Path::new("spec");
 /// The maximum length of a name, to which the names of Jobs add 11 characters.

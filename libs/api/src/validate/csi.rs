@@ -9,10 +9,10 @@ use super::meta::{
     has_invalid_label_value, immutable, invalid_each, lenient_selector, not_negative, selector,
 };
 use super::shown::shown;
-use super::tree::{int, is_set, items, map, text};
 use super::volume::driver::csi_name;
 use super::{name, persistent_volume};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, map, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 /// The maximum sizes of an error message and of attachment metadata, in bytes.

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use super::field::{Field, IMMUTABLE, collect};
 use super::shown::shown;
-use super::tree::{is_set, items, text};
 use crate::status::field::{Error, Kind};
+use crate::unstructured::{is_set, items, text};
 
 /// The checks of a field, and the rules of the fields of its value, or of its items if it is a list.
 struct Rule(&'static str, &'static [Check], &'static [Rule]);

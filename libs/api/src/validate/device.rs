@@ -10,9 +10,9 @@ pub(super) mod slice;
 
 use super::field::Field;
 use super::meta::invalid_each;
-use super::tree::text;
 use super::volume::driver::csi_name;
 use super::{Host, condition, name};
+use crate::unstructured::text;
 
 /// The limit of most lists.
 const ITEMS_MAX: usize = 32;

@@ -11,8 +11,8 @@ use serde_json::Value;
 use super::ip;
 use super::meta::{immutable, invalid_each, labels};
 use super::name;
-use super::tree::{int, items, map, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, items, map, text};
 
 const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
 

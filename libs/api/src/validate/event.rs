@@ -3,9 +3,9 @@
 //! Errors use the core group's field names in both groups, but for the reporting controller.
 
 use super::field::{Field, IMMUTABLE};
-use super::tree::{is_set, map, text};
 use super::{meta, name};
 use crate::status::field::Path;
+use crate::unstructured::{is_set, map, text};
 use crate::versions;
 
 const SHORT_BYTES_MAX: usize = 128;

@@ -10,8 +10,8 @@ use super::bound::is_full;
 use super::diff::same;
 use super::meta::{invalid_each, not_negative};
 use super::shown::shown;
-use super::tree::{int, items, map, text};
 use crate::status::field::{Error, Kind, Path};
+use crate::unstructured::{int, items, map, text};
 
 /// Returns the reasons why a string is malformed.
 pub(super) type Format = fn(&str) -> Vec<String>;

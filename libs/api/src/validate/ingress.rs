@@ -12,8 +12,8 @@ use super::ip;
 use super::job::domain_path;
 use super::meta::invalid_each;
 use super::name;
-use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, items, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 const CLASS: &str = "kubernetes.io/ingress.class";

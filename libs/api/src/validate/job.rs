@@ -7,10 +7,10 @@ use super::meta::{immutable, invalid_each, not_negative, selector};
 use super::name;
 use super::pod;
 use super::shown::shown;
-use super::tree::{int, items, text};
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{int, items, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 /// The maximum parallelism of an indexed Job.

@@ -9,9 +9,9 @@ use serde_json::Value;
 
 use super::meta::{invalid_each, not_negative};
 use super::name;
-use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{int, items, text};
 
 const RULES: usize = 20;
 const ACTIONS: [&str; 4] = ["Count", "FailIndex", "FailJob", "Ignore"];

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::condition;
 use super::field::{Field, IMMUTABLE};
 use super::job_policy::{count_indexes, interval};
-use super::tree::{int, is_set, is_true, items, text};
+use crate::unstructured::{int, is_set, is_true, items, text};
 
 /// The conditions of a Job that are true.
 #[derive(Clone, Copy)]

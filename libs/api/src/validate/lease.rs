@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::meta::invalid_each;
 use super::name;
-use super::tree::{int, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 

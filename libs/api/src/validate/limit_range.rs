@@ -5,9 +5,9 @@ use serde_json::Value;
 use super::amounts::{self, amount};
 use super::meta::invalid_each;
 use super::name;
-use super::tree::{is_set, items, map, text};
 use crate::quantity::{Format, Quantity};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, map, text};
 
 pub(super) fn check(object: &Value) -> Vec<Error> {
     let mut errors = Vec::new();

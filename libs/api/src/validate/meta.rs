@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::bound::is_full;
 use super::name::{self, Rule};
 use super::shown::shown;
-use super::tree::{int, items, map, text};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{int, items, map, text};
 
 /// The maximum total size of an object's annotations, in bytes.
 pub(super) const ANNOTATIONS: usize = 256 * 1024;

@@ -5,9 +5,9 @@ use serde_json::Value;
 use super::certificate::bundle;
 use super::field::collect;
 use super::name::{self, Rule};
-use super::tree::text;
 use super::{Subject, ip, meta};
 use crate::status::field::{Error, Path};
+use crate::unstructured::text;
 
 const PATH: Path<'static> = Path::new("metadata");
 

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::field::{Field, Format};
-use super::tree::{is_set, items, text};
 use super::{condition, name};
+use crate::unstructured::{is_set, items, text};
 
 pub(super) fn check(migration: &Field<'_>) {
     let resource = migration.get("spec.resource.resource");

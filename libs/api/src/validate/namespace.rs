@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::meta::{invalid_each, standard_finalizer};
 use super::name;
-use super::tree::{items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 
 const FINALIZERS: Path<'static> = Path::new("spec.finalizers");
 

@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::ip;
 use super::meta::{invalid_each, selector};
 use super::name;
-use super::tree::{int, items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, items, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 const TYPES: [&str; 2] = ["Ingress", "Egress"];

@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use super::field::Field;
 use super::shown::shown;
-use super::tree::{items, map, text};
 use super::{amounts, ip, name};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{items, map, text};
 
 const FEATURE_BYTES_MAX: usize = 253;
 

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::meta::{invalid_each, not_negative};
 use super::name;
-use super::tree::text;
 use crate::status::field::{Error, Path};
+use crate::unstructured::text;
 
 /// A number that is not negative, or a percentage.
 pub(super) fn count_or_percent(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {

@@ -5,11 +5,11 @@ use serde_json::Value;
 use super::amounts::positive;
 use super::meta::immutable;
 use super::shown::shown;
-use super::tree::{is_set, items, map, text};
 use super::volume::{Source, block, disk, driver, path as paths, share};
 use super::{diff, pod, pvc};
 use crate::status::field::{Error, Path};
 use crate::status::text::json;
+use crate::unstructured::{is_set, items, map, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 const INLINE: &str = "may not be specified in the context of inline volumes";

@@ -42,8 +42,8 @@ use std::collections::{BTreeSet, HashMap};
 use serde_json::Value;
 
 use super::meta::not_negative;
-use super::tree::{is_set, is_true, items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, is_true, items, text};
 
 pub(super) use change::{ephemeral as update_ephemeral, update};
 pub(super) use node_term::{has_invalid_label_value, selector as node_selector};

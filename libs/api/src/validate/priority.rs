@@ -6,8 +6,8 @@ mod tests;
 use serde_json::Value;
 
 use super::meta::immutable;
-use super::tree::{int, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, text};
 
 /// The prefix reserved for system classes.
 const PREFIX: &str = "system-";

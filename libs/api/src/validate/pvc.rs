@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::amounts::{amount, positive, resource_quantity};
 use super::meta::{annotations, immutable, invalid_each, labels, lenient_selector, selector};
-use super::tree::{is_set, items, map, text};
 use super::{amounts, diff, name};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, map, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 /// The access modes.

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::amounts::{self, resource, resource_quantity};
 use super::shown::shown;
-use super::tree::{is_set, items, map, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, map, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 /// Scopes that exclude each other.

@@ -8,9 +8,9 @@ use serde_json::Value;
 use super::field::collect;
 use super::meta::{invalid_each, selector};
 use super::name;
-use super::tree::{items, text};
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 

@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use super::meta::not_negative;
-use super::tree::{is_set, map};
 use super::{pod, template};
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, map};
 
 const SPEC: Path<'static> = Path::new("spec");
 

@@ -8,9 +8,9 @@ use serde_json::Value;
 use super::field::collect;
 use super::meta::labels;
 use super::shown::shown;
-use super::tree::text;
 use super::{name, pod};
 use crate::status::field::Error;
+use crate::unstructured::text;
 
 /// Validates a RuntimeClass. That its handler is immutable is a declarative rule.
 pub(super) fn check(object: &Value) -> Vec<Error> {

@@ -9,8 +9,8 @@ use super::config_map::{MAX, decoded, immutable_fields};
 use super::embedded::{Root, decode};
 use super::meta::{immutable, invalid_each};
 use super::name;
-use super::tree::{map, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{map, text};
 
 const ACCOUNT: &str = "kubernetes.io/service-account.name";
 

@@ -9,8 +9,8 @@ use self::cluster_ips::is_headless;
 use super::field::Field;
 use super::meta::labels;
 use super::shown::shown;
-use super::tree::{int, is_set, items, text};
 use super::{ip, name};
+use crate::unstructured::{int, is_set, items, text};
 
 pub(super) const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
 pub(super) const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";

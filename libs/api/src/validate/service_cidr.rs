@@ -3,8 +3,8 @@
 use gocompat::net::parse_cidr_sloppy;
 
 use super::field::{Field, IMMUTABLE};
-use super::tree::{items, text};
 use super::{ip, name};
+use crate::unstructured::{items, text};
 
 pub(super) fn create(object: &Field<'_>) {
     let cidrs = object.get("spec.cidrs");

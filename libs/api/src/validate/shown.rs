@@ -13,8 +13,8 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-use super::tree::map;
 use crate::status::text::json;
+use crate::unstructured::map;
 
 static TYPES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     let lines = include_str!("shown.txt").lines();

@@ -5,9 +5,9 @@ use serde_json::Value;
 use super::bound::is_full;
 use super::meta::{ANNOTATIONS, invalid_each};
 use super::name;
-use super::tree::{map, text};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{map, text};
 
 /// Whether a signer is Kubernetes' own.
 pub(super) fn is_kubernetes_signer(signer: &str) -> bool {

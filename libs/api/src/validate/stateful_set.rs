@@ -5,10 +5,10 @@ use serde_json::{Map, Value, json};
 use super::meta::{invalid_each, labels, not_negative, selector as check_selector};
 use super::numbers::{at_most_100_percent, count_or_percent, is_zero};
 use super::shown::shown;
-use super::tree::{is_set, items, map, text};
 use super::{name, pod, pvc, template};
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, map, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 

@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::meta::invalid_each;
 use super::name;
-use super::tree::{items, map, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, map, text};
 
 /// How many parameters a class has at most.
 const PARAMETERS: usize = 512;

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::pod;
-use super::tree::text;
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
+use crate::unstructured::text;
 
 /// Checks that the selector matches the template's labels.
 pub(super) fn selected(

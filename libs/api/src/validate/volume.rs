@@ -11,8 +11,8 @@ use serde_json::Value;
 
 use super::meta::invalid_each;
 use super::name;
-use super::tree::{is_set, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, text};
 
 /// A field of a volume that holds its source.
 pub(super) struct Source {
@@ -68,7 +68,7 @@ fn secret(source: &Value, fields: &[&str], path: &Path<'_>, errors: &mut Vec<Err
 
 /// A number that is none of many, reported without naming it.
 fn partition(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let number = super::tree::int(&source["partition"]);
+    let number = crate::unstructured::int(&source["partition"]);
     if !(0..=255).contains(&number) {
         let at = path.child("partition");
         errors.push(Error::invalid(&at, number, name::range(1, 255)));

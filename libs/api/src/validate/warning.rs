@@ -6,10 +6,10 @@ use serde_json::Value;
 
 pub(super) use self::network::ip;
 use super::certificate::key_pair;
-use super::tree::{int, is_set, items, map, text};
 use super::{Subject, amounts, excerpts, name, pod};
 use crate::status::field::Path;
 use crate::status::text::quote;
+use crate::unstructured::{int, is_set, items, map, text};
 
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";

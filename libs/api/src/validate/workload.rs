@@ -8,9 +8,9 @@ use super::meta::{
 use super::numbers::{at_most_100_percent, count_or_percent, is_zero};
 use super::shown::shown;
 use super::template;
-use super::tree::{int, is_set, items, map, text};
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, map, text};
 
 const SPEC: Path<'static> = Path::new("spec");
 

@@ -1,7 +1,7 @@
 //! Validation of the status of Deployments, ReplicaSets, StatefulSets, DaemonSets and ReplicationControllers.
 
 use super::field::Field;
-use super::tree::int;
+use crate::unstructured::int;
 
 /// The counters of a kind's status, in the order of their errors.
 struct Counters {

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::{required_one_of, rule};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, text};
 use crate::validate::meta::{invalid_each, selector};
 use crate::validate::name;
-use crate::validate::tree::{is_set, items, text};
 
 const ACTIONS: [&str; 3] = ["Audit", "Deny", "Warn"];
 

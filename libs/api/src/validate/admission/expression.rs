@@ -5,9 +5,9 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{items, text};
 
 const MAX_CONDITIONS: usize = 64;
 

@@ -8,9 +8,9 @@ use super::expression::{self, Compiler, Role};
 use super::{one_of, required_one_of, rule};
 use crate::status::field::{Error, Path};
 use crate::status::text::json;
+use crate::unstructured::{is_set, items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{is_set, items, text};
 
 const MAX_AUDIT_ANNOTATIONS: usize = 20;
 const MAX_VALUE_EXPRESSION: usize = 5 * 1024;

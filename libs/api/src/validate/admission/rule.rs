@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::one_of;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 use crate::validate::meta::{invalid_each, selector};
 use crate::validate::name;
-use crate::validate::tree::{items, text};
 
 const ALL: &str = "*";
 const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];

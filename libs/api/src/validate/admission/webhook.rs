@@ -6,9 +6,9 @@ use super::expression::{self, Compiler};
 use super::{one_of, rule};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{int, is_set, items, text};
 use crate::validate::meta::{invalid_each, lenient_selector, selector};
 use crate::validate::name;
-use crate::validate::tree::{int, is_set, items, text};
 
 /// The supported versions of `AdmissionReview` and `ConversionReview`.
 const VERSIONS: [&str; 2] = ["v1", "v1beta1"];

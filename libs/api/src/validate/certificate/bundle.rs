@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::x509;
 use crate::pem;
+use crate::unstructured::{is_set, text};
 use crate::validate::field::Field;
 use crate::validate::meta::invalid_each;
 use crate::validate::signer;
-use crate::validate::tree::{is_set, text};
 
 const BUNDLE_BYTES_MAX: usize = 1024 * 1024;
 const OMITTED: &str = "<value omitted>";

@@ -6,9 +6,9 @@ use x509_parser::prelude::X509Certificate;
 
 use super::x509;
 use crate::pem;
+use crate::unstructured::int;
 use crate::validate::Host;
 use crate::validate::field::Field;
-use crate::validate::tree::int;
 
 const CHAIN_BYTES_MAX: usize = 100 * 1024;
 const MINUTE: i64 = 60;

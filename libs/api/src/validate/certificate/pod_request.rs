@@ -6,8 +6,8 @@ use super::issued;
 use super::x509::{self, Key};
 use crate::pem;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{map, text};
 use crate::validate::field::Field;
-use crate::validate::tree::{map, text};
 use crate::validate::{Host, condition, meta, name, signer};
 
 const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];

@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::x509;
 use crate::pem;
 use crate::status::text::quote;
+use crate::unstructured::{is_set, items, text};
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, items, text};
 use crate::validate::{condition, diff, signer};
 
 const LEGACY_SIGNER: &str = "kubernetes.io/legacy-unknown";

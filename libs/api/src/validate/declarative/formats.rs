@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
+use crate::unstructured::is_set;
 use crate::validate::condition;
 use crate::validate::field::Field;
 use crate::validate::name;
-use crate::validate::tree::is_set;
 
 const LOWERCASE: &str = "a lowercase RFC 1123 subdomain must consist of lower case";
 

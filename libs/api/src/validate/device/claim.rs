@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use super::{ITEMS_MAX, each_within};
+use crate::unstructured::{is_set, items, text};
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, items, text};
 use crate::validate::{Host, meta, name};
 
 const SUBREQUESTS_MAX: usize = 8;

@@ -8,8 +8,8 @@ use super::claim::RequestNames;
 use super::{ITEMS_MAX, each_within};
 use crate::status::field::Error;
 use crate::status::text::json;
+use crate::unstructured::{is_set, items, text};
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, items, text};
 use crate::validate::{condition, ip, name, pod};
 
 const CONSUMERS_MAX: usize = 256;

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::{ITEMS_MAX, capacity};
 use crate::status::field::Error;
+use crate::unstructured::{is_set, is_true, items, map, text};
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, is_true, items, map, text};
 use crate::validate::{name, pod};
 
 const DEVICES_MAX: usize = 128;

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
+use crate::unstructured::{is_set, text};
 use crate::validate::field::Field;
 use crate::validate::name;
-use crate::validate::tree::{is_set, text};
 
 const QUEUES_MAX: i64 = 10_000_000;
 /// The bits of a flow's hash from which shuffle sharding deals a hand of queues.

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use crate::status::field::Error;
+use crate::unstructured::{is_true, text};
 use crate::validate::field::Field;
 use crate::validate::name;
 use crate::validate::shown::shown;
-use crate::validate::tree::{is_true, text};
 
 const PRECEDENCE_MAX: i64 = 10_000;
 const VERBS: [&str; 9] = [

@@ -1,8 +1,8 @@
 //! Validation of the legacy Node annotations that hold JSON.
 
+use crate::unstructured::{is_set, is_true};
 use crate::validate::embedded::{Root, decode};
 use crate::validate::field::Field;
-use crate::validate::tree::{is_set, is_true};
 
 const TAINTS: &str = "scheduler.alpha.kubernetes.io/taints";
 const AVOID_PODS: &str = "scheduler.alpha.kubernetes.io/preferAvoidPods";

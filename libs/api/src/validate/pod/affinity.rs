@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::{Pod, node_term};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, text};
 use crate::validate::meta::{invalid_each, lenient_selector, selector};
 use crate::validate::name;
-use crate::validate::tree::{int, is_set, items, text};
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
@@ -126,7 +126,7 @@ pub(super) fn keys(
         }
     }
     // The pod's label values have already been appended to the expressions.
-    let labels = crate::validate::tree::map(&selector["matchLabels"]);
+    let labels = crate::unstructured::map(&selector["matchLabels"]);
     let mut known: HashSet<&str> = labels.map(|(key, _)| &**key).collect();
     let last: HashMap<&str, usize> = items(with).iter().map(text).zip(0..).collect();
     for key in items(&selector["matchExpressions"])

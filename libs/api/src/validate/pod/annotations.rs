@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{containers, toleration};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
-use crate::validate::tree::{is_set, map, text};
+use crate::unstructured::{is_set, map, text};
 use crate::validate::volume::path::descending;
 
 /// Marks the mirror pod of a static pod.

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::status::field::{Error, Path};
-use crate::validate::tree::{is_set, text};
+use crate::unstructured::{is_set, text};
 
 /// `PATH_MAX` without the terminating NUL.
 const PATH_BYTES_MAX: usize = 4095;

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::containers;
 use crate::status::field::Path;
-use crate::validate::tree::items;
+use crate::unstructured::items;
 
 /// Whether any container of the old spec matches.
 pub(super) fn any_container(old: &Value, mut was: impl FnMut(&Value) -> bool) -> bool {

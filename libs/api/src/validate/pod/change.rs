@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use super::{SPEC, annotations, toleration, validate_pod};
 use crate::status::field::{Error, Path};
 use crate::status::text::json as as_json;
+use crate::unstructured::{int, is_set, items, map, text};
 use crate::validate::shown::shown;
-use crate::validate::tree::{int, is_set, items, map, text};
 use crate::validate::{diff, name};
 
 const LISTS: [&str; 2] = ["containers", "initContainers"];

@@ -7,10 +7,10 @@ use serde_json::Value;
 use super::spec::one_of;
 use super::{Pod, env, handler, mount, ports, probe, resources, restart, security};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, text};
 use crate::validate::bound::is_full;
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{is_set, items, text};
 
 pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let containers = items(&pod.spec["containers"]);

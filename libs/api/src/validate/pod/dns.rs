@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, is_true, items, text};
 use crate::validate::meta::invalid_each;
-use crate::validate::tree::{is_set, is_true, items, text};
 use crate::validate::{ip, name};
 
 /// The limits of libc's resolver: name servers, search domains, and the total length of the latter.

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::volume::mode;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, text};
 use crate::validate::meta::invalid_each;
-use crate::validate::tree::{is_set, text};
 use crate::validate::volume::path::local;
 use crate::validate::{amounts, name};
 

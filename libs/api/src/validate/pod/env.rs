@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::{downward, files};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{is_set, items, text};
 
 pub(super) fn check(container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let at = path.child("env");

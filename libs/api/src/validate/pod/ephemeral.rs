@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::{Pod, container, probe};
 use crate::status::field::{Error, Path};
-use crate::validate::tree::{is_set, items, map, text};
+use crate::unstructured::{is_set, items, map, text};
 
 pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let others = ["containers", "initContainers"].map(|list| items(&pod.spec[list]));

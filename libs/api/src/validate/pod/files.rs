@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::volume::mode;
 use super::{SPEC, before, downward};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, text};
 use crate::validate::meta::{invalid_each, selector};
 use crate::validate::shown::shown;
-use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::path::{local, no_backsteps};
 use crate::validate::{name, signer};
 
@@ -125,7 +125,7 @@ impl<'a> Projected<'a> {
             &path.child("podCertificate"),
             errors,
         );
-        let count = crate::validate::tree::map(source)
+        let count = crate::unstructured::map(source)
             .filter(|(_, it)| is_set(it))
             .count();
         if count > 1 {

@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::ports::in_range;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{int, is_set, items, text};
 
 /// Validates a handler, which must have exactly one action.
 pub(super) fn check(handler: &Value, grace: Option<i64>, path: &Path<'_>, errors: &mut Vec<Error>) {

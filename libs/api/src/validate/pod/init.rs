@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::{Pod, before, container, ports, probe, restart};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, text};
 use crate::validate::bound::is_full;
-use crate::validate::tree::{is_set, items, text};
 
 /// Whether an init container has `restartPolicy: Always`.
 pub(super) fn is_sidecar(container: &Value) -> bool {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Pod, is_privileged};
 use crate::status::field::{Error, Path};
-use crate::validate::tree::{is_set, is_true, items, text};
+use crate::unstructured::{is_set, is_true, items, text};
 use crate::validate::volume::path::{descending, no_backsteps};
 
 pub(super) fn all(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{items, text};
 
 /// Validates a node selector, which needs a term. `any_value` tolerates invalid label values.
 pub(in crate::validate) fn selector(

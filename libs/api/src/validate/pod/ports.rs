@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::Pod;
 use super::spec::one_of;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_true, items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{int, is_true, items, text};
 
 pub(super) fn check(ports: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut names = HashSet::new();

@@ -8,8 +8,8 @@ use super::{apparmor, containers, gates};
 use crate::pod_resources::{self, Field, JsonPod, Options, is_pod_level_resource};
 use crate::quantity::Quantity;
 use crate::status::field::Path;
+use crate::unstructured::{is_set, items, text};
 use crate::validate::amounts;
-use crate::validate::tree::{is_set, items, text};
 
 /// The obsolete annotations for init containers.
 const OLD: [&str; 4] = [

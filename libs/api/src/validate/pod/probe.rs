@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::handler;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set};
 use crate::validate::meta::not_negative;
-use crate::validate::tree::{int, is_set};
 
 pub(super) const ALL: [&str; 3] = ["livenessProbe", "readinessProbe", "startupProbe"];
 

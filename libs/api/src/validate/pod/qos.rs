@@ -6,8 +6,8 @@ mod tests;
 use serde_json::Value;
 
 use crate::pod_resources::{JsonPod, has_pod_level};
+use crate::unstructured::items;
 use crate::validate::amounts;
-use crate::validate::tree::items;
 
 /// The QoS class: `Guaranteed` if all containers have equal requests and limits for CPU and memory, `BestEffort` if
 /// none has any, and otherwise `Burstable`.

@@ -5,8 +5,8 @@ use serde_json::{Map, Value};
 use super::qos::qos_class;
 use super::{SPEC, annotations, init, validate_pod};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, map, text};
 use crate::validate::diff;
-use crate::validate::tree::{is_set, items, map, text};
 
 const LISTS: [&str; 2] = ["containers", "initContainers"];
 const ONLY: &str = "only cpu and memory resources are mutable";

@@ -7,10 +7,10 @@ use serde_json::Value;
 use super::{Pod, annotations, before};
 use crate::pod_resources::{self, Field, JsonPod, Options};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, map, text};
 use crate::validate::bound::is_full;
 use crate::validate::meta::invalid_each;
 use crate::validate::shown::shown;
-use crate::validate::tree::{is_set, items, map, text};
 use crate::validate::{amounts, name};
 
 /// Validates a resource name.

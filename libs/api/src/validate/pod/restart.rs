@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::status::field::{Error, Path};
-use crate::validate::tree::{is_set, items, text};
+use crate::unstructured::{is_set, items, text};
 
 /// The maximum number of restart rules, and of exit codes per rule.
 const RULE_LIMITS: (usize, usize) = (20, 255);

@@ -8,9 +8,9 @@ use serde_json::Value;
 
 use super::{Pod, apparmor, before, is_privileged, windows};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, is_true, items, text};
 use crate::validate::name;
 use crate::validate::shown::shown;
-use crate::validate::tree::{int, is_set, is_true, items, text};
 use crate::validate::volume::path::descending;
 
 const SYSCTL: &str = "^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$";

@@ -9,9 +9,9 @@ use super::{
     spread, toleration, volume, windows,
 };
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, is_true, items, text};
 use crate::validate::meta::{invalid_each, labels};
 use crate::validate::name;
-use crate::validate::tree::{int, is_set, is_true, items, text};
 
 pub(super) fn check(
     spec: &Value,

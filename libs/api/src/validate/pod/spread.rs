@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::{Pod, affinity, before};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, map, text};
 use crate::validate::meta::{invalid_each, selector};
 use crate::validate::name;
-use crate::validate::tree::{int, is_set, items, map, text};
 
 const ACTIONS: [&str; 2] = ["DoNotSchedule", "ScheduleAnyway"];
 

@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::annotations;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::shown::shown;
-use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::{ip, name};
 
 const STATUS: Path<'static> = Path::new("status");

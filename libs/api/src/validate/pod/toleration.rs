@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::before;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, items, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{is_set, items, text};
 
 /// The effects that taints have.
 const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];

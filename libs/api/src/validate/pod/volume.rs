@@ -8,8 +8,8 @@ use super::spec::one_of;
 use super::{Pod, before, containers, files};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{int, is_set, items, text};
 use crate::validate::meta::invalid_each;
-use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::{ONE, Source, block, disk, driver, path as paths, share};
 use crate::validate::{amounts, name, pvc};
 

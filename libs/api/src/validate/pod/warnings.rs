@@ -8,8 +8,8 @@ use super::annotations::APPARMOR_OF;
 use super::{containers, prepare};
 use crate::status::field::Path;
 use crate::status::text::quote;
+use crate::unstructured::{int, is_set, items, map, text};
 use crate::validate::name;
-use crate::validate::tree::{int, is_set, items, map, text};
 use crate::validate::warning::{claim_spec, fraction, ip, label, term};
 
 const SECCOMP: &str = "non-functional in v1.27+; use the \"seccompProfile\" field instead";

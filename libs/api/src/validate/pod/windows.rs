@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::{Pod, containers};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, is_true};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
-use crate::validate::tree::{is_set, is_true};
 
 /// Names of domains, by NetBIOS and by DNS.
 static DOMAINS: LazyLock<[Regex; 2]> = LazyLock::new(|| {

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
+use crate::unstructured::{items, text};
 use crate::validate::field::Field;
 use crate::validate::ip;
-use crate::validate::tree::{items, text};
 
 const FIXED: &str = "may not change once set";
 

@@ -6,8 +6,8 @@ use gocompat::net::parse_ip_sloppy;
 use serde_json::Value;
 
 use crate::status::field::Path;
+use crate::unstructured::{items, text};
 use crate::validate::field::{Field, IMMUTABLE};
-use crate::validate::tree::{items, text};
 use crate::validate::{ip, name};
 
 const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";

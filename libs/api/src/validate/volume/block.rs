@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 use regex::Regex;
 use serde_json::Value;
 
-use super::super::tree::{int, is_set, is_true, items, text};
 use super::{required, secret};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{int, is_set, is_true, items, text};
 use crate::validate::name;
 
 /// The patterns of iSCSI initiator and target names, by prefix.

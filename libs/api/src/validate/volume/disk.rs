@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::tree::{is_set, text};
 use super::{partition, required, secret};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, text};
 
 pub(in crate::validate) fn gce(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     required(source, &["pdName"], path, errors);

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::tree::{is_set, map, text};
 use super::{label, required, secret};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, map, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::name;
 

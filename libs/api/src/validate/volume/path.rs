@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::super::tree::{is_set, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{is_set, text};
 
 /// Validates that a path has no `..` element.
 pub(in crate::validate) fn no_backsteps(target: &str, path: &Path<'_>, errors: &mut Vec<Error>) {

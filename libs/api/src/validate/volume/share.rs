@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::tree::{items, text};
 use super::{label, required};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 
 pub(in crate::validate) fn nfs(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     required(source, &["server", "path"], path, errors);

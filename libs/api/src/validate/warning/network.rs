@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use crate::status::field::Path;
 use crate::status::text::quote;
+use crate::unstructured::{is_set, items, text};
 use crate::validate::service::cluster_ips::is_headless;
 use crate::validate::service::{TOPOLOGY_HINTS, TOPOLOGY_MODE};
-use crate::validate::tree::{is_set, items, text};
 
 const INGRESS_CLASS: &str = "kubernetes.io/ingress.class";
 
