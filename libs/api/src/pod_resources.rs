@@ -9,11 +9,14 @@
 //! Source of the rules: k8s.io/component-helpers, `resource`.
 
 mod json;
+mod qos;
 #[cfg(test)]
 mod tests;
 
 pub use json::JsonPod;
+pub use qos::QosClass;
 
+use crate::quantity::Quantity;
 use crate::resource_list::{ResourceList, add, max};
 
 /// One half of a `resources` field.
@@ -63,6 +66,10 @@ pub trait PodView {
 
     /// Parses a resource list.
     fn parse(list: &Self::List) -> ResourceList;
+    /// Parses one quantity of a resource list.
+    fn quantity(list: &Self::List, name: &str) -> Option<Quantity> {
+        Self::parse(list).remove(name)
+    }
     /// `spec.containers`.
     fn containers(&self, field: Field) -> impl Iterator<Item = ContainerSpec<'_, Self::List>>;
     /// `spec.initContainers`, in order.

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{ContainerSpec, Field, PodView, StatusResources};
+use crate::quantity::Quantity;
 use crate::resource_list::{self, ResourceList};
 use crate::unstructured::{items, text};
 
@@ -59,6 +60,10 @@ impl PodView for JsonPod<'_> {
 
     fn parse(list: &Value) -> ResourceList {
         resource_list::from_json(list)
+    }
+
+    fn quantity(list: &Value, name: &str) -> Option<Quantity> {
+        resource_list::quantity(&list[name])
     }
 
     fn containers(&self, field: Field) -> impl Iterator<Item = ContainerSpec<'_, Value>> {

@@ -24,7 +24,6 @@ mod node_term;
 mod ports;
 pub mod prepare;
 mod probe;
-mod qos;
 mod resize;
 mod resources;
 mod restart;
@@ -42,17 +41,23 @@ use std::collections::{BTreeSet, HashMap};
 use serde_json::Value;
 
 use super::meta::not_negative;
+use crate::pod_resources::{JsonPod, QosClass};
 use crate::status::field::{Error, Path};
 use crate::unstructured::{is_set, is_true, items, text};
 
 pub(super) use change::{ephemeral as update_ephemeral, update};
 pub(super) use node_term::{has_invalid_label_value, selector as node_selector};
-pub use qos::qos_class;
 pub(super) use resize::update as resize;
 pub(super) use status::update as update_status;
 pub(super) use toleration::all as tolerations;
 
 const SPEC: Path<'static> = Path::new("spec");
+
+/// The name of a pod spec's QoS class.
+#[must_use]
+pub fn qos_class(spec: &Value) -> &'static str {
+    QosClass::of(&JsonPod::from_spec(spec)).name()
+}
 
 /// Validates the labels and annotations that a Binding adds to its pod.
 #[must_use]

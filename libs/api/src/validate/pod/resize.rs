@@ -2,8 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::qos::qos_class;
-use super::{SPEC, annotations, init, validate_pod};
+use super::{SPEC, annotations, init, qos_class, validate_pod};
 use crate::status::field::{Error, Path};
 use crate::unstructured::{is_set, items, map, text};
 use crate::validate::diff;

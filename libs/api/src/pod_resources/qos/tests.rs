@@ -1,9 +1,10 @@
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::*;
+use super::QosClass;
+use crate::pod_resources::JsonPod;
 
 fn class(containers: Value) -> &'static str {
-    qos_class(&json!({"containers": containers}))
+    QosClass::of(&JsonPod::from_spec(&json!({"containers": containers}))).name()
 }
 
 #[test]
