@@ -68,15 +68,11 @@ pub(crate) async fn udp(socket: UdpSocket, handler: Arc<Handler>, closed: Cancel
 }
 
 pub(crate) async fn tcp(listener: TcpListener, handler: Arc<Handler>, closed: CancellationToken) {
-    let (mut connections, failures) = (JoinSet::new(), FailureLog::default());
-    while let Some(accepted) = closed.run_until_cancelled(listener.accept()).await {
-        let (stream, client) = match accepted {
-            Ok(accepted) => accepted,
-            Err(error) => {
-                failures.warn("receive a DNS query over", "TCP", error);
-                sleep(BACKOFF).await;
-                continue;
-            }
+    let mut connections = JoinSet::new();
+    loop {
+        let accepting = osutil::open_files::accept("DNS", || listener.accept());
+        let Some((stream, client)) = closed.run_until_cancelled(accepting).await else {
+            break;
         };
         let handler = handler.clone();
         while connections.try_join_next().is_some() {}

@@ -32,10 +32,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use parking_lot::RwLock;
-use reconcile::FailureLog;
 use rustix::process::{Resource, getrlimit};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -53,8 +51,6 @@ const MAX_CONNECTIONS: u64 = 10_000;
 const MAX_WORKERS: usize = 16;
 /// The most passwords that are hashed at a time.
 const HASHING_THREADS: usize = 2;
-/// The delay after a failed accept, which is usually a lack of file descriptors.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The most bytes of a message's header, and of a connection's buffer in each direction.
 const BUFFER_SIZE: u32 = 64 << 10;
 /// The most fields of an HTTP/1 message's header.
@@ -168,19 +164,16 @@ impl Proxy {
         self.listeners.insert(key, closed.clone().drop_guard());
         let (workers, connections) = (self.workers.clone(), self.connections.clone());
         let accepting = async move {
-            let failures = FailureLog::default();
+            let name = format!("gateway port {port}");
             for worker in workers.iter().cycle() {
+                let accepting = osutil::open_files::accept(&name, || listener.accept());
                 // Only here, so that every accepted connection is served.
-                let Some(accepted) = closed.run_until_cancelled(listener.accept()).await else {
+                let Some((stream, client)) = closed.run_until_cancelled(accepting).await else {
                     return;
                 };
-                let (stream, client) = match accepted.and_then(|it| Ok((it.0.into_std()?, it.1))) {
-                    Ok(accepted) => accepted,
-                    Err(error) => {
-                        failures.warn("accept a connection on port", port, error);
-                        tokio::time::sleep(ACCEPT_BACKOFF).await;
-                        continue;
-                    }
+                // It moves to the worker's runtime.
+                let Ok(stream) = stream.into_std() else {
+                    continue;
                 };
                 let Ok(permit) = connections.clone().acquire_owned().await else {
                     return;

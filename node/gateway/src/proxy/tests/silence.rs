@@ -1,5 +1,7 @@
 //! Endpoints on a machine that has lost its power, and so sends neither acknowledgements nor resets.
 
+use std::time::Duration;
+
 use parking_lot::Mutex;
 use socket2::{SockFilter, SockRef, Socket};
 
