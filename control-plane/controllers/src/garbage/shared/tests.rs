@@ -12,6 +12,7 @@ use crate::intern::Interner;
 use crate::mock;
 use crate::packed::Packed;
 use crate::pod_summary::PodSummary;
+use crate::shared_informers::SharedInformers;
 use crate::workload::Workload;
 
 fn check<K: Object>() {
