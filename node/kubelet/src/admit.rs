@@ -11,10 +11,10 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 use reconcile::taints::is_tolerated;
 
+use crate::base::sysctls::Allowlist;
 use crate::pod::{PodExt, is_claimed, is_critical, is_static};
 use crate::resources::{self, Class, List};
 use crate::rules::evicted;
-use crate::rules::sysctls::Allowlist;
 use crate::worker_state::Failure;
 
 /// Decides whether to admit a pod, given the node's other pods.

@@ -12,8 +12,8 @@ use std::path::Path;
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri::DnsConfig;
 
+use crate::base::config::Config;
 use crate::pod::PodExt;
-use crate::settings::Settings;
 
 /// The maximum number of name servers, which is the C library's limit.
 const MAX_NAMESERVERS: usize = 3;
@@ -28,20 +28,20 @@ const UPSTREAM_FILES: [&str; 2] = [
 ];
 
 /// The node's resolver as a pod can use it. It is read each time, because it changes with a laptop's network.
-pub(crate) fn host(settings: &Settings, pod: &Pod) -> DnsConfig {
+pub(crate) fn host(config: &Config, pod: &Pod) -> DnsConfig {
     let load = |path: &Path| read(&std::fs::read_to_string(path).unwrap_or_default());
-    let mut own = load(&settings.resolv_conf);
+    let mut own = load(&config.resolv_conf);
     if !pod.is_host_network() {
         // A link-local address names an interface that the pod lacks.
         own.servers.retain(|it| !it.contains('%'));
     }
-    if pod.is_host_network() || settings.resolv_conf != Path::new(HOST_FILE) {
+    if pod.is_host_network() || config.resolv_conf != Path::new(HOST_FILE) {
         return own;
     }
     let upstream = UPSTREAM_FILES
         .iter()
         .map(|path| load(Path::new(path)).servers);
-    reachable(own, upstream.chain([settings.cluster_dns.clone()]))
+    reachable(own, upstream.chain([config.cluster_dns.clone()]))
 }
 
 /// Parses the node's `resolv.conf`.
@@ -76,12 +76,12 @@ pub fn config(pod: &Pod, servers: &[String], domain: &str, host: &DnsConfig) -> 
 }
 
 /// An Event message for each list that [`config`] shortens.
-pub(crate) fn exceeded_limits(settings: &Settings, pod: &Pod) -> Vec<String> {
+pub(crate) fn exceeded_limits(config: &Config, pod: &Pod) -> Vec<String> {
     let wanted = unlimited(
         pod,
-        &settings.cluster_dns,
-        &settings.cluster_domain,
-        &host(settings, pod),
+        &config.cluster_dns,
+        &config.cluster_domain,
+        &host(config, pod),
     );
     let (applied, mut messages) = (limited(wanted.clone()), Vec::new());
     if applied.servers != wanted.servers {

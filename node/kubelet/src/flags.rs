@@ -10,6 +10,7 @@ mod tests;
 mod tuning;
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,8 +19,7 @@ use clap::Parser;
 pub use file::File;
 use k8s_openapi::api::core::v1::Taint;
 
-use crate::settings::Settings;
-use crate::thresholds::Thresholds;
+use crate::base::config::Config;
 
 /// The default container runtime endpoint.
 const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
@@ -28,35 +28,6 @@ const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 #[derive(Clone, Debug, Parser)]
 // kubeadm parses the output of `--version`.
 #[command(name = "kubelet", display_name = "Kubernetes", version = api::release::VERSION)]
-pub(crate) struct Options {
-    #[command(flatten)]
-    pub(crate) flags: Flags,
-    #[command(flatten)]
-    pub(crate) logging: telemetry::log::Logging,
-    /// Kubeconfig with which to request a client certificate if --kubeconfig is missing or expired; --kubeconfig is then written
-    #[arg(long, value_name = "FILE")]
-    pub(crate) bootstrap_kubeconfig: Option<PathBuf>,
-    /// Renew the client certificate before it expires (default: false)
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub(crate) rotate_certificates: Option<bool>,
-    /// Directory for the client and serving certificates (default: pki in --root-dir)
-    #[arg(long, value_name = "DIR")]
-    pub(crate) cert_dir: Option<PathBuf>,
-    /// Maximum number of processes in a pod; -1 for no limit
-    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
-    pub(crate) pod_max_pids: Option<i64>,
-    /// OOM score adjustment of the kubelet's process [default: -999]
-    #[arg(long, value_name = "SCORE", allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(-1000..=1000))]
-    pub(crate) oom_score_adj: Option<i32>,
-    #[command(flatten)]
-    pub(crate) hardening: hardening::Flags,
-    #[command(flatten)]
-    pub(crate) tuning: tuning::Flags,
-}
-
-/// Node agent: runs the pods assigned to this node through a CRI container runtime.
-#[derive(Clone, Debug, Parser)]
-#[command(name = "kubelet", version = api::release::VERSION)]
 pub struct Flags {
     /// Kubeconfig with the API server's address and the kubelet's credentials (required)
     #[arg(long, value_name = "FILE")]
@@ -103,9 +74,6 @@ pub struct Flags {
     /// Apply the RuntimeDefault seccomp profile to containers that specify none (default: false)
     #[arg(long, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub seccomp_default: Option<bool>,
-    /// Hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,pid.available<5%
-    #[arg(long, value_name = "SIGNALS", value_parser = Thresholds::parse)]
-    pub eviction_hard: Option<Thresholds>,
     /// Pod CIDR to use if the Node has no spec.podCIDR
     #[arg(long, value_name = "CIDR")]
     pub pod_cidr: Option<String>,
@@ -148,15 +116,40 @@ pub struct Flags {
     /// Log verbosity; higher levels log more to stderr
     #[arg(short, long, value_name = "LEVEL", default_value_t = 0)]
     pub v: u8,
+    #[command(flatten)]
+    pub(crate) logging: telemetry::log::Logging,
+    /// Kubeconfig with which to request a client certificate if --kubeconfig is missing or expired; --kubeconfig is then written
+    #[arg(long, value_name = "FILE")]
+    pub(crate) bootstrap_kubeconfig: Option<PathBuf>,
+    /// Renew the client certificate before it expires (default: false)
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub(crate) rotate_certificates: Option<bool>,
+    /// Directory for the client and serving certificates (default: pki in --root-dir)
+    #[arg(long, value_name = "DIR")]
+    pub(crate) cert_dir: Option<PathBuf>,
+    /// Maximum number of processes in a pod; -1 for no limit
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    pub(crate) pod_max_pids: Option<i64>,
+    /// OOM score adjustment of the kubelet's process [default: -999]
+    #[arg(long, value_name = "SCORE", allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(-1000..=1000))]
+    pub(crate) oom_score_adj: Option<i32>,
+    #[command(flatten)]
+    pub(crate) hardening: hardening::Flags,
+    #[command(flatten)]
+    pub(crate) tuning: tuning::Flags,
+}
+
+/// A setting with an invalid value.
+#[derive(Debug, thiserror::Error)]
+#[error("{setting}: {cause}")]
+pub(crate) struct Invalid {
+    setting: &'static str,
+    cause: String,
 }
 
 impl Flags {
     /// Merges the flags over the config file. `machine` is the hostname.
-    ///
-    /// # Errors
-    ///
-    /// Returns a message about the first invalid flag.
-    pub fn settings(&self, file: &File, machine: &str) -> Result<Settings, String> {
+    pub(crate) fn merge(&self, file: &File, machine: &str) -> Result<Config, Invalid> {
         let name = self.hostname_override.as_deref().unwrap_or(machine);
         let name = name.trim().to_lowercase();
         let endpoint = self.container_runtime_endpoint.clone();
@@ -164,56 +157,60 @@ impl Flags {
             .or_else(|| file.container_runtime_endpoint.clone())
             .filter(|endpoint| !endpoint.is_empty())
             .unwrap_or_else(|| ENDPOINT.to_owned());
-        let mut settings = Settings::new(name, endpoint);
-        file.apply(&mut settings);
-        settings.root_dir.clone_from(&self.root_dir);
-        settings.node_ips.clone_from(&self.node_ip);
+        let mut config = Config::new(name, endpoint);
+        file.apply(&mut config);
+        config.root_dir.clone_from(&self.root_dir);
+        config.node_ips.clone_from(&self.node_ip);
         if !self.cluster_dns.is_empty() {
-            settings.cluster_dns.clone_from(&self.cluster_dns);
+            config.cluster_dns.clone_from(&self.cluster_dns);
         }
         let mut taints = Vec::new();
         for taint in &self.register_with_taints {
             taints.push(self::taint(taint)?);
         }
         if !taints.is_empty() {
-            settings.taints = taints;
+            config.taints = taints;
         }
-        settings.labels = pairs(&self.node_labels, "--node-labels")?;
-        set(&mut settings.cluster_domain, self.cluster_domain.as_ref());
-        set(&mut settings.resolv_conf, self.resolv_conf.as_ref());
-        set(&mut settings.register_node, self.register_node.as_ref());
-        set(&mut settings.max_pods, self.max_pods.as_ref());
-        set(&mut settings.eviction_hard, self.eviction_hard.as_ref());
-        set(&mut settings.seccomp_default, self.seccomp_default.as_ref());
-        set(&mut settings.pod_cidr, self.pod_cidr.as_ref());
-        set(&mut settings.cgroup_root, self.cgroup_root.as_ref());
-        set(&mut settings.cgroups_per_qos, self.cgroups_per_qos.as_ref());
-        set(&mut settings.port, self.port.as_ref());
-        set(&mut settings.address, self.address.as_ref());
-        set(&mut settings.healthz_port, self.healthz_port.as_ref());
-        set(&mut settings.anonymous, self.anonymous_auth.as_ref());
+        config.labels = pairs(&self.node_labels, "--node-labels")?;
+        set(&mut config.cluster_domain, self.cluster_domain.as_ref());
+        set(&mut config.resolv_conf, self.resolv_conf.as_ref());
+        set(&mut config.register_node, self.register_node.as_ref());
+        set(&mut config.max_pods, self.max_pods.as_ref());
+        set(&mut config.seccomp_default, self.seccomp_default.as_ref());
+        set(&mut config.pod_cidr, self.pod_cidr.as_ref());
+        set(&mut config.cgroup_root, self.cgroup_root.as_ref());
+        set(&mut config.cgroups_per_qos, self.cgroups_per_qos.as_ref());
+        set(&mut config.port, self.port.as_ref());
+        set(&mut config.address, self.address.as_ref());
+        set(&mut config.healthz_port, self.healthz_port.as_ref());
+        set(&mut config.anonymous, self.anonymous_auth.as_ref());
         if let (Some(cert), Some(key)) = (&self.tls_cert_file, &self.tls_private_key_file) {
-            settings.certificate = Some((cert.clone(), key.clone()));
+            config.certificate = Some((cert.clone(), key.clone()));
         }
         if self.client_ca_file.is_some() {
-            settings.client_ca_file.clone_from(&self.client_ca_file);
+            config.client_ca_file.clone_from(&self.client_ca_file);
         }
         // Zero means unset, as in the config file.
         let frequency = self.node_status_update_frequency.as_ref();
         let frequency = frequency.filter(|frequency| !frequency.is_zero());
-        set(&mut settings.node_status_update_frequency, frequency);
+        set(&mut config.node_status_update_frequency, frequency);
         if self.pod_manifest_path.is_some() {
-            settings
-                .pod_manifest_path
-                .clone_from(&self.pod_manifest_path);
+            config.pod_manifest_path.clone_from(&self.pod_manifest_path);
         }
         for (list, flag) in [
             (&self.system_reserved, "--system-reserved"),
             (&self.kube_reserved, "--kube-reserved"),
         ] {
-            file::reserve(&mut settings.reserved, &pairs(list, flag)?);
+            file::reserve(&mut config.reserved, &pairs(list, flag)?);
         }
-        Ok(settings)
+        Ok(config)
+    }
+}
+
+fn invalid(setting: &'static str, cause: impl Display) -> Invalid {
+    Invalid {
+        setting,
+        cause: cause.to_string(),
     }
 }
 
@@ -223,22 +220,27 @@ fn set<T: Clone>(setting: &mut T, value: Option<&T>) {
     }
 }
 
-fn pairs(list: &[String], flag: &str) -> Result<BTreeMap<String, String>, String> {
+fn pairs(list: &[String], flag: &'static str) -> Result<BTreeMap<String, String>, Invalid> {
     let pair = |text: &String| {
         let (key, value) = text
             .split_once('=')
-            .ok_or_else(|| format!("{flag}: {text:?} has no value: expected key=value"))?;
+            .ok_or_else(|| invalid(flag, format!("{text:?} has no value: expected key=value")))?;
         Ok((key.trim().to_owned(), value.trim().to_owned()))
     };
     list.iter().map(pair).collect()
 }
 
 /// `key=value:effect` or `key:effect`.
-fn taint(text: &str) -> Result<Taint, String> {
-    let invalid = || format!("--register-with-taints: invalid taint spec: {text}");
-    let (rest, effect) = text.rsplit_once(':').ok_or_else(invalid)?;
+fn taint(text: &str) -> Result<Taint, Invalid> {
+    let malformed = || {
+        invalid(
+            "--register-with-taints",
+            format!("invalid taint spec: {text}"),
+        )
+    };
+    let (rest, effect) = text.rsplit_once(':').ok_or_else(malformed)?;
     if !["NoSchedule", "PreferNoSchedule", "NoExecute"].contains(&effect) {
-        return Err(invalid());
+        return Err(malformed());
     }
     let (key, value) = match rest.split_once('=') {
         Some((key, value)) => (key, Some(value.to_owned())),

@@ -65,15 +65,12 @@ pub mod pod;
 pub mod pods;
 pub mod references;
 pub mod resources;
-pub mod settings;
-pub mod thresholds;
 pub mod worker_state;
 
+pub use base::config::Config;
 pub use base::hooks::{HookError, Hooks, OversizedVolume};
-pub use loops::clean::{clear, clear_own};
+pub use loops::clean::clear_own;
 pub use pod_workers::workers::shutdown::Shutdown;
-pub use serve::{Error, serve};
-pub use settings::Settings;
-pub use state::config::Config;
+pub use serve::Error;
 pub use state::image::docker_config;
 pub use state::tokens::TokenRequest;

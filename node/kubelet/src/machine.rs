@@ -11,9 +11,9 @@ use api::quantity::{Format, Quantity as Amount};
 use k8s_openapi::api::core::v1::NodeSystemInfo;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-use crate::base::capacity::Capacity;
+use crate::base::config::Config;
+use crate::base::thresholds::Signal;
 use crate::resources::{self, List};
-use crate::settings::Settings;
 
 /// The node's resources and system info.
 #[derive(Clone, Debug)]
@@ -31,14 +31,9 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// Detects this machine's resources. `runtime` is the container runtime's name and version.
-    #[must_use]
-    pub fn detect(settings: &Settings, runtime: &str) -> Self {
-        Self::limited_to(Capacity::default(), settings, runtime)
-    }
-
-    /// As [`Self::detect`], for a node that may have only a part of the machine.
-    pub(crate) fn limited_to(limits: Capacity, settings: &Settings, runtime: &str) -> Self {
+    /// Detects this machine's resources, or the node's part of them. `runtime` is the container runtime's name and version.
+    pub(crate) fn detect(config: &Config, runtime: &str) -> Self {
+        let limits = config.tuning.capacity;
         let memory = limits.memory.unwrap_or_else(memory);
         let cpus = match limits.millicores {
             Some(millicores) => Amount::milli(millicores, Format::DecimalSi).to_string(),
@@ -49,13 +44,13 @@ impl Machine {
         let mut capacity = BTreeMap::from([
             ("cpu".to_owned(), Quantity(cpus)),
             ("memory".to_owned(), kibibytes(memory)),
-            ("pods".to_owned(), Quantity(settings.max_pods.to_string())),
+            ("pods".to_owned(), Quantity(config.max_pods.to_string())),
         ]);
-        if let Some(disk) = disk(&settings.root_dir) {
+        if let Some(disk) = disk(&config.root_dir) {
             capacity.insert("ephemeral-storage".to_owned(), kibibytes(disk));
         }
         capacity.extend(huge_pages());
-        let allocatable = allocatable(&capacity, settings);
+        let allocatable = allocatable(&capacity, config);
         let resolve = |ip: &IpAddr| {
             if ip.is_unspecified() {
                 address(ip.is_ipv6())
@@ -63,7 +58,7 @@ impl Machine {
                 *ip
             }
         };
-        let mut ips: Vec<String> = settings
+        let mut ips: Vec<String> = config
             .node_ips
             .iter()
             .map(|ip| resolve(ip).to_string())
@@ -83,8 +78,12 @@ impl Machine {
 }
 
 /// The capacity minus the reservations and the hard eviction thresholds.
-fn allocatable(capacity: &List, settings: &Settings) -> List {
-    let (reserved, thresholds) = (&settings.reserved, settings.eviction_hard);
+fn allocatable(capacity: &List, config: &Config) -> List {
+    let reserved = &config.reserved;
+    let threshold = |signal: Signal, total: i64| {
+        let hard = config.tuning.eviction.hard.get(&signal);
+        hard.map_or(0, |it| it.of(total).value().min(total))
+    };
     let subtract_reserved = |(name, all): (&String, &Quantity)| {
         let Ok(mut amount) = Amount::parse(&all.0) else {
             return (name.clone(), all.clone());
@@ -101,11 +100,11 @@ fn allocatable(capacity: &List, settings: &Settings) -> List {
                     .keys()
                     .filter(|name| name.starts_with("hugepages-"));
                 let huge = huge.filter_map(|name| resources::whole(Some(capacity), name));
-                let withheld = thresholds.memory.of(total).min(total) + huge.sum::<i64>();
+                let withheld = threshold(Signal::Memory, total) + huge.sum::<i64>();
                 amount.sub(&Amount::new(withheld, Format::BinarySi));
             }
             "ephemeral-storage" => {
-                let withheld = thresholds.disk.of(total).min(total);
+                let withheld = threshold(Signal::NodeBytes, total);
                 amount.sub(&Amount::new(withheld, Format::BinarySi));
             }
             _ => {}

@@ -1,6 +1,4 @@
-//! Node pressure detection: compares available memory, disk and PIDs with the eviction thresholds.
-//!
-//! Source of thresholds and texts: Kubernetes, `pkg/kubelet/eviction`, the defaults of `evictionHard`.
+//! The node's pressure conditions, and the available memory, disk space and PIDs that they depend on.
 
 #[cfg(test)]
 mod tests;
@@ -14,9 +12,6 @@ use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::thresholds::policy::Policy;
-use crate::thresholds::{ThresholdValue, Thresholds};
-
 /// A resource that the node can be under pressure for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
@@ -28,53 +23,6 @@ pub enum Kind {
     Processes,
 }
 
-/// The node's available resources and their capacities.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Free {
-    /// Available memory in bytes.
-    pub memory: i64,
-    /// Available and total bytes.
-    pub disk: (i64, i64),
-    /// Free and total inodes.
-    pub files: (i64, i64),
-    /// Available and total PIDs.
-    pub processes: (i64, i64),
-}
-
-impl Free {
-    /// Measures this machine; `root` is a directory on the node's file system (`nodefs`).
-    #[must_use]
-    pub fn detect(root: &Path) -> Self {
-        let [disk, inodes] = file_system(root).unwrap_or_default();
-        Self {
-            memory: available_memory(),
-            disk,
-            files: inodes,
-            processes: pids(),
-        }
-    }
-
-    /// The resources that are below their thresholds.
-    #[must_use]
-    pub fn below_thresholds(&self, threshold: &Thresholds) -> Vec<Kind> {
-        // Some file systems report no inode count.
-        let below = |(free, all): (i64, i64), threshold: ThresholdValue| {
-            all > 0 && free < threshold.of(all)
-        };
-        let mut exceeded = Vec::new();
-        if self.memory < threshold.memory.of(crate::machine::memory()) {
-            exceeded.push(Kind::Memory);
-        }
-        if below(self.disk, threshold.disk) || below(self.files, threshold.files) {
-            exceeded.push(Kind::Disk);
-        }
-        if below(self.processes, threshold.processes) {
-            exceeded.push(Kind::Processes);
-        }
-        exceeded
-    }
-}
-
 /// The node's pressure conditions, which persist for the transition period.
 #[derive(Debug)]
 pub struct Pressures {
@@ -84,12 +32,6 @@ pub struct Pressures {
     is_shutting_down: AtomicBool,
     /// Notified when a condition begins or ends.
     pub(crate) changed: Notify,
-}
-
-impl Default for Pressures {
-    fn default() -> Self {
-        Self::new(Policy::default().transition_period)
-    }
 }
 
 impl Pressures {

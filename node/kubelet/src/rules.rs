@@ -3,5 +3,4 @@
 pub(crate) mod evicted;
 pub(crate) mod resize;
 pub(crate) mod stop_annotations;
-pub(crate) mod sysctls;
 pub(crate) mod trust_bundles;

@@ -11,12 +11,10 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use unenforced::Warnings;
 
+use crate::base::config::Config;
 use crate::base::hooks::NoHooks;
-use crate::flags::{File, Options, ignored};
+use crate::flags::{File, Flags, ignored};
 use crate::loops::credentials::{self, Sources};
-use crate::settings::Settings;
-use crate::state::config::{Config, Hardening, Tuning};
-use crate::thresholds::policy::{Policy, Signal};
 
 /// A pod worker needs more than the default of 2 MiB in a debug build. Pages that are never touched cost no memory.
 const THREAD_STACK: usize = 16 << 20;
@@ -27,7 +25,7 @@ const PIDS_LIMIT: &str = "--pod-max-pids (podPidsLimit)";
 /// Runs the kubelet until it gets a signal. Containers keep running afterwards.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (options, warnings) = match unenforced::parse::<Options>(arguments, &ignored::flags()) {
+    let (flags, warnings) = match unenforced::parse::<Flags>(arguments, &ignored::flags()) {
         Ok(parsed) => parsed,
         Err(error) => {
             // A failure to write to stderr cannot be reported.
@@ -35,7 +33,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(1));
         }
     };
-    match start(&options, warnings) {
+    match start(&flags, warnings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             telemetry::log::fatal("kubelet", error);
@@ -50,37 +48,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 /// # Errors
 ///
 /// A flag or the config file is invalid.
-pub fn configure(arguments: Vec<String>) -> Result<(Settings, Warnings), String> {
-    let (config, mut warnings) = configure_all(arguments)?;
-    if config.pod_pids_limit.is_some() {
-        warnings.add(PIDS_LIMIT, "the embedding program does not pass it on");
-    }
-    if config.hardening != Hardening::default() {
-        let settings = "the TLS version, cipher suites or idle timeout";
-        warnings.add(settings, "the embedding program does not pass it on");
-    }
-    let mut tuning = config.tuning;
-    let hard = std::mem::take(&mut tuning.eviction.hard);
-    let has_image_fs = [Signal::ImageBytes, Signal::ImageInodes]
-        .iter()
-        .any(|it| hard.contains_key(it));
-    if tuning != Tuning::default() || (has_image_fs && hard != Policy::default_hard()) {
-        let settings =
-            "a setting for eviction, images, logs, sysctls, the cloud or serverTLSBootstrap";
-        warnings.add(settings, "the embedding program does not pass it on");
-    }
-    Ok((config.settings, warnings))
-}
-
-/// As [`configure`], with the options that [`Settings`] has no field for.
-///
-/// # Errors
-///
-/// As [`configure`].
-pub fn configure_all(arguments: Vec<String>) -> Result<(Config, Warnings), String> {
-    let parsed = unenforced::parse::<Options>(arguments, &ignored::flags());
-    let (options, mut warnings) = parsed.map_err(|error| error.to_string())?;
-    let (config, file) = load(&options, &mut warnings).map_err(|error| error.to_string())?;
+pub fn configure(arguments: Vec<String>) -> Result<(Config, Warnings), Failure> {
+    let (flags, mut warnings) = unenforced::parse::<Flags>(arguments, &ignored::flags())?;
+    let (config, file) = load(&flags, &mut warnings)?;
     if file.logging.and_then(|it| it.logging_format) == Some(telemetry::log::Format::Json) {
         warnings.add_field("logging.format", "the embedding program sets up the log");
     }
@@ -94,74 +64,62 @@ pub fn configure_all(arguments: Vec<String>) -> Result<(Config, Warnings), Strin
 }
 
 /// Merges the flags over the config file.
-fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), Failure> {
-    let flags = &options.flags;
+fn load(flags: &Flags, warnings: &mut Warnings) -> Result<(Config, File), Failure> {
     let file = match &flags.config {
         Some(path) => File::read(path)?,
         None => File::default(),
     };
     let machine = rustix::system::uname();
-    let mut settings = flags.settings(&file, &machine.nodename().to_string_lossy())?;
+    let mut config = flags.merge(&file, &machine.nodename().to_string_lossy())?;
     warnings.extend(&file.warnings);
-    ignored::check(&settings, warnings);
-    let pod_pids_limit = options
+    ignored::check(&config, warnings);
+    config.pod_pids_limit = flags
         .pod_max_pids
         .or(file.pod_pids_limit)
         .filter(|it| *it > 0);
-    if pod_pids_limit.is_some() && !settings.cgroups_per_qos {
+    if config.pod_pids_limit.is_some() && !config.cgroups_per_qos {
         warnings.add(
             PIDS_LIMIT,
             "with --cgroups-per-qos=false pods have no cgroups",
         );
     }
-    let oom_score_adj = options.oom_score_adj.or(file.oom_score_adj);
-    let hardening = options.hardening.resolve(&file, warnings);
-    let tuning = options.tuning.resolve(&file, warnings)?;
-    settings.eviction_hard = tuning.eviction.thresholds();
-    let config = Config {
-        tuning,
-        cert_dir: options.cert_dir.clone(),
-        log_links: None,
-        external_ips: Vec::new(),
-        hardening: hardening?,
-        settings,
-        pod_pids_limit,
-        oom_score_adj: oom_score_adj.or(Some(OOM_SCORE_ADJ)),
-    };
+    let oom_score_adj = flags.oom_score_adj.or(file.oom_score_adj);
+    config.oom_score_adj = oom_score_adj.or(Some(OOM_SCORE_ADJ));
+    config.cert_dir.clone_from(&flags.cert_dir);
+    config.hardening = flags.hardening.resolve(&file, warnings)?;
+    config.tuning = flags.tuning.resolve(&file, warnings)?;
     Ok((config, file))
 }
 
-fn start(options: &Options, mut warnings: Warnings) -> Result<(), Failure> {
-    let flags = &options.flags;
-    options.logging.apply();
+fn start(flags: &Flags, mut warnings: Warnings) -> Result<(), Failure> {
+    flags.logging.apply();
     process::log(flags.v);
-    let (mut config, file) = load(options, &mut warnings)?;
+    let (mut config, file) = load(flags, &mut warnings)?;
     file.logging.unwrap_or_default().apply();
     config.link_logs(
         crate::state::log_links::DEFAULT_DIRECTORY.into(),
-        config.settings.pod_logs_dir.clone(),
+        config.pod_logs_dir.clone(),
     );
     warnings.log();
-    let settings = &mut config.settings;
-    check(settings)?;
+    check(&config)?;
     let kubeconfig = flags.kubeconfig.clone();
-    let cert_dir = options
+    let cert_dir = flags
         .cert_dir
         .clone()
-        .unwrap_or_else(|| settings.root_dir.join("pki"));
+        .unwrap_or_else(|| config.root_dir.join("pki"));
     let sources = Sources {
-        node: settings.node_name.clone(),
+        node: config.node_name.clone(),
         kubeconfig: kubeconfig.ok_or("--kubeconfig is required to connect to the API server")?,
-        bootstrap: options.bootstrap_kubeconfig.clone(),
+        bootstrap: flags.bootstrap_kubeconfig.clone(),
         cert_dir: std::path::absolute(cert_dir).map_err(|error| format!("--cert-dir: {error}"))?,
-        rotates: options.rotate_certificates.or(file.rotate_certificates) == Some(true),
+        rotates: flags.rotate_certificates.or(file.rotate_certificates) == Some(true),
     };
-    if options.cert_dir.is_some() && settings.certificate.is_none() {
-        let addresses = settings.node_ips.iter().map(ToString::to_string);
-        let names: Vec<String> = addresses.chain([settings.node_name.clone()]).collect();
+    if flags.cert_dir.is_some() && config.certificate.is_none() {
+        let addresses = config.node_ips.iter().map(ToString::to_string);
+        let names: Vec<String> = addresses.chain([config.node_name.clone()]).collect();
         let generated = tls::self_signed::in_directory(&sources.cert_dir, &names, 1);
         let generated = generated.map_err(|error| format!("--cert-dir: {error}"))?;
-        settings.certificate = Some((generated.cert, generated.key));
+        config.certificate = Some((generated.cert, generated.key));
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK)
@@ -195,18 +153,13 @@ async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), Failure
 }
 
 /// Checks the host's prerequisites for running a kubelet.
-///
-/// # Errors
-///
-/// A message about the first problem.
-pub fn check(settings: &Settings) -> Result<(), String> {
+fn check(config: &Config) -> Result<(), &'static str> {
     if !rustix::process::geteuid().is_root() {
-        return Err("must run as root to manage containers, mounts and cgroups".to_owned());
+        return Err("must run as root to manage containers, mounts and cgroups");
     }
-    if settings.cgroups_per_qos && !Path::new("/sys/fs/cgroup").join("").is_dir() {
+    if config.cgroups_per_qos && !Path::new("/sys/fs/cgroup").join("").is_dir() {
         return Err(
-            "no cgroups mounted at /sys/fs/cgroup: mount them, or pass --cgroups-per-qos=false"
-                .to_owned(),
+            "no cgroups mounted at /sys/fs/cgroup: mount them, or pass --cgroups-per-qos=false",
         );
     }
     Ok(())

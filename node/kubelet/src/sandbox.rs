@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use k8s_openapi::api::core::v1::Pod;
 use proto::cri;
 
+use crate::base::config::Config;
+use crate::base::sysctls::dotted;
 use crate::host::cgroup;
 use crate::pod::PodExt;
-use crate::settings::Settings;
 use crate::{dns, hosts, security};
 
 /// The CRI label with the pod's name.
@@ -41,7 +42,7 @@ pub fn log_directory(logs: &Path, pod: &Pod) -> PathBuf {
 /// A pod's sandbox config. `attempt` counts earlier sandboxes, and `host` is the node's DNS config.
 #[must_use]
 pub fn config(
-    settings: &Settings,
+    config: &Config,
     pod: &Pod,
     attempt: u32,
     host: &cri::DnsConfig,
@@ -50,7 +51,7 @@ pub fn config(
     let mut all = labels(pod);
     all.extend(own.map(|(key, value)| (key.clone(), value.clone())));
     let annotations = pod.metadata.annotations.iter().flatten();
-    let dns = dns::config(pod, &settings.cluster_dns, &settings.cluster_domain, host);
+    let dns = dns::config(pod, &config.cluster_dns, &config.cluster_domain, host);
     cri::PodSandboxConfig {
         metadata: Some(cri::PodSandboxMetadata {
             name: pod.name().to_owned(),
@@ -58,8 +59,8 @@ pub fn config(
             namespace: pod.namespace().to_owned(),
             attempt,
         }),
-        hostname: hostname(settings, pod),
-        log_directory: log_directory(&settings.pod_logs_dir, pod)
+        hostname: hostname(config, pod),
+        log_directory: log_directory(&config.pod_logs_dir, pod)
             .display()
             .to_string(),
         dns_config: Some(dns),
@@ -69,7 +70,7 @@ pub fn config(
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect(),
         linux: Some(cri::LinuxPodSandboxConfig {
-            cgroup_parent: cgroup::parent(settings, pod),
+            cgroup_parent: cgroup::parent(config, pod),
             security_context: Some(security::of_sandbox(pod)),
             sysctls: sysctls(pod),
             ..cri::LinuxPodSandboxConfig::default()
@@ -77,11 +78,11 @@ pub fn config(
     }
 }
 
-fn hostname(settings: &Settings, pod: &Pod) -> String {
+fn hostname(config: &Config, pod: &Pod) -> String {
     if pod.is_host_network() {
         return String::new();
     }
-    let (name, domain) = hosts::name(pod, &settings.cluster_domain);
+    let (name, domain) = hosts::name(pod, &config.cluster_domain);
     match pod.spec().set_hostname_as_fqdn {
         Some(true) if !domain.is_empty() => format!("{name}.{domain}"),
         _ => name,
@@ -113,19 +114,4 @@ fn sysctls(pod: &Pod) -> HashMap<String, String> {
     let all = all.unwrap_or_default().iter();
     all.map(|sysctl| (dotted(&sysctl.name), sysctl.value.clone()))
         .collect()
-}
-
-/// Converts a sysctl name with slashes to the dotted form that CRI requires.
-pub(crate) fn dotted(name: &str) -> String {
-    match name.find(['.', '/']) {
-        Some(at) if name[at..].starts_with('/') => name
-            .chars()
-            .map(|letter| match letter {
-                '/' => '.',
-                '.' => '/',
-                other => other,
-            })
-            .collect(),
-        _ => name.to_owned(),
-    }
 }

@@ -16,7 +16,8 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::base::cleanups::Cleanups;
-use crate::base::hooks::{Hooks, NoHooks};
+use crate::base::config::Config;
+use crate::base::hooks::Hooks;
 use crate::base::retry::Backoff;
 use crate::cri::Cri;
 use crate::env::ServiceAddress;
@@ -30,8 +31,6 @@ use crate::pod::PodExt;
 use crate::pod_workers::workers::Workers;
 use crate::pod_workers::workers::shutdown::Shutdown;
 use crate::pressure::Pressures;
-use crate::settings::Settings;
-use crate::state::config::Config;
 use crate::state::csi_state::Csi;
 use crate::state::devices::{self, DeviceManager};
 use crate::state::dra::ClaimManager;
@@ -74,29 +73,13 @@ pub enum Error {
     },
 }
 
-/// Runs the kubelet until `stop`. Containers keep running afterwards, and the next kubelet adopts them.
-///
-/// # Errors
-///
-/// If it cannot start. It waits for an unreachable runtime or API server.
-pub async fn serve(
-    settings: Settings,
-    client: Client,
-    stop: CancellationToken,
-) -> Result<(), Error> {
-    let (never, hooks) = (watch::channel(None).1, Arc::new(NoHooks));
-    Config::from(settings)
-        .serve(client, stop, never, hooks)
-        .await
-}
-
 impl Config {
-    /// As [`serve`], with further steps in the start of pods. When `shutdown` yields an order, the kubelet carries it
-    /// out, and then drops the receiver.
+    /// Runs the kubelet until `stop`. Containers keep running afterwards, and the next kubelet adopts them. When
+    /// `shutdown` yields an order, the kubelet carries it out, and then drops the receiver.
     ///
     /// # Errors
     ///
-    /// As [`serve`].
+    /// If it cannot start. It waits for an unreachable runtime or API server.
     pub async fn serve(
         self,
         client: Client,
@@ -120,13 +103,12 @@ async fn run(
     shutdown: watch::Receiver<Option<Shutdown>>,
     hooks: Arc<dyn Hooks>,
 ) -> Result<(), Error> {
-    let settings = &mut config.settings;
     for directory in [
-        settings.root_dir.join("pods"),
+        config.root_dir.join("pods"),
         // Drivers' manifests require these two.
-        settings.root_dir.join("plugins"),
-        settings.root_dir.join(plugins::REGISTRY),
-        settings.pod_logs_dir.clone(),
+        config.root_dir.join("plugins"),
+        config.root_dir.join(plugins::REGISTRY),
+        config.pod_logs_dir.clone(),
     ] {
         std::fs::create_dir_all(&directory).map_err(|source| Error::Folder {
             path: directory.display().to_string(),
@@ -134,21 +116,19 @@ async fn run(
         })?;
     }
     // A container can leave a set-uid program in a volume, which the host's other users must not reach.
-    let pods = settings.root_dir.join("pods");
+    let pods = config.root_dir.join("pods");
     let mode = std::os::unix::fs::PermissionsExt::from_mode(0o750);
     std::fs::set_permissions(&pods, mode).map_err(|source| Error::Folder {
         path: pods.display().to_string(),
         source,
     })?;
-    let listeners = listeners::open(settings, config.hardening.handlers).await?;
-    let endpoint = &settings.runtime_endpoint;
+    let listeners = listeners::open(&mut config).await?;
+    let endpoint = &config.runtime_endpoint;
     let cri = Cri::new(endpoint).map_err(|source| Error::Endpoint {
         endpoint: endpoint.clone(),
         source,
     })?;
     let (runtime, version) = version(&cri, endpoint).await;
-    let hardening = std::mem::take(&mut config.hardening);
-    let cert_dir = config.cert_dir.take();
     let shared = Arc::new(share(config, client, cri, runtime, &version, hooks));
     let nodes = shared.nodes.clone();
     let pods: Store<Pod> = Store::default();
@@ -157,7 +137,7 @@ async fn run(
     // Static pods do not wait for the registration: the API server may be one of them.
     let registered = async {
         node::register(&shared).await;
-        let (name, events) = (&shared.settings.node_name, &shared.events);
+        let (name, events) = (&shared.config.node_name, &shared.events);
         events.node(name, EventType::Normal, "Starting", "Starting kubelet.");
         tokio::join!(node::renew(&shared), node::report(&shared));
     };
@@ -165,7 +145,7 @@ async fn run(
     let stop = CancellationToken::new();
     let _guard = stop.clone().drop_guard();
     let serving = async {
-        if let Err(error) = listeners::serve(&shared, listeners, hardening, cert_dir, stop).await {
+        if let Err(error) = listeners::serve(&shared, listeners, stop).await {
             tracing::error!(%error, "failed to start kubelet server: logs and exec are unavailable");
         }
         std::future::pending().await
@@ -190,7 +170,7 @@ async fn run(
         () = serve_device_plugins(&shared) => {}
         () = pod_resources::serve(&shared) => {}
         () = plugins::watch(&shared) => {}
-        () = shared.claims.run(&shared.client, &shared.settings.node_name, &shared.failures) => {}
+        () = shared.claims.run(&shared.client, &shared.config.node_name, &shared.failures) => {}
         () = csi::run(&shared) => {}
         () = rotate::run(&shared) => {}
         () = pleg::run(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
@@ -223,27 +203,19 @@ fn share(
     version: &str,
     hooks: Arc<dyn Hooks>,
 ) -> Shared {
-    let (settings, mut tuning) = (config.settings, config.tuning);
-    tuning.eviction.set_thresholds(settings.eviction_hard);
-    let events = Recorder::start(client.clone(), &settings.node_name);
-    let machine = Machine::limited_to(
-        tuning.capacity,
-        &settings,
-        &format!("{runtime}://{version}"),
-    );
+    let events = Recorder::start(client.clone(), &config.node_name);
+    let machine = Machine::detect(&config, &format!("{runtime}://{version}"));
     Shared {
-        csi: Csi::restore(&settings.root_dir),
-        devices: DeviceManager::load(&settings.root_dir, &machine.info.boot_id),
-        claims: ClaimManager::load(&settings.root_dir, &machine.info.boot_id),
-        external_ips: config.external_ips,
+        csi: Csi::restore(&config.root_dir),
+        devices: DeviceManager::load(&config.root_dir, &machine.info.boot_id),
+        claims: ClaimManager::load(&config.root_dir, &machine.info.boot_id),
         qos: QosWeights::new(&machine.allocatable),
-        limits: NodeLimits::new(&settings, machine.memory, config.pod_pids_limit),
+        limits: NodeLimits::new(&config, machine.memory),
         cleanups: Cleanups::default(),
-        log_links: config.log_links,
         machine,
-        pressures: Pressures::new(tuning.eviction.transition_period),
-        images: Images::new(cri.clone(), events.clone(), &settings.root_dir)
-            .with_providers(&tuning.credential_providers),
+        pressures: Pressures::new(config.tuning.eviction.transition_period),
+        images: Images::new(cri.clone(), events.clone(), &config.root_dir)
+            .with_providers(&config.tuning.credential_providers),
         config_maps: Objects::new(client.clone()),
         secrets: Objects::new(client.clone()),
         trust_bundles: Collection::new(),
@@ -252,8 +224,7 @@ fn share(
         table: Arc::new(Table::new(hooks.clone())),
         reports: Queue::new(Duration::from_secs(10)),
         failures: reconcile::FailureLog::default(),
-        settings,
-        tuning,
+        config,
         client,
         cri,
         runtime,
@@ -265,8 +236,8 @@ fn share(
 /// Watches this Node, and passes its pod CIDRs to the runtime.
 async fn watch_node(shared: &Shared, store: Store<Node>) {
     let api: Api<Node> = Api::all(shared.client.clone());
-    let field = format!("metadata.name={}", shared.settings.node_name);
-    let cidr = tokio::sync::watch::Sender::new(shared.settings.pod_cidr.clone());
+    let field = format!("metadata.name={}", shared.config.node_name);
+    let cidr = tokio::sync::watch::Sender::new(shared.config.pod_cidr.clone());
     let on_change = |change: Change<Node>| {
         if let Change::Applied(_, node) = change {
             let assigned = node.spec.as_ref().and_then(|spec| match &spec.pod_cidrs {
@@ -306,7 +277,7 @@ async fn watch_node(shared: &Shared, store: Store<Node>) {
             };
             let response = shared.cri.runtime().update_runtime_config(request).await;
             if let Err(error) = response {
-                let node = &shared.settings.node_name;
+                let node = &shared.config.node_name;
                 shared
                     .failures
                     .warn("pass the pod CIDR to the runtime", node, &error);
@@ -334,12 +305,12 @@ async fn watch_shutdown(workers: &Workers, mut shutdown: watch::Receiver<Option<
 }
 
 async fn serve_device_plugins(shared: &Shared) {
-    let (events, node) = (shared.events.clone(), shared.settings.node_name.clone());
+    let (events, node) = (shared.events.clone(), shared.config.node_name.clone());
     let warn = move |message: String| {
         tracing::warn!(cause = message, "failed to use a device plugin");
         events.node(&node, EventType::Warning, "DevicePluginFailed", message);
     };
-    devices::serve(&shared.devices, &shared.settings.root_dir, warn).await;
+    devices::serve(&shared.devices, &shared.config.root_dir, warn).await;
 }
 
 async fn watch_services(shared: &Shared) {
@@ -360,7 +331,7 @@ async fn watch_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, 
     shared.services.synced().await;
     shared.nodes.synced().await;
     let api: Api<Pod> = Api::all(shared.client.clone());
-    let field = format!("spec.nodeName={}", shared.settings.node_name);
+    let field = format!("spec.nodeName={}", shared.config.node_name);
     let known = store.clone();
     let on_change = |change: Change<Pod>| match change {
         Change::Applied(_, pod) | Change::Deleted(_, pod) if is_mirror(&pod) => {
@@ -385,9 +356,9 @@ async fn watch_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, 
             });
         }
     };
-    let config = informer::config().fields(&field);
+    let selection = informer::config().fields(&field);
     tokio::select! {
-        () = informer::follow_without_managed_fields(api, config, store, |pod| pod, on_change) => {}
+        () = informer::follow_without_managed_fields(api, selection, store, |pod| pod, on_change) => {}
         () = workers.settle_doubts() => {}
     }
 }

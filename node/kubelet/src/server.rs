@@ -44,11 +44,11 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
 use crate::base::capacity::Capacity;
+use crate::base::config::{Config, Handlers};
 use crate::base::hooks::Hooks;
 use crate::base::metrics::HEALTH;
 use crate::loops::credentials::serving::Issued;
 use crate::pods::Pods;
-use crate::state::config::Handlers;
 pub(crate) use accept::health;
 use reply::{Reply, Response};
 use route::Route;
@@ -77,17 +77,19 @@ pub struct Settings {
     pub config: serde_json::Value,
 }
 
-/// Options beyond the public [`Settings`].
+/// What the server has only as a part of a kubelet.
 #[derive(Default)]
-pub(crate) struct Options {
+pub struct Options {
     /// Streams that are idle for this long are closed.
     pub(crate) stream_idle_timeout: Option<Duration>,
     pub(crate) handlers: Handlers,
-    /// The settings that locate the pods' cgroups, if they have any.
-    pub(crate) cgroups: Option<crate::settings::Settings>,
+    /// The config that locates the pods' cgroups, if they have any.
+    pub(crate) cgroups: Option<Config>,
     pub(crate) capacity: Capacity,
     /// They may serve further paths.
     pub(crate) hooks: Option<Arc<dyn Hooks>>,
+    /// While it is valid, this certificate replaces that of [`Settings::tls`].
+    pub(crate) issued: Option<watch::Receiver<Issued>>,
 }
 
 /// The state shared by request handlers.
@@ -104,7 +106,7 @@ struct Server {
     stats: stats::StatsState,
     stream_idle_timeout: Option<Duration>,
     handlers: Handlers,
-    cgroups: Option<crate::settings::Settings>,
+    cgroups: Option<Config>,
     capacity: Capacity,
     hooks: Option<Arc<dyn Hooks>>,
 }
@@ -115,29 +117,7 @@ struct Server {
 /// If the certificate, its key or the client CA cannot be read.
 pub async fn serve(
     settings: Settings,
-    pods: Arc<dyn Pods>,
-    runtime: Channel,
-    client: kube::Client,
-    stop: CancellationToken,
-) -> io::Result<()> {
-    let issued = watch::channel(None).1;
-    serve_with(
-        settings,
-        Options::default(),
-        issued,
-        pods,
-        runtime,
-        client,
-        stop,
-    )
-    .await
-}
-
-/// As [`serve`], with options. A valid `issued` certificate replaces that of `settings`.
-pub(crate) async fn serve_with(
-    settings: Settings,
     options: Options,
-    issued: watch::Receiver<Issued>,
     pods: Arc<dyn Pods>,
     runtime: Channel,
     client: kube::Client,
@@ -166,6 +146,7 @@ pub(crate) async fn serve_with(
     if let Some(listener) = settings.health {
         tokio::spawn(health(listener, stop.clone()));
     }
+    let issued = options.issued.unwrap_or_else(|| watch::channel(None).1);
     let tls = move || match &*issued.borrow() {
         Some((issued, expiry)) if jiff::Timestamp::now() < *expiry => issued.clone(),
         _ => tls.clone(),

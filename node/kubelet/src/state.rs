@@ -1,6 +1,5 @@
-//! The configuration, caches and managers that the loops and the pod workers share.
+//! The caches and managers that the loops and the pod workers share.
 
-pub(crate) mod config;
 pub(crate) mod csi_state;
 pub(crate) mod devices;
 pub(crate) mod dra;

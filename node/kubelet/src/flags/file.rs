@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use api::quantity::Quantity;
 use k8s_openapi::api::core::v1::Taint;
+use reconcile::process::Failure;
 use serde::Deserialize;
 use unenforced::Warnings;
 
-use super::ignored;
-use crate::settings::Settings;
-use crate::thresholds::Thresholds;
+use super::{ignored, set};
+use crate::base::config::Config;
 
 /// The implemented fields of a `KubeletConfiguration`.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -118,28 +118,19 @@ impl File {
     /// # Errors
     ///
     /// If the file is unreadable or no valid `KubeletConfiguration`. The message names the file.
-    pub fn read(path: &Path) -> Result<Self, String> {
-        let fail = |error: String| format!("{}: {error}", path.display());
-        let bytes = std::fs::File::open(path)
-            .and_then(osutil::fs::read_settings)
-            .map_err(|error| fail(error.to_string()))?;
-        let (json, _) =
-            api::wire::yaml::to_json(&bytes).map_err(|error| fail(error.to_string()))?;
-        let tree: serde_json::Value =
-            serde_json::from_slice(&json).map_err(|error| fail(error.to_string()))?;
-        match tree.get("kind").and_then(serde_json::Value::as_str) {
-            Some("KubeletConfiguration") => {}
-            other => {
-                let kind = other.unwrap_or_default();
-                return Err(fail(format!(
-                    "expected kind KubeletConfiguration, found {kind:?}"
-                )));
-            }
+    pub fn read(path: &Path) -> Result<Self, Failure> {
+        Self::parse(path).map_err(|error| format!("{}: {error}", path.display()).into())
+    }
+
+    fn parse(path: &Path) -> Result<Self, Failure> {
+        let bytes = std::fs::File::open(path).and_then(osutil::fs::read_settings)?;
+        let (json, _) = api::wire::yaml::to_json(&bytes).map_err(|error| error.to_string())?;
+        let tree: serde_json::Value = serde_json::from_slice(&json)?;
+        let kind = tree["kind"].as_str().unwrap_or_default();
+        if kind != "KubeletConfiguration" {
+            return Err(format!("expected kind KubeletConfiguration, found {kind:?}").into());
         }
-        let mut file = Self::deserialize(&tree).map_err(|error| fail(error.to_string()))?;
-        if let Some(thresholds) = &file.eviction_hard {
-            Thresholds::read(thresholds).map_err(fail)?;
-        }
+        let mut file = Self::deserialize(&tree)?;
         file.warnings = file.check(&tree);
         Ok(file)
     }
@@ -188,58 +179,48 @@ impl File {
         warnings
     }
 
-    /// Applies the file's fields to `settings`.
-    pub(super) fn apply(&self, settings: &mut Settings) {
-        fn set<T: Clone>(setting: &mut T, value: Option<&T>) {
-            if let Some(value) = value {
-                setting.clone_from(value);
-            }
-        }
-        set(&mut settings.cluster_dns, self.cluster_dns.as_ref());
-        set(&mut settings.cluster_domain, self.cluster_domain.as_ref());
-        set(&mut settings.resolv_conf, self.resolv_conf.as_ref());
-        set(&mut settings.pod_logs_dir, self.pod_logs_dir.as_ref());
-        set(&mut settings.max_pods, self.max_pods.as_ref());
-        set(&mut settings.seccomp_default, self.seccomp_default.as_ref());
-        let thresholds = self.eviction_hard.as_ref().map(Thresholds::read);
-        set(
-            &mut settings.eviction_hard,
-            thresholds.and_then(Result::ok).as_ref(),
-        );
-        set(&mut settings.register_node, self.register_node.as_ref());
-        set(&mut settings.taints, self.register_with_taints.as_ref());
-        set(&mut settings.pod_cidr, self.pod_cidr.as_ref());
-        set(&mut settings.cgroup_root, self.cgroup_root.as_ref());
-        set(&mut settings.cgroups_per_qos, self.cgroups_per_qos.as_ref());
-        set(&mut settings.port, self.port.as_ref());
-        set(&mut settings.address, self.address.as_ref());
-        set(&mut settings.healthz_port, self.healthz_port.as_ref());
+    /// Applies the file's fields to `config`.
+    pub(super) fn apply(&self, config: &mut Config) {
+        set(&mut config.cluster_dns, self.cluster_dns.as_ref());
+        set(&mut config.cluster_domain, self.cluster_domain.as_ref());
+        set(&mut config.resolv_conf, self.resolv_conf.as_ref());
+        set(&mut config.pod_logs_dir, self.pod_logs_dir.as_ref());
+        set(&mut config.max_pods, self.max_pods.as_ref());
+        set(&mut config.seccomp_default, self.seccomp_default.as_ref());
+        set(&mut config.register_node, self.register_node.as_ref());
+        set(&mut config.taints, self.register_with_taints.as_ref());
+        set(&mut config.pod_cidr, self.pod_cidr.as_ref());
+        set(&mut config.cgroup_root, self.cgroup_root.as_ref());
+        set(&mut config.cgroups_per_qos, self.cgroups_per_qos.as_ref());
+        set(&mut config.port, self.port.as_ref());
+        set(&mut config.address, self.address.as_ref());
+        set(&mut config.healthz_port, self.healthz_port.as_ref());
         let anonymous = self.authentication.anonymous.enabled.as_ref();
-        set(&mut settings.anonymous, anonymous);
+        set(&mut config.anonymous, anonymous);
         if let (Some(cert), Some(key)) = (&self.tls_cert_file, &self.tls_private_key_file) {
-            settings.certificate = Some((cert.clone(), key.clone()));
+            config.certificate = Some((cert.clone(), key.clone()));
         }
         let authorities = &self.authentication.x509.client_ca_file;
-        settings.client_ca_file.clone_from(authorities);
-        settings.pod_manifest_path.clone_from(&self.static_pod_path);
+        config.client_ca_file.clone_from(authorities);
+        config.pod_manifest_path.clone_from(&self.static_pod_path);
         let time = |text: &Option<String>| text.as_deref().and_then(|text| duration(text).ok()?);
         let update_frequency = time(&self.node_status_update_frequency);
         set(
-            &mut settings.node_status_update_frequency,
+            &mut config.node_status_update_frequency,
             update_frequency.as_ref(),
         );
         let report_frequency = time(&self.node_status_report_frequency);
         set(
-            &mut settings.node_status_report_frequency,
+            &mut config.node_status_report_frequency,
             report_frequency.as_ref(),
         );
         let lease = self.node_lease_duration_seconds.filter(|it| *it > 0);
         let lease = lease.map(Duration::from_secs);
-        set(&mut settings.node_lease_duration, lease.as_ref());
+        set(&mut config.node_lease_duration, lease.as_ref());
         let max_backoff = time(&self.crash_loop_back_off.max_container_restart_period);
-        set(&mut settings.longest_back_off, max_backoff.as_ref());
-        reserve(&mut settings.reserved, &self.system_reserved);
-        reserve(&mut settings.reserved, &self.kube_reserved);
+        set(&mut config.longest_back_off, max_backoff.as_ref());
+        reserve(&mut config.reserved, &self.system_reserved);
+        reserve(&mut config.reserved, &self.kube_reserved);
     }
 }
 
@@ -262,7 +243,7 @@ pub(super) fn reserve(all: &mut BTreeMap<String, String>, more: &BTreeMap<String
 }
 
 /// Parses a duration field. Returns `None` for zero, which is how Go writes an unset duration.
-pub(super) fn duration(text: &str) -> Result<Option<Duration>, String> {
+pub(super) fn duration(text: &str) -> Result<Option<Duration>, Failure> {
     let duration = gocompat::duration::parse_non_negative(text)?;
     Ok((!duration.is_zero()).then_some(duration))
 }

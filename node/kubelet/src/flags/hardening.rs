@@ -5,7 +5,7 @@ use std::path::Path;
 use unenforced::Warnings;
 
 use super::File;
-use crate::state::config::{Handlers, Hardening};
+use crate::base::config::{Handlers, Hardening};
 
 /// The kernel parameters that Kubernetes expects of a node.
 const KERNEL_PARAMETERS: [(&str, &str); 6] = [

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::quantity::Quantity;
 use unenforced::{Rule, Warnings, accepted, no_effect};
 
-use crate::settings::Settings;
+use crate::base::config::Config;
 
 /// The warnings for fields that [`super::File`] does not read. Any other gets a generic warning.
 #[rustfmt::skip]
@@ -105,19 +105,19 @@ pub(super) fn reservations(
 }
 
 /// Adds the warnings that depend on the values of flags, and on the settings as a whole.
-pub(crate) fn check(settings: &Settings, warnings: &mut Warnings) {
+pub(crate) fn check(config: &Config, warnings: &mut Warnings) {
     for flag in ["system-reserved", "kube-reserved"] {
         // An invalid list has stopped the kubelet already.
         let reserved = super::pairs(warnings.values(flag), flag).unwrap_or_default();
         reservations(&reserved, |name| format!("--{flag}={name}"), warnings);
     }
-    if !settings.cgroups_per_qos && !settings.cgroup_root.is_empty() {
+    if !config.cgroups_per_qos && !config.cgroup_root.is_empty() {
         warnings.add(
             "--cgroup-root (cgroupRoot)",
             "with --cgroups-per-qos=false the runtime chooses the cgroups",
         );
     }
-    if !settings.register_node && !settings.taints.is_empty() {
+    if !config.register_node && !config.taints.is_empty() {
         warnings.add(
             "--register-with-taints (registerWithTaints)",
             "with --register-node=false no Node is created",

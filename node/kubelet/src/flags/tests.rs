@@ -25,38 +25,38 @@ fn flags_override_the_config_file() {
         "--kube-reserved=memory=1Gi",
         "--register-node=false",
     ]);
-    let settings = flags.unwrap().settings(&file, "machine").unwrap();
-    assert_eq!(settings.node_name, "n1");
-    assert_eq!(settings.cluster_dns, ["10.0.0.10"]);
-    assert_eq!(settings.max_pods, 30);
-    assert_eq!(settings.taints[0].value.as_deref(), Some("b"));
-    assert_eq!(settings.taints[1].effect, "NoExecute");
-    assert_eq!(settings.labels["x"], "y");
-    assert_eq!(settings.reserved["memory"], "2Gi");
-    assert_eq!(
-        settings.node_status_update_frequency,
-        Duration::from_secs(90)
-    );
-    assert!(!settings.register_node);
+    let config = flags.unwrap().merge(&file, "machine").unwrap();
+    assert_eq!(config.node_name, "n1");
+    assert_eq!(config.cluster_dns, ["10.0.0.10"]);
+    assert_eq!(config.max_pods, 30);
+    assert_eq!(config.taints[0].value.as_deref(), Some("b"));
+    assert_eq!(config.taints[1].effect, "NoExecute");
+    assert_eq!(config.labels["x"], "y");
+    assert_eq!(config.reserved["memory"], "2Gi");
+    assert_eq!(config.node_status_update_frequency, Duration::from_secs(90));
+    assert!(!config.register_node);
 }
 
 #[test]
 fn durations_follow_go_and_zero_means_unset() {
-    assert_eq!(duration("1500us"), Ok(Some(Duration::from_micros(1500))));
-    assert_eq!(duration("0s"), Ok(None));
-    let flags = Flags::try_parse_from(["kubelet", "--node-status-update-frequency=0s"]).unwrap();
-    let settings = flags.settings(&File::default(), "machine").unwrap();
     assert_eq!(
-        settings.node_status_update_frequency,
-        Duration::from_secs(10)
+        duration("1500us").unwrap(),
+        Some(Duration::from_micros(1500))
     );
+    assert_eq!(duration("0s").unwrap(), None);
+    let flags = Flags::try_parse_from(["kubelet", "--node-status-update-frequency=0s"]).unwrap();
+    let config = flags.merge(&File::default(), "machine").unwrap();
+    assert_eq!(config.node_status_update_frequency, Duration::from_secs(10));
 }
 
 #[test]
 fn errors_name_the_invalid_setting() {
     let flags = Flags::try_parse_from(["kubelet", "--register-with-taints=a=b"]).unwrap();
-    let error = flags.settings(&File::default(), "machine").unwrap_err();
-    assert_eq!(error, "--register-with-taints: invalid taint spec: a=b");
+    let error = flags.merge(&File::default(), "machine").unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "--register-with-taints: invalid taint spec: a=b"
+    );
     assert!(duration("5 minutes").is_err());
     assert!(duration("").is_err());
 }

@@ -4,7 +4,6 @@ mod eviction;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,11 +11,11 @@ use api::quantity::Quantity;
 use gocompat::duration::parse_non_negative;
 use unenforced::Warnings;
 
-use super::File;
+use super::{File, Invalid, invalid};
 use crate::base::capacity::Capacity;
-use crate::rules::sysctls::Allowlist;
-use crate::state::config::{ImageGc, LogRotation, Tuning};
-use crate::state::image::provider::config::{self as providers, Provider};
+use crate::base::config::{ImageGc, LogRotation, Tuning};
+use crate::base::credential_providers::{self as providers, Provider};
+use crate::base::sysctls::Allowlist;
 
 /// Rotated logs are named after the second of their rotation.
 const MIN_LOG_INTERVAL: Duration = Duration::from_secs(3);
@@ -62,14 +61,6 @@ pub(crate) struct Flags {
     /// Limits of a node in a cgroup namespace, such as cpu=2,memory=4Gi; its usage is then that of the root cgroup (default: the whole machine)
     #[arg(long, value_name = "RESOURCES")]
     capacity: Option<Capacity>,
-}
-
-/// A setting with an invalid value.
-#[derive(Debug, thiserror::Error)]
-#[error("{setting}: {cause}")]
-pub(crate) struct Invalid {
-    setting: &'static str,
-    cause: String,
 }
 
 impl Flags {
@@ -199,13 +190,6 @@ impl Flags {
             }
             [None, None] => Ok(Vec::new()),
         }
-    }
-}
-
-fn invalid(setting: &'static str, cause: impl Display) -> Invalid {
-    Invalid {
-        setting,
-        cause: cause.to_string(),
     }
 }
 

@@ -21,9 +21,9 @@ use std::time::Instant;
 use k8s_openapi::api::core::v1::Pod;
 use telemetry::cadvisor::Cgroup;
 
+use crate::base::config::Config;
 use crate::pod::PodExt;
 use crate::resources::{self, Class};
-use crate::settings::Settings;
 pub(crate) use host::Host;
 pub(crate) use limits::NodeLimits;
 pub(crate) use qos::QosWeights;
@@ -37,17 +37,16 @@ const REQUIRED: [&str; 2] = ["cpu", "memory"];
 
 /// A pod's CRI `cgroup_parent`; empty if pod cgroups are disabled.
 #[must_use]
-pub(crate) fn parent(settings: &Settings, pod: &Pod) -> String {
-    if !settings.cgroups_per_qos {
+pub(crate) fn parent(config: &Config, pod: &Pod) -> String {
+    if !config.cgroups_per_qos {
         return String::new();
     }
-    path(settings, resources::class(pod), pod.uid())
+    path(config, resources::class(pod), pod.uid())
 }
 
 /// The cgroups of all pods, and of the lower QoS classes.
-pub(crate) fn classes(settings: &Settings) -> [String; 3] {
-    [Class::Guaranteed, Class::Burstable, Class::BestEffort]
-        .map(|class| class_path(settings, class))
+pub(crate) fn classes(config: &Config) -> [String; 3] {
+    [Class::Guaranteed, Class::Burstable, Class::BestEffort].map(|class| class_path(config, class))
 }
 
 /// Opens a cgroup for its metrics; `None` if it does not exist or has had no process.
@@ -79,13 +78,13 @@ pub(crate) fn quota_within_node(quota: i64) -> i64 {
     }
 }
 
-fn path(settings: &Settings, class: Class, uid: &str) -> String {
-    format!("{}/pod{uid}", class_path(settings, class))
+fn path(config: &Config, class: Class, uid: &str) -> String {
+    format!("{}/pod{uid}", class_path(config, class))
 }
 
 /// The cgroup that holds the pods of a QoS class.
-fn class_path(settings: &Settings, class: Class) -> String {
-    let root = settings.cgroup_root.trim_end_matches('/');
+fn class_path(config: &Config, class: Class) -> String {
+    let root = config.cgroup_root.trim_end_matches('/');
     let class = match class {
         Class::Guaranteed => "",
         Class::Burstable => "/burstable",
@@ -99,14 +98,14 @@ fn class_path(settings: &Settings, class: Class) -> String {
 /// # Errors
 ///
 /// If the cgroup cannot be created.
-pub(crate) fn prepare(settings: &Settings, limits: &NodeLimits, pod: &Pod) -> io::Result<()> {
-    if !settings.cgroups_per_qos {
+pub(crate) fn prepare(config: &Config, limits: &NodeLimits, pod: &Pod) -> io::Result<()> {
+    if !config.cgroups_per_qos {
         return Ok(());
     }
-    let path = parent(settings, pod);
+    let path = parent(config, pod);
     let (started, exists) = (Instant::now(), limits::directory("memory", &path).exists());
     let prepared =
-        create(path.trim_start_matches('/'), pod).and_then(|()| limits.apply(settings, &path));
+        create(path.trim_start_matches('/'), pod).and_then(|()| limits.apply(config, &path));
     crate::base::metrics::cgroup_changed(if exists { "update" } else { "create" }, started);
     prepared
 }
@@ -146,7 +145,7 @@ fn create(path: &str, pod: &Pod) -> io::Result<()> {
 }
 
 /// Removes a pod's cgroups under every QoS class, except those in use.
-pub(crate) fn remove(settings: &Settings, uid: &str) {
+pub(crate) fn remove(config: &Config, uid: &str) {
     let started = Instant::now();
     let hierarchies = if Path::new(UNIFIED).exists() {
         vec![PathBuf::from(MOUNT)]
@@ -154,7 +153,7 @@ pub(crate) fn remove(settings: &Settings, uid: &str) {
         hierarchies().unwrap_or_default()
     };
     for class in [Class::Guaranteed, Class::Burstable, Class::BestEffort] {
-        let path = path(settings, class, uid);
+        let path = path(config, class, uid);
         for hierarchy in &hierarchies {
             remove_tree(&hierarchy.join(path.trim_start_matches('/')));
         }

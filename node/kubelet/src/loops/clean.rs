@@ -21,17 +21,17 @@ const GRACE: i64 = 30;
 
 /// Removes the remains of orphaned pods. A new pod is safe: it is known before anything is created for it.
 pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
-    let (settings, mut backoff) = (&shared.settings, Backoff::default());
+    let (config, mut backoff) = (&shared.config, Backoff::default());
     // Their volumes stay for as long as they may be running.
     while let Err(error) = containers(&shared.cri, &is_known).await {
         shared.failures.warn(
             "remove the containers of orphaned pods",
-            &settings.node_name,
+            &config.node_name,
             error,
         );
         tokio::time::sleep(backoff.next_delay()).await;
     }
-    let pods = settings.root_dir.join("pods");
+    let pods = config.root_dir.join("pods");
     for uid in names(&pods) {
         if is_known(&uid) {
             continue;
@@ -49,14 +49,14 @@ pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
             tracing::warn!(uid, %error, "failed to remove volumes of orphaned pod");
             continue;
         }
-        cgroup::remove(settings, &uid);
+        cgroup::remove(config, &uid);
     }
-    for name in names(&settings.pod_logs_dir) {
+    for name in names(&config.pod_logs_dir) {
         // `namespace_name_uid`
         let uid = name.rsplit('_').next().unwrap_or_default();
         let is_pod = name.matches('_').count() == 2;
         if is_pod && !is_known(uid) {
-            let directory = settings.pod_logs_dir.join(&name);
+            let directory = config.pod_logs_dir.join(&name);
             if let Err(error) = shared
                 .cleanups
                 .run(move || sys::fs::remove_tree(&directory))

@@ -54,7 +54,7 @@ struct Report {
 
 /// Keeps the Node's status up to date, for as long as it is polled. A Node that is deleted is not created again.
 pub(crate) async fn report(shared: &Arc<Shared>) {
-    let settings = &shared.settings;
+    let config = &shared.config;
     let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
     let (mut last, mut backoff) = (None, Backoff::default());
     let mut health = RuntimeHealth::default();
@@ -63,7 +63,7 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
         if let Err(error) = sync_status(shared, &api, &mut last, &mut health).await {
             shared.failures.warn(
                 "update the node status",
-                &settings.node_name,
+                &config.node_name,
                 Error::from(error),
             );
             tokio::time::sleep(backoff.next_delay().min(MAX_BACKOFF)).await;
@@ -73,13 +73,11 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
         if let Err(error) = sync_rest(shared, &api).await {
             shared
                 .failures
-                .transient("update the node", &settings.node_name, Error::from(error));
+                .transient("update the node", &config.node_name, Error::from(error));
         } else {
-            shared
-                .failures
-                .clear("update the node", &settings.node_name);
+            shared.failures.clear("update the node", &config.node_name);
         }
-        let mut interval = settings.node_status_update_frequency;
+        let mut interval = config.node_status_update_frequency;
         if !last
             .as_ref()
             .is_some_and(|it| conditions::is_ready(&it.sent))
@@ -102,9 +100,9 @@ async fn sync_status(
     last: &mut Option<Report>,
     health: &mut RuntimeHealth,
 ) -> Result<(), kube::Error> {
-    let (settings, node) = (&shared.settings, shared.node());
+    let (config, node) = (&shared.config, shared.node());
     let (name, cached) = (
-        &settings.node_name,
+        &config.node_name,
         node.as_ref().and_then(|it| it.status.as_ref()),
     );
     let intact = last
@@ -118,7 +116,7 @@ async fn sync_status(
     let sent = status(shared, &before, health).await;
     let unchanged = intact.filter(|it| is_same(&sent, &it.sent));
     let is_heartbeat = unchanged.is_some();
-    *last = unchanged.filter(|it| it.time.elapsed() < settings.node_status_report_frequency);
+    *last = unchanged.filter(|it| it.time.elapsed() < config.node_status_report_frequency);
     if last.is_some() {
         return Ok(());
     }
@@ -150,7 +148,7 @@ async fn sync_rest(shared: &Shared, api: &Api<Lenient<Node>>) -> Result<(), kube
     let Some(node) = shared.node().map(|it| shared.devices.without_devices(it)) else {
         return Ok(());
     };
-    let (name, params) = (&shared.settings.node_name, PatchParams::default());
+    let (name, params) = (&shared.config.node_name, PatchParams::default());
     if let Some(patch) = extended::patch(&node) {
         api.patch_status(name, &params, &Patch::Merge(patch))
             .await?;
@@ -199,16 +197,17 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
     };
     let ips = machine.ips.iter().map(|ip| address("InternalIP", ip));
     let external = shared
+        .config
         .external_ips
         .iter()
         .map(|ip| address("ExternalIP", &ip.to_string()));
-    let name = address("Hostname", &shared.settings.node_name);
+    let name = address("Hostname", &shared.config.node_name);
     let (mut capacity, mut allocatable) = (machine.capacity.clone(), machine.allocatable.clone());
     (shared.devices).add_resources(&mut capacity, &mut allocatable);
     // Until a cloud controller manager has set the addresses, only configured ones are reported.
     let is_uninitialized = stored.addresses.as_ref().is_none_or(Vec::is_empty);
-    let sets_addresses = !shared.tuning.has_cloud_provider
-        || (is_uninitialized && !shared.settings.node_ips.is_empty());
+    let sets_addresses = !shared.config.tuning.has_cloud_provider
+        || (is_uninitialized && !shared.config.node_ips.is_empty());
     let addresses = sets_addresses.then(|| ips.chain(external).chain([name]).collect());
     let mut status = NodeStatus {
         addresses,
@@ -217,7 +216,7 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
         conditions: Some(conditions),
         daemon_endpoints: Some(NodeDaemonEndpoints {
             kubelet_endpoint: Some(DaemonEndpoint {
-                port: shared.settings.port.into(),
+                port: shared.config.port.into(),
             }),
         }),
         declared_features: Some(DECLARED_FEATURES.map(str::to_owned).into()),

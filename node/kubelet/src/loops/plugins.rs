@@ -42,7 +42,7 @@ pub(crate) async fn watch(shared: &Arc<Shared>) {
     while shared.node().is_none() {
         tokio::time::sleep(INITIAL_BACKOFF).await;
     }
-    let mut directory = Directory::new(shared.settings.root_dir.join(REGISTRY));
+    let mut directory = Directory::new(shared.config.root_dir.join(REGISTRY));
     let mut known: HashMap<Socket, DropGuard> = HashMap::new();
     let mut tasks = JoinSet::new();
     loop {
@@ -102,7 +102,7 @@ async fn register(
         *driver = None;
     }
     let registered = match info.r#type.as_str() {
-        "CSIPlugin" => match Driver::new(&shared.settings.root_dir, path, &info) {
+        "CSIPlugin" => match Driver::new(&shared.config.root_dir, path, &info) {
             Ok(accepted) => csi::register(shared, driver.insert(Arc::new(accepted)))
                 .await
                 .map(|()| None),

@@ -34,7 +34,7 @@ const STREAMS_MAX: u32 = 16;
 
 /// Serves the API for as long as it is polled.
 pub(crate) async fn serve(shared: &Arc<Shared>) {
-    let path = shared.settings.root_dir.join("pod-resources");
+    let path = shared.config.root_dir.join("pod-resources");
     let listener = match listen(&path) {
         Ok(listener) => listener,
         Err(error) => {

@@ -13,26 +13,26 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use proto::cri::ReopenContainerLogRequest;
 
+use crate::base::config::LogLinks;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
 use crate::sandbox;
-use crate::state::log_links::LogLinks;
 use crate::state::shared::Shared;
 
 /// Rotates container logs for as long as it is polled.
 pub(crate) async fn run(shared: &Shared) {
-    let policy = &shared.tuning.log_rotation;
+    let policy = &shared.config.tuning.log_rotation;
     let max_size = u64::try_from(policy.max_size).unwrap_or(u64::MAX).max(1);
     loop {
         tokio::time::sleep(policy.interval).await;
         // In this task, because a link dangles while its log is rotated.
-        if let Some(Err(error)) = shared.log_links.as_ref().map(LogLinks::prune) {
+        if let Some(Err(error)) = shared.config.log_links.as_ref().map(LogLinks::prune) {
             shared
                 .failures
-                .warn("remove stale log links", &shared.settings.node_name, error);
+                .warn("remove stale log links", &shared.config.node_name, error);
         }
         for pod in shared.table.all() {
-            let directory = sandbox::log_directory(&shared.settings.pod_logs_dir, &pod);
+            let directory = sandbox::log_directory(&shared.config.pod_logs_dir, &pod);
             for (id, file) in running(&pod, &directory) {
                 if fs::metadata(&file).is_ok_and(|file| file.len() >= max_size)
                     && let Err(error) = rotate(shared, id, &file).await
@@ -67,7 +67,7 @@ fn running(pod: &Pod, directory: &Path) -> Vec<(String, PathBuf)> {
 }
 
 async fn rotate(shared: &Shared, id: String, file: &Path) -> io::Result<()> {
-    let (current, max_files) = (file.to_owned(), shared.tuning.log_rotation.max_files);
+    let (current, max_files) = (file.to_owned(), shared.config.tuning.log_rotation.max_files);
     let old =
         containment::blocking(move || rename_with_timestamp(&current, max_files, Timestamp::now()))
             .await??;

@@ -41,13 +41,13 @@ pub(crate) async fn run(
     known: &Store<Pod>,
     changed: &Notify,
 ) {
-    let Some(directory) = shared.settings.pod_manifest_path.as_deref() else {
+    let Some(directory) = shared.config.pod_manifest_path.as_deref() else {
         return std::future::pending().await;
     };
     let watch = watch(directory);
     let mut running: BTreeMap<String, Arc<Pod>> = BTreeMap::new();
     loop {
-        let desired = read(directory, &shared.settings.node_name);
+        let desired = read(directory, &shared.config.node_name);
         running.retain(|uid, pod| {
             let stays = desired.contains_key(uid);
             if !stays {
@@ -150,7 +150,7 @@ async fn mirror(
             vec![OwnerReference {
                 api_version: "v1".to_owned(),
                 kind: "Node".to_owned(),
-                name: shared.settings.node_name.clone(),
+                name: shared.config.node_name.clone(),
                 uid: node.metadata.uid.clone().unwrap_or_default(),
                 controller: Some(true),
                 ..OwnerReference::default()

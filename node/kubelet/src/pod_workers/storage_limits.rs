@@ -112,10 +112,10 @@ async fn measure(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> io::Result
     let names = disk_volumes(pod).map(|(name, _)| name);
     let names = names.filter(|name| is_total_needed || limits.volumes.contains_key(*name));
     usage.volumes = names.map(|name| (name.clone(), 0)).collect();
-    let settings = &shared.settings;
-    let directory = pod_dir::path(&settings.root_dir, pod.uid());
+    let config = &shared.config;
+    let directory = pod_dir::path(&config.root_dir, pod.uid());
     let volumes = directory.join(EMPTY_DIRS);
-    let logs = sandbox::log_directory(&settings.pod_logs_dir, pod);
+    let logs = sandbox::log_directory(&config.pod_logs_dir, pod);
     let walk = containment::detached(move || {
         let add = |parent: &Path, used: &mut BTreeMap<String, i64>| {
             used.iter_mut().try_for_each(|(name, bytes)| {

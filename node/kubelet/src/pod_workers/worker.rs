@@ -139,7 +139,7 @@ impl Worker {
         rejected: Option<Failure>,
     ) -> Self {
         Self {
-            state: PodWorkerState::new(shared.settings.longest_back_off),
+            state: PodWorkerState::new(shared.config.longest_back_off),
             probes: Probes::new(shared.cri.clone(), shared.events.clone(), wake.clone())
                 .with_hooks(shared.hooks.clone()),
             shared,
@@ -268,7 +268,7 @@ impl Worker {
         if !self.admit_devices(pod).await {
             return Next::Again;
         }
-        self.shared.qos.update(&self.shared.settings, pod);
+        self.shared.qos.update(&self.shared.config, pod);
         let now = Timestamp::now();
         let deadline = self.deadline(pod);
         if deadline.is_some_and(|deadline| deadline <= now) {
@@ -282,7 +282,7 @@ impl Worker {
             Ok(observed) => observed,
             Err(error) => return self.retry_after_error(pod, &error),
         };
-        if let Some(links) = &self.shared.log_links
+        if let Some(links) = &self.shared.config.log_links
             && let Err(error) = observed
                 .containers
                 .iter()

@@ -108,7 +108,7 @@ impl Workers {
         loop {
             self.has_doubts.notified().await;
             let uids: Vec<String> = self.doubted.lock().keys().cloned().collect();
-            let read = nodes.get(&self.shared.settings.node_name).await;
+            let read = nodes.get(&self.shared.config.node_name).await;
             let node = read.ok().map(Arc::new).or_else(|| self.shared.node());
             let mut all = self.all.lock();
             for uid in uids {
@@ -304,7 +304,7 @@ impl Workers {
         let allocatable = &self.shared.machine.allocatable;
         let (conditions, sysctls) = (
             self.shared.pressures.conditions(),
-            &self.shared.tuning.sysctls,
+            &self.shared.config.tuning.sysctls,
         );
         admit_with(
             pod,

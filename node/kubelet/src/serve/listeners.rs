@@ -3,7 +3,6 @@
 use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,10 +12,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
+use crate::base::config::{Config, Handlers, go_duration};
 use crate::loops::credentials;
 use crate::server;
-use crate::settings::Settings;
-use crate::state::config::{Handlers, Hardening, go_duration};
 use crate::state::shared::Shared;
 
 /// The validity of a self-signed serving certificate, in years.
@@ -33,25 +31,25 @@ pub(super) struct Listeners {
     health: Option<TcpListener>,
 }
 
-/// Binds the ports, and writes a kernel-chosen port back to `settings`.
-pub(super) async fn open(settings: &mut Settings, handlers: Handlers) -> Result<Listeners, Error> {
+/// Binds the ports, and writes a kernel-chosen port back to `config`.
+pub(super) async fn open(config: &mut Config) -> Result<Listeners, Error> {
     // As in Go, `0.0.0.0` includes IPv6, but not for a node that has been given only an IPv4 address.
-    let ips = &settings.node_ips;
-    let address = match settings.address.is_unspecified()
+    let ips = &config.node_ips;
+    let address = match config.address.is_unspecified()
         && (ips.is_empty() || ips.iter().any(IpAddr::is_ipv6))
     {
         true => Ipv6Addr::UNSPECIFIED.into(),
-        false => settings.address,
+        false => config.address,
     };
-    let main = if handlers == Handlers::NoServer {
+    let main = if config.hardening.handlers == Handlers::NoServer {
         None
     } else {
-        Some(bind(address, settings.port).await?)
+        Some(bind(address, config.port).await?)
     };
     if let Some(Ok(address)) = main.as_ref().map(TcpListener::local_addr) {
-        settings.port = address.port();
+        config.port = address.port();
     }
-    let health = match settings.healthz_port {
+    let health = match config.healthz_port {
         0 => None,
         port => Some(bind(Ipv4Addr::LOCALHOST.into(), port).await?),
     };
@@ -104,8 +102,6 @@ async fn listen(address: IpAddr, port: u16) -> io::Result<TcpListener> {
 pub(super) async fn serve(
     shared: &Shared,
     listeners: Listeners,
-    hardening: Hardening,
-    cert_dir: Option<PathBuf>,
     stop: CancellationToken,
 ) -> io::Result<()> {
     let Some(listener) = listeners.main else {
@@ -114,53 +110,57 @@ pub(super) async fn serve(
         }
         return Ok(());
     };
-    let settings = &shared.settings;
-    let mut tls = match &settings.certificate {
+    let config = &shared.config;
+    let mut tls = match &config.certificate {
         Some((cert, key)) => tls::Settings {
             cert: cert.clone(),
             key: key.clone(),
             ..tls::Settings::default()
         },
         None => {
-            let names = shared.machine.ips.iter().chain([&settings.node_name]);
+            let names = shared.machine.ips.iter().chain([&config.node_name]);
             let names: Vec<String> = names.cloned().collect();
-            let directory = settings.root_dir.join("pki");
+            let directory = config.root_dir.join("pki");
             fs::create_dir_all(&directory)?;
             tls::self_signed::in_directory(&directory, &names, CERTIFICATE_YEARS)
                 .map_err(io::Error::other)?
         }
     };
-    (tls.min, tls.suites) = (hardening.tls_min_version, hardening.tls_cipher_suites);
-    let authorities = settings.client_ca_file.as_ref();
+    let hardening = &config.hardening;
+    tls.min = hardening.tls_min_version;
+    tls.suites.clone_from(&hardening.tls_cipher_suites);
+    let authorities = config.client_ca_file.as_ref();
     let authorities = authorities.map(fs::read_to_string).transpose()?;
     let own = server::Settings {
-        node: settings.node_name.clone(),
+        node: config.node_name.clone(),
         listener,
         health: listeners.health,
         tls: tls.clone(),
         client_authorities: authorities.unwrap_or_default(),
-        anonymous: settings.anonymous,
-        pod_logs: settings.pod_logs_dir.clone(),
+        anonymous: config.anonymous,
+        pod_logs: config.pod_logs_dir.clone(),
         system_logs: "/var/log".into(),
-        root: settings.root_dir.clone(),
-        config: config(shared, hardening.handlers, hardening.stream_idle_timeout),
+        root: config.root_dir.clone(),
+        config: configz(config),
     };
     let (pods, runtime) = (shared.table.clone(), shared.cri.channel());
     let pods: Arc<dyn crate::pods::Pods> = pods;
     let client = shared.client.clone();
+    let (publish, issued) = watch::channel(None);
     let options = server::Options {
         stream_idle_timeout: hardening.stream_idle_timeout,
         handlers: hardening.handlers,
-        cgroups: settings.cgroups_per_qos.then(|| settings.clone()),
-        capacity: shared.tuning.capacity,
+        cgroups: config.cgroups_per_qos.then(|| config.clone()),
+        capacity: config.tuning.capacity,
         hooks: Some(shared.hooks.clone()),
+        issued: Some(issued),
     };
-    let (publish, issued) = watch::channel(None);
-    let serving = server::serve_with(own, options, issued, pods, runtime, client, stop);
-    if !shared.tuning.server_tls_bootstrap {
+    let serving = server::serve(own, options, pods, runtime, client, stop);
+    if !config.tuning.server_tls_bootstrap {
         return serving.await;
     }
-    let cert_dir = std::path::absolute(cert_dir.unwrap_or_else(|| settings.root_dir.join("pki")))?;
+    let cert_dir = config.cert_dir.clone();
+    let cert_dir = std::path::absolute(cert_dir.unwrap_or_else(|| config.root_dir.join("pki")))?;
     tokio::select! {
         // A stored certificate is loaded before the first connection is accepted.
         biased;
@@ -170,46 +170,47 @@ pub(super) async fn serve(
 }
 
 /// The effective `KubeletConfiguration`, for `/configz`.
-fn config(shared: &Shared, handlers: Handlers, stream_idle: Option<Duration>) -> serde_json::Value {
-    let settings = &shared.settings;
-    let mut config = json!({
+fn configz(config: &Config) -> serde_json::Value {
+    let handlers = config.hardening.handlers;
+    let stream_idle = config.hardening.stream_idle_timeout;
+    let mut fields = json!({
         "kind": "KubeletConfiguration",
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
-        "address": settings.address,
-        "port": settings.port,
+        "address": config.address,
+        "port": config.port,
         "enableServer": handlers != Handlers::NoServer,
         "enableDebuggingHandlers": matches!(handlers, Handlers::All | Handlers::NoSystemLogs),
         "enableSystemLogHandler": handlers == Handlers::All,
-        "healthzPort": settings.healthz_port,
-        "clusterDNS": settings.cluster_dns,
-        "clusterDomain": settings.cluster_domain,
-        "resolvConf": settings.resolv_conf,
-        "podLogsDir": settings.pod_logs_dir,
-        "maxPods": settings.max_pods,
-        "cgroupRoot": settings.cgroup_root,
-        "cgroupsPerQOS": settings.cgroups_per_qos,
-        "containerRuntimeEndpoint": settings.runtime_endpoint,
-        "registerNode": settings.register_node,
-        "nodeLeaseDurationSeconds": settings.node_lease_duration.as_secs(),
-        "nodeStatusUpdateFrequency": go_duration(settings.node_status_update_frequency),
-        "nodeStatusReportFrequency": go_duration(settings.node_status_report_frequency),
+        "healthzPort": config.healthz_port,
+        "clusterDNS": config.cluster_dns,
+        "clusterDomain": config.cluster_domain,
+        "resolvConf": config.resolv_conf,
+        "podLogsDir": config.pod_logs_dir,
+        "maxPods": config.max_pods,
+        "cgroupRoot": config.cgroup_root,
+        "cgroupsPerQOS": config.cgroups_per_qos,
+        "containerRuntimeEndpoint": config.runtime_endpoint,
+        "registerNode": config.register_node,
+        "nodeLeaseDurationSeconds": config.node_lease_duration.as_secs(),
+        "nodeStatusUpdateFrequency": go_duration(config.node_status_update_frequency),
+        "nodeStatusReportFrequency": go_duration(config.node_status_report_frequency),
         // Security scanners read the following ones.
         "authentication": {
-            "anonymous": {"enabled": settings.anonymous},
+            "anonymous": {"enabled": config.anonymous},
             "webhook": {"enabled": true},
-            "x509": {"clientCAFile": settings.client_ca_file.clone().unwrap_or_default()},
+            "x509": {"clientCAFile": config.client_ca_file.clone().unwrap_or_default()},
         },
         "authorization": {"mode": "Webhook"},
         "enableProfilingHandler": false,
         "healthzBindAddress": Ipv4Addr::LOCALHOST,
-        "seccompDefault": settings.seccomp_default,
+        "seccompDefault": config.seccomp_default,
         "streamingConnectionIdleTimeout": go_duration(stream_idle.unwrap_or_default()),
     });
-    if let Some((cert, key)) = &settings.certificate {
-        (config["tlsCertFile"], config["tlsPrivateKeyFile"]) = (json!(cert), json!(key));
+    if let Some((cert, key)) = &config.certificate {
+        (fields["tlsCertFile"], fields["tlsPrivateKeyFile"]) = (json!(cert), json!(key));
     }
-    for (name, value) in shared.tuning.fields().as_object().into_iter().flatten() {
-        config[name] = value.clone();
+    for (name, value) in config.tuning.fields().as_object().into_iter().flatten() {
+        fields[name] = value.clone();
     }
-    config
+    fields
 }

@@ -3,7 +3,7 @@
 use http::{Method, StatusCode};
 
 use super::reply::{Reply, require_method};
-use crate::state::config::Handlers;
+use crate::base::config::Handlers;
 
 /// A container, or a pod where `container` is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,7 +7,7 @@ pub mod docker_config;
 mod exec;
 mod keyring;
 mod name;
-pub(crate) mod provider;
+mod provider;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +23,7 @@ use reconcile::events::EventType;
 use tonic::Status;
 
 use crate::back_off::BackOffs;
+use crate::base::credential_providers::Provider;
 use crate::cri::{Cri, image};
 use crate::events::Recorder;
 use crate::pod::{Member, PodExt};
@@ -31,7 +32,6 @@ use crate::worker_state::Failure;
 use access::Access;
 use docker_config::{DockerConfig, is_denied};
 use provider::Plugin;
-use provider::config::Provider;
 
 /// The maximum image pull backoff.
 const MAX_BACKOFF: Duration = Duration::from_secs(300);

@@ -1,10 +1,10 @@
 //! The links in `/var/log/containers`, from whose names log shippers take a container's pod, namespace and ID.
 
-use std::path::PathBuf;
 use std::{fs, io};
 
 use k8s_openapi::api::core::v1::Pod;
 
+use crate::base::config::LogLinks;
 use crate::observed::RuntimeContainer;
 use crate::pod::PodExt as _;
 use crate::sandbox;
@@ -12,14 +12,6 @@ use crate::sandbox;
 pub(crate) const DEFAULT_DIRECTORY: &str = "/var/log/containers";
 /// With `.log`, the longest name that a file can have.
 const MAX_STEM: usize = 251;
-
-/// A directory of links to the logs of containers.
-#[derive(Clone, Debug)]
-pub(crate) struct LogLinks {
-    pub(crate) directory: PathBuf,
-    /// The path under which shippers find the pod log directory.
-    pub(crate) pod_logs: PathBuf,
-}
 
 impl LogLinks {
     /// Links a container's log, if it has one.

@@ -1,6 +1,5 @@
 //! State and clients shared by all pod workers.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
@@ -11,6 +10,7 @@ use reconcile::informer::Store;
 use reconcile::queue::Queue;
 
 use crate::base::cleanups::Cleanups;
+use crate::base::config::Config;
 use crate::base::hooks::Hooks;
 use crate::cri::Cri;
 use crate::env::ServiceAddress;
@@ -19,23 +19,16 @@ use crate::host::cgroup::{NodeLimits, QosWeights};
 use crate::machine::Machine;
 use crate::objects::{Collection, Objects};
 use crate::pressure::Pressures;
-use crate::settings::Settings;
-use crate::state::config::Tuning;
 use crate::state::csi_state::Csi;
 use crate::state::devices::DeviceManager;
 use crate::state::dra::ClaimManager;
 use crate::state::image::Images;
-use crate::state::log_links::LogLinks;
 use crate::state::table::Table;
 
 /// The clients, caches and settings shared by all pod workers.
 pub(crate) struct Shared {
     /// The kubelet's configuration.
-    pub(crate) settings: Settings,
-    /// The rest of it.
-    pub(crate) tuning: Tuning,
-    /// Where the logs of containers are linked for log shippers.
-    pub(crate) log_links: Option<LogLinks>,
+    pub(crate) config: Config,
     /// The API server.
     pub(crate) client: Client,
     /// The container runtime.
@@ -44,8 +37,6 @@ pub(crate) struct Shared {
     pub(crate) runtime: String,
     /// The node's capacity, addresses and system info.
     pub(crate) machine: Machine,
-    /// The node's ExternalIP addresses.
-    pub(crate) external_ips: Vec<IpAddr>,
     /// The node's pressure conditions.
     pub(crate) pressures: Pressures,
     /// CSI drivers and volumes.

@@ -117,7 +117,7 @@ impl PodCertificates {
             };
             let slot = self.slots.entry((volume.to_owned(), index));
             let slot = slot.or_insert_with(|| {
-                let directory = pod_dir::path(&shared.settings.root_dir, pod.uid());
+                let directory = pod_dir::path(&shared.config.root_dir, pod.uid());
                 let directory = directory.join("volumes/kubernetes.io~projected");
                 Slot {
                     issued: Credentials::read(&directory.join(volume), source),

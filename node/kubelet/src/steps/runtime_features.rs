@@ -50,11 +50,8 @@ pub(crate) async fn configure_sandbox(
     }
     let subordinate =
         ["/etc/subgid", "/etc/subuid"].map(|path| fs::read_to_string(path).unwrap_or_default());
-    let namespace = user_namespace::allocate(
-        &shared.settings.root_dir,
-        pod.uid(),
-        &subordinate.join("\n"),
-    );
+    let namespace =
+        user_namespace::allocate(&shared.config.root_dir, pod.uid(), &subordinate.join("\n"));
     let namespace = namespace.map_err(Error::AllocateUserNamespace)?;
     set_in_sandbox(config, namespace);
     Ok(())
@@ -90,7 +87,7 @@ pub(crate) async fn configure_container(
     if pod.spec().host_users != Some(false) {
         return Ok(());
     }
-    let namespace = user_namespace::get(&shared.settings.root_dir, pod.uid());
+    let namespace = user_namespace::get(&shared.config.root_dir, pod.uid());
     // There is none if a release without user namespaces created the sandbox.
     if let Some(namespace) = namespace.map_err(Error::ReadUserNamespace)? {
         for mount in &mut config.mounts {

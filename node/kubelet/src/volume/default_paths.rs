@@ -22,7 +22,7 @@ pub(super) fn warn_of_mismatch(shared: &Shared, pod: &Pod) {
             .events
             .pod(pod, None, EventType::Warning, reason, message)
     };
-    let (root, logs) = (&shared.settings.root_dir, &shared.settings.pod_logs_dir);
+    let (root, logs) = (&shared.config.root_dir, &shared.config.pod_logs_dir);
     if paths.clone().any(|it| it.starts_with(DEFAULT_ROOT)) && differs(DEFAULT_ROOT, root) {
         let message = format!(
             "The pod mounts {DEFAULT_ROOT}, but the kubelet's root directory is {}: use that path in the manifest, or \

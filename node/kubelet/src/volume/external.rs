@@ -81,7 +81,7 @@ impl ExternalVolumes {
                     mount_options: &[],
                     is_read_only: false,
                 };
-                let pod_dir = super::pod_folder(&shared.settings.root_dir, pod.uid());
+                let pod_dir = super::pod_folder(&shared.config.root_dir, pod.uid());
                 Source::Mounted(volume.set_up(&pod_dir).await?)
             }
             (None, None, None) => {
@@ -179,7 +179,7 @@ async fn resolve(
     if let Some(csi) = Spec::persistent(&bound, &spec, name, is_read_only) {
         return Ok(Source::Csi(Box::new(csi)));
     }
-    let root = &shared.settings.root_dir;
+    let root = &shared.config.root_dir;
     let mount_options = spec.mount_options.as_deref().unwrap_or_default();
     if let Some(source) = spec.nfs.as_ref().filter(|_| !is_block) {
         let mut volumes = pod.spec().volumes.iter().flatten();
@@ -294,7 +294,7 @@ async fn apply_fs_group(
     bound: &str,
     group: FsGroup,
 ) -> std::io::Result<()> {
-    let root = &shared.settings.root_dir;
+    let root = &shared.config.root_dir;
     let target = local::target(root, pod.uid(), bound);
     let is_shared = local::mounts(root, bound).any(|it| it != target);
     let applying = containment::detached(move || match is_shared {

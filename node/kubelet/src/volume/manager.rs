@@ -78,7 +78,7 @@ impl VolumeManager {
     ) -> io::Result<Vec<Unmounted>> {
         let (shared, pod, mut mounted) = (shared.clone(), pod.clone(), self.mounted.clone());
         let refreshed = self.change_directory(move || {
-            let pod_dir = super::pod_folder(&shared.settings.root_dir, pod.uid());
+            let pod_dir = super::pod_folder(&shared.config.root_dir, pod.uid());
             let sources = Sources {
                 pod: &pod,
                 values: &contents.values,

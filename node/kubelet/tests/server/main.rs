@@ -20,7 +20,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use kubelet::pods::Pods;
-use kubelet::server::{Settings, serve};
+use kubelet::server::{Options, Settings, serve};
 use reconcile::call;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -116,6 +116,7 @@ async fn start() -> Cluster {
     let stop = CancellationToken::new();
     let serving = serve(
         settings,
+        Options::default(),
         Arc::new(SinglePod(Arc::new(pod), CancellationToken::new())),
         channel,
         client.clone(),

@@ -59,15 +59,13 @@ impl Cluster {
         let line =
             format!("kubelet --hostname-override=n1 --oom-score-adj=0 --eviction-hard= {flags}");
         let (mut config, _) =
-            kubelet::run::configure_all(line.split_whitespace().map(str::to_owned).collect())
-                .unwrap();
-        let settings = &mut config.settings;
-        settings.runtime_endpoint = runtime.endpoint().to_owned();
-        settings.root_dir = directory.path().join("kubelet");
-        settings.pod_logs_dir = directory.path().join("logs");
-        settings.cgroups_per_qos = false;
-        (settings.port, settings.healthz_port) = (0, 0);
-        settings.node_ips = vec!["192.0.2.1".parse().unwrap()];
+            kubelet::run::configure(line.split_whitespace().map(str::to_owned).collect()).unwrap();
+        config.runtime_endpoint = runtime.endpoint().to_owned();
+        config.root_dir = directory.path().join("kubelet");
+        config.pod_logs_dir = directory.path().join("logs");
+        config.cgroups_per_qos = false;
+        (config.port, config.healthz_port) = (0, 0);
+        config.node_ips = vec!["192.0.2.1".parse().unwrap()];
         let (stop, kubelet) = launch(&config, &client);
         let cluster = Self {
             _api: api,
@@ -124,7 +122,7 @@ impl Cluster {
     }
 
     pub(crate) fn root_dir(&self) -> &std::path::Path {
-        &self.config.settings.root_dir
+        &self.config.root_dir
     }
 
     /// Creates the pod, bound to the node.

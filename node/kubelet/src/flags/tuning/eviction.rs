@@ -8,7 +8,7 @@ use gocompat::duration::parse_non_negative;
 use unenforced::Warnings;
 
 use super::{File, Invalid, duration, invalid};
-use crate::thresholds::policy::{Amount, Policy, Signal};
+use crate::base::thresholds::{Amount, Policy, Signal};
 
 const HARD: Map = Map("--eviction-hard (evictionHard)", '<');
 const SOFT: Map = Map("--eviction-soft (evictionSoft)", '<');
@@ -21,6 +21,9 @@ const RECLAIM: Map = Map("--eviction-minimum-reclaim (evictionMinimumReclaim)", 
 #[derive(Clone, Debug, clap::Args)]
 #[group(id = "eviction")]
 pub(super) struct Flags {
+    /// Hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,pid.available<5%
+    #[arg(long, value_name = "SIGNALS")]
+    eviction_hard: Option<String>,
     /// Thresholds that evict only when they have been met for their grace period, such as memory.available<500Mi
     #[arg(long, value_name = "SIGNALS")]
     eviction_soft: Vec<String>,
@@ -44,15 +47,14 @@ struct Map(&'static str, char);
 impl Flags {
     pub(super) fn resolve(&self, file: &File, warnings: &mut Warnings) -> Result<Policy, Invalid> {
         let mut policy = Policy::default();
-        // The parsed flag is a public type, which has fields for only some signals.
-        let hard = warnings.values("eviction-hard").to_vec();
+        let hard = self.eviction_hard.as_slice();
         if hard.is_empty()
             && (file.eviction_hard.is_none() || file.merge_default_eviction_settings == Some(true))
         {
             policy.hard = Policy::default_hard();
         }
         policy.hard.extend(HARD.read(
-            &hard,
+            hard,
             file.eviction_hard.as_ref(),
             Amount::threshold,
             warnings,

@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use crate::run::configure_all;
+use crate::run::configure;
 
 /// The effective fields, or the error or the warnings.
 fn resolve(flags: &str, mut fields: Value) -> Result<Value, String> {
@@ -12,7 +12,7 @@ fn resolve(flags: &str, mut fields: Value) -> Result<Value, String> {
         format!("--config={}", file.path().display()),
     ];
     arguments.extend(flags.split_whitespace().map(str::to_owned));
-    let (config, warnings) = configure_all(arguments)?;
+    let (config, warnings) = configure(arguments).map_err(|error| error.to_string())?;
     match warnings.lines() {
         [] => Ok(config.tuning.fields()),
         lines => Err(lines.join("\n")),

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use api::quantity::Quantity;
 
 use super::{MOUNT, UNIFIED, class_path, set, uses_more_than};
+use crate::base::config::Config;
 use crate::resources::Class;
-use crate::settings::Settings;
 
 /// Without a reservation, the node keeps one in this many process IDs. That is less than `pid.available` evicts at.
 const DEFAULT_PID_SHARE: i64 = 32;
@@ -23,8 +23,8 @@ pub(crate) struct NodeLimits {
 
 impl NodeLimits {
     /// `memory` is the node's capacity.
-    pub(crate) fn new(settings: &Settings, memory: i64, pod_pids: Option<i64>) -> Self {
-        let reserved = |name| Some(Quantity::parse(settings.reserved.get(name)?).ok()?.value());
+    pub(crate) fn new(config: &Config, memory: i64) -> Self {
+        let reserved = |name| Some(Quantity::parse(config.reserved.get(name)?).ok()?.value());
         let pids = Some(crate::pressure::pids().1).filter(|limit| *limit > 0);
         Self {
             memory: memory
@@ -34,7 +34,7 @@ impl NodeLimits {
                 let reserved_pids = reserved("pid").unwrap_or(all / DEFAULT_PID_SHARE);
                 all.saturating_sub(reserved_pids).max(0)
             }),
-            pod_pids,
+            pod_pids: config.pod_pids_limit,
         }
     }
 
@@ -48,8 +48,8 @@ impl NodeLimits {
     /// # Errors
     ///
     /// If a limit on the pod's processes is configured and cannot be set.
-    pub(super) fn apply(&self, settings: &Settings, path: &str) -> io::Result<()> {
-        let all = class_path(settings, Class::Guaranteed);
+    pub(super) fn apply(&self, config: &Config, path: &str) -> io::Result<()> {
+        let all = class_path(config, Class::Guaranteed);
         let (memory, cgroup) = (self.memory.to_string(), directory("memory", &all));
         let pids = self.pids.map(|it| it.to_string());
         for (file, value) in [

@@ -9,9 +9,9 @@ use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
 
 use super::{class_path, set_cpu_shares};
+use crate::base::config::Config;
 use crate::pod::PodExt;
 use crate::resources::{self, Class};
-use crate::settings::Settings;
 
 /// The pods that count towards the weights.
 pub(crate) struct QosWeights {
@@ -30,27 +30,27 @@ impl QosWeights {
     }
 
     /// Counts a pod that is new, or may have been resized.
-    pub(crate) fn update(&self, settings: &Settings, pod: &Pod) {
+    pub(crate) fn update(&self, config: &Config, pod: &Pod) {
         let request = match resources::class(pod) {
             Class::Burstable => resources::requests(pod).get("cpu").copied().unwrap_or(0),
             Class::Guaranteed | Class::BestEffort => 0,
         };
         let mut requests = self.requests.lock();
         if requests.insert(pod.uid().to_owned(), request) != Some(request) {
-            self.write(settings, &requests);
+            self.write(config, &requests);
         }
     }
 
     /// Stops counting a pod that has terminated.
-    pub(crate) fn remove(&self, settings: &Settings, uid: &str) {
+    pub(crate) fn remove(&self, config: &Config, uid: &str) {
         let mut requests = self.requests.lock();
         if requests.remove(uid).is_some_and(|request| request > 0) {
-            self.write(settings, &requests);
+            self.write(config, &requests);
         }
     }
 
-    fn write(&self, settings: &Settings, requests: &BTreeMap<String, i64>) {
-        if !settings.cgroups_per_qos {
+    fn write(&self, config: &Config, requests: &BTreeMap<String, i64>) {
+        if !config.cgroups_per_qos {
             return;
         }
         let burstable = requests.values().copied().fold(0, i64::saturating_add);
@@ -59,7 +59,7 @@ impl QosWeights {
             (Class::Burstable, burstable),
             (Class::BestEffort, 0),
         ] {
-            let path = class_path(settings, class);
+            let path = class_path(config, class);
             if let Err(error) = set_cpu_shares(&path, resources::shares(milli)) {
                 tracing::warn!(path, %error, "failed to set the CPU weight of a QoS cgroup");
             }

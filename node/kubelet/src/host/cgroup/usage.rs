@@ -6,27 +6,27 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::limits::directory;
 use super::{class_path, parent};
+use crate::base::config::Config;
 use crate::resources::Class;
-use crate::settings::Settings;
 
 /// The working set of all pods together.
-pub(crate) fn of_all_pods(settings: &Settings) -> Option<i64> {
-    working_set(settings, &class_path(settings, Class::Guaranteed))
+pub(crate) fn of_all_pods(config: &Config) -> Option<i64> {
+    working_set(config, &class_path(config, Class::Guaranteed))
 }
 
 /// A pod's working set, which includes what exited containers have left in a tmpfs.
-pub(crate) fn memory(settings: &Settings, pod: &Pod) -> Option<i64> {
-    working_set(settings, &parent(settings, pod))
+pub(crate) fn memory(config: &Config, pod: &Pod) -> Option<i64> {
+    working_set(config, &parent(config, pod))
 }
 
 /// A pod's processes and threads.
-pub(crate) fn pids(settings: &Settings, pod: &Pod) -> Option<i64> {
-    let text = read(settings, &parent(settings, pod), "pids", "current")?;
+pub(crate) fn pids(config: &Config, pod: &Pod) -> Option<i64> {
+    let text = read(config, &parent(config, pod), "pids", "current")?;
     text.trim().parse().ok()
 }
 
-fn working_set(settings: &Settings, cgroup: &str) -> Option<i64> {
-    let read = |name| read(settings, cgroup, "memory", name);
+fn working_set(config: &Config, cgroup: &str) -> Option<i64> {
+    let read = |name| read(config, cgroup, "memory", name);
     let (used, field) = match read("current") {
         Some(used) => (used, "inactive_file "),
         None => (read("usage_in_bytes")?, "total_inactive_file "),
@@ -38,9 +38,9 @@ fn working_set(settings: &Settings, cgroup: &str) -> Option<i64> {
     Some((used.trim().parse::<i64>().ok()? - inactive).max(0))
 }
 
-fn read(settings: &Settings, cgroup: &str, controller: &str, name: &str) -> Option<String> {
+fn read(config: &Config, cgroup: &str, controller: &str, name: &str) -> Option<String> {
     let file = directory(controller, cgroup).join(format!("{controller}.{name}"));
-    settings
+    config
         .cgroups_per_qos
         .then(|| fs::read_to_string(file).ok())?
 }

@@ -44,7 +44,7 @@ pub(crate) async fn rotate(
         .and_then(publish)
         .ok();
     let mut covered = stored.map(|it| (it.renewal_time(rand::random()), it.names));
-    let node = &shared.settings.node_name;
+    let node = &shared.config.node_name;
     let mut backoff = Backoff::new(MIN_DELAY, MAX_BACKOFF);
     loop {
         let wanted = names(shared);

@@ -64,8 +64,8 @@ async fn remove_of_pod(shared: &Shared, pod: &Pod, own: &[&Container]) -> io::Re
         }
     }
     if is_finished {
-        let logs = sandbox::log_directory(&shared.settings.pod_logs_dir, pod);
-        let messages = pod_dir::path(&shared.settings.root_dir, pod.uid()).join("containers");
+        let logs = sandbox::log_directory(&shared.config.pod_logs_dir, pod);
+        let messages = pod_dir::path(&shared.config.root_dir, pod.uid()).join("containers");
         let remove = move || sys::fs::remove_tree(&logs).and(sys::fs::remove_tree(&messages));
         containment::blocking(remove).await??;
     }

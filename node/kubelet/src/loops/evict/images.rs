@@ -12,8 +12,8 @@ use tonic::Status;
 
 use super::containers;
 use super::signals::Level;
+use crate::base::config::ImageGc;
 use crate::cri::image;
-use crate::state::config::ImageGc;
 use crate::state::shared::Shared;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ impl Images {
         shared: &Shared,
         disk: Option<Level>,
     ) -> Result<(), Status> {
-        let policy = &shared.tuning.image_gc;
+        let policy = &shared.config.tuning.image_gc;
         let wanted = disk.map_or(0, |disk| excess(policy, disk));
         let chosen = choose(policy, self.unused(shared).await?, wanted);
         let freed = remove(shared, chosen).await;
@@ -49,7 +49,7 @@ impl Images {
                  but only found {freed} bytes eligible to free."
             );
             shared.events.node(
-                &shared.settings.node_name,
+                &shared.config.node_name,
                 EventType::Warning,
                 "FreeDiskSpaceFailed",
                 message,

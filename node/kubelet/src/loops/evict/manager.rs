@@ -19,6 +19,7 @@ use super::signals::{Levels, Observer, condition};
 use super::usage::{Meter, Usage};
 use super::{PERIOD, containers, oversized, rank};
 use crate::base::hooks::OversizedVolume;
+use crate::base::thresholds::Signal;
 use crate::base::{blocking, metrics};
 use crate::host::pod_dir;
 use crate::pod::{PodExt, is_critical};
@@ -28,7 +29,6 @@ use crate::pressure::Kind;
 use crate::rules::evicted::{GRACE, REASON};
 use crate::state::pod_files::EMPTY_DIRS;
 use crate::state::shared::Shared;
-use crate::thresholds::policy::Signal;
 use crate::worker_state::Failure;
 
 /// The longest interval between image garbage collections.
@@ -62,9 +62,9 @@ pub(crate) async fn run(shared: &Shared, workers: &Workers) {
         images: Images::default(),
         evicted: HashSet::new(),
     };
-    let maximum_age = shared.tuning.image_gc.maximum_age;
+    let maximum_age = shared.config.tuning.image_gc.maximum_age;
     let gc_period = maximum_age.map_or(IMAGE_GC_PERIOD, |age| age.min(IMAGE_GC_PERIOD));
-    let (node, mut collected) = (&shared.settings.node_name, Instant::now());
+    let (node, mut collected) = (&shared.config.node_name, Instant::now());
     loop {
         let levels = manager.observe().await;
         if let Some(breach) = manager.monitor.most_urgent() {
@@ -100,7 +100,7 @@ impl Manager<'_> {
     async fn observe(&mut self) -> Levels {
         let levels = self.observer.observe(self.shared).await;
         self.monitor
-            .update(&self.shared.tuning.eviction, &levels, Instant::now());
+            .update(&self.shared.config.tuning.eviction, &levels, Instant::now());
         let kinds = Vec::from_iter(self.monitor.breaches().map(|it| condition(it.signal)));
         self.shared.pressures.record(&kinds, Timestamp::now());
         levels
@@ -120,7 +120,7 @@ impl Manager<'_> {
         let (shared, signal) = (self.shared, breach.signal);
         let text = format!("Attempting to reclaim {}", signal.resource());
         shared.events.node(
-            &shared.settings.node_name,
+            &shared.config.node_name,
             EventType::Warning,
             "EvictionThresholdMet",
             text,
@@ -184,7 +184,7 @@ impl Manager<'_> {
         {
             shared
                 .failures
-                .warn("garbage collect images", &shared.settings.node_name, error);
+                .warn("garbage collect images", &shared.config.node_name, error);
         }
         tokio::time::sleep(SETTLE_TIME).await;
         Ok(self.confirm(signal).await.is_none())
@@ -220,7 +220,7 @@ impl Manager<'_> {
     async fn evict(&mut self, breach: &Breach, pod: &Pod, usage: &Usage) {
         let shared = self.shared;
         let own = pod.spec().termination_grace_period_seconds.unwrap_or(GRACE);
-        let grace = match shared.tuning.eviction.max_pod_grace_period {
+        let grace = match shared.config.tuning.eviction.max_pod_grace_period {
             _ if !breach.is_soft => GRACE,
             ..0 => own,
             limit => own.min(limit),
@@ -305,7 +305,7 @@ async fn is_any_tearing_down(shared: &Shared) -> bool {
 
 /// Whether a path exists in a pod's directory.
 async fn has_files(shared: &Shared, pod: &Pod, path: &str) -> bool {
-    let directory = pod_dir::path(&shared.settings.root_dir, pod.uid());
+    let directory = pod_dir::path(&shared.config.root_dir, pod.uid());
     let exists = blocking::read(
         directory.join(path),
         CLEANUP_POLL_INTERVAL,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::signals::{Level, Levels};
-use crate::thresholds::policy::{Amount, Policy, Signal};
+use crate::base::thresholds::{Amount, Policy, Signal};
 
 /// A threshold that is met.
 #[derive(Clone, Copy, Debug)]

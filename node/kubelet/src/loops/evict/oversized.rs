@@ -28,7 +28,7 @@ pub(super) async fn find(shared: &Shared) -> Vec<OversizedVolume> {
     let finding = shared.hooks.oversized_volumes(has_disk_pressure);
     let found = tokio::time::timeout(TIMEOUT, finding).await;
     let mut volumes = found.unwrap_or_else(|error| {
-        let node = &shared.settings.node_name;
+        let node = &shared.config.node_name;
         shared.failures.warn("measure local volumes", node, error);
         Vec::new()
     });

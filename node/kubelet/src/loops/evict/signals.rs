@@ -8,10 +8,10 @@ use std::time::Duration;
 use proto::cri;
 
 use crate::base::blocking;
+use crate::base::thresholds::Signal;
 use crate::host::cgroup;
 use crate::pressure::{self, Kind};
 use crate::state::shared::Shared;
-use crate::thresholds::policy::Signal;
 
 /// A file system or runtime that hangs must not keep memory from being observed.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,7 +54,7 @@ impl Observer {
         let mut devices = Vec::new();
         for (path, bytes, inodes) in [
             (
-                Some(&shared.settings.root_dir),
+                Some(&shared.config.root_dir),
                 Signal::NodeBytes,
                 Signal::NodeInodes,
             ),
@@ -80,13 +80,13 @@ impl Observer {
         if let [node, image] = devices[..] {
             self.is_image_fs_separate = node != image;
         }
-        let within_limit = shared.tuning.capacity.available_memory();
+        let within_limit = shared.config.tuning.capacity.available_memory();
         let available = pressure::available_memory().min(within_limit.unwrap_or(i64::MAX));
         add(Signal::Memory, (available, shared.machine.memory));
         add(Signal::Pids, pressure::pids());
         let limit = shared.limits.memory();
         if limit < shared.machine.memory
-            && let Some(used) = cgroup::usage::of_all_pods(&shared.settings)
+            && let Some(used) = cgroup::usage::of_all_pods(&shared.config)
         {
             add(Signal::AllocatableMemory, (limit - used, limit));
         }

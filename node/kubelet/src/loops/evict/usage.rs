@@ -12,12 +12,12 @@ use tokio::time::timeout;
 
 use super::containers;
 use super::signals::{Observer, condition};
+use crate::base::thresholds::Signal;
 use crate::host::cgroup;
 use crate::pod::PodExt;
 use crate::pressure::Kind;
 use crate::state::pod_files::{PodFiles, Size};
 use crate::state::shared::Shared;
-use crate::thresholds::policy::Signal;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// For stats that only the eviction message needs.
@@ -66,13 +66,13 @@ impl Meter<'_> {
     }
 
     async fn try_measure(&self, pod: &Arc<Pod>) -> io::Result<Usage> {
-        let settings = &self.shared.settings;
+        let config = &self.shared.config;
         Ok(match condition(self.signal) {
-            Kind::Memory => match cgroup::usage::memory(settings, pod) {
+            Kind::Memory => match cgroup::usage::memory(config, pod) {
                 Some(bytes) => Usage::of(bytes),
                 None => self.container_stats(pod).await,
             },
-            Kind::Processes => Usage::of(match cgroup::usage::pids(settings, pod) {
+            Kind::Processes => Usage::of(match cgroup::usage::pids(config, pod) {
                 Some(count) => count,
                 None => self.process_count(pod).await.unwrap_or(0),
             }),
@@ -86,9 +86,9 @@ impl Meter<'_> {
             usage = self.container_stats(pod).await;
         }
         if self.observer.has_pod_files(self.signal) {
-            let settings = &self.shared.settings;
+            let config = &self.shared.config;
             let files =
-                PodFiles::measure(&settings.root_dir, &settings.pod_logs_dir, pod, TIMEOUT).await?;
+                PodFiles::measure(&config.root_dir, &config.pod_logs_dir, pod, TIMEOUT).await?;
             usage.total = usage.total.saturating_add(self.count(files.total()));
             for (name, size) in files.logs {
                 usage.attribute(name, self.count(size));

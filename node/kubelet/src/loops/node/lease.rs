@@ -24,12 +24,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Renews the lease for as long as it is polled.
 pub(crate) async fn renew(shared: &Shared) {
     let api: Api<Lenient<Lease>> = Api::namespaced(shared.client.clone(), NAMESPACE);
-    let period = shared.settings.node_lease_duration / 4;
+    let period = shared.config.node_lease_duration / 4;
     let mut known: Option<Lenient<Lease>> = None;
     let mut backoff = Backoff::default();
     loop {
         let written = call::within(TIMEOUT, write(shared, &api, known.take())).await;
-        let name = &shared.settings.node_name;
+        let name = &shared.config.node_name;
         shared
             .failures
             .track("renew the node lease", name, &written);
@@ -48,12 +48,12 @@ async fn write(
     api: &Api<Lenient<Lease>>,
     known: Option<Lenient<Lease>>,
 ) -> Result<Lenient<Lease>, kube::Error> {
-    let name = &shared.settings.node_name;
+    let name = &shared.config.node_name;
     let known = match known {
         Some(lease) => Some(lease),
         None => api.get_opt(name).await?,
     };
-    let seconds = shared.settings.node_lease_duration.as_secs();
+    let seconds = shared.config.node_lease_duration.as_secs();
     let spec = LeaseSpec {
         holder_identity: Some(name.clone()),
         lease_duration_seconds: i32::try_from(seconds).ok(),

@@ -22,7 +22,7 @@ const UNINITIALIZED: &str = "node.cloudprovider.kubernetes.io/uninitialized";
 
 /// Creates the Node or updates its metadata, and retries until that succeeds.
 pub(crate) async fn register(shared: &Shared) {
-    let (name, mut backoff) = (&shared.settings.node_name, Backoff::default());
+    let (name, mut backoff) = (&shared.config.node_name, Backoff::default());
     while let Err(error) = try_register(shared).await {
         shared
             .failures
@@ -46,9 +46,9 @@ pub(super) fn platform_patch(shared: &Shared, node: &Node) -> Option<Value> {
 
 async fn try_register(shared: &Shared) -> Result<(), kube::Error> {
     let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
-    let (name, wanted) = (&shared.settings.node_name, new_node(shared));
+    let (name, wanted) = (&shared.config.node_name, new_node(shared));
     let Some(Lenient(existing)) = api.get_opt(name).await? else {
-        if shared.settings.register_node {
+        if shared.config.register_node {
             api.create(&PostParams::default(), &Lenient(wanted)).await?;
         }
         return Ok(());
@@ -59,7 +59,7 @@ async fn try_register(shared: &Shared) -> Result<(), kube::Error> {
         .spec
         .and_then(|it| it.provider_id)
         .unwrap_or_default();
-    match &shared.tuning.provider_id {
+    match &shared.config.tuning.provider_id {
         Some(id) if current.is_empty() => patch["spec"] = json!({"providerID": id}),
         Some(id) if *id != current => tracing::warn!(
             id,
@@ -74,10 +74,10 @@ async fn try_register(shared: &Shared) -> Result<(), kube::Error> {
 }
 
 fn new_node(shared: &Shared) -> Node {
-    let settings = &shared.settings;
+    let config = &shared.config;
     let mut annotations = BTreeMap::from([(ATTACH_DETACH.to_owned(), "true".to_owned())]);
-    let mut taints = settings.taints.clone();
-    if shared.tuning.has_cloud_provider {
+    let mut taints = config.taints.clone();
+    if shared.config.tuning.has_cloud_provider {
         taints.retain(|it| it.key != UNINITIALIZED);
         taints.push(Taint {
             key: UNINITIALIZED.to_owned(),
@@ -85,18 +85,18 @@ fn new_node(shared: &Shared) -> Node {
             effect: "NoSchedule".to_owned(),
             time_added: None,
         });
-        if !settings.node_ips.is_empty() {
+        if !config.node_ips.is_empty() {
             annotations.insert(PROVIDED_IP.to_owned(), shared.machine.ips.join(","));
         }
     }
-    let pod_cidrs: Vec<String> = settings
+    let pod_cidrs: Vec<String> = config
         .pod_cidr
         .split_terminator(',')
         .map(|it| it.trim().to_owned())
         .collect();
     Node {
         metadata: ObjectMeta {
-            name: Some(settings.node_name.clone()),
+            name: Some(config.node_name.clone()),
             labels: Some(labels(shared)),
             annotations: Some(annotations),
             ..ObjectMeta::default()
@@ -105,7 +105,7 @@ fn new_node(shared: &Shared) -> Node {
             taints: (!taints.is_empty()).then_some(taints),
             pod_cidr: pod_cidrs.first().cloned(),
             pod_cidrs: (!pod_cidrs.is_empty()).then_some(pod_cidrs),
-            provider_id: shared.tuning.provider_id.clone(),
+            provider_id: shared.config.tuning.provider_id.clone(),
             ..NodeSpec::default()
         }),
         status: None,
@@ -114,9 +114,9 @@ fn new_node(shared: &Shared) -> Node {
 
 fn labels(shared: &Shared) -> BTreeMap<String, String> {
     let info = &shared.machine.info;
-    let mut labels = shared.settings.labels.clone();
+    let mut labels = shared.config.labels.clone();
     for (key, value) in [
-        ("kubernetes.io/hostname", &shared.settings.node_name),
+        ("kubernetes.io/hostname", &shared.config.node_name),
         ("kubernetes.io/os", &info.operating_system),
         ("kubernetes.io/arch", &info.architecture),
         ("beta.kubernetes.io/os", &info.operating_system),

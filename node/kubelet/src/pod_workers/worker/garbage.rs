@@ -44,9 +44,9 @@ impl Worker {
     }
 
     pub(super) async fn remove_container(&self, pod: &Pod, container: &RuntimeContainer) {
-        let (settings, attempt) = (&self.shared.settings, container.attempt());
-        let logs = sandbox::log_directory(&settings.pod_logs_dir, pod).join(container.name());
-        let messages = pod_dir::path(&settings.root_dir, pod.uid())
+        let (config, attempt) = (&self.shared.config, container.attempt());
+        let logs = sandbox::log_directory(&config.pod_logs_dir, pod).join(container.name());
+        let messages = pod_dir::path(&config.root_dir, pod.uid())
             .join("containers")
             .join(container.name());
         let message = message_file(&container.status).and_then(Path::file_name);

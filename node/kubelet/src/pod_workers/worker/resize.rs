@@ -53,7 +53,7 @@ impl Worker {
             .resized
             .insert(id.to_owned(), amounts_in(pod, &member));
         // Setup has raised the pod's limits. On cgroup v1, its CPU quota can be lowered only after its containers'.
-        if let Err(error) = cgroup::prepare(&self.shared.settings, &self.shared.limits, pod) {
+        if let Err(error) = cgroup::prepare(&self.shared.config, &self.shared.limits, pod) {
             tracing::warn!(pod = pod.full_name(), %error, "failed to resize the pod cgroup");
         }
         Ok(())

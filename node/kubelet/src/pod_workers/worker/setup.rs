@@ -40,7 +40,7 @@ impl Worker {
         let contents = self.contents(pod, observed).await;
         let contents =
             contents.map_err(|error| self.retry_setup(pod, "FailedMount", &error.to_string()))?;
-        if let Err(error) = cgroup::prepare(&self.shared.settings, &self.shared.limits, pod) {
+        if let Err(error) = cgroup::prepare(&self.shared.config, &self.shared.limits, pod) {
             let message = format!("failed to create the pod's cgroup: {error}");
             return Err(self.retry_setup(pod, "FailedCreatePodContainer", &message));
         }
@@ -110,7 +110,7 @@ impl Worker {
                     warning,
                 );
             }
-            let directory = pod_dir::path(&shared.settings.root_dir, pod.uid());
+            let directory = pod_dir::path(&shared.config.root_dir, pod.uid());
             volume::mounts::mounts(&directory, &pod, member, &locations, &variables, &hosts)
         });
         prepared.await.map_err(Failure::of_config)?

@@ -71,7 +71,7 @@ impl Worker {
             }
             self.remove_init_containers(pod, observed).await;
         }
-        for message in dns::exceeded_limits(&self.shared.settings, pod) {
+        for message in dns::exceeded_limits(&self.shared.config, pod) {
             self.warn(pod, "DNSConfigForming", &message);
         }
         let fail = |action: &str, cause: &str| {
@@ -123,8 +123,8 @@ impl Worker {
     }
 
     fn sandbox(&self, pod: &Pod, attempt: u32) -> cri::PodSandboxConfig {
-        let settings = &self.shared.settings;
-        sandbox::config(settings, pod, attempt, &dns::host(settings, pod))
+        let config = &self.shared.config;
+        sandbox::config(config, pod, attempt, &dns::host(config, pod))
     }
 
     /// Init containers run again in a new sandbox.
@@ -338,7 +338,7 @@ impl Worker {
             mounts,
             target: target.map(|found| found.status.id.as_str()),
             memory: machine.memory,
-            filtered: self.shared.settings.seccomp_default,
+            filtered: self.shared.config.seccomp_default,
         };
         let mut config = container::config(pod, member, inputs);
         // The runtime keeps this count, so that `RestartAllContainers` survives a restart of the kubelet.
@@ -440,13 +440,13 @@ impl Worker {
     }
 
     fn hosts(&self, pod: &Pod, ips: &[String]) -> String {
-        let settings = &self.shared.settings;
+        let config = &self.shared.config;
         let own = if pod.is_host_network() {
-            std::fs::read_to_string(&settings.hosts_file).unwrap_or_default()
+            std::fs::read_to_string(&config.hosts_file).unwrap_or_default()
         } else {
             String::new()
         };
-        hosts::file(pod, ips, &settings.cluster_domain, &own)
+        hosts::file(pod, ips, &config.cluster_domain, &own)
     }
 
     pub(super) fn container_event(

@@ -138,7 +138,7 @@ impl Worker {
     /// Frees the devices and the CPU weight of a stopped pod, before the scheduler learns that it has ended.
     fn release_resources(&self, pod: &Pod) {
         self.shared.devices.release(|uid| uid == pod.uid());
-        self.shared.qos.remove(&self.shared.settings, pod.uid());
+        self.shared.qos.remove(&self.shared.config, pod.uid());
     }
 
     /// Tears down volumes and cgroups. Termination messages are kept until the pod is deleted or evicted.
@@ -148,14 +148,14 @@ impl Worker {
         self.shared
             .cleanups
             .run(move || {
-                let directory = pod_dir::path(&shared.settings.root_dir, &uid);
+                let directory = pod_dir::path(&shared.config.root_dir, &uid);
                 if removes_all {
                     pod_dir::remove(&directory)?;
                 } else {
                     pod_dir::remove(&directory.join("volume-subpaths"))?;
                     pod_dir::remove(&directory.join("volumes"))?;
                 }
-                cgroup::remove(&shared.settings, &uid);
+                cgroup::remove(&shared.config, &uid);
                 Ok(())
             })
             .await
@@ -166,11 +166,11 @@ impl Worker {
         for sandbox in &observed.sandboxes {
             self.shared.cri.remove_sandbox(&sandbox.id).await?;
         }
-        let logs = sandbox::log_directory(&self.shared.settings.pod_logs_dir, pod);
+        let logs = sandbox::log_directory(&self.shared.config.pod_logs_dir, pod);
         let (shared, uid) = (self.shared.clone(), pod.uid().to_owned());
         let removed = self.shared.cleanups.run(move || {
             // Removing the sandbox may have left cgroups behind.
-            cgroup::remove(&shared.settings, &uid);
+            cgroup::remove(&shared.config, &uid);
             sys::fs::remove_tree(&logs)
         });
         if let Err(error) = removed.await {

@@ -125,7 +125,7 @@ pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, Error> {
             .filter(|it| it.metadata.uid.as_ref() == Some(&metadata.uid));
         let cgroup = server.cgroups.as_ref().zip(same);
         pods.push(Pod {
-            cgroup: cgroup.map(|(settings, pod)| crate::host::cgroup::parent(settings, pod)),
+            cgroup: cgroup.map(|(config, pod)| crate::host::cgroup::parent(config, pod)),
             started: status.and_then(|status| Some(status.start_time.as_ref()?.0)),
             namespace: metadata.namespace,
             name: metadata.name,

@@ -10,8 +10,8 @@ use tokio::net::UnixStream;
 
 use super::node::{self, Node};
 use super::pods::Container;
+use crate::base::config::Config;
 use crate::host::cgroup;
-use crate::settings::Settings;
 
 /// In nanoseconds and bytes.
 struct Usage {
@@ -26,7 +26,7 @@ struct Usage {
 pub(super) async fn sample(
     node: &Node,
     runtime_endpoint: &str,
-    cgroups: Option<&Settings>,
+    cgroups: Option<&Config>,
 ) -> Vec<Container> {
     let runtime = listening_process(runtime_endpoint).await;
     let usages = [
@@ -81,8 +81,8 @@ fn of_process(process: &str, node: &Node) -> Option<Usage> {
     })
 }
 
-fn of_pods(settings: &Settings) -> Option<Usage> {
-    let [all, ..] = cgroup::classes(settings);
+fn of_pods(config: &Config) -> Option<Usage> {
+    let [all, ..] = cgroup::classes(config);
     let mut cgroup = cgroup::measure(&all)?;
     let mut read = |name: &str, scale: f64| {
         let metric = METRICS.iter().find(|metric| metric.name == name)?;

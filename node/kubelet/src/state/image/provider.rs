@@ -6,7 +6,6 @@
 //!
 //! A plugin that fails does not fail the pull, since the image may be public. Its stdout is never logged.
 
-pub(crate) mod config;
 #[cfg(test)]
 mod tests;
 
@@ -22,7 +21,7 @@ use tokio::process::Command;
 
 use super::docker_config::Credentials;
 use super::{exec, keyring, name};
-use config::{GoDuration, Provider};
+use crate::base::credential_providers::{GoDuration, Provider};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -25,7 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps `status.volumesInUse` current, for as long as it is polled.
 pub(super) async fn report_in_use(shared: &Shared) {
-    let name = &shared.settings.node_name;
+    let name = &shared.config.node_name;
     let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
     let mut in_use = shared.csi.in_use.subscribe();
     shared.nodes.synced().await;

@@ -73,7 +73,7 @@ pub(super) async fn sync(
         started.await?;
     }
     let result = plugin_socket::call(TIMEOUT, driver.client.node_expand_volume(request)).await;
-    let (name, node) = (&spec.name, &shared.settings.node_name);
+    let (name, node) = (&spec.name, &shared.config.node_name);
     let (event_type, reason, outcome) = match &result {
         Ok(_) => (
             EventType::Normal,

@@ -136,7 +136,7 @@ impl Mount {
             return;
         };
         self.expand(&mut volume).await;
-        let target = self.shared.settings.root_dir.join(volume.record.target());
+        let target = self.shared.config.root_dir.join(volume.record.target());
         self.signals.ready.get_or_init(|| target);
         wake.notify_one();
         let republishes = volume.driver.requires_republish == Some(true);
@@ -203,7 +203,7 @@ impl Mount {
     /// Checks that the volume can be used, and records that this pod holds it.
     async fn reserve(&self) -> Result<Attached, Error> {
         let (shared, spec) = (&*self.shared, &self.spec);
-        let (root, name) = (&shared.settings.root_dir, &spec.source.driver);
+        let (root, name) = (&shared.config.root_dir, &spec.source.driver);
         self.unless_stopped(shared.csi.driver(name)).await?;
         let api: Api<Lenient<CSIDriver>> = Api::all(shared.client.clone());
         let driver = api.get_opt(name).await;
@@ -212,7 +212,7 @@ impl Mount {
         spec.check_lifecycle(driver.as_ref())?;
         let driver = driver.unwrap_or_default();
         let attaches = spec.claim.is_some() && driver.attach_required != Some(false);
-        let node = attaches.then_some(shared.settings.node_name.as_str());
+        let node = attaches.then_some(shared.config.node_name.as_str());
         let mut record = spec.record(&self.pod, node);
         let earlier = Record::read(&root.join(record.directory()), self.pod.uid());
         let is_exclusive = spec.has_access_mode("ReadWriteOncePod");
@@ -256,7 +256,7 @@ impl Mount {
             volume_capability: Some(request::capability(spec, &self.pod, driver)),
             volume_context: spec.attributes(),
         };
-        let staging = self.shared.settings.root_dir.join(record.staging());
+        let staging = self.shared.config.root_dir.join(record.staging());
         let (path, data) = (staging.clone(), record.clone());
         let is_new = blocking(move || {
             let is_new = !record::exists(&path);
@@ -304,7 +304,7 @@ impl Mount {
             };
             destination.insert(request::TOKENS.to_owned(), tokens);
         }
-        let root = &self.shared.settings.root_dir;
+        let root = &self.shared.config.root_dir;
         let target = root.join(record.target());
         let parent = osutil::fs::parent(&target).to_owned();
         blocking(move || fs::create_dir_all(parent)).await?;
@@ -328,7 +328,7 @@ impl Mount {
 
     /// Checks that the driver has made the target path, and applies the pod's `fsGroup`.
     async fn finish(&self, volume: &Attached, driver: &Connection) -> Result<(), Error> {
-        let target = self.shared.settings.root_dir.join(volume.record.target());
+        let target = self.shared.config.root_dir.join(volume.record.target());
         let applies = self.spec.takes_fs_group(&volume.driver)
             && !driver.supports(Capability::VolumeMountGroup);
         let group = self.fs_group.filter(|_| applies);

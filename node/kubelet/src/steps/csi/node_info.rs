@@ -79,7 +79,7 @@ async fn announce(
     name: &str,
     info: Option<&NodeGetInfoResponse>,
 ) -> Result<(), Error> {
-    let (client, node_name) = (&shared.client, &shared.settings.node_name);
+    let (client, node_name) = (&shared.client, &shared.config.node_name);
     let path = format!("/api/v1/nodes/{node_name}");
     let node = call::edit(client, &path, |node| update_node(node, name, info)).await?;
     let uid = node.unwrap_or_default()["metadata"]["uid"].clone();

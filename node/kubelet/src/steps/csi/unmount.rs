@@ -23,7 +23,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// Unpublishes the volumes of a pod whose containers have stopped, and unstages those that no other pod holds.
 /// Afterwards the pod's directory can be removed.
 pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), Error> {
-    let pod = pod_dir::path(&shared.settings.root_dir, uid);
+    let pod = pod_dir::path(&shared.config.root_dir, uid);
     let directories = record::directories(&pod)?;
     if directories.is_empty() && !pod_dir::holds_volumes(&pod) {
         return Ok(());
@@ -70,13 +70,13 @@ pub(super) async fn remove_orphans(shared: &Shared) {
 async fn remove_orphan(shared: &Shared, uid: String) -> String {
     // A static pod can come back with the same UID.
     while shared.table.newest(&uid).is_none() {
-        let pod = pod_dir::path(&shared.settings.root_dir, &uid);
+        let pod = pod_dir::path(&shared.config.root_dir, &uid);
         let removed = match tear_down(shared, &uid).await {
             Ok(()) => blocking(move || pod_dir::remove(&pod)).await,
             failed => failed,
         };
         let Err(error) = removed else {
-            cgroup::remove(&shared.settings, &uid);
+            cgroup::remove(&shared.config, &uid);
             break;
         };
         let action = "remove the volumes of the orphaned pod";
@@ -87,7 +87,7 @@ async fn remove_orphan(shared: &Shared, uid: String) -> String {
 }
 
 async fn tear_down_one(shared: &Shared, uid: &str, directory: &Path) -> Result<(), Error> {
-    let root = &shared.settings.root_dir;
+    let root = &shared.config.root_dir;
     let mut record = match Record::read(directory, uid) {
         Ok(record) => record,
         // After a crash before the record was written, or after it was removed, there is nothing else.
@@ -134,7 +134,7 @@ async fn tear_down_one(shared: &Shared, uid: &str, directory: &Path) -> Result<(
 }
 
 async fn unstage(shared: &Shared, record: &Record) -> Result<(), Error> {
-    let staging = shared.settings.root_dir.join(record.staging());
+    let staging = shared.config.root_dir.join(record.staging());
     let path = staging.clone();
     if blocking(move || Ok(record::exists(&path))).await? {
         let mut driver = connect(shared, record).await?;

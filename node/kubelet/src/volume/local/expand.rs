@@ -111,10 +111,7 @@ impl Expandable {
                     format!("failed for volume {name:?} : {error}"),
                 );
             })?;
-        let outcome = format!(
-            "succeeded for volume {name:?} {}",
-            shared.settings.node_name
-        );
+        let outcome = format!("succeeded for volume {name:?} {}", shared.config.node_name);
         record(EventType::Normal, "FileSystemResizeSuccessful", outcome);
         let status = format!("{path}/status");
         let completing = call::edit_at(client, &path, &status, |claim| {

@@ -4,6 +4,7 @@ use std::path::Path;
 use unenforced::Warnings;
 
 use super::*;
+use crate::base::credential_providers as config;
 
 const VERSION: &str = "credentialprovider.kubelet.k8s.io/v1";
 

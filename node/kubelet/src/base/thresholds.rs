@@ -7,8 +7,6 @@ use std::time::Duration;
 
 use api::quantity::{Format, Quantity};
 
-use super::{ThresholdValue, Thresholds};
-
 /// An eviction signal, in the order of urgency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Signal {
@@ -113,14 +111,6 @@ impl Amount {
             }
         }
     }
-
-    fn rounded(amount: Option<&Self>) -> ThresholdValue {
-        match amount {
-            None => ThresholdValue::Amount(0),
-            Some(Self::Quantity(value, _)) => ThresholdValue::Amount(*value),
-            Some(Self::Percent(percent)) => ThresholdValue::Percent(percent.ceil() as i64),
-        }
-    }
 }
 
 impl FromStr for Amount {
@@ -167,42 +157,16 @@ impl Default for Policy {
 impl Policy {
     /// The hard thresholds of a kubelet that is given none.
     pub(crate) fn default_hard() -> BTreeMap<Signal, Amount> {
-        let mut policy = Self::default();
-        policy.set_thresholds(Thresholds::default());
-        policy
-            .hard
-            .insert(Signal::ImageBytes, Amount::Percent(15.0));
-        policy
-            .hard
-            .insert(Signal::ImageInodes, Amount::Percent(5.0));
-        policy.hard
-    }
-
-    /// The hard thresholds, as far as the public type can express them.
-    pub(crate) fn thresholds(&self) -> Thresholds {
-        let of = |signal| Amount::rounded(self.hard.get(&signal));
-        Thresholds {
-            memory: of(Signal::Memory),
-            disk: of(Signal::NodeBytes),
-            files: of(Signal::NodeInodes),
-            processes: of(Signal::Pids),
-        }
-    }
-
-    /// Applies an embedding program's changes to [`Policy::thresholds`].
-    pub(crate) fn set_thresholds(&mut self, given: Thresholds) {
-        for (signal, value) in [
-            (Signal::Memory, given.memory),
-            (Signal::NodeBytes, given.disk),
-            (Signal::NodeInodes, given.files),
-            (Signal::Pids, given.processes),
-        ] {
-            let amount = match value {
-                _ if value == Amount::rounded(self.hard.get(&signal)) => continue,
-                ThresholdValue::Amount(value) => Amount::Quantity(value, Format::BinarySi),
-                ThresholdValue::Percent(percent) => Amount::Percent(percent as f64),
-            };
-            self.hard.insert(signal, amount);
-        }
+        BTreeMap::from([
+            (
+                Signal::Memory,
+                Amount::Quantity(100 << 20, Format::BinarySi),
+            ),
+            (Signal::Pids, Amount::Percent(5.0)),
+            (Signal::NodeBytes, Amount::Percent(10.0)),
+            (Signal::NodeInodes, Amount::Percent(5.0)),
+            (Signal::ImageBytes, Amount::Percent(15.0)),
+            (Signal::ImageInodes, Amount::Percent(5.0)),
+        ])
     }
 }

@@ -1,26 +1,82 @@
 //! A kubelet's whole configuration.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use api::quantity::{Format, Quantity};
+use k8s_openapi::api::core::v1::Taint;
 use serde_json::{Value, json};
 
-use crate::base::capacity::Capacity;
-use crate::rules::sysctls::Allowlist;
-use crate::settings::Settings;
-use crate::state::image::provider::config::Provider;
-use crate::state::log_links::LogLinks;
-use crate::thresholds::policy::{Amount, Policy, Signal};
+use super::capacity::Capacity;
+use super::credential_providers::Provider;
+use super::sysctls::Allowlist;
+use super::thresholds::{Amount, Policy, Signal};
 
-/// [`Settings`], and the options that it has no field for. [`crate::run::configure_all`] builds one from a command
-/// line.
+/// What [`crate::run::configure`] makes of flags and a config file. An embedding program may change the public fields.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The options that an embedding program may change.
-    pub settings: Settings,
+    /// The name of the Node object.
+    pub node_name: String,
+    /// The node's IPs, the primary one first; detected if empty.
+    pub node_ips: Vec<IpAddr>,
+    /// The container runtime: `unix:///path`.
+    pub runtime_endpoint: String,
+    /// The directory for pod volumes and other kubelet state.
+    pub root_dir: PathBuf,
+    /// The directory for container logs.
+    pub pod_logs_dir: PathBuf,
+    /// The hosts file for `hostNetwork` pods.
+    pub hosts_file: PathBuf,
+    /// The node's `resolv.conf`; empty for none.
+    pub resolv_conf: PathBuf,
+    /// The cluster's DNS servers.
+    pub cluster_dns: Vec<String>,
+    /// The domain of the cluster.
+    pub cluster_domain: String,
+    /// The directory of static pod manifests.
+    pub pod_manifest_path: Option<PathBuf>,
+    /// Whether the kubelet creates its Node object.
+    pub register_node: bool,
+    /// Taints that it registers with.
+    pub taints: Vec<Taint>,
+    /// Labels that it registers with, besides those that every node has.
+    pub labels: BTreeMap<String, String>,
+    /// The maximum number of pods.
+    pub max_pods: u32,
+    /// The pod CIDR to use if the Node has none.
+    pub pod_cidr: String,
+    /// Whether to create QoS class and pod cgroups.
+    pub cgroups_per_qos: bool,
+    /// The parent of those cgroups.
+    pub cgroup_root: String,
+    /// The address that the kubelet's own server listens on.
+    pub address: IpAddr,
+    /// The HTTPS port, which is reported in the Node's status; 0 lets the kernel choose.
+    pub port: u16,
+    /// The loopback port for `/healthz`; 0 disables it.
+    pub healthz_port: u16,
+    /// The serving certificate and key; self-signed if `None`.
+    pub certificate: Option<(PathBuf, PathBuf)>,
+    /// The CA bundle for client certificates.
+    pub client_ca_file: Option<PathBuf>,
+    /// Whether requests without credentials are treated as user `system:anonymous`.
+    pub anonymous: bool,
+    /// How often the node status is computed.
+    pub node_status_update_frequency: Duration,
+    /// How often the node status is reported if it has not changed.
+    pub node_status_report_frequency: Duration,
+    /// The duration of the node's Lease, which is renewed four times in that period.
+    pub node_lease_duration: Duration,
+    /// The reserved resources, which are subtracted from allocatable.
+    pub reserved: BTreeMap<String, String>,
+    /// Whether the `RuntimeDefault` seccomp profile applies to containers that specify none.
+    pub seccomp_default: bool,
+    /// The maximum container restart backoff.
+    pub longest_back_off: Duration,
+    /// The Node's `ExternalIP` addresses.
+    pub external_ips: Vec<IpAddr>,
     /// The number of processes that each pod may have.
     pub(crate) pod_pids_limit: Option<i64>,
     /// The score that the process gives itself.
@@ -30,7 +86,14 @@ pub struct Config {
     /// Where an issued serving certificate is kept, if not in `pki` in the root directory.
     pub(crate) cert_dir: Option<PathBuf>,
     pub(crate) log_links: Option<LogLinks>,
-    pub(crate) external_ips: Vec<IpAddr>,
+}
+
+/// A directory of links to the logs of containers.
+#[derive(Clone, Debug)]
+pub(crate) struct LogLinks {
+    pub(crate) directory: PathBuf,
+    /// The path under which shippers find the pod log directory.
+    pub(crate) pod_logs: PathBuf,
 }
 
 /// The restrictions that the HTTPS server enforces.
@@ -56,17 +119,50 @@ pub(crate) enum Handlers {
 }
 
 impl Config {
-    /// Reports these as the Node's `ExternalIP` addresses.
-    #[must_use]
-    pub fn with_external_ips(self, ips: Vec<IpAddr>) -> Self {
+    /// Kubernetes' defaults, but without eviction thresholds.
+    pub(crate) fn new(node_name: String, runtime_endpoint: String) -> Self {
         Self {
-            external_ips: ips,
-            ..self
+            node_name,
+            node_ips: Vec::new(),
+            runtime_endpoint,
+            root_dir: "/var/lib/kubelet".into(),
+            pod_logs_dir: "/var/log/pods".into(),
+            hosts_file: "/etc/hosts".into(),
+            resolv_conf: "/etc/resolv.conf".into(),
+            cluster_dns: Vec::new(),
+            cluster_domain: String::new(),
+            pod_manifest_path: None,
+            register_node: true,
+            taints: Vec::new(),
+            labels: BTreeMap::new(),
+            max_pods: 110,
+            pod_cidr: String::new(),
+            cgroups_per_qos: true,
+            cgroup_root: String::new(),
+            address: Ipv4Addr::UNSPECIFIED.into(),
+            port: 10250,
+            healthz_port: 10248,
+            certificate: None,
+            client_ca_file: None,
+            anonymous: false,
+            node_status_update_frequency: Duration::from_secs(10),
+            node_status_report_frequency: Duration::from_secs(300),
+            node_lease_duration: Duration::from_secs(40),
+            reserved: BTreeMap::new(),
+            seccomp_default: false,
+            longest_back_off: Duration::from_secs(300),
+            external_ips: Vec::new(),
+            pod_pids_limit: None,
+            oom_score_adj: None,
+            hardening: Hardening::default(),
+            tuning: Tuning::default(),
+            cert_dir: None,
+            log_links: None,
         }
     }
 
     /// Keeps a link to each container's log in `directory`, as in `/var/log/containers`. `pod_logs` is the path under
-    /// which their readers find [`Settings::pod_logs_dir`].
+    /// which their readers find [`Self::pod_logs_dir`].
     pub fn link_logs(&mut self, directory: PathBuf, pod_logs: PathBuf) {
         self.log_links = Some(LogLinks {
             directory,
@@ -110,21 +206,6 @@ pub(crate) struct LogRotation {
     /// Including the file that is being written.
     pub(crate) max_files: usize,
     pub(crate) interval: Duration,
-}
-
-impl From<Settings> for Config {
-    fn from(settings: Settings) -> Self {
-        Self {
-            settings,
-            pod_pids_limit: None,
-            oom_score_adj: None,
-            hardening: Hardening::default(),
-            tuning: Tuning::default(),
-            cert_dir: None,
-            log_links: None,
-            external_ips: Vec::new(),
-        }
-    }
 }
 
 impl Tuning {

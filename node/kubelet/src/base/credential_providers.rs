@@ -14,26 +14,26 @@ const VERSIONS: [&str; 3] = ["v1", "v1beta1", "v1alpha1"];
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Provider {
-    pub(super) name: String,
+    pub(crate) name: String,
     #[serde(skip)]
-    pub(super) program: PathBuf,
-    pub(super) match_images: Vec<String>,
-    pub(super) default_cache_duration: GoDuration,
-    pub(super) api_version: String,
-    pub(super) args: Option<Vec<String>>,
-    pub(super) env: Option<Vec<Variable>>,
+    pub(crate) program: PathBuf,
+    pub(crate) match_images: Vec<String>,
+    pub(crate) default_cache_duration: GoDuration,
+    pub(crate) api_version: String,
+    pub(crate) args: Option<Vec<String>>,
+    pub(crate) env: Option<Vec<Variable>>,
     token_attributes: Option<Value>,
 }
 
 #[derive(Clone, Debug, PartialEq, Deserialize)]
-pub(super) struct Variable {
-    pub(super) name: String,
+pub(crate) struct Variable {
+    pub(crate) name: String,
     #[serde(default)]
-    pub(super) value: String,
+    pub(crate) value: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct GoDuration(pub(super) Duration);
+pub(crate) struct GoDuration(pub(crate) Duration);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -4,7 +4,6 @@ use api::sysctls::SAFE;
 use k8s_openapi::api::core::v1::Pod;
 
 use crate::pod::PodExt;
-use crate::sandbox::dotted;
 use crate::worker_state::Failure;
 
 /// The sysctls of an IPC namespace begin with one of these.
@@ -20,6 +19,21 @@ pub(crate) enum Error {
     Malformed(String),
     #[error("{0:?} is not namespaced, so a pod would change it for the whole node")]
     NotNamespaced(String),
+}
+
+/// Converts a sysctl name with slashes to the dotted form that CRI requires.
+pub(crate) fn dotted(name: &str) -> String {
+    match name.find(['.', '/']) {
+        Some(at) if name[at..].starts_with('/') => name
+            .chars()
+            .map(|letter| match letter {
+                '/' => '.',
+                '.' => '/',
+                other => other,
+            })
+            .collect(),
+        _ => name.to_owned(),
+    }
 }
 
 impl Allowlist {
