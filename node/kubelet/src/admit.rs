@@ -17,22 +17,12 @@ use crate::resources::{self, Class, List};
 use crate::rules::evicted;
 use crate::worker_state::Failure;
 
-/// Decides whether to admit a pod, given the node's other pods.
+/// Decides whether to admit a pod, given the node's other pods, pressure `conditions` and allowed `sysctls`.
 ///
 /// # Errors
 ///
 /// The first reason to reject it.
-pub fn admit(
-    pod: &Pod,
-    others: &[&Pod],
-    node: Option<&Node>,
-    allocatable: &List,
-) -> Result<(), Failure> {
-    admit_with(pod, others, node, allocatable, &[], &Allowlist::default())
-}
-
-/// As [`admit`], on a node with these pressure conditions and allowed sysctls.
-pub(crate) fn admit_with(
+pub(crate) fn admit(
     pod: &Pod,
     others: &[&Pod],
     node: Option<&Node>,

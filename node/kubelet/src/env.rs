@@ -45,21 +45,12 @@ pub struct Sources<'a> {
 /// Environment variables by name. A value from a Secret or a file may have any bytes.
 pub type Variables = BTreeMap<String, Vec<u8>>;
 
-/// Builds a container's environment.
+/// Builds a container's environment. `fileKeyRef` reads from `volumes`.
 ///
 /// # Errors
 ///
 /// If something is named that is not there and has to be, or the variables are too large.
 pub fn variables(
-    pod: &Pod,
-    member: &Member<'_>,
-    sources: &Sources<'_>,
-) -> Result<Variables, Failure> {
-    variables_with_files(pod, member, sources, &VolumeLocations::new())
-}
-
-/// As [`variables`], with the volumes that `fileKeyRef` reads from.
-pub(crate) fn variables_with_files(
     pod: &Pod,
     member: &Member<'_>,
     sources: &Sources<'_>,

@@ -40,9 +40,7 @@ pub(crate) use mount::tests::in_mount_namespace;
 
 use crate::base::budget::Budget;
 use crate::host::fs_group;
-pub use crate::host::pod_dir::{
-    VolumeLocation, VolumeLocations, path as pod_folder, remove, unmount_below,
-};
+pub use crate::host::pod_dir::{VolumeLocation, VolumeLocations, path as pod_folder};
 use crate::pod::PodExt;
 use crate::resources;
 pub use crate::state::pod_files::disk_usage::disk_usage;

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::{Value, json};
 
-use super::{admit, pressure};
+use super::{Allowlist, admit, pressure};
 use crate::plan::tests::pod;
 use crate::resources::List;
 
@@ -88,7 +88,14 @@ fn rejected_pods_get_the_reasons_of_kubernetes() {
             "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports",
         ),
     ] {
-        let found = admit(&pod, &[&other], Some(&node()), &allocatable());
+        let found = admit(
+            &pod,
+            &[&other],
+            Some(&node()),
+            &allocatable(),
+            &[],
+            &Allowlist::default(),
+        );
         let found = found
             .err()
             .map(|error| (error.reason, error.message))
@@ -101,8 +108,26 @@ fn rejected_pods_get_the_reasons_of_kubernetes() {
 fn pods_beyond_max_pods_are_rejected() {
     let small = tolerant(json!({ "containers": [] }));
     let (two, three) = ([&small; 2], [&small; 3]);
-    assert!(admit(&small, &two, None, &allocatable()).is_ok());
-    let error = admit(&small, &three, None, &allocatable()).unwrap_err();
+    assert!(
+        admit(
+            &small,
+            &two,
+            None,
+            &allocatable(),
+            &[],
+            &Allowlist::default()
+        )
+        .is_ok()
+    );
+    let error = admit(
+        &small,
+        &three,
+        None,
+        &allocatable(),
+        &[],
+        &Allowlist::default(),
+    )
+    .unwrap_err();
     assert_eq!(error.reason, "OutOfpods");
 }
 
@@ -113,7 +138,14 @@ fn required_node_affinity_must_match() {
             json!({"matchExpressions": [{"key": "disk", "operator": operator, "values": ["ssd"]}]});
         let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}});
         let pod = tolerant(json!({"containers": [], "affinity": {"nodeAffinity": required}}));
-        let found = admit(&pod, &[], Some(&node()), &allocatable());
+        let found = admit(
+            &pod,
+            &[],
+            Some(&node()),
+            &allocatable(),
+            &[],
+            &Allowlist::default(),
+        );
         assert_eq!(found.err().map(|it| it.reason).as_deref(), expected);
     }
 }

@@ -35,7 +35,7 @@ fn environment(container: Value, services: &[Service]) -> Result<Variables, Fail
         allocatable: &Default::default(),
     };
     let member = pod.member("a").unwrap();
-    variables(&pod, &member, &sources)
+    variables(&pod, &member, &sources, &Default::default())
 }
 
 #[test]

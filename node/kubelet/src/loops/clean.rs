@@ -92,16 +92,8 @@ async fn containers(cri: &Cri, is_known: &impl Fn(&str) -> bool) -> Result<(), S
     Ok(())
 }
 
-/// Stops and removes all sandboxes that kubelets have created in a runtime, without a grace period.
-///
-/// # Errors
-///
-/// If a CRI call fails. The call can be retried.
-pub async fn clear(cri: &Cri) -> Result<(), Status> {
-    remove_sandboxes(cri, |_| true).await
-}
-
-/// As [`clear`], but only the pods of the kubelet with these directories: the runtime may be shared with another.
+/// Stops and removes the sandboxes of the kubelet with these directories, without a grace period. The runtime may be
+/// shared with another.
 ///
 /// # Errors
 ///
@@ -113,14 +105,14 @@ pub async fn clear_own(cri: &Cri, root_dir: &Path, pod_logs_dir: &Path) -> Resul
         .iter()
         .filter_map(|name| name.rsplit('_').next());
     let uids: Vec<&str> = uids.collect();
-    remove_sandboxes(cri, |uid| uids.contains(&uid)).await
-}
-
-async fn remove_sandboxes(cri: &Cri, selects: impl Fn(&str) -> bool) -> Result<(), Status> {
     let mut runtime = cri.runtime();
     let all = runtime.list_pod_sandbox(cri::ListPodSandboxRequest::default());
     for one in all.await?.into_inner().items {
-        if one.labels.get(UID).is_some_and(|uid| selects(uid)) {
+        if one
+            .labels
+            .get(UID)
+            .is_some_and(|uid| uids.contains(&uid.as_str()))
+        {
             cri.stop_sandbox(&one.id).await?;
             cri.remove_sandbox(&one.id).await?;
         }

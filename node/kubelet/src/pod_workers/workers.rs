@@ -13,7 +13,7 @@ use reconcile::events::EventType;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
-use crate::admit::admit_with;
+use crate::admit::admit;
 use crate::pod::{PodExt, is_static};
 use crate::pod_workers::storage_limits;
 use crate::pod_workers::worker::{Desired, Worker};
@@ -306,7 +306,7 @@ impl Workers {
             self.shared.pressures.conditions(),
             &self.shared.config.tuning.sysctls,
         );
-        admit_with(
+        admit(
             pod,
             &active,
             node.as_deref(),

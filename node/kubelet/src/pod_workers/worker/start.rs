@@ -320,7 +320,7 @@ impl Worker {
             allocatable: &machine.allocatable,
         };
         // Variables come first: the command line and `subPathExpr` may refer to them, also to those of devices.
-        let mut variables = env::variables_with_files(pod, member, &sources, &locations)?;
+        let mut variables = env::variables(pod, member, &sources, &locations)?;
         let devices = self.prepare_devices(pod, member).await?;
         devices.add_variables(&mut variables);
         // `container::config` cannot fail, so the expansion is checked here.

@@ -3,8 +3,8 @@
 use std::os::unix::fs::FileExt as _;
 
 use super::*;
+use crate::host::pod_dir::remove;
 use crate::volume::mount::tests::in_mount_namespace;
-use crate::volume::remove;
 
 /// A loop device over a new file.
 struct Device(PathBuf);
