@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
 
 use feed::{Mode, Progress};
 use jiff::Timestamp;
+use osutil::fs::Durability;
 use parking_lot::Mutex;
 use reconcile::process::Failure;
 use serde::Serialize;
@@ -74,7 +74,8 @@ impl Report {
             if Instant::now() >= write_at {
                 write_at = Instant::now() + WRITE_INTERVAL;
                 let json = serde_json::to_vec(&*self.0.lock())?;
-                replace(path, &json)
+                // An fsync would delay those of the store that is being measured.
+                osutil::fs::replace(path, &json, 0o644, Durability::Cached)
                     .map_err(|error| format!("failed to write {}: {error}", path.display()))?;
             }
             sleep(SAMPLE_INTERVAL).await;
@@ -104,12 +105,4 @@ impl Content {
             self.reached.push_back(Reached { revision, unix_ms });
         }
     }
-}
-
-/// Without an fsync, which would delay those of the store that is being measured.
-fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".new");
-    fs::write(&temporary, content)?;
-    fs::rename(&temporary, path)
 }

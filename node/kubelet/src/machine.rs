@@ -10,6 +10,7 @@ use std::path::Path;
 use api::quantity::{Format, Quantity as Amount};
 use k8s_openapi::api::core::v1::NodeSystemInfo;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use procfs::{Current as _, Meminfo};
 
 use crate::base::config::Config;
 use crate::base::thresholds::Signal;
@@ -122,10 +123,7 @@ fn kibibytes(bytes: i64) -> Quantity {
 }
 
 pub(crate) fn memory() -> i64 {
-    let text = read("/proc/meminfo");
-    let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"));
-    let number = line.and_then(|line| line.split_whitespace().next());
-    number.and_then(|it| it.parse::<i64>().ok()).unwrap_or(0) * 1024
+    Meminfo::current().map_or(0, |sizes| sizes.mem_total.cast_signed())
 }
 
 fn disk(path: &Path) -> Option<i64> {

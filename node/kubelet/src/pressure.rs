@@ -3,13 +3,15 @@
 #[cfg(test)]
 mod tests;
 
+use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use std::{fs, io};
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
+use procfs::sys::kernel;
+use procfs::{Current as _, LoadAverage, Meminfo};
 use tokio::sync::Notify;
 
 /// A resource that the node can be under pressure for.
@@ -88,28 +90,18 @@ impl Pressures {
 
 /// The kernel's estimate, in bytes.
 pub(crate) fn available_memory() -> i64 {
-    let text = fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let line = text.lines().find_map(|it| it.strip_prefix("MemAvailable:"));
-    let kibibytes = line.and_then(|it| it.split_whitespace().next()?.parse::<i64>().ok());
-    kibibytes.map_or(i64::MAX, |it| it * 1024)
+    let available = Meminfo::current().ok().and_then(|it| it.mem_available);
+    available.map_or(i64::MAX, u64::cast_signed)
 }
 
 /// How many more processes and threads can start, and the kernel's limit, which is 0 if it is unknown.
 pub(crate) fn pids() -> (i64, i64) {
-    let read = |path| fs::read_to_string(path).unwrap_or_default();
-    let limits = ["/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"].map(read);
-    let limit: i64 = limits
-        .iter()
-        .filter_map(|it| it.trim().parse().ok())
-        .min()
-        .unwrap_or(0);
-    // `0.1 0.2 0.3 running/all last`
-    let load = read("/proc/loadavg");
-    let used = load
-        .split([' ', '/'])
-        .nth(4)
-        .and_then(|it| it.parse::<i64>().ok());
-    (limit - used.unwrap_or(0), limit)
+    let ids = kernel::pid_max().map(i64::from);
+    let threads = kernel::threads_max().map(i64::from);
+    let limit = ids.into_iter().chain(threads).min().unwrap_or(0);
+    // `max` counts the threads that exist.
+    let used = LoadAverage::current().map_or(0, |load| i64::from(load.max));
+    (limit - used, limit)
 }
 
 /// The available and total bytes of a file system, and the same of its inodes.

@@ -104,10 +104,5 @@ fn uid(manifest: &[u8], path: &Path, node: &str) -> String {
         hasher.update(part.len().to_le_bytes());
         hasher.update(part);
     }
-    let digits = hasher.finalize();
-    digits
-        .iter()
-        .take(16)
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    data_encoding::HEXLOWER.encode(&hasher.finalize()[..16])
 }

@@ -1,10 +1,14 @@
-//! Node CPU, memory, network and process stats, parsed from `/proc`.
+//! Node CPU, memory, network and process stats, from `/proc`.
 
 use std::collections::HashMap;
 use std::io;
 use std::path::Path;
 
 use jiff::Timestamp;
+use procfs::net::DeviceStatus;
+use procfs::{
+    CpuTime, Current as _, CurrentSI as _, KernelStats, LoadAverage, Meminfo, ProcResult,
+};
 
 use crate::base::capacity::Capacity;
 
@@ -78,7 +82,9 @@ impl Disk {
 impl Node {
     /// Samples the node's stats; `root` is a path on `nodefs`.
     pub(super) fn read(root: &Path, capacity: Capacity) -> io::Result<Self> {
-        let mut node = Self::of_machine(root)?;
+        let mut node = Self::of_machine().map_err(io::Error::other)?;
+        node.disk = Disk::of(root)?;
+        node.device = rustix::fs::stat(root)?.st_dev;
         if let Some(millicores) = capacity.millicores {
             node.cores = millicores.unsigned_abs().div_ceil(1000);
         }
@@ -94,113 +100,66 @@ impl Node {
         Ok(node)
     }
 
-    fn of_machine(root: &Path) -> io::Result<Self> {
-        let text = |name: &str| std::fs::read_to_string(Path::new("/proc").join(name));
-        let stat = text("stat")?;
-        let tick = rustix::param::clock_ticks_per_second();
-        let number = |text: String| text.trim().parse().unwrap_or_default();
+    fn of_machine() -> ProcResult<Self> {
+        let stats = KernelStats::current()?;
+        let routes = procfs::net::route().unwrap_or_default();
+        let default = routes.iter().find(|it| it.destination.is_unspecified());
+        let default = default.map(|route| route.iface.as_str());
+        let pid_max = procfs::sys::kernel::pid_max()?.unsigned_abs();
         Ok(Self {
             time: Timestamp::now(),
-            booted: booted(&stat),
-            cores: stat.lines().filter(|line| is_core(line)).count() as u64,
-            cpu: cpu(&stat, tick),
-            memory: memory(&text("meminfo")?, &text("vmstat")?),
-            network: network(&text("net/dev")?, &text("net/route").unwrap_or_default()),
-            disk: Disk::of(root)?,
-            device: rustix::fs::stat(root)?.st_dev,
-            processes: (
-                number(text("sys/kernel/pid_max")?),
-                processes(&text("loadavg")?),
-            ),
+            booted: Timestamp::from_second(stats.btime.cast_signed()).unwrap_or_default(),
+            cores: stats.cpu_time.len() as u64,
+            cpu: busy_nanoseconds(&stats.total),
+            memory: memory()?,
+            network: network(procfs::net::dev_status()?, default),
+            processes: (pid_max.into(), LoadAverage::current()?.max.into()),
+            ..Self::default()
         })
     }
 }
 
-fn is_core(line: &str) -> bool {
-    line.strip_prefix("cpu")
-        .is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()))
+fn busy_nanoseconds(time: &CpuTime) -> u64 {
+    // User time includes guest time.
+    let others: u64 = [time.irq, time.softirq, time.steal]
+        .into_iter()
+        .flatten()
+        .sum();
+    let ticks = time.user + time.nice + time.system + others;
+    ticks * (1_000_000_000 / procfs::ticks_per_second().max(1))
 }
 
-/// The cumulative CPU time of all cores, in nanoseconds.
-pub(super) fn cpu(stat: &str, ticks_per_second: u64) -> u64 {
-    let line = stat.lines().next().unwrap_or_default();
-    let numbers: Vec<u64> = line
-        .split_whitespace()
-        .skip(1)
-        .map_while(|it| it.parse().ok())
-        .collect();
-    // user nice system idle iowait irq softirq steal; user time includes guest time.
-    let busy = [0, 1, 2, 5, 6, 7]
-        .iter()
-        .filter_map(|column| numbers.get(*column));
-    busy.sum::<u64>() * (1_000_000_000 / ticks_per_second.max(1))
-}
-
-fn booted(stat: &str) -> Timestamp {
-    let mut lines = stat.lines().filter_map(|line| line.strip_prefix("btime "));
-    let seconds = lines.next().and_then(|text| text.trim().parse().ok());
-    Timestamp::from_second(seconds.unwrap_or(0)).unwrap_or_default()
-}
-
-/// Parses lines of a name and a number.
-pub(super) fn pairs(text: &str) -> HashMap<&str, u64> {
-    let pair = |line| {
-        let mut parts = str::split_whitespace(line);
-        let name = parts.next()?.trim_end_matches(':');
-        Some((name, parts.next()?.parse().ok()?))
-    };
-    text.lines().filter_map(pair).collect()
-}
-
-pub(super) fn memory(meminfo: &str, vmstat: &str) -> Memory {
-    let (sizes, events) = (pairs(meminfo), pairs(vmstat));
-    let size = |name: &str| sizes.get(name).copied().unwrap_or(0) * 1024;
-    let event = |name: &str| events.get(name).copied().unwrap_or(0);
-    let used = size("MemTotal").saturating_sub(size("MemFree"));
-    Memory {
-        total: size("MemTotal"),
+fn memory() -> ProcResult<Memory> {
+    let (sizes, events) = (Meminfo::current()?, procfs::vmstat()?);
+    let event = |name: &str| events.get(name).map_or(0, |count| count.unsigned_abs());
+    let used = sizes.mem_total.saturating_sub(sizes.mem_free);
+    Ok(Memory {
+        total: sizes.mem_total,
         used,
-        working_set: used.saturating_sub(size("Inactive(file)")),
-        anonymous: size("AnonPages"),
-        swap_total: size("SwapTotal"),
-        swap_used: size("SwapTotal").saturating_sub(size("SwapFree")),
+        working_set: used.saturating_sub(sizes.inactive_file.unwrap_or(0)),
+        anonymous: sizes.anon_pages.unwrap_or(0),
+        swap_total: sizes.swap_total,
+        swap_used: sizes.swap_total.saturating_sub(sizes.swap_free),
         faults: event("pgfault"),
         major_faults: event("pgmajfault"),
-    }
+    })
 }
 
-pub(super) fn network(dev: &str, route: &str) -> Vec<Interface> {
-    let default = route.lines().skip(1).find_map(|line| {
-        let mut parts = line.split_whitespace();
-        let name = parts.next()?;
-        (parts.next()? == "00000000").then_some(name)
-    });
-    let interface = |line: &str| {
-        let (name, numbers) = line.split_once(':')?;
-        let numbers: Vec<u64> = numbers
-            .split_whitespace()
-            .filter_map(|it| it.parse().ok())
-            .collect();
-        let number = |column: usize| numbers.get(column).copied().unwrap_or(0);
-        Some(Interface {
-            name: name.trim().to_owned(),
-            received: number(0),
-            receive_errors: number(2),
-            sent: number(8),
-            send_errors: number(10),
-        })
+/// The node's own interfaces: `default` first, and the others by name.
+pub(super) fn network(
+    devices: HashMap<String, DeviceStatus>,
+    default: Option<&str>,
+) -> Vec<Interface> {
+    let interface = |device: DeviceStatus| Interface {
+        name: device.name,
+        received: device.recv_bytes,
+        receive_errors: device.recv_errs,
+        sent: device.sent_bytes,
+        send_errors: device.sent_errs,
     };
-    let all = dev.lines().filter_map(interface);
+    let mut all = Vec::from_iter(devices.into_values().map(interface));
     // As in cAdvisor. Agents would count the pods' traffic twice, and get new series with each pod.
-    let is_own = |it: &Interface| it.name != "lo" && !it.name.starts_with("veth");
-    let mut all: Vec<Interface> = all.filter(is_own).collect();
-    all.sort_by_key(|it| Some(it.name.as_str()) != default);
+    all.retain(|it| it.name != "lo" && !it.name.starts_with("veth"));
+    all.sort_by_cached_key(|it| (Some(it.name.as_str()) != default, it.name.clone()));
     all
-}
-
-fn processes(loadavg: &str) -> u64 {
-    // 0.1 0.2 0.3 running/all last
-    let counts = loadavg.split_whitespace().nth(3);
-    let all = counts.and_then(|counts| counts.split_once('/'));
-    all.and_then(|(_, all)| all.parse().ok()).unwrap_or(0)
 }

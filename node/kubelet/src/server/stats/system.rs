@@ -4,11 +4,12 @@
 
 use jiff::Timestamp;
 use osutil::process::Stat;
+use procfs::process::Process;
 use proto::cri::{CpuUsage, MemoryUsage, UInt64Value};
 use telemetry::cadvisor::METRICS;
 use tokio::net::UnixStream;
 
-use super::node::{self, Node};
+use super::node::Node;
 use super::pods::Container;
 use crate::base::config::Config;
 use crate::host::cgroup;
@@ -71,13 +72,14 @@ async fn listening_process(endpoint: &str) -> Option<i32> {
 
 fn of_process(process: &str, node: &Node) -> Option<Usage> {
     let stat = Stat::of(process)?;
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let found = Process::new_with_root(format!("/proc/{process}").into());
+    let status = found.and_then(|it| it.status()).ok()?;
     Some(Usage {
         started: node.booted.checked_add(stat.started_after_boot()).ok(),
         cpu: stat.cpu.as_nanos().try_into().ok()?,
         memory: stat.resident_bytes,
         working_set: stat.resident_bytes,
-        anonymous: node::pairs(&status).get("RssAnon")? * 1024,
+        anonymous: status.rssanon? * 1024,
     })
 }
 

@@ -1,26 +1,38 @@
-//! Tests of parsing `/proc` and rendering the stats.
+//! Tests of reading `/proc` and rendering the stats.
 
+use std::path::Path;
+
+use procfs::FromRead as _;
+use procfs::net::InterfaceDeviceStatus;
 use proto::cri::{CpuUsage, MemoryUsage, UInt64Value};
 
-use super::node::{Interface, Node, cpu, memory, network};
+use super::node::{Interface, Node, network};
 use super::pods::{Container, Pod};
 use super::{cadvisor, resource, summary};
 
 #[test]
-fn proc_files_are_parsed() {
-    let stat = "cpu  10 1 20 1000 50 2 3 4 0 0\ncpu0 10 1 20 1000 50 2 3 4 0 0\nbtime 1700000000\n";
-    assert_eq!(cpu(stat, 100), 40 * 10_000_000);
-    let info = "MemTotal: 1000 kB\nMemFree: 400 kB\nInactive(file): 100 kB\nSwapTotal: 8 kB\nSwapFree: 6 kB\n";
-    let found = memory(info, "pgfault 7\npgmajfault 1\n");
-    assert_eq!((found.used, found.working_set), (600 * 1024, 500 * 1024));
-    assert_eq!(
-        (found.swap_used, found.faults, found.major_faults),
-        (2048, 7, 1)
+fn this_machine_is_measured() {
+    let node = Node::read(Path::new("/"), Default::default()).unwrap();
+    assert!(
+        node.cores > 0 && node.cpu > 0 && node.booted < node.time,
+        "{node:?}"
     );
-    let dev = "Inter-| Receive\n face |bytes\n  lo: 1 0 0 0 0 0 0 0 1 0 0\n  br0: 5 0 0 0 0 0 0 0 6 0 0\n\
-               eth0: 7 1 2 0 0 0 0 0 8 1 3 0\n";
-    let route = "Iface Destination Gateway\nbr0 0000580A 00000000\neth0 00000000 0100000A\n";
-    let found = network(dev, route);
+    assert!(
+        (1..=node.memory.total).contains(&node.memory.working_set),
+        "{node:?}"
+    );
+    assert_eq!(node.memory.total.cast_signed(), crate::machine::memory());
+}
+
+#[test]
+fn the_interface_of_the_default_route_comes_first() {
+    let row = |name: &str| format!("{name}: 7 1 2 0 0 0 0 0 8 1 3 0 0 0 0 0\n");
+    let table = format!(
+        "two\nheaders\n{}",
+        ["lo", "br0", "veth1", "eth0"].map(row).concat()
+    );
+    let devices = InterfaceDeviceStatus::from_read(table.as_bytes()).unwrap();
+    let found = network(devices.0, Some("eth0"));
     let expected = Interface {
         name: "eth0".to_owned(),
         received: 7,

@@ -5,10 +5,11 @@
 
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::io::{self, Write as _};
+use std::io;
 use std::ops::Range;
 use std::path::Path;
 
+use osutil::fs::Durability;
 use parking_lot::Mutex;
 use proto::cri;
 use serde::{Deserialize, Serialize};
@@ -85,12 +86,9 @@ pub(crate) fn allocate(
         uid_mappings: vec![mapping],
         gid_mappings: vec![mapping],
     };
-    // Synced before it gets its name, since a damaged record would block all allocations.
-    let temporary = directory.join("userns.new");
-    let mut file = fs::File::create(&temporary)?;
-    file.write_all(&serde_json::to_vec(&record)?)?;
-    file.sync_data()?;
-    fs::rename(temporary, directory.join(FILE))?;
+    // Synced, since a damaged record would block all allocations.
+    let bytes = serde_json::to_vec(&record)?;
+    osutil::fs::replace(&directory.join(FILE), &bytes, 0o644, Durability::Synced)?;
     Ok(record.into_cri())
 }
 
