@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use api::release::VERSION;
+use api::version::GIT_VERSION;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ pub(crate) fn node(flags: &Flags, number: u32) -> Value {
                 "osImage": "hollow",
                 "kernelVersion": "0",
                 "containerRuntimeVersion": "hollow://1",
-                "kubeletVersion": VERSION,
+                "kubeletVersion": GIT_VERSION,
                 "kubeProxyVersion": "",
                 "machineID": name,
                 "systemUUID": name,

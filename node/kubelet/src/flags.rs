@@ -27,7 +27,7 @@ const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 /// Node agent: runs the pods assigned to this node through a CRI container runtime.
 #[derive(Clone, Debug, Parser)]
 // kubeadm parses the output of `--version`.
-#[command(name = "kubelet", display_name = "Kubernetes", version = api::release::VERSION)]
+#[command(name = "kubelet", display_name = "Kubernetes", version = api::version::GIT_VERSION)]
 pub struct Flags {
     /// Kubeconfig with the API server's address and the kubelet's credentials (required)
     #[arg(long, value_name = "FILE")]

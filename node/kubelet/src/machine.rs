@@ -196,7 +196,7 @@ fn info(runtime: &str) -> NodeSystemInfo {
             .release()
             .to_string_lossy()
             .into_owned(),
-        kubelet_version: api::release::VERSION.to_owned(),
+        kubelet_version: api::version::GIT_VERSION.to_owned(),
         // Deprecated: Kubernetes leaves it empty too.
         kube_proxy_version: String::new(),
         operating_system: "linux".to_owned(),
