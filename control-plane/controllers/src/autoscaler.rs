@@ -195,41 +195,7 @@ impl Sync<'_> {
             })?
         };
         if wanted != current {
-            let written = call::edit(&self.client, &path, |scale| {
-                scale["spec"]["replicas"] = wanted.into();
-                Ok(true)
-            });
-            if let Err(error) = written.await {
-                let message = format!("New size: {wanted}; reason: {why}; error: {error}");
-                self.events
-                    .record(autoscaler, EventType::Warning, "FailedRescale", message);
-                let message =
-                    format!("the HPA controller was unable to update the target scale: {error}");
-                set(
-                    autoscaler,
-                    "AbleToScale",
-                    false,
-                    "FailedUpdateScale",
-                    &message,
-                );
-                return Err(error);
-            }
-            let message =
-                format!("the HPA controller was able to update the target scale to {wanted}");
-            set(
-                autoscaler,
-                "AbleToScale",
-                true,
-                "SucceededRescale",
-                &message,
-            );
-            let message = format!("New size: {wanted}; reason: {why}");
-            self.events
-                .record(autoscaler, EventType::Normal, "SuccessfulRescale", message);
-            if wanted == 0 {
-                let message = "the HPA controller scaled the workload to zero";
-                set(autoscaler, SCALED_TO_ZERO, true, SCALED_TO_ZERO, message);
-            }
+            self.rescale(autoscaler, &path, wanted, &why).await?;
             let now = Timestamp::now();
             self.history
                 .lock()
@@ -249,6 +215,51 @@ impl Sync<'_> {
             );
         }
         autoscaler.status.get_or_insert_default().desired_replicas = wanted;
+        Ok(())
+    }
+
+    /// Writes the `scale` subresource at `path`, and reports the outcome.
+    async fn rescale(
+        &self,
+        autoscaler: &mut HorizontalPodAutoscaler,
+        path: &str,
+        wanted: i32,
+        why: &str,
+    ) -> Result<(), Error> {
+        let written = call::edit(&self.client, path, |scale| {
+            scale["spec"]["replicas"] = wanted.into();
+            Ok(true)
+        });
+        if let Err(error) = written.await {
+            let message = format!("New size: {wanted}; reason: {why}; error: {error}");
+            self.events
+                .record(autoscaler, EventType::Warning, "FailedRescale", message);
+            let message =
+                format!("the HPA controller was unable to update the target scale: {error}");
+            set(
+                autoscaler,
+                "AbleToScale",
+                false,
+                "FailedUpdateScale",
+                &message,
+            );
+            return Err(error);
+        }
+        let message = format!("the HPA controller was able to update the target scale to {wanted}");
+        set(
+            autoscaler,
+            "AbleToScale",
+            true,
+            "SucceededRescale",
+            &message,
+        );
+        let message = format!("New size: {wanted}; reason: {why}");
+        self.events
+            .record(autoscaler, EventType::Normal, "SuccessfulRescale", message);
+        if wanted == 0 {
+            let message = "the HPA controller scaled the workload to zero";
+            set(autoscaler, SCALED_TO_ZERO, true, SCALED_TO_ZERO, message);
+        }
         Ok(())
     }
 
@@ -301,7 +312,6 @@ impl Sync<'_> {
             );
             return Err(Error::Malformed("selector is required".to_owned()));
         }
-        let metrics = autoscaler.spec.metrics.clone().unwrap_or_default();
         let parsed =
             LabelSelector::parse(&selector).map_err(|error| Error::Malformed(error.to_string()))?;
         self.selectors.lock().insert(key.clone(), parsed);
@@ -329,45 +339,7 @@ impl Sync<'_> {
             behavior: behavior.as_ref(),
             pod_metrics: OnceCell::new(),
         };
-        let mut best: Option<(i32, String)> = None;
-        let (mut statuses, mut failed) = (Vec::new(), None);
-        for metric in &metrics {
-            match workload.recommend(metric).await {
-                Ok(found) => {
-                    statuses.push(found.status);
-                    if best
-                        .as_ref()
-                        .is_none_or(|(replicas, _)| found.replicas > *replicas)
-                    {
-                        best = Some((found.replicas, found.description));
-                    }
-                }
-                Err(error) => {
-                    let error = error.to_string();
-                    // Clients pair `currentMetrics` with `spec.metrics` by position.
-                    statuses.push(MetricStatus::default());
-                    self.events.record(
-                        autoscaler,
-                        EventType::Warning,
-                        reason(metric),
-                        error.clone(),
-                    );
-                    failed = failed.or(Some((reason(metric), error)));
-                }
-            }
-        }
-        autoscaler.status.get_or_insert_default().current_metrics =
-            Some(statuses).filter(|it| !it.is_empty());
-        let shrinks = best
-            .as_ref()
-            .is_none_or(|(replicas, _)| *replicas < current);
-        // Never scale down while a metric is missing: it might require more replicas.
-        if let Some((reason, error)) = failed.filter(|_| shrinks) {
-            let message = format!("the HPA was unable to compute the replica count: {error}");
-            set(autoscaler, "ScalingActive", false, reason, &message);
-            return Err(Error::Malformed(error));
-        }
-        let (recommended, name) = best.unwrap_or((current, String::new()));
+        let (recommended, name) = self.recommend(autoscaler, &workload).await?;
         let message =
             format!("the HPA was able to successfully calculate a replica count from {name}");
         set(
@@ -407,6 +379,55 @@ impl Sync<'_> {
             "All metrics below target".to_owned()
         };
         Ok((decision.replicas, why))
+    }
+
+    /// The highest replica count that any metric recommends, and the description of that metric.
+    async fn recommend(
+        &self,
+        autoscaler: &mut HorizontalPodAutoscaler,
+        workload: &Workload<'_>,
+    ) -> Result<(i32, String), Error> {
+        let current = workload.spec_replicas;
+        let metrics = autoscaler.spec.metrics.clone().unwrap_or_default();
+        let mut best: Option<(i32, String)> = None;
+        let (mut statuses, mut failed) = (Vec::new(), None);
+        for metric in &metrics {
+            match workload.recommend(metric).await {
+                Ok(found) => {
+                    statuses.push(found.status);
+                    if best
+                        .as_ref()
+                        .is_none_or(|(replicas, _)| found.replicas > *replicas)
+                    {
+                        best = Some((found.replicas, found.description));
+                    }
+                }
+                Err(error) => {
+                    let error = error.to_string();
+                    // Clients pair `currentMetrics` with `spec.metrics` by position.
+                    statuses.push(MetricStatus::default());
+                    self.events.record(
+                        autoscaler,
+                        EventType::Warning,
+                        reason(metric),
+                        error.clone(),
+                    );
+                    failed = failed.or(Some((reason(metric), error)));
+                }
+            }
+        }
+        autoscaler.status.get_or_insert_default().current_metrics =
+            Some(statuses).filter(|it| !it.is_empty());
+        let shrinks = best
+            .as_ref()
+            .is_none_or(|(replicas, _)| *replicas < current);
+        // Never scale down while a metric is missing: it might require more replicas.
+        if let Some((reason, error)) = failed.filter(|_| shrinks) {
+            let message = format!("the HPA was unable to compute the replica count: {error}");
+            set(autoscaler, "ScalingActive", false, reason, &message);
+            return Err(Error::Malformed(error));
+        }
+        Ok(best.unwrap_or((current, String::new())))
     }
 }
 

@@ -6,6 +6,7 @@ mod kind;
 pub mod status;
 pub mod victims;
 
+use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -180,7 +181,9 @@ impl<K: Replicated> Sync<'_, K> {
         let terminating = K::TELLS_TERMINATING.then_some(terminating.len());
         let status = status::compute(&set, &active, terminating, failure.as_deref(), now);
         let delay = self.report(&workload, set.status.as_ref(), status).await?;
+        // Only now, so that the status reports the failure.
         managed?;
+        // No event marks the end of `minReadySeconds`, or of the status' delay.
         let available = pods::next_available_in(&active, set.spec.min_ready_seconds, now);
         let next = available.into_iter().chain(delay).min();
         Ok(next.map_or(Next::Done, Next::After))
@@ -221,39 +224,53 @@ impl<K: Replicated> Sync<'_, K> {
         set: &ReplicaSet,
         active: &[Arc<PodSummary>],
     ) -> Result<(), Error> {
-        let (client, informer, events) = (&self.client, self.pods, &self.events);
+        let wanted = usize::try_from(set.spec.replicas.unwrap_or(1)).unwrap_or_default();
+        // The informer has the results of earlier writes, so no difference is made up twice.
+        let count = wanted.abs_diff(active.len()).min(BURST);
+        match active.len().cmp(&wanted) {
+            Ordering::Less => self.create_pods(workload, set, count).await,
+            Ordering::Equal => Ok(()),
+            Ordering::Greater => self.delete_pods(workload, active, count).await,
+        }
+    }
+
+    async fn create_pods(
+        &self,
+        workload: &Workload<K>,
+        set: &ReplicaSet,
+        count: usize,
+    ) -> Result<(), Error> {
         let owner = &*workload.outline;
-        let wanted = set.spec.replicas.unwrap_or(1);
-        let wanted = usize::try_from(wanted).unwrap_or_default();
-        if active.len() < wanted {
-            let mut template = set.spec.template.clone().unwrap_or_default();
-            if template.spec.is_none() {
-                template.spec = workload.pod_spec()?;
+        let mut template = set.spec.template.clone().unwrap_or_default();
+        template.spec = workload.pod_spec()?;
+        let pod = pods::from_template(&template, owner);
+        let key = shared_informer::key(owner);
+        pods::slow_start(pods::burst(&template, count), async |_| {
+            // A terminating namespace refuses every pod, and that is no error to retry.
+            if self.terminating.lock().get(&key) != Some(&owner.uid())
+                && pods::create(&self.client, self.pods, &self.events, owner, &pod)
+                    .await?
+                    .is_none()
+            {
+                self.terminating.lock().insert(key.clone(), owner.uid());
             }
-            let pod = pods::from_template(&template, owner);
-            let missing = pods::burst(&template, (wanted - active.len()).min(BURST));
-            let key = shared_informer::key(owner);
-            return pods::slow_start(missing, async |_| {
-                if self.terminating.lock().get(&key) != Some(&owner.uid())
-                    && pods::create(client, informer, events, owner, &pod)
-                        .await?
-                        .is_none()
-                {
-                    self.terminating.lock().insert(key.clone(), owner.uid());
-                }
-                Ok(())
-            })
-            .await;
-        }
-        let surplus = (active.len() - wanted).min(BURST);
-        if surplus == 0 {
-            return Ok(());
-        }
+            Ok(())
+        })
+        .await
+    }
+
+    async fn delete_pods(
+        &self,
+        workload: &Workload<K>,
+        active: &[Arc<PodSummary>],
+        count: usize,
+    ) -> Result<(), Error> {
+        let owner = &*workload.outline;
         let related = self.related(workload);
-        let victims = victims::select(active, &related, surplus, Timestamp::now());
+        let victims = victims::select(active, &related, count, Timestamp::now());
         let deletions = victims
             .iter()
-            .map(|pod| pods::delete(client, informer, events, owner, pod));
+            .map(|pod| pods::delete(&self.client, self.pods, &self.events, owner, pod));
         futures::future::join_all(deletions)
             .await
             .into_iter()
@@ -268,8 +285,7 @@ impl<K: Replicated> Sync<'_, K> {
             .iter()
             .map(|it| it.metadata())
             .chain([workload.metadata()]);
-        let informer = self.pods;
-        let all = sets.flat_map(|set| informer.controlled_by(set.namespace, Some(set.uid)));
+        let all = sets.flat_map(|set| self.pods.controlled_by(set.namespace, Some(set.uid)));
         all.filter(|pod| pods::is_active(pod)).collect()
     }
 }

@@ -52,7 +52,7 @@ impl Actor {
     /// Executes the work item of an attempt that began at `started`. A failure is reported to the state, which requeues
     /// the pod.
     pub(crate) async fn act(self, work: Work, started: Instant) {
-        let (Work::Bind(pod, _) | Work::Tell(pod, _)) = &work;
+        let (Work::Bind(pod, _) | Work::Report(pod, _)) = &work;
         let (pod, executing) = (pod.clone(), std::pin::pin!(self.execute(work, started)));
         let name = format!("{}/{}", pod.namespace(), pod.name);
         let executed = containment::catch_async(containment::Unit::Scheduling, name, executing);
@@ -68,7 +68,7 @@ impl Actor {
     async fn execute(&self, work: Work, started: Instant) {
         match work {
             Work::Bind(pod, placement) => self.bind(&pod, &placement, started).await,
-            Work::Tell(pod, verdict) => {
+            Work::Report(pod, verdict) => {
                 let result = if verdict.is_failure {
                     "error"
                 } else {

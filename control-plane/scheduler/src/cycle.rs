@@ -65,7 +65,7 @@ pub fn decide(
         evaluated,
         feasible,
     };
-    // The nominated node is tried first.
+    // The nominated node is tried first: preemption has made room for the pod there.
     if let Some(host) = world.nominated_node(pod)
         && checks.fits(host).is_ok()
     {
@@ -97,11 +97,16 @@ fn search<'w>(
         hosts.map(|host| host.slot).collect()
     });
     let slots = named.as_deref().unwrap_or(all);
+    // In a large cluster, scoring a sample finds nearly as good a node as scoring all.
     let enough = profile.feasible_nodes_to_find(slots.len());
     let (mut found, mut refused) = (Vec::with_capacity(enough), Vec::new());
     let start = search_state.start.checked_rem(slots.len()).unwrap_or(0);
-    let (later, first) = slots.split_at(start);
-    for host in first.iter().chain(later).filter_map(|slot| world.at(*slot)) {
+    let (before, from_start) = slots.split_at(start);
+    for host in from_start
+        .iter()
+        .chain(before)
+        .filter_map(|slot| world.at(*slot))
+    {
         match checks.fits(host) {
             Ok(()) => found.push(host),
             Err((plugin, refusal)) => refused.push(RejectedNode {

@@ -82,7 +82,7 @@ async fn work(actor: Actor) {
             let devices = &state.world.devices;
             let has_devices = match &work {
                 Some(Work::Bind(pod, _)) => devices.reservation(&pod.uid).is_some(),
-                Some(Work::Tell(pod, _)) => devices.demands.contains_key(&pod.uid),
+                Some(Work::Report(pod, _)) => devices.demands.contains_key(&pod.uid),
                 None => false,
             };
             (work, has_devices, state.next())
@@ -94,7 +94,7 @@ async fn work(actor: Actor) {
                 matches!(&work, Work::Bind(_, it) if has_devices || !it.volumes.is_empty());
             let permit = (!may_wait).then_some(permit);
             let actor = actor.clone();
-            let (Work::Bind(pod, _) | Work::Tell(pod, _)) = &work;
+            let (Work::Bind(pod, _) | Work::Report(pod, _)) = &work;
             acting.spawn(pod.uid.clone(), async move {
                 actor.act(work, started).await;
                 drop(permit);
@@ -107,6 +107,7 @@ async fn work(actor: Actor) {
             continue;
         }
         drop(permit);
+        // No pod is ready. `next` is when the queue releases one by itself, as after a backoff.
         let wait = async {
             match next {
                 Some(next) => tokio::time::sleep_until(next).await,

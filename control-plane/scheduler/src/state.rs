@@ -33,7 +33,7 @@ pub enum Work {
     /// Bind the pod to its node.
     Bind(Arc<Pod>, Placement),
     /// Report that the pod could not be scheduled.
-    Tell(Arc<Pod>, Verdict),
+    Report(Arc<Pod>, Verdict),
 }
 
 /// What to report and do for a pod that could not be scheduled.
@@ -118,7 +118,7 @@ impl State {
                 Work::Bind(pod.clone(), placement)
             }
             Err(fit_error) => {
-                Work::Tell(pod.clone(), self.handle_unschedulable(pod, fit_error, now))
+                Work::Report(pod.clone(), self.handle_unschedulable(pod, fit_error, now))
             }
         })
     }

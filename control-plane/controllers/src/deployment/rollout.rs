@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus, ReplicaSet};
 use kube::ResourceExt;
 use reconcile::Error;
 
+use super::{revision, status};
 use crate::object::Object as _;
 use crate::template;
 use crate::workload::Workload;
@@ -49,6 +51,17 @@ impl Rollout {
 
     pub(super) fn status(&mut self) -> &mut DeploymentStatus {
         self.deployment.status.get_or_insert_default()
+    }
+
+    /// Counts the replicas into the status, and leaves `Progressing` as it is.
+    pub(super) fn count_replicas(&mut self, now: Timestamp) {
+        *self.status() = status::plain(&self.deployment, &self.all(), self.new.as_deref(), now);
+    }
+
+    /// The revision that the new ReplicaSet must have. A rollback gives an old one this revision too.
+    pub(super) fn next_revision(&self) -> i64 {
+        let revisions = self.old.iter().map(|set| revision::of(set));
+        revisions.max().unwrap_or_default() + 1
     }
 
     /// Records a ReplicaSet that was updated, or created as the new one.

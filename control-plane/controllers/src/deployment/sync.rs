@@ -49,9 +49,9 @@ impl Sync<'_> {
             known.metadata.uid.as_deref(),
             &selector,
         );
-        let informer = self.replica_sets;
         let matches = |set: &Workload<ReplicaSet>| selector.matches(set);
-        let sets = adoption::claim_all(&self.client, known, informer, sets, matches).await?;
+        let sets =
+            adoption::claim_all(&self.client, known, self.replica_sets, sets, matches).await?;
         let mut rollout = Rollout::new(cached.clone(), sets);
         let ended = self.step(&mut rollout).await;
         // The status is written after a failure too, to report its cause.
@@ -75,36 +75,29 @@ impl Sync<'_> {
         }
         let status = now.status.clone().unwrap_or_default();
         let next = status::requeue_after(now, &status, Timestamp::now());
+        // No event marks the progress deadline, which does not run during a pause.
         let is_paused = now.spec.paused == Some(true);
         Ok(next.filter(|_| !is_paused).map_or(Next::Done, Next::After))
     }
 
+    /// Makes the next step, and leaves the resulting status in `rollout`.
     async fn step(&self, rollout: &mut Rollout) -> Result<(), Error> {
         let now = Timestamp::now();
         if rollout.deployment.metadata.deletion_timestamp.is_some() {
-            *rollout.status() = status::plain(
-                &rollout.deployment,
-                &rollout.all(),
-                rollout.new.as_deref(),
-                now,
-            );
+            rollout.count_replicas(now);
             return Ok(());
         }
         conditions::sync_paused(&mut rollout.deployment, now);
         self.annotate(rollout).await?;
         let is_paused = rollout.deployment.spec.paused == Some(true);
+        // A change of `replicas` is spread over all ReplicaSets before the rollout goes on, and also while it is paused.
         if is_paused || scaling::is_scaled(&rollout.deployment, &rollout.all()) {
             let sizes = scaling::sizes(&rollout.deployment, rollout.new.as_ref(), &rollout.old);
             self.resize(rollout, sizes, true).await?;
             if is_paused {
                 self.clean_up(rollout).await?;
             }
-            *rollout.status() = status::plain(
-                &rollout.deployment,
-                &rollout.all(),
-                rollout.new.as_deref(),
-                now,
-            );
+            rollout.count_replicas(now);
             return Ok(());
         }
         let is_busy = if bounds::is_recreated(&rollout.deployment) {
@@ -113,6 +106,7 @@ impl Sync<'_> {
             self.roll(rollout).await?
         };
         let status = rollout.deployment.status.clone().unwrap_or_default();
+        // Old ReplicaSets stay until the rollout is complete, since a rollback may need any of them.
         if !is_busy && status::is_complete(&rollout.deployment, &status) {
             self.clean_up(rollout).await?;
         }
@@ -157,13 +151,7 @@ impl Sync<'_> {
         let Some(new) = rollout.new.clone() else {
             return Ok(());
         };
-        let next = rollout
-            .old
-            .iter()
-            .map(|set| revision::of(set))
-            .max()
-            .unwrap_or_default()
-            + 1;
+        let next = rollout.next_revision();
         let mut wanted = ReplicaSet::clone(&new);
         wanted.metadata.annotations = Some(revision::annotations(&rollout.deployment, &new, next));
         wanted.spec.min_ready_seconds = rollout.deployment.spec.min_ready_seconds;
@@ -204,13 +192,7 @@ impl Sync<'_> {
         if let Some(new) = &rollout.new {
             return Ok(new.clone());
         }
-        let next = rollout
-            .old
-            .iter()
-            .map(|set| revision::of(set))
-            .max()
-            .unwrap_or_default()
-            + 1;
+        let next = rollout.next_revision();
         let others = bounds::total(rollout.old.iter().map(|set| &**set));
         let set = create::new_set(&rollout.whole_deployment()?, others, next);
         let created = match self.replica_sets.create(&self.client, &set).await {
@@ -222,39 +204,43 @@ impl Sync<'_> {
             }
             Err(error) if error.is_namespace_terminating() => return Err(error),
             Err(error) => {
-                let message = format!(
-                    "Failed to create new replica set {:?}: {error}",
-                    set.name_any()
-                );
-                let reason = "ReplicaSetCreateError";
-                if conditions::deadline(&rollout.deployment).is_some() {
-                    let now = Timestamp::now();
-                    let reported = condition(PROGRESSING, "False", reason, message.clone(), now);
-                    conditions::set(rollout.status(), reported);
-                }
-                self.events
-                    .record(&rollout.deployment, EventType::Warning, reason, message);
+                self.report_failed_creation(rollout, &set, &error);
                 return Err(error);
             }
         };
         let new = created.outline.clone();
         rollout.record(created);
-        let (name, size) = (new.name_any(), bounds::size(&new));
-        if size > 0 {
-            let message = format!("Scaled up replica set {name} from 0 to {size}");
-            self.events.record(
-                &rollout.deployment,
-                EventType::Normal,
-                "ScalingReplicaSet",
-                message,
-            );
-        }
-        let message = format!("Created new replica set {name:?}");
+        self.report_scaling(rollout, &new, 0, bounds::size(&new));
+        let message = format!("Created new replica set {:?}", new.name_any());
         self.revise(rollout, "NewReplicaSetCreated", message, true);
         Ok(new)
     }
 
-    /// Scales ReplicaSets; returns whether any size changed.
+    fn report_failed_creation(&self, rollout: &mut Rollout, set: &ReplicaSet, error: &Error) {
+        let (name, reason) = (set.name_any(), "ReplicaSetCreateError");
+        let message = format!("Failed to create new replica set {name:?}: {error}");
+        if conditions::deadline(&rollout.deployment).is_some() {
+            let now = Timestamp::now();
+            let reported = condition(PROGRESSING, "False", reason, message.clone(), now);
+            conditions::set(rollout.status(), reported);
+        }
+        self.events
+            .record(&rollout.deployment, EventType::Warning, reason, message);
+    }
+
+    /// Records an Event, unless the size is the same.
+    fn report_scaling(&self, rollout: &Rollout, set: &ReplicaSet, from: i32, to: i32) {
+        if from != to {
+            let direction = if from < to { "up" } else { "down" };
+            let (name, reason) = (set.name_any(), "ScalingReplicaSet");
+            let message = format!("Scaled {direction} replica set {name} from {from} to {to}");
+            self.events
+                .record(&rollout.deployment, EventType::Normal, reason, message);
+        }
+    }
+
+    /// Scales ReplicaSets; returns whether any size changed. With `always`, one that keeps its size still gets the
+    /// Deployment's current replica annotations.
     async fn resize(
         &self,
         rollout: &mut Rollout,
@@ -268,19 +254,8 @@ impl Sync<'_> {
             };
             self.update_set(rollout, changed).await?;
             let before = bounds::size(&set);
-            if before != next {
-                let direction = if before < next { "up" } else { "down" };
-                let name = set.name_any();
-                let message =
-                    format!("Scaled {direction} replica set {name} from {before} to {next}");
-                self.events.record(
-                    &rollout.deployment,
-                    EventType::Normal,
-                    "ScalingReplicaSet",
-                    message,
-                );
-                any = true;
-            }
+            self.report_scaling(rollout, &set, before, next);
+            any |= before != next;
         }
         Ok(any)
     }

@@ -119,7 +119,7 @@ impl State {
             self.queue
                 .defer(&pod.uid, self.throttle.enqueue(&pod.uid, now));
         }
-        Work::Tell(pod.clone(), verdict)
+        Work::Report(pod.clone(), verdict)
     }
 
     /// Gives up the turn of a costly pod.

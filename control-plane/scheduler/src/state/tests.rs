@@ -28,7 +28,7 @@ fn bound(work: Option<Work>) -> (Arc<Pod>, String) {
 
 fn expect_failure(work: Option<Work>) -> Verdict {
     match work {
-        Some(Work::Tell(_, verdict)) => verdict,
+        Some(Work::Report(_, verdict)) => verdict,
         other => panic!("{other:?}"),
     }
 }

@@ -70,7 +70,7 @@ impl Cluster {
     fn step(&mut self) -> String {
         match self.0.step(self.1) {
             Some(Work::Bind(_, placement)) => placement.node,
-            Some(Work::Tell(_, verdict)) => verdict.message,
+            Some(Work::Report(_, verdict)) => verdict.message,
             None => String::new(),
         }
     }
