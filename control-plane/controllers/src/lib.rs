@@ -4,15 +4,6 @@
 //! election) is in the `reconcile` crate. Kinds that several controllers need come from shared informers, with one
 //! watch per kind. [`all()`] lists the controllers, and [`run`] is the `kube-controller-manager` program.
 //!
-//! The layers, from the top:
-//!
-//! 1. `run`, `flags` and `all` start the controllers.
-//! 2. The controllers in the table.
-//! 3. Their helpers: `history`, `batch`, `pacing`, `own_updates`, `adoption`, `pods`, `nodes`, `live`, `work`, `resync`.
-//! 4. The caches: `shared_informers`, `shared_informer`.
-//! 5. Objects, without I/O: `pod_summary`, `device_summary`, `workload`, `packed`, `owner`, `selector`, `template`,
-//!    `amount`, `object`, `intern`.
-//!
 //! | Controller | Reconciles |
 //! |---|---|
 //! | [`namespace`] | terminating Namespaces: deletes their content and finalizes them |
@@ -40,66 +31,77 @@
 //! | [`resource_claim`], [`device_taint_eviction`] | ResourceClaims; pods that use tainted devices |
 //! | [`certificates`] | CertificateSigningRequests |
 
-mod adoption;
+// Modules by layer, from the top.
+
+// The command, and the list of controllers.
 pub mod all;
-mod amount;
+pub mod flags;
+pub mod run;
+
+// The controllers.
 mod attach_detach;
 pub mod autoscaler;
-mod batch;
 mod bootstrap_signer;
 pub mod certificates;
 pub mod cluster_role_aggregation;
 pub mod cron_job;
 pub mod daemon_set;
 pub mod deployment;
-mod device_summary;
 mod device_taint_eviction;
 pub mod disruption;
 pub mod endpoint_slice;
 pub mod endpoint_slice_mirroring;
 pub mod endpoints;
 pub mod ephemeral_volume;
-pub mod flags;
 pub mod garbage;
-mod history;
-mod intern;
 pub mod job;
-mod live;
-#[cfg(test)]
-mod mock;
 pub mod namespace;
 pub mod node_ipam;
 pub mod node_lifecycle;
-mod nodes;
-mod object;
-mod own_updates;
-mod owner;
-mod pacing;
-mod packed;
 mod pod_certificate_cleaner;
 pub mod pod_gc;
-mod pod_summary;
-mod pods;
 pub mod replica_set;
 mod resource_claim;
 pub mod resource_quota;
-mod resync;
 pub mod root_ca;
-pub mod run;
-mod selector;
 pub mod service_account;
 pub mod service_account_token;
 mod service_cidr;
-pub mod shared_informer;
-pub mod shared_informers;
 pub mod stateful_set;
 pub mod taint_eviction;
-mod template;
 pub mod token_cleaner;
 pub mod ttl_after_finished;
 pub mod volume_binder;
 pub mod volume_protection;
+
+// What several of them do alike.
+mod adoption;
+mod batch;
+mod history;
+mod live;
+#[cfg(test)]
+mod mock;
+mod nodes;
+mod own_updates;
+mod pacing;
+mod pods;
+mod resync;
 mod work;
+
+// The caches.
+pub mod shared_informer;
+pub mod shared_informers;
+
+// Objects, without I/O.
+mod amount;
+mod device_summary;
+mod intern;
+mod object;
+mod owner;
+mod packed;
+mod pod_summary;
+mod selector;
+mod template;
 mod workload;
 
 pub use all::{Settings, all};

@@ -8,26 +8,32 @@
 //! ```
 //! The records follow the Kubernetes DNS specification 1.1.0, with the TTLs and extra names of CoreDNS, which clients
 //! expect. Queries are served from memory and never cause a request to the API server.
-//!
-//! The layers, from the top: `node`; `backend` and `publish`; `server` and `source`; `listen`; `serve`; `forward`,
-//! `update` and `zone`; `config`; `clients`, `metrics`, `model`, `reply` and `statistics`.
 
+// Modules by layer, from the top.
+
+// The node's side: the informers, the Service and the daemon.
 mod backend;
-mod clients;
-mod config;
-mod forward;
-mod listen;
-mod metrics;
-mod model;
 mod node;
 mod publish;
-mod reply;
+mod source;
+
+// The server, and its sockets.
+mod listen;
 mod serve;
 mod server;
-mod source;
-mod statistics;
+
+// The answers.
+mod config;
+mod forward;
 mod update;
 mod zone;
+
+// Basic types.
+mod clients;
+mod metrics;
+mod model;
+mod reply;
+mod statistics;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;

@@ -11,38 +11,45 @@
 //! take over from the other. [`routes`] makes pods on other nodes reachable, which Kubernetes leaves to network plugins.
 //! Two Services survive the failure of a server sooner than their EndpointSlices show it: see [`probe`] and [`local_dns`].
 //!
-//! The layers, from the top: `run`, `sync` and `firewall`; `guard`, `health`, `table`, `flows` and `uplink`; `wireguard`;
-//! `source`, `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `heartbeat`, `host`, `command`,
-//! `netlink`, `node_ports`, `node_watch` and `metrics`.
-//!
 //! Source of the rules: Kubernetes, `pkg/proxy`.
 
-mod command;
-mod endpoint;
+// Modules by layer, from the top.
+
+// The command, and the loops that drive the rest.
 pub mod firewall;
+pub mod run;
+mod sync;
+
+// The state that they keep in the kernel and on ports.
 mod flows;
 mod guard;
 mod health;
+mod table;
+pub mod uplink;
+
+// The network between nodes.
+pub mod wireguard;
+
+// What is wanted, from the objects.
+mod endpoint;
+mod local_dns;
+pub mod routes;
+mod rules;
+mod source;
+
+// Basic types, and access to the host.
+mod command;
 mod heartbeat;
 mod host;
 mod layout;
-mod local_dns;
 mod metrics;
 mod netlink;
 mod node_ports;
 mod node_watch;
 mod probe;
-pub mod routes;
-mod rules;
-pub mod run;
 mod service;
-mod source;
-mod sync;
-mod table;
 #[cfg(test)]
 mod testing;
-pub mod uplink;
-pub mod wireguard;
 
 use async_trait::async_trait;
 use kube::Client;
