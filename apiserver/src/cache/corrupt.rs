@@ -4,14 +4,14 @@ use std::sync::atomic::Ordering;
 
 use super::Cache;
 use super::guards::ADMISSION;
-use crate::storage::encoding::CORRUPT;
+use crate::storage::encoding::Unreadable;
 
 /// The prefixes of the resources that restrict writes in one namespace.
 const NAMESPACED: [&str; 2] = ["limitranges", "resourcequotas"];
 
 impl Cache {
     /// Fails if an object that may restrict writes in this namespace cannot be decrypted.
-    pub(crate) fn check_admission_objects(&self, namespace: &str) -> Result<(), String> {
+    pub(crate) fn check_admission_objects(&self, namespace: &str) -> Result<(), Unreadable> {
         if !self.has_corrupt.load(Ordering::SeqCst) {
             return Ok(());
         }
@@ -22,7 +22,7 @@ impl Cache {
             let snapshot = self.snapshot(resource_prefix);
             let entries = snapshot.from(prefix, "");
             let mut errors = entries.filter_map(|entry| entry.bare.as_ref().err());
-            if let Some(error) = errors.find(|error| error.starts_with(CORRUPT)) {
+            if let Some(error) = errors.find(|error| error.is_undecryptable()) {
                 return Err(error.clone());
             }
         }

@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::ObjectShape;
 use crate::excerpt::{self, Outline};
+use crate::storage::encoding::Unreadable;
 
 /// An object at one revision.
 #[derive(Debug)]
@@ -21,8 +22,8 @@ pub struct Entry {
     /// The version that a custom object was stored in; empty for built-in kinds.
     pub version: Box<str>,
     /// The JSON of the object without `apiVersion` and `kind`, which lists of built-in kinds omit and
-    /// [`Entry::write_json`] prepends. For a stored value that cannot be decoded, the error message.
-    pub bare: Result<Bytes, String>,
+    /// [`Entry::write_json`] prepends. For a stored value that cannot be decoded, the cause.
+    pub bare: Result<Bytes, Unreadable>,
     /// Its labels, by ascending key.
     pub labels: Box<[(Box<str>, Box<str>)]>,
     /// The values for field selectors, in the order of the kind's [`Selectable`](api::selector::Selectable).
@@ -35,7 +36,7 @@ impl Entry {
     pub fn new(
         key: &str,
         revision: i64,
-        object: Result<Value, String>,
+        object: Result<Value, Unreadable>,
         shape: &ObjectShape,
     ) -> Self {
         match object {
@@ -168,9 +169,9 @@ impl Entry {
     ///
     /// # Errors
     /// It cannot be decoded.
-    pub fn tree(&self) -> Result<Value, String> {
+    pub fn tree(&self) -> Result<Value, Unreadable> {
         let bare = self.bare.as_ref().map_err(Clone::clone)?;
-        api::wire::json::parse(bare).map_err(|error| error.to_string())
+        api::wire::json::parse(bare).map_err(Unreadable::undecodable)
     }
 
     /// Decodes at least what an outline shows of the object.
@@ -199,7 +200,7 @@ impl Entry {
     ///
     /// # Errors
     /// It cannot be decoded.
-    pub fn write_json(&self, head: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+    pub fn write_json(&self, head: &[u8], out: &mut Vec<u8>) -> Result<(), Unreadable> {
         let bare = self.bare.as_ref().map_err(Clone::clone)?;
         out.extend_from_slice(head);
         // Every object has metadata, so something follows.
@@ -210,12 +211,12 @@ impl Entry {
 
 /// Serializes all but `apiVersion` and `kind`, into an allocation of the exact size; a grown vector's spare capacity
 /// would stay in the cache.
-fn serialize(object: &Value) -> Result<Bytes, String> {
+fn serialize(object: &Value) -> Result<Bytes, Unreadable> {
     let mut buffer = Vec::with_capacity(8 << 10);
     let fields = object.as_object().into_iter().flatten();
     let fields = fields.filter(|(name, _)| !matches!(name.as_str(), "apiVersion" | "kind"));
     let serialized = serde_json::Serializer::new(&mut buffer).collect_map(fields);
-    serialized.map_err(|error| error.to_string())?;
+    serialized.map_err(Unreadable::undecodable)?;
     Ok(Bytes::copy_from_slice(&buffer))
 }
 

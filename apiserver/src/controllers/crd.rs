@@ -152,7 +152,7 @@ impl State {
                     unsettled.push((entry.revision, definition));
                 }
                 Err(error) => {
-                    tracing::warn!(name, error, "failed to decode CRD");
+                    tracing::warn!(name, %error, "failed to decode CRD");
                     self.removed.extend(self.known.remove(name));
                 }
             }

@@ -14,7 +14,7 @@ use crate::chain::reply::{self, error_text as text};
 use crate::fault::Result;
 use crate::health::{NODE_COUNT_HEADER, Step};
 use crate::serve::Body;
-use crate::storage::keys;
+use crate::storage::{EncryptionError, StoreError, keys};
 use crate::user::User;
 
 /// The timeout of the etcd health check.
@@ -152,7 +152,7 @@ pub async fn respond(
             Ok(()) => lines.push_str(&format!("[+]{known} ok\n")),
             Err(why) => {
                 // The endpoint is unauthenticated, so the cause is only logged.
-                tracing::info!(check = known, why, "{name} check failed");
+                tracing::info!(check = known, %why, "{name} check failed");
                 is_failed = true;
                 lines.push_str(&format!("[-]{known} failed: reason withheld\n"));
             }
@@ -171,21 +171,32 @@ pub async fn respond(
     })
 }
 
-async fn run_check(server: &Server, check: Check) -> std::result::Result<(), String> {
+/// Why a check has failed.
+#[derive(Debug, thiserror::Error)]
+enum Unhealthy {
+    #[error("{0}")]
+    State(&'static str),
+    #[error(transparent)]
+    Store(StoreError),
+    #[error(transparent)]
+    Kms(EncryptionError),
+}
+
+async fn run_check(server: &Server, check: Check) -> std::result::Result<(), Unhealthy> {
     let bootstrap = &server.shared().made;
-    let is = |it: bool, why: &str| if it { Ok(()) } else { Err(why.to_owned()) };
+    let is = |it: bool, why| it.then_some(()).ok_or(Unhealthy::State(why));
     match check {
         Check::Alive => Ok(()),
-        Check::StoreReady if server.shared().local_store.is_unfit() => {
-            Err("this server's store cannot write, and those of other servers can".to_owned())
-        }
+        Check::StoreReady if server.shared().local_store.is_unfit() => Err(Unhealthy::State(
+            "this server's store cannot write, and those of other servers can",
+        )),
         Check::Store | Check::StoreReady => {
             let key = format!("{}health", server.cache.prefix());
             let response = server.cache.store().get(key.as_bytes());
             match tokio::time::timeout(STORE_TIMEOUT, response).await {
                 Ok(Ok(_)) => Ok(()),
-                Ok(Err(error)) => Err(error.to_string()),
-                Err(_) => Err("context deadline exceeded".to_owned()),
+                Ok(Err(error)) => Err(Unhealthy::Store(error)),
+                Err(_) => Err(Unhealthy::State("context deadline exceeded")),
             }
         }
         Check::CacheSynced => is(server.cache.is_filled(), "not finished"),
@@ -207,7 +218,7 @@ async fn run_check(server: &Server, check: Check) -> std::result::Result<(), Str
             .cache
             .store()
             .encryption()
-            .map_or(Ok(()), |it| it.health()),
+            .map_or(Ok(()), |it| it.health().map_err(Unhealthy::Kms)),
         Check::NotStopping => is(!server.is_stopping(), "process is shutting down"),
     }
 }

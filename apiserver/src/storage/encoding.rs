@@ -14,8 +14,6 @@ use serde_json::Value;
 
 use super::{Stored, keys};
 
-/// The beginning of the error for a value that cannot be decrypted.
-pub(crate) const CORRUPT: &str = "StorageError: corrupt object";
 /// The tag that self-described CBOR begins with.
 const CBOR: &[u8] = b"\xd9\xd9\xf7";
 
@@ -23,6 +21,27 @@ const CBOR: &[u8] = b"\xd9\xd9\xf7";
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct EncodeError(String);
+
+/// Why a stored value is no object. The cache keeps this in the object's place.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+pub enum Unreadable {
+    /// No key decrypts it. Kubernetes calls such an object corrupt.
+    #[error("{0}")]
+    Undecryptable(Box<str>),
+    /// It is damaged, or in an encoding or version that cannot be read.
+    #[error("{0}")]
+    Undecodable(Box<str>),
+}
+
+impl Unreadable {
+    pub(crate) fn undecodable(cause: impl std::fmt::Display) -> Self {
+        Self::Undecodable(cause.to_string().into())
+    }
+
+    pub(crate) fn is_undecryptable(&self) -> bool {
+        matches!(self, Self::Undecryptable(_))
+    }
+}
 
 /// Encodes an object of a built-in kind as protobuf, in the `k8s\0` envelope.
 ///
@@ -87,18 +106,18 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
 ///
 /// # Errors
 /// As [`decode`], or the object is not of the resource's kind. The message names the key.
-pub fn decode_stored(prefix: &str, stored: &Stored) -> Result<Value, String> {
+pub fn decode_stored(prefix: &str, stored: &Stored) -> Result<Value, Unreadable> {
+    let key = || String::from_utf8_lossy(&stored.key);
     if let Some(cause) = super::encryption::failure(&stored.value) {
-        return Err(format!(
-            "{CORRUPT}, Code: 7, Key: {}, ResourceVersion: 0, AdditionalErrorMsg: data from the storage is not \
-             transformable revision=0: {cause}",
-            String::from_utf8_lossy(&stored.key)
-        ));
+        let message = format!(
+            "StorageError: corrupt object, Code: 7, Key: {}, ResourceVersion: 0, AdditionalErrorMsg: data from the \
+             storage is not transformable revision=0: {cause}",
+            key()
+        );
+        return Err(Unreadable::Undecryptable(message.into()));
     }
-    decode_in(prefix, &stored.value).map_err(|error| {
-        let key = String::from_utf8_lossy(&stored.key);
-        format!("failed to decode {key}: {error}")
-    })
+    let object = decode_in(prefix, &stored.value);
+    object.map_err(|error| Unreadable::undecodable(format!("failed to decode {}: {error}", key())))
 }
 
 fn decode_in(prefix: &str, bytes: &[u8]) -> Result<Value, DecodeError> {

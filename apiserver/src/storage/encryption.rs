@@ -13,6 +13,7 @@
 
 mod cipher;
 mod config;
+mod error;
 mod kms;
 mod provider;
 #[cfg(test)]
@@ -28,8 +29,10 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use tokio::sync::Notify;
 
+pub(crate) use self::error::EncryptionError;
 use self::provider::{Decrypted, Providers, Rules};
 use super::keys;
+use crate::config_file::ConfigError;
 
 /// The prefix of every encrypted value.
 const PREFIX: &[u8] = b"k8s:enc:";
@@ -50,10 +53,11 @@ pub(crate) struct Encryption {
 
 impl Encryption {
     /// Loads a configuration file. A KMS plugin that is down is no error: it is retried in the background.
-    pub(crate) async fn load(path: &Path, prefix: &str) -> Result<Arc<Self>, String> {
+    pub(crate) async fn load(path: &Path, prefix: &str) -> Result<Arc<Self>, ConfigError> {
         let keys_changed = Arc::new(Notify::new());
         let rules = config::read(path).and_then(|bytes| config::parse(path, bytes, &keys_changed));
-        let rules = rules.map_err(|error| format!("error while parsing file: {error}"))?;
+        let rules =
+            rules.map_err(|error| ConfigError::context("error while parsing file", error))?;
         Ok(Self::connect(path, prefix, rules, keys_changed).await)
     }
 
@@ -85,7 +89,7 @@ impl Encryption {
     }
 
     /// Fails if a KMS plugin is unhealthy.
-    pub(crate) fn health(&self) -> Result<(), String> {
+    pub(crate) fn health(&self) -> Result<(), EncryptionError> {
         self.rules.read().health()
     }
 
@@ -100,7 +104,7 @@ impl Encryption {
     }
 
     /// Encrypts a value with the first provider of its resource.
-    pub(super) fn encrypt(&self, key: &[u8], value: Bytes) -> Result<Bytes, String> {
+    pub(super) fn encrypt(&self, key: &[u8], value: Bytes) -> Result<Bytes, EncryptionError> {
         match self.providers(key) {
             Some(providers) => providers.encrypt(key, value),
             None => Ok(value),
@@ -118,20 +122,20 @@ impl Encryption {
                 is_stale
             }
             Err(cause) => {
-                *value = [FAILED, cause.as_bytes()].concat().into();
+                *value = [FAILED, cause.to_string().as_bytes()].concat().into();
                 false
             }
         }
     }
 
-    async fn reload(&self) -> Result<(), String> {
+    async fn reload(&self) -> Result<(), ConfigError> {
         let bytes = config::read(&self.path)?;
         if bytes == self.rules.read().source {
             return Ok(());
         }
         let rules = config::parse(&self.path, bytes, &self.keys_changed)?;
         rules.connect().await;
-        rules.health()?;
+        rules.health().map_err(|error| error.to_string())?;
         *self.rules.write() = Arc::new(rules);
         self.keys_changed.notify_one();
         tracing::info!(path = %self.path.display(), "reloaded the encryption configuration");

@@ -76,7 +76,8 @@ impl Batch {
         let page = store.list(start, &after_prefix(start), 0, 0).await?;
         let mut read = Vec::new();
         for stored in page.items {
-            let quota = encoding::decode_stored(RESOURCE, &stored).map_err(StoreError::Other)?;
+            let quota = encoding::decode_stored(RESOURCE, &stored);
+            let quota = quota.map_err(|error| StoreError::Other(error.to_string()))?;
             read.push((stored, quota));
         }
         Ok(Self {

@@ -127,7 +127,7 @@ fn channel(
                 let target = &targets[next.fetch_add(1, Ordering::Relaxed) % targets.len()];
                 match tokio::time::timeout(DIAL_TIMEOUT, connect(target, tls.as_ref())).await {
                     Ok(Ok(stream)) => return Ok(TokioIo::new(stream)),
-                    Ok(Err(why)) => last = io::Error::other(why),
+                    Ok(Err(why)) => last = why,
                     Err(elapsed) => last = elapsed.into(),
                 }
             }
@@ -138,8 +138,10 @@ fn channel(
 }
 
 /// Opens a connection for gRPC. etcd selects the protocol by ALPN, so TLS must offer HTTP/2.
-async fn connect(target: &Target, tls: Option<&tls::Client>) -> Result<Stream, String> {
-    let stream = target.stream(None).await?;
+async fn connect(target: &Target, tls: Option<&tls::Client>) -> io::Result<Stream> {
+    // Only the text is kept, which already ends with that of its cause.
+    let stream = target.stream(None).await;
+    let stream = stream.map_err(|error| io::Error::other(error.to_string()))?;
     let Some(tls) = tls else {
         return Ok(stream);
     };
@@ -149,7 +151,9 @@ async fn connect(target: &Target, tls: Option<&tls::Client>) -> Result<Stream, S
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     match tls.connect(host, stream).await {
         Ok(stream) => Ok(Box::pin(stream)),
-        Err(why) => Err(format!("authentication handshake failed: {why}")),
+        Err(why) => Err(io::Error::other(format!(
+            "authentication handshake failed: {why}"
+        ))),
     }
 }
 

@@ -5,7 +5,6 @@ use api::status::{Cause, Details, Reason, full};
 use crate::cache::{Cache, Object};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
-use crate::storage::encoding::CORRUPT;
 
 /// The most objects that are named, as in Kubernetes.
 const CAUSES_MAX: usize = 100;
@@ -18,7 +17,7 @@ pub(crate) fn check(cache: &Cache, ctx: &RequestContext, objects: &[Object]) -> 
         .filter_map(|entry| {
             let error = entry.bare.as_ref().err();
             Some(Cause {
-                message: error.filter(|error| error.starts_with(CORRUPT))?.clone(),
+                message: error.filter(|error| error.is_undecryptable())?.to_string(),
                 reason: "UnexpectedServerResponse".to_owned(),
                 field: format!("{}{}/{}", cache.prefix(), resource.folder, entry.key),
             })

@@ -73,8 +73,7 @@ impl<T> View<T> {
                     let (resource, name) = (self.plural, entry.name());
                     tracing::error!(
                         resource,
-                        name,
-                        error,
+                        name, %error,
                         "failed to decode admission configuration"
                     );
                 }

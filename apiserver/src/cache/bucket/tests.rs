@@ -2,6 +2,7 @@ use api::schema::Gvk;
 use serde_json::json;
 
 use super::*;
+use crate::storage::encoding::Unreadable;
 
 fn entry(key: &str, revision: i64) -> Entry {
     let (namespace, name) = key.split_once('/').unwrap_or(("", key));
@@ -223,7 +224,8 @@ fn another_history_expires_all_cursors() {
 fn pod(name: &str, node: Option<&str>, revision: i64) -> Entry {
     let object = node.map(|node| json!({"metadata": {"name": name}, "spec": {"nodeName": node}}));
     let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
-    Entry::new(name, revision, object.ok_or("damaged".into()), &shape)
+    let object = object.ok_or_else(|| Unreadable::undecodable("damaged"));
+    Entry::new(name, revision, object, &shape)
 }
 
 fn on(node: &str) -> FieldValue {

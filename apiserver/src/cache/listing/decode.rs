@@ -90,7 +90,7 @@ pub(in crate::cache) fn decode_one(
     let object = encoding::decode_stored(resource_prefix, stored);
     if let Err(error) = &object {
         tracing::warn!(%error, "failed to decode stored object");
-        if error.starts_with(encoding::CORRUPT) {
+        if error.is_undecryptable() {
             cache.has_corrupt.store(true, Ordering::SeqCst);
         }
     }

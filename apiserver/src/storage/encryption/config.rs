@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use super::cipher::Cipher;
 use super::kms::Kms;
 use super::provider::{Provider, Providers, Rules};
+use crate::config_file::ConfigError;
 
 const DEFAULT_KMS_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -67,15 +68,16 @@ struct KmsConfig {
     cachesize: Option<i32>,
 }
 
-pub(super) fn read(path: &std::path::Path) -> Result<Vec<u8>, String> {
+pub(super) fn read(path: &std::path::Path) -> Result<Vec<u8>, ConfigError> {
     match osutil::fs::read(path) {
-        Ok(bytes) if bytes.is_empty() => Err(format!(
-            "encryption provider configuration file {path:?} is empty"
-        )),
+        Ok(bytes) if bytes.is_empty() => {
+            Err(format!("encryption provider configuration file {path:?} is empty").into())
+        }
         Ok(bytes) => Ok(bytes),
         Err(error) => Err(format!(
             "error reading encryption provider configuration file {path:?}: {error}"
-        )),
+        )
+        .into()),
     }
 }
 
@@ -84,9 +86,10 @@ pub(super) fn parse(
     path: &std::path::Path,
     source: Vec<u8>,
     keys_changed: &Arc<Notify>,
-) -> Result<Rules, String> {
+) -> Result<Rules, ConfigError> {
     let file = decode(&source).map_err(|error| {
-        format!("error decoding encryption provider configuration file {path:?}: {error}")
+        let context = format!("error decoding encryption provider configuration file {path:?}");
+        ConfigError::context(context, error)
     })?;
     let mut builder = Builder {
         rules: Rules {
@@ -103,7 +106,7 @@ pub(super) fn parse(
         .map(|(at, section)| builder.section(&root.index(at), section))
         .collect();
     if let Some(errors) = field::aggregate(&builder.errors) {
-        return Err(errors);
+        return Err(errors.into());
     }
     for (section, providers) in file.resources.iter().zip(&providers) {
         for name in &section.resources {
@@ -113,10 +116,10 @@ pub(super) fn parse(
     Ok(builder.rules)
 }
 
-fn decode(source: &[u8]) -> Result<File, String> {
-    let read = api::wire::yaml::read_any(source).map_err(|error| error.to_string())?;
+fn decode(source: &[u8]) -> Result<File, ConfigError> {
+    let read = api::wire::yaml::read_any(source)?;
     if let Some(duplicate) = read.problems.first() {
-        return Err(format!("strict decoding error: {duplicate}"));
+        return Err(format!("strict decoding error: {duplicate}").into());
     }
     let file = File::deserialize(&read.value).map_err(|error| {
         // serde quotes a misplaced value, which may be a key.
@@ -132,20 +135,18 @@ fn decode(source: &[u8]) -> Result<File, String> {
         ("apiserver.config.k8s.io/v1", "EncryptionConfiguration") | ("v1", "EncryptionConfig") => {
             Ok(file)
         }
-        (version, kind) => Err(format!(
-            "no kind {kind:?} is registered for version {version:?}"
-        )),
+        (version, kind) => {
+            Err(format!("no kind {kind:?} is registered for version {version:?}").into())
+        }
     }
 }
 
 /// Adds a section's providers to one of its resources, after those of earlier sections.
-fn add(rules: &mut Rules, name: &str, providers: &Providers) -> Result<(), String> {
+fn add(rules: &mut Rules, name: &str, providers: &Providers) -> Result<(), ConfigError> {
     let (group, resource) = group_resource(name);
     let mut earlier = rules.resources.iter();
     if let Some((mask, ..)) = earlier.find(|it| it.1 == "*" && (it.0 == "*" || it.0 == group)) {
-        return Err(format!(
-            "resource {name:?} is masked by earlier rule \"*.{mask}\""
-        ));
+        return Err(format!("resource {name:?} is masked by earlier rule \"*.{mask}\"").into());
     }
     let mut earlier = rules.resources.iter_mut();
     match earlier.find(|it| it.0 == group && it.1 == resource) {

@@ -22,6 +22,7 @@ use tokio::sync::Notify;
 
 use self::plugin::{Annotations, Plugin, Wrapped};
 use super::cipher::{Cipher, random};
+use super::error::EncryptionError::{self, Invalid};
 
 /// The size of a seed, of a derived key and of its `info`.
 const SIZE: usize = 32;
@@ -65,9 +66,9 @@ struct State {
     /// The seed for writes, and when the plugin last confirmed its key ID.
     current: Option<(Arc<Seed>, Instant)>,
     /// Why the last probe failed.
-    error: Option<String>,
+    error: Option<EncryptionError>,
     /// The seeds of stored values. Failures are kept too, so that a plugin that hangs delays one read and not each.
-    seeds: HashMap<Wrapped, Result<Vec<u8>, String>>,
+    seeds: HashMap<Wrapped, Result<Vec<u8>, EncryptionError>>,
 }
 
 struct Seed {
@@ -97,18 +98,19 @@ impl Kms {
         tokio::spawn(keep_probing(Arc::downgrade(self)));
     }
 
-    pub(super) fn health(&self) -> Result<(), String> {
+    pub(super) fn health(&self) -> Result<(), EncryptionError> {
         self.state.lock().error.clone().map_or(Ok(()), Err)
     }
 
-    pub(super) fn encrypt(&self, key: &[u8], plain: &[u8]) -> Result<Vec<u8>, String> {
+    pub(super) fn encrypt(&self, key: &[u8], plain: &[u8]) -> Result<Vec<u8>, EncryptionError> {
         let current = self.state.lock().current.clone();
         let Some((seed, _)) = current.filter(|(_, at)| at.elapsed() < SEED_LIFETIME) else {
             self.health()?;
-            return Err(format!("the key of KMS provider {} has expired", self.name));
+            return Err(EncryptionError::Expired(self.name.clone()));
         };
         let info = random::<SIZE>();
-        let sealed = Cipher::AesGcm.encrypt(&derive(&seed.secret, &info)?, key, plain)?;
+        let sealed = Cipher::AesGcm.encrypt(&derive(&seed.secret, &info)?, key, plain);
+        let sealed = sealed.map_err(Invalid)?;
         let envelope = Envelope {
             data: [&info[..], &sealed].concat(),
             key_id: seed.wrapped.key_id.clone(),
@@ -120,8 +122,12 @@ impl Kms {
     }
 
     /// Returns the plaintext, and whether the plugin has rotated its key since the value was written.
-    pub(super) async fn decrypt(&self, key: &[u8], data: &[u8]) -> Result<(Bytes, bool), String> {
-        let envelope = Envelope::decode(data).map_err(|error| error.to_string())?;
+    pub(super) async fn decrypt(
+        &self,
+        key: &[u8],
+        data: &[u8],
+    ) -> Result<(Bytes, bool), EncryptionError> {
+        let envelope = Envelope::decode(data)?;
         let wrapped = Wrapped {
             ciphertext: envelope.source,
             key_id: envelope.key_id,
@@ -130,15 +136,14 @@ impl Kms {
         validate(&wrapped)?;
         let secret = self.seed(&wrapped).await?;
         let plain = match (envelope.source_type, envelope.data.split_at_checked(SIZE)) {
-            (SOURCE_KEY, _) => Cipher::AesGcm.decrypt(&secret, key, &envelope.data)?,
+            (SOURCE_KEY, _) => Cipher::AesGcm.decrypt(&secret, key, &envelope.data),
             (SOURCE_SEED, Some((info, sealed))) => {
-                Cipher::AesGcm.decrypt(&derive(&secret, info)?, key, sealed)?
+                Cipher::AesGcm.decrypt(&derive(&secret, info)?, key, sealed)
             }
-            (SOURCE_SEED, None) => {
-                return Err("the stored data was shorter than the required size".to_owned());
-            }
-            (other, _) => return Err(format!("unknown encryptedDEKSourceType: {other}")),
+            (SOURCE_SEED, None) => Err("the stored data was shorter than the required size"),
+            (other, _) => return Err(EncryptionError::SourceType(other)),
         };
+        let plain = plain.map_err(Invalid)?;
         let current = self.state.lock().current.clone();
         let is_stale = current.is_some_and(|(seed, _)| {
             seed.wrapped.key_id != wrapped.key_id || envelope.source_type != SOURCE_SEED
@@ -146,7 +151,7 @@ impl Kms {
         Ok((plain.into(), is_stale))
     }
 
-    async fn seed(&self, wrapped: &Wrapped) -> Result<Vec<u8>, String> {
+    async fn seed(&self, wrapped: &Wrapped) -> Result<Vec<u8>, EncryptionError> {
         let known = self.state.lock().seeds.get(wrapped).cloned();
         match known {
             Some(known) => known,
@@ -154,10 +159,10 @@ impl Kms {
         }
     }
 
-    async fn fetch_seed(&self, wrapped: &Wrapped) -> Result<Vec<u8>, String> {
+    async fn fetch_seed(&self, wrapped: &Wrapped) -> Result<Vec<u8>, EncryptionError> {
         // Boxed, because the futures of all reads would otherwise grow by a gRPC call.
         let secret = Box::pin(self.plugin.unwrap_secret(wrapped)).await;
-        let secret = secret.map_err(|error| format!("failed to decrypt DEK, error: {error}"));
+        let secret = secret.map_err(|error| EncryptionError::Seed(Box::new(error)));
         let mut state = self.state.lock();
         state.seeds.insert(wrapped.clone(), secret.clone());
         secret
@@ -180,28 +185,23 @@ impl Kms {
     }
 
     async fn probe(&self) {
-        let error = self.refresh_seed().await.err().map(|error| {
-            let name = &self.name;
-            format!("kmsv2 Provider {name} is not healthy, error: {error}")
-        });
+        let error = self.refresh_seed().await.err();
+        let error = error.map(|it| EncryptionError::Unhealthy(self.name.clone(), Box::new(it)));
         let mut state = self.state.lock();
         if let Some(error) = error.as_ref().filter(|_| state.error != error) {
-            tracing::warn!(error, "failed to probe a KMS plugin");
+            tracing::warn!(%error, "failed to probe a KMS plugin");
         }
         state.error = error;
     }
 
     /// Confirms the seed for writes, or replaces it if the plugin has rotated its key.
-    async fn refresh_seed(&self) -> Result<(), String> {
+    async fn refresh_seed(&self) -> Result<(), EncryptionError> {
         let status = self.plugin.status().await?;
         if status.healthz != "ok" {
-            return Err(format!("got unexpected healthz status: {}", status.healthz));
+            return Err(EncryptionError::Healthz(status.healthz));
         }
         if !matches!(&*status.version, "v2" | "v2beta1") {
-            return Err(format!(
-                "expected KMSv2 API version v2, got {}",
-                status.version
-            ));
+            return Err(EncryptionError::Version(status.version));
         }
         let current = self.state.lock().current.clone();
         let seed = match current {
@@ -211,7 +211,7 @@ impl Kms {
                 let wrapped = self.plugin.wrap(&secret).await?;
                 validate(&wrapped)?;
                 if wrapped.key_id != status.key_id {
-                    return Err("Status and Encrypt returned different key IDs".to_owned());
+                    return Err(Invalid("Status and Encrypt returned different key IDs"));
                 }
                 Arc::new(Seed { secret, wrapped })
             }
@@ -240,7 +240,7 @@ async fn keep_probing(kms: Weak<Kms>) {
 }
 
 /// Checks the limits beyond which Kubernetes would not read a value.
-fn validate(wrapped: &Wrapped) -> Result<(), String> {
+fn validate(wrapped: &Wrapped) -> Result<(), EncryptionError> {
     let annotations = wrapped.annotations.iter();
     let annotations = annotations.map(|(key, value)| key.len() + value.len());
     for (what, size, limits) in [
@@ -249,7 +249,7 @@ fn validate(wrapped: &Wrapped) -> Result<(), String> {
         ("annotation data", annotations.sum(), 0..=32 * 1024),
     ] {
         if !limits.contains(&size) {
-            return Err(format!("{what} is {size} bytes, outside of {limits:?}"));
+            return Err(EncryptionError::Size { what, size, limits });
         }
     }
     let is_domain = |key: &str| {
@@ -257,16 +257,16 @@ fn validate(wrapped: &Wrapped) -> Result<(), String> {
         key.contains('.') && api::validate::name::subdomain(key).is_empty()
     };
     match wrapped.annotations.keys().find(|key| !is_domain(key)) {
-        Some(key) => Err(format!("annotation key {key:?} is not a domain name")),
+        Some(key) => Err(EncryptionError::Annotation(key.clone())),
         None => Ok(()),
     }
 }
 
-fn derive(seed: &[u8], info: &[u8]) -> Result<[u8; SIZE], &'static str> {
+fn derive(seed: &[u8], info: &[u8]) -> Result<[u8; SIZE], EncryptionError> {
     let mut key = [0; SIZE];
     hkdf::Prk::new_less_safe(hkdf::HKDF_SHA256, seed)
         .expand(&[info], hkdf::HKDF_SHA256)
         .and_then(|material| material.fill(&mut key))
-        .map_err(|_| "failed to derive a key from the seed")?;
+        .map_err(|_| Invalid("failed to derive a key from the seed"))?;
     Ok(key)
 }

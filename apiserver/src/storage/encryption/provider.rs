@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::PREFIX;
 use super::cipher::Cipher;
+use super::error::EncryptionError::{self, Invalid};
 use super::kms::Kms;
 
 /// A parsed configuration file. It has no `Debug`, because it holds keys.
@@ -32,7 +33,7 @@ impl Rules {
         futures::future::join_all(self.plugins.iter().map(|kms| kms.start())).await;
     }
 
-    pub(super) fn health(&self) -> Result<(), String> {
+    pub(super) fn health(&self) -> Result<(), EncryptionError> {
         self.plugins.iter().try_for_each(|kms| kms.health())
     }
 }
@@ -71,20 +72,27 @@ pub(super) struct Decrypted {
 }
 
 impl Providers {
-    pub(super) fn encrypt(&self, key: &[u8], plain: Bytes) -> Result<Bytes, String> {
+    pub(super) fn encrypt(&self, key: &[u8], plain: Bytes) -> Result<Bytes, EncryptionError> {
         let (prefix, data) = match &self.0[0] {
             Provider::Identity => return Ok(plain),
             Provider::Key {
                 cipher,
                 prefix,
                 secret,
-            } => (prefix, cipher.encrypt(secret, key, &plain)?),
+            } => (
+                prefix,
+                cipher.encrypt(secret, key, &plain).map_err(Invalid)?,
+            ),
             Provider::Kms(kms) => (&kms.prefix, kms.encrypt(key, &plain)?),
         };
         Ok([prefix.as_bytes(), &data].concat().into())
     }
 
-    pub(super) async fn decrypt(&self, key: &[u8], value: &Bytes) -> Result<Decrypted, String> {
+    pub(super) async fn decrypt(
+        &self,
+        key: &[u8],
+        value: &Bytes,
+    ) -> Result<Decrypted, EncryptionError> {
         let mut errors = Vec::new();
         for (position, provider) in self.0.iter().enumerate() {
             let attempt = match provider {
@@ -97,7 +105,7 @@ impl Providers {
                 } => match value.strip_prefix(prefix.as_bytes()) {
                     Some(data) => match cipher.decrypt(secret, key, data) {
                         Ok(plain) => Ok((plain.into(), false)),
-                        Err(error) => Err(error.to_owned()),
+                        Err(error) => Err(Invalid(error)),
                     },
                     None => continue,
                 },
@@ -114,7 +122,10 @@ impl Providers {
                 Err(error) => errors.push(error),
             }
         }
-        Err(api::status::aggregate(errors).unwrap_or_else(|| self.no_match(value).to_owned()))
+        Err(match errors.is_empty() {
+            true => Invalid(self.no_match(value)),
+            false => EncryptionError::Providers(errors),
+        })
     }
 
     /// Kubernetes' error for a value whose prefix no provider has.

@@ -5,7 +5,7 @@ use super::*;
 
 const KEY: &str = "{keys: [{name: a, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}";
 
-fn parse(resources: &str) -> Result<Encryption, String> {
+fn parse(resources: &str) -> Result<Encryption, ConfigError> {
     let text = format!(
         "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources: [{resources}]"
     );
@@ -103,7 +103,7 @@ fn an_invalid_file_is_rejected_without_showing_a_key() {
             "only KMS v2",
         ),
     ] {
-        let found = parse(&resources).err().unwrap();
+        let found = parse(&resources).err().unwrap().to_string();
         assert!(found.contains(error) && !found.contains("MDEy"), "{found}");
     }
 }

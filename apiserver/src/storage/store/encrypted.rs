@@ -57,7 +57,9 @@ impl Store {
 
     pub(super) fn encrypt(&self, key: &[u8], value: Bytes) -> Result<Bytes, StoreError> {
         match &self.encryption {
-            Some(encryption) => encryption.encrypt(key, value).map_err(StoreError::Other),
+            Some(encryption) => encryption
+                .encrypt(key, value)
+                .map_err(|error| StoreError::Other(error.to_string())),
             None => Ok(value),
         }
     }

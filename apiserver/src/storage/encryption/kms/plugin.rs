@@ -9,6 +9,8 @@ use prost::Message;
 use tokio::net::UnixStream;
 use tonic::transport::Endpoint;
 
+use crate::storage::encryption::error::EncryptionError;
+
 /// The largest response accepted. Kubernetes limits a valid one to 34 KiB.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 
@@ -77,11 +79,11 @@ impl Plugin {
         Self { socket, timeout }
     }
 
-    pub(super) async fn status(&self) -> Result<StatusResponse, String> {
+    pub(super) async fn status(&self) -> Result<StatusResponse, EncryptionError> {
         self.call("/v2.KeyManagementService/Status", ()).await
     }
 
-    pub(super) async fn wrap(&self, secret: &[u8]) -> Result<Wrapped, String> {
+    pub(super) async fn wrap(&self, secret: &[u8]) -> Result<Wrapped, EncryptionError> {
         let request = EncryptRequest {
             plaintext: secret.to_vec(),
             uid: uuid::Uuid::new_v4().to_string(),
@@ -89,14 +91,17 @@ impl Plugin {
         self.call("/v2.KeyManagementService/Encrypt", request).await
     }
 
-    pub(super) async fn unwrap_secret(&self, wrapped: &Wrapped) -> Result<Vec<u8>, String> {
+    pub(super) async fn unwrap_secret(
+        &self,
+        wrapped: &Wrapped,
+    ) -> Result<Vec<u8>, EncryptionError> {
         let request = DecryptRequest {
             ciphertext: wrapped.ciphertext.clone(),
             uid: uuid::Uuid::new_v4().to_string(),
             key_id: wrapped.key_id.clone(),
             annotations: wrapped.annotations.clone(),
         };
-        let response: Result<DecryptResponse, String> =
+        let response: Result<DecryptResponse, EncryptionError> =
             self.call("/v2.KeyManagementService/Decrypt", request).await;
         Ok(response?.plaintext)
     }
@@ -105,7 +110,7 @@ impl Plugin {
         &self,
         method: &'static str,
         request: Request,
-    ) -> Result<Response, String>
+    ) -> Result<Response, EncryptionError>
     where
         Request: Message + 'static,
         Response: Message + Default + 'static,
@@ -120,7 +125,8 @@ impl Plugin {
         let mut client =
             tonic::client::Grpc::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
         let calling = async move {
-            client.ready().await.map_err(|error| error.to_string())?;
+            let ready = client.ready().await;
+            ready.map_err(|error| EncryptionError::Connect(error.to_string()))?;
             let (path, codec) = (
                 PathAndQuery::from_static(method),
                 tonic_prost::ProstCodec::<Request, Response>::default(),
@@ -130,14 +136,13 @@ impl Plugin {
                 .await
             {
                 Ok(response) => Ok(response.into_inner()),
-                Err(status) => Err(format!(
-                    "rpc error: code = {:?} desc = {}",
+                Err(status) => Err(EncryptionError::Rpc(
                     status.code(),
-                    status.message()
+                    status.message().to_owned(),
                 )),
             }
         };
         let outcome = tokio::time::timeout(self.timeout, calling).await;
-        outcome.unwrap_or_else(|_| Err("context deadline exceeded".to_owned()))
+        outcome.unwrap_or(Err(EncryptionError::Timeout))
     }
 }
