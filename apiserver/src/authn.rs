@@ -36,7 +36,7 @@ pub(crate) use chain::known;
 pub use chain::{Authenticated, Authenticators, Credentials, bearer, websocket_token};
 pub use error::AuthnError;
 pub(crate) use front_proxy::strip_identity;
-pub use front_proxy::{FrontProxy, set_identity_headers};
+pub use front_proxy::{FrontProxy, InvalidHeader, set_identity_headers};
 pub use token_file::TokenFile;
 pub use x509::{ClientRoots, user_of};
 

@@ -1,4 +1,4 @@
-//! The runtime limits that CRD validation rules and admission policies share.
+//! The runtime limits and errors that the server's CEL expressions share.
 
 /// The longest result of a `messageExpression` that is used.
 const MAX_MESSAGE: usize = 5 * 1024;
@@ -13,6 +13,23 @@ pub(crate) struct Budget(u64);
     "validation failed due to running out of cost budget, no further validation rules will be run"
 )]
 pub(crate) struct Exhausted;
+
+/// An expression has failed while it ran.
+#[derive(Debug, thiserror::Error)]
+#[error("expression '{expression}' resulted in error: {cause}")]
+pub(crate) struct EvalError {
+    expression: String,
+    cause: String,
+}
+
+impl EvalError {
+    pub(crate) fn new(expression: &str, cause: impl std::fmt::Display) -> Self {
+        Self {
+            expression: expression.to_owned(),
+            cause: cause.to_string(),
+        }
+    }
+}
 
 impl Budget {
     /// For the rules of one custom resource, or the validations of one policy binding.

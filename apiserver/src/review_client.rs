@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
 use crate::config_file::remove_nulls;
-use crate::webhook::Client;
+use crate::webhook::{CallError, Client};
 
 /// The timeout of one call, unless a shorter one is configured. No retry begins later than this after the first call.
 pub(crate) const MAX_TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,6 +31,19 @@ const CACHE_ENTRIES: NonZeroUsize = NonZeroUsize::new(8192).expect("it is not ze
 
 /// A status, and when it was received.
 type Cached<S> = (Instant, Arc<S>);
+
+/// Why a webhook gave no status.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum WebhookError {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error("invalid webhook response: {0}")]
+    Json(#[from] serde_json::Error),
+    #[error("invalid webhook response: expected an object of kind {0}")]
+    Kind(Value),
+    #[error("invalid webhook response: status is not an object")]
+    Status,
+}
 
 /// A webhook whose reviews have a status of type `S`.
 pub(crate) struct ReviewClient<S> {
@@ -64,7 +77,7 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
         &self,
         review: &Value,
         ttl: impl Fn(&S) -> Duration,
-    ) -> Result<Arc<S>, String> {
+    ) -> Result<Arc<S>, WebhookError> {
         let body = Bytes::from(review.to_string());
         let key: [u8; 32] = Sha256::digest(&body).into();
         let cached = self.cache.lock().get(&key).cloned();
@@ -87,7 +100,7 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
         Ok(status)
     }
 
-    async fn post(&self, body: Bytes) -> Result<Bytes, String> {
+    async fn post(&self, body: Bytes) -> Result<Bytes, WebhookError> {
         let (start, mut delay, mut attempt) = (Instant::now(), self.first_delay, 1);
         loop {
             match self.client.post(body.clone(), self.timeout).await {
@@ -95,7 +108,7 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
                     if error.is_transient()
                         && attempt < ATTEMPTS
                         && start.elapsed() < MAX_TIMEOUT => {}
-                outcome => return outcome.map_err(|error| error.to_string()),
+                outcome => return Ok(outcome?),
             }
             let jittered = delay.mul_f64(1.0 + 0.2 * rand::random::<f64>());
             tokio::time::sleep(jittered).await;
@@ -104,22 +117,19 @@ impl<S: DeserializeOwned + Default> ReviewClient<S> {
     }
 }
 
-fn decode<S: DeserializeOwned + Default>(body: &[u8], kind: &Value) -> Result<S, String> {
-    let invalid = |error: serde_json::Error| format!("invalid webhook response: {error}");
-    let mut response: Value = serde_json::from_slice(body).map_err(invalid)?;
+fn decode<S: DeserializeOwned + Default>(body: &[u8], kind: &Value) -> Result<S, WebhookError> {
+    let mut response: Value = serde_json::from_slice(body)?;
     remove_nulls(&mut response);
     if !response.is_object()
         || response
             .get("kind")
             .is_some_and(|found| found != kind && found != "")
     {
-        return Err(format!(
-            "invalid webhook response: expected an object of kind {kind}"
-        ));
+        return Err(WebhookError::Kind(kind.clone()));
     }
     match response["status"].take() {
         Value::Null => Ok(S::default()),
-        status @ Value::Object(_) => serde_json::from_value(status).map_err(invalid),
-        _ => Err("invalid webhook response: status is not an object".to_owned()),
+        status @ Value::Object(_) => Ok(serde_json::from_value(status)?),
+        _ => Err(WebhookError::Status),
     }
 }

@@ -19,7 +19,8 @@ use crate::authn::config::{AnonymousConfig, Configuration};
 use crate::authn::oidc::{ALGORITHMS, Oidc};
 use crate::authn::webhook::TokenWebhook;
 use crate::authn::{
-    ANONYMOUS, Anonymous, Authenticated, Authenticators, User, bearer, known, websocket_token,
+    ANONYMOUS, Anonymous, Authenticated, Authenticators, AuthnError, User, bearer, known,
+    websocket_token,
 };
 use crate::cache::{Cache, Wait};
 use crate::config_file::{ConfigError, ConfigFile};
@@ -35,7 +36,7 @@ use crate::tokens::legacy;
 const USED_SECRETS: usize = 64;
 
 /// An authenticator's outcome: `None` if the token is not one of its own.
-type Outcome = std::result::Result<Option<Authenticated>, String>;
+type Outcome = std::result::Result<Option<Authenticated>, AuthnError>;
 
 /// The token authenticators beyond [`Authenticators`].
 pub(super) struct TokenAuthenticators {
@@ -278,16 +279,14 @@ impl AuthChain {
         const INVALID: &str = "invalid bearer token";
         let header = format!("Bearer {token}");
         let Some(token) = bearer(&header) else {
-            let anonymous =
-                self.authenticators
-                    .authenticate_token("", audiences, SystemTime::now());
-            return anonymous.map_err(|error| error.to_string());
+            let now = SystemTime::now();
+            return self.authenticators.authenticate_token("", audiences, now);
         };
         let refreshed = self.refresh_behind_lag(token).await;
-        refreshed.map_err(|status| status.to_string())?;
+        refreshed.map_err(AuthnError::rejected)?;
         match self.authenticate_token(token, audiences, warnings).await {
-            Ok(None) => Err(INVALID.to_owned()),
-            Err(error) => Err(format!("[{INVALID}, {error}]")),
+            Ok(None) => Err(AuthnError::rejected(INVALID)),
+            Err(error) => Err(AuthnError::Rejected(format!("[{INVALID}, {error}]"))),
             found => found,
         }
     }
@@ -359,7 +358,6 @@ impl AuthChain {
         let basic = self
             .authenticators
             .find_token(token, audiences, SystemTime::now());
-        let basic = basic.map_err(|error| error.to_string());
         if matches!(basic, Ok(Some(_))) {
             return basic;
         }
@@ -406,7 +404,7 @@ impl AuthChain {
 /// Combines the outcome of an authenticator with that of earlier ones, which did not accept the token.
 fn either(earlier: Outcome, later: Outcome) -> Outcome {
     match (earlier, later) {
-        (Err(earlier), Err(later)) => Err(format!("{earlier}, {later}")),
+        (Err(earlier), Err(later)) => Err(AuthnError::Rejected(format!("{earlier}, {later}"))),
         (earlier, Ok(None)) => earlier,
         (_, later) => later,
     }

@@ -198,11 +198,7 @@ impl Authenticators {
             Some(verifier) => verifier.verify(token, audiences, now),
             None => Ok(None),
         };
-        match verified {
-            Ok(Some((user, audiences))) => Ok(Some(Authenticated { user, audiences })),
-            Ok(None) => Ok(None),
-            Err(why) => Err(AuthnError::Rejected(why.to_string())),
-        }
+        Ok(verified?.map(|(user, audiences)| Authenticated { user, audiences }))
     }
 
     /// Treats audience-agnostic credentials as valid for the server's own audiences.

@@ -1,5 +1,7 @@
 //! Authentication errors.
 
+use crate::tokens::TokenError;
+
 /// An authentication failure, or an invalid authenticator configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AuthnError {
@@ -9,4 +11,16 @@ pub enum AuthnError {
     /// A CA bundle or token file is invalid.
     #[error("{0}")]
     Config(String),
+}
+
+impl AuthnError {
+    pub(crate) fn rejected(cause: impl std::fmt::Display) -> Self {
+        Self::Rejected(cause.to_string())
+    }
+}
+
+impl From<TokenError> for AuthnError {
+    fn from(error: TokenError) -> Self {
+        Self::rejected(error)
+    }
 }

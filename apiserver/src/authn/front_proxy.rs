@@ -26,6 +26,11 @@ pub struct FrontProxy {
     pub extras: Vec<String>,
 }
 
+/// The identity header of this name cannot hold its value.
+#[derive(Debug, thiserror::Error)]
+#[error("net/http: invalid header field value for {0:?}")]
+pub struct InvalidHeader(String);
+
 impl FrontProxy {
     /// Uses the standard headers and allows any common name.
     #[must_use]
@@ -115,14 +120,14 @@ pub(crate) fn strip_identity(headers: &mut HeaderMap) {
 ///
 /// # Errors
 /// A value is not valid in an HTTP header.
-pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
+pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), InvalidHeader> {
     strip_identity(headers);
     let mut add = |name: &str, value: &str| {
-        let invalid = || format!("net/http: invalid header field value for {name:?}");
+        let invalid = || InvalidHeader(name.to_owned());
         let value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| invalid())?;
         let name: HeaderName = name.parse().map_err(|_| invalid())?;
         headers.append(name, value);
-        Ok::<_, String>(())
+        Ok::<_, InvalidHeader>(())
     };
     add("X-Remote-User", &user.name)?;
     if !user.uid.is_empty() {

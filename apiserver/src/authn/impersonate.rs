@@ -4,6 +4,7 @@ pub(crate) mod constrained;
 
 use std::collections::BTreeMap;
 
+use api::status::Status;
 use gocompat::quote::quote;
 use http::HeaderMap;
 
@@ -56,8 +57,8 @@ impl Check {
 /// Parses the impersonation headers, if there are any.
 ///
 /// # Errors
-/// The message of a 400: groups, a UID or extras are impersonated without a user.
-pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, String> {
+/// 400: groups, a UID or extras are impersonated without a user.
+pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, Status> {
     let texts = |name: &str| -> Vec<String> {
         let values = headers.get_all(name).iter();
         let values = values.map(|value| String::from_utf8_lossy(value.as_bytes()));
@@ -76,7 +77,7 @@ pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, Strin
         return Ok(None);
     }
     if name.is_empty() {
-        return Err(without_user(&groups, &extra, &uid));
+        return Err(Status::bad_request(without_user(&groups, &extra, &uid)));
     }
     let account = service_account(&name);
     let mut checks = vec![match account {

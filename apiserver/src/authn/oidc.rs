@@ -22,6 +22,7 @@ use jiff::Timestamp;
 use parking_lot::RwLock;
 use serde_json::Value;
 
+use super::AuthnError;
 use super::config::JwtAuthenticator;
 use crate::config_file::ConfigError;
 use crate::user::{User, quoted_list};
@@ -117,7 +118,7 @@ impl Oidc {
         &self,
         token: &str,
         now: Timestamp,
-    ) -> Result<Option<User>, String> {
+    ) -> Result<Option<User>, AuthnError> {
         let Some(jwt) = Jwt::parse(token) else {
             return Ok(None);
         };
@@ -136,30 +137,33 @@ impl Oidc {
             return Ok(None);
         };
         // These come first, so that a token that fails anyway causes no request to the issuer.
-        check_audience(&jwt.claims, &issuer.provider.config.audiences)
-            .and_then(|()| check_times(&jwt.claims, now))
-            .and_then(|()| self.check_algorithm(&jwt.algorithm))
-            .map_err(|error| format!("oidc: verify token: oidc: {error}"))?;
+        check_audience(&jwt.claims, &issuer.provider.config.audiences)?;
+        check_times(&jwt.claims, now)?;
+        self.check_algorithm(&jwt.algorithm)?;
         issuer.provider.verify(&jwt).await?;
         issuer
             .mapper
             .user(jwt.claims)
             .map(Some)
-            .map_err(|error| format!("oidc: {error}"))
+            .map_err(|error| AuthnError::Rejected(format!("oidc: {error}")))
     }
 
-    fn check_algorithm(&self, algorithm: &str) -> Result<(), String> {
+    fn check_algorithm(&self, algorithm: &str) -> Result<(), AuthnError> {
         if self.algorithms.iter().any(|allowed| allowed == algorithm) {
             return Ok(());
         }
         let (expected, found) = (quoted_list(&self.algorithms), quote(algorithm));
-        Err(format!(
+        Err(unverified(format!(
             "id token signed with unsupported algorithm, expected {expected} got {found}"
-        ))
+        )))
     }
 }
 
-fn check_audience(claims: &Value, accepted: &[String]) -> Result<(), String> {
+fn unverified(why: String) -> AuthnError {
+    AuthnError::Rejected(format!("oidc: verify token: oidc: {why}"))
+}
+
+fn check_audience(claims: &Value, accepted: &[String]) -> Result<(), AuthnError> {
     let found = mapping::strings(&claims["aud"]).unwrap_or_default();
     if found.iter().any(|audience| accepted.contains(audience)) {
         return Ok(());
@@ -172,13 +176,13 @@ fn check_audience(claims: &Value, accepted: &[String]) -> Result<(), String> {
             format!("in {}", quoted_list(&sorted))
         }
     };
-    Err(format!(
+    Err(unverified(format!(
         "expected audience {expected} got {}",
         quoted_list(&found)
-    ))
+    )))
 }
 
-fn check_times(claims: &Value, now: Timestamp) -> Result<(), String> {
+fn check_times(claims: &Value, now: Timestamp) -> Result<(), AuthnError> {
     let time = |name: &str| {
         let seconds = match &claims[name] {
             Value::Null => Some(0.0),
@@ -186,18 +190,21 @@ fn check_times(claims: &Value, now: Timestamp) -> Result<(), String> {
             number => number.as_f64(),
         };
         let time = seconds.and_then(|seconds| Timestamp::from_second(seconds as i64).ok());
-        time.ok_or_else(|| format!("failed to unmarshal claims: {name} is not a time"))
+        time.ok_or_else(|| unverified(format!("failed to unmarshal claims: {name} is not a time")))
     };
     let show = |time: Timestamp| time.strftime("%Y-%m-%d %H:%M:%S +0000 UTC").to_string();
     let (expiry, not_before) = (time("exp")?, time("nbf")?);
     if expiry < now {
-        return Err(format!("token is expired (Token Expiry: {})", show(expiry)));
+        return Err(unverified(format!(
+            "token is expired (Token Expiry: {})",
+            show(expiry)
+        )));
     }
     if not_before.as_second() > now.as_second() + NOT_BEFORE_LEEWAY {
         let (now, not_before) = (show(now), show(not_before));
-        return Err(format!(
+        return Err(unverified(format!(
             "current time {now} before the nbf (not before) time: {not_before}"
-        ));
+        )));
     }
     Ok(())
 }

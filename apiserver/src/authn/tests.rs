@@ -197,7 +197,9 @@ fn identity_headers_round_trip() {
         ..User::default()
     };
     assert_eq!(
-        set_identity_headers(&odd, &mut sent).unwrap_err(),
+        set_identity_headers(&odd, &mut sent)
+            .unwrap_err()
+            .to_string(),
         "net/http: invalid header field value for \"X-Remote-User\""
     );
 }
@@ -424,7 +426,7 @@ fn impersonation_needs_a_user() {
         ("Impersonate-Uid", "7"),
     ]));
     let text = r#"requested &user.DefaultInfo{Name:"", UID:"7", Groups:[]string{"g"}, Extra:map[string][]string(nil)} without impersonating a user name"#;
-    assert_eq!(why, Err(text.into()));
+    assert_eq!(why.unwrap_err().message, text);
     let mut all = headers(&[
         ("Impersonate-User", "a"),
         ("Impersonate-Extra-X", "b"),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Authenticated, User, common};
+use super::{Authenticated, AuthnError, User, common};
 use crate::config_file::ConfigError;
 use crate::flags::auth::AuthFlags;
 use crate::review_client::{MAX_TIMEOUT, ReviewClient};
@@ -61,7 +61,7 @@ impl TokenWebhook {
         token: &str,
         wanted: &[String],
         own: &[String],
-    ) -> Result<Option<Authenticated>, String> {
+    ) -> Result<Option<Authenticated>, AuthnError> {
         let mut review = json!({
             "apiVersion": self.api_version,
             "kind": "TokenReview",
@@ -76,7 +76,8 @@ impl TokenWebhook {
             true => self.ttl,
             false => Duration::ZERO,
         };
-        let status = self.client.review(&review, ttl).await?;
+        let status = self.client.review(&review, ttl).await;
+        let status = status.map_err(AuthnError::rejected)?;
         let granted = if status.audiences.is_empty() {
             own
         } else {
@@ -87,7 +88,7 @@ impl TokenWebhook {
             return Ok(None);
         }
         if !status.authenticated && !status.error.is_empty() {
-            return Err(status.error.clone());
+            return Err(AuthnError::rejected(&status.error));
         }
         let user = &status.user;
         Ok(status.authenticated.then(|| Authenticated {

@@ -10,7 +10,7 @@ use std::time::SystemTime;
 
 use serde_json::{Map, Value, json};
 
-use crate::authn::{Authenticated, User};
+use crate::authn::{Authenticated, AuthnError, User};
 
 use super::Authorizer;
 
@@ -138,11 +138,11 @@ pub(crate) fn token_spec<'a>(
 pub(crate) fn token_status(
     review: &Value,
     audiences: &[String],
-    outcome: Result<Option<Authenticated>, String>,
+    outcome: Result<Option<Authenticated>, AuthnError>,
 ) -> Result<Value, ReviewError> {
     let status = match outcome {
         Ok(None) => json!({"user": {}}),
-        Err(error) => json!({"error": error, "user": {}}),
+        Err(error) => json!({"error": error.to_string(), "user": {}}),
         Ok(Some(found)) => {
             let has_audience = found.audiences.iter().any(|one| audiences.contains(one));
             if !audiences.is_empty() && !has_audience {

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Attributes, Decision, Verdict};
-use crate::review_client::ReviewClient;
+use crate::review_client::{ReviewClient, WebhookError};
 use conditions::MatchConditions;
 
 pub(crate) struct Webhook {
@@ -37,20 +37,25 @@ impl Webhook {
         attributes: &Attributes<'_>,
         labels: &[Requirement],
     ) -> Verdict {
-        let reviewed = self.review(spec(attributes, labels)).await;
-        reviewed.unwrap_or_else(|error| Verdict {
+        let spec = spec(attributes, labels);
+        let error = match self.conditions.matches(&spec) {
+            Ok(false) => return Decision::NoOpinion(String::new()).into(),
+            Ok(true) => match self.review(spec).await {
+                Ok(verdict) => return verdict,
+                Err(error) => error.to_string(),
+            },
+            Err(error) => error.to_string(),
+        };
+        Verdict {
             decision: match self.denies_on_failure {
                 true => Decision::Deny(String::new()),
                 false => Decision::NoOpinion(String::new()),
             },
             error: Some(error),
-        })
+        }
     }
 
-    async fn review(&self, mut spec: Value) -> Result<Verdict, String> {
-        if !self.conditions.matches(&spec)? {
-            return Ok(Decision::NoOpinion(String::new()).into());
-        }
+    async fn review(&self, mut spec: Value) -> Result<Verdict, WebhookError> {
         if self.version == "v1beta1" {
             spec["group"] = spec["groups"].take();
         }

@@ -48,7 +48,7 @@ impl Server {
         query: &Query,
         headers: &HeaderMap,
     ) -> Result<User> {
-        let Some(wanted) = impersonation(headers).map_err(Status::bad_request)? else {
+        let Some(wanted) = impersonation(headers)? else {
             return Ok(user);
         };
         let (fields, labels) = self.selectors(info, query);

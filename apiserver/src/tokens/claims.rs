@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
+use super::TokenError::{self, Invalid};
 use crate::user::SERVICE_ACCOUNT_PREFIX;
 
 /// An object reference in a token.
@@ -113,7 +114,7 @@ impl Claims {
     ///
     /// # Errors
     /// A claim has the wrong type.
-    pub fn of(claims: &Value) -> Result<Self, String> {
+    pub fn of(claims: &Value) -> Result<Self, TokenError> {
         let own = &claims["kubernetes.io"];
         let pod = named_in(own, "pod")?;
         let node = named_in(own, "node")?;
@@ -128,16 +129,16 @@ impl Claims {
             .iter()
             .any(|kind| !own[format!("{kind}webhookconfiguration")].is_null());
         Ok(Self {
-            issuer: text(claims, "iss")?,
+            issuer: string_claim(claims, "iss")?,
             audiences: audiences(&claims["aud"])?,
-            expiry: time(claims, "exp")?,
-            issued: time(claims, "iat")?,
-            not_before: time(claims, "nbf")?,
-            id: text(claims, "jti")?,
-            namespace: text(own, "namespace")?,
+            expiry: time_claim(claims, "exp")?,
+            issued: time_claim(claims, "iat")?,
+            not_before: time_claim(claims, "nbf")?,
+            id: string_claim(claims, "jti")?,
+            namespace: string_claim(own, "namespace")?,
             account: named_in(own, "serviceaccount")?.unwrap_or_default(),
             bound,
-            warn_after: time(own, "warnafter")?.filter(|after| *after != 0),
+            warn_after: time_claim(own, "warnafter")?.filter(|after| *after != 0),
             is_of_webhook,
         })
     }
@@ -153,43 +154,46 @@ fn named(object: &Named) -> Value {
     value.into()
 }
 
-fn named_in(value: &Value, key: &str) -> Result<Option<Named>, String> {
+fn named_in(value: &Value, key: &str) -> Result<Option<Named>, TokenError> {
     match &value[key] {
         Value::Null => Ok(None),
         found @ Value::Object(_) => Ok(Some(Named {
-            name: text(found, "name")?,
-            uid: text(found, "uid")?,
+            name: string_claim(found, "name")?,
+            uid: string_claim(found, "uid")?,
         })),
-        _ => Err(format!("claim {key} is not an object")),
+        _ => Err(Invalid(format!("claim {key} is not an object"))),
     }
 }
 
-fn text(value: &Value, key: &str) -> Result<String, String> {
+fn string_claim(value: &Value, key: &str) -> Result<String, TokenError> {
     match &value[key] {
         Value::Null => Ok(String::new()),
         Value::String(text) => Ok(text.clone()),
-        _ => Err(format!("claim {key} is not a string")),
+        _ => Err(Invalid(format!("claim {key} is not a string"))),
     }
 }
 
 /// Parses a time claim, truncated to seconds.
-fn time(value: &Value, key: &str) -> Result<Option<i64>, String> {
+fn time_claim(value: &Value, key: &str) -> Result<Option<i64>, TokenError> {
     match &value[key] {
         Value::Null => Ok(None),
         // The cast saturates.
         Value::Number(seconds) => Ok(seconds
             .as_i64()
             .or(seconds.as_f64().map(|seconds| seconds as i64))),
-        _ => Err("expected number value to unmarshal NumericDate".into()),
+        _ => Err(Invalid(
+            "expected number value to unmarshal NumericDate".into(),
+        )),
     }
 }
 
-fn audiences(value: &Value) -> Result<Vec<String>, String> {
+fn audiences(value: &Value) -> Result<Vec<String>, TokenError> {
     let one = |value: &Value| value.as_str().map(str::to_owned);
     let found = match value {
         Value::Null => Some(Vec::new()),
         Value::Array(values) => values.iter().map(one).collect(),
         value => one(value).map(|one| vec![one]),
     };
-    found.ok_or_else(|| "expected string or array value to unmarshal to Audience".into())
+    let why = "expected string or array value to unmarshal to Audience";
+    found.ok_or_else(|| Invalid(why.into()))
 }

@@ -5,6 +5,7 @@ use credentials::{Jwt, is_same_secret, secret_data};
 use gocompat::quote::quote;
 use serde_json::Value;
 
+use super::TokenError::{self, Invalid};
 use super::Verifier;
 use crate::object;
 
@@ -23,7 +24,7 @@ impl Verifier {
         &self,
         jwt: &'a Jwt<'_>,
         audiences: &[String],
-    ) -> Result<Option<(Claims<'a>, Vec<String>)>, String> {
+    ) -> Result<Option<(Claims<'a>, Vec<String>)>, TokenError> {
         if jwt.issuer() != ISSUER {
             return Ok(None);
         }
@@ -40,7 +41,7 @@ pub(crate) fn check_objects(
     claims: &Claims<'_>,
     secret: &Value,
     account: &Value,
-) -> Result<(), String> {
+) -> Result<(), TokenError> {
     let Claims {
         namespace,
         account: name,
@@ -48,29 +49,32 @@ pub(crate) fn check_objects(
         ..
     } = claims;
     if secret.is_null() || object::is_deleting(secret) {
-        return Err("Token has been invalidated".to_owned());
+        return Err(Invalid("Token has been invalidated".to_owned()));
     }
     if !is_same_secret(&secret_data(secret, "token"), token) {
-        return Err("Token does not match server's copy".to_owned());
+        return Err(Invalid("Token does not match server's copy".to_owned()));
     }
     if account.is_null() {
-        return Err(format!("serviceaccounts {} not found", quote(name)));
+        return Err(Invalid(format!(
+            "serviceaccounts {} not found",
+            quote(name)
+        )));
     }
     if object::is_deleting(account) {
-        return Err(format!(
+        return Err(Invalid(format!(
             "ServiceAccount {namespace}/{name} has been deleted"
-        ));
+        )));
     }
     match object::metadata_str(account, "uid") {
         found if found == *uid => Ok(()),
-        found => Err(format!(
+        found => Err(Invalid(format!(
             "ServiceAccount UID ({found}) does not match claim ({uid})"
-        )),
+        ))),
     }
 }
 
 /// Checks that a token's Secret has not been marked invalid for lack of use.
-pub(crate) fn check_not_marked(claims: &Claims<'_>, secret: &Value) -> Result<(), String> {
+pub(crate) fn check_not_marked(claims: &Claims<'_>, secret: &Value) -> Result<(), TokenError> {
     if secret["metadata"]["labels"][INVALID_SINCE]
         .as_str()
         .is_none_or(str::is_empty)
@@ -83,11 +87,11 @@ pub(crate) fn check_not_marked(claims: &Claims<'_>, secret: &Value) -> Result<()
         account,
         ..
     } = claims;
-    Err(format!(
+    Err(Invalid(format!(
         "the token in secret {namespace}/{secret} for service account {namespace}/{account} has been marked invalid. \
          Use tokens from the TokenRequest API or manually created secret-based tokens, or remove the \
          '{INVALID_SINCE}' label from the secret to temporarily allow use of this token"
-    ))
+    )))
 }
 
 /// Returns whether a ServiceAccount lists the token's Secret, as it does those that were generated for it.

@@ -8,9 +8,10 @@ use credentials::Jwt;
 
 use crate::user::{CREDENTIAL_ID, User, common, quoted_list};
 
+use super::PublicKey;
+use super::TokenError::{self, Invalid};
 use super::claims::{Bound, Claims, Named};
 use super::lookup::{Lookup, Referent};
-use super::{PublicKey, TokenError};
 
 /// By how much the clocks of issuer and verifier may differ.
 const CLOCK_SKEW: Duration = Duration::from_secs(60);
@@ -47,27 +48,27 @@ impl Verifier {
         if !self.issuers.iter().any(|known| known == jwt.issuer()) {
             return Ok(None);
         }
-        self.check_signature(&jwt).map_err(TokenError::Invalid)?;
-        let claims = Claims::of(&jwt.claims).map_err(TokenError::Invalid)?;
-        let fitting = self
-            .match_audiences(&claims.audiences, audiences)
-            .map_err(TokenError::Invalid)?;
-        check_times(&claims, now).map_err(|why| TokenError::Invalid(why.into()))?;
-        let user = self.user(&claims, now).map_err(TokenError::Invalid)?;
+        self.check_signature(&jwt)?;
+        let claims = Claims::of(&jwt.claims)?;
+        let fitting = self.match_audiences(&claims.audiences, audiences)?;
+        check_times(&claims, now).map_err(|why| Invalid(why.into()))?;
+        let user = self.user(&claims, now)?;
         Ok(Some((user, fitting)))
     }
 
-    pub(crate) fn check_signature(&self, jwt: &Jwt<'_>) -> Result<(), String> {
+    pub(crate) fn check_signature(&self, jwt: &Jwt<'_>) -> Result<(), TokenError> {
         let keys = self.keys.iter();
         let mut keys = keys
             .filter(|key| jwt.key_id.is_empty() || key.id() == jwt.key_id)
             .peekable();
         if keys.peek().is_none() {
-            return Err("invalid signature, no keys found".into());
+            return Err(Invalid("invalid signature, no keys found".into()));
         }
         match keys.any(|key| jwt.is_signed_by(key)) {
             true => Ok(()),
-            false => Err("go-jose/go-jose: error in cryptographic primitive".into()),
+            false => Err(Invalid(
+                "go-jose/go-jose: error in cryptographic primitive".into(),
+            )),
         }
     }
 
@@ -76,7 +77,7 @@ impl Verifier {
         &self,
         of_token: &[String],
         requested: &[String],
-    ) -> Result<Vec<String>, String> {
+    ) -> Result<Vec<String>, TokenError> {
         let [of_token, requested] = [of_token, requested].map(|list| match list {
             [] => self.audiences.as_slice(),
             list => list,
@@ -84,36 +85,36 @@ impl Verifier {
         let fitting = common(requested, of_token);
         if fitting.is_empty() && !self.audiences.is_empty() {
             let (of_token, requested) = (quoted_list(of_token), quoted_list(requested));
-            return Err(format!(
+            return Err(Invalid(format!(
                 "token audiences {of_token} is invalid for the target audiences {requested}"
-            ));
+            )));
         }
         Ok(fitting)
     }
 
     /// Returns the user, if the service account and the bound object still exist.
-    fn user(&self, claims: &Claims, now: SystemTime) -> Result<User, String> {
+    fn user(&self, claims: &Claims, now: SystemTime) -> Result<User, TokenError> {
         let (namespace, account) = (&claims.namespace, &claims.account);
         let found = self.lookup.service_account(namespace, &account.name);
-        let found =
-            found.ok_or_else(|| format!("serviceaccounts {} not found", quoted(&account.name)))?;
+        let missing = || format!("serviceaccounts {} not found", quoted(&account.name));
+        let found = found.ok_or_else(missing).map_err(Invalid)?;
         if found.uid != account.uid {
             let (uid, claim) = (&found.uid, &account.uid);
-            return Err(format!(
+            return Err(Invalid(format!(
                 "service account UID ({uid}) does not match claim ({claim})"
-            ));
+            )));
         }
         if is_deleted(&found, now) {
             let name = &account.name;
-            return Err(format!(
+            return Err(Invalid(format!(
                 "service account {namespace}/{name} has been deleted"
-            ));
+            )));
         }
         if claims.is_of_webhook {
             let gate = quoted("APIServerWebhookAuthenticationToken");
-            return Err(format!(
+            return Err(Invalid(format!(
                 "feature gate {gate} is disabled, but token is webhook bound"
-            ));
+            )));
         }
         let mut user = User::of_service_account(namespace, &account.name, &account.uid);
         let mut put = |key: &str, value: &str| {
@@ -188,16 +189,16 @@ fn check_exists(
     claim: &Named,
     now: SystemTime,
     kind: &str,
-) -> Result<(), String> {
-    let found = found.ok_or(INVALIDATED)?;
+) -> Result<(), TokenError> {
+    let found = found.ok_or_else(|| Invalid(INVALIDATED.into()))?;
     if found.uid != claim.uid {
-        return Err(format!(
+        return Err(Invalid(format!(
             "{kind} UID ({}) does not match service account {kind} ref claim ({})",
             found.uid, claim.uid
-        ));
+        )));
     }
     match is_deleted(&found, now) {
-        true => Err(INVALIDATED.into()),
+        true => Err(Invalid(INVALIDATED.into())),
         false => Ok(()),
     }
 }

@@ -149,7 +149,7 @@ impl Backend {
                 annotations::add(&format!("{AUDIT_PREFIX}failed-open"), || "true".to_owned());
                 return Ok(());
             }
-            Err(error) => return Err(error),
+            Err(error) => return Err(error.to_string()),
         };
         for (key, value) in &status.audit_annotations {
             annotations::add(&format!("{AUDIT_PREFIX}{key}"), || value.clone());

@@ -4,6 +4,8 @@ use api::status::field::{Error, Path};
 use cel::{Activation, Env, PER_CALL_LIMIT, Program, Type};
 use serde_json::Value;
 
+use crate::cel_budget::EvalError;
+
 /// The purpose of an expression, which determines its variable and result type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
@@ -57,7 +59,7 @@ impl Expression {
 
     /// Evaluates the expression with `input` as its variable. A result that is not null, a bool, a string or a list of
     /// these becomes an empty object, which no caller accepts.
-    pub(super) fn eval(&self, input: &Value) -> Result<Value, String> {
+    pub(super) fn eval(&self, input: &Value) -> Result<Value, EvalError> {
         let mut activation = Activation::new();
         activation.bind(self.variable, cel::Value::json(input));
         match self.program.eval(&activation, PER_CALL_LIMIT).result {
@@ -65,10 +67,7 @@ impl Expression {
                 Some(elements) => elements.iter().map(scalar).collect(),
                 None => scalar(&value),
             }),
-            Err(error) => Err(format!(
-                "expression '{}' resulted in error: {error}",
-                self.source
-            )),
+            Err(error) => Err(EvalError::new(&self.source, error)),
         }
     }
 

@@ -9,6 +9,7 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use crate::authn::AuthnError;
 use crate::authn::config::Issuer;
 use crate::config_file::ConfigError;
 use crate::webhook::{Client, ClientConfig};
@@ -36,7 +37,7 @@ struct State {
     /// When the last fetch began.
     began: Option<Instant>,
     /// Its outcome; `None` if it was cancelled.
-    outcome: Option<Result<(), String>>,
+    outcome: Option<Result<(), AuthnError>>,
 }
 
 /// Why an issuer's keys cannot be fetched.
@@ -75,7 +76,7 @@ impl Provider {
     }
 
     /// Verifies a token's signature.
-    pub(super) async fn verify(&self, jwt: &Jwt<'_>) -> Result<(), String> {
+    pub(super) async fn verify(&self, jwt: &Jwt<'_>) -> Result<(), AuthnError> {
         if self.has_signed(jwt) {
             return Ok(());
         }
@@ -84,14 +85,13 @@ impl Provider {
             return Ok(());
         }
         refreshed?;
-        Err(
-            "oidc: verify token: failed to verify signature: failed to verify id token signature"
-                .to_owned(),
-        )
+        let why =
+            "oidc: verify token: failed to verify signature: failed to verify id token signature";
+        Err(AuthnError::rejected(why))
     }
 
     /// Fetches the keys. Concurrent callers share any fetch that began after they were called.
-    pub(super) async fn refresh(&self) -> Result<(), String> {
+    pub(super) async fn refresh(&self) -> Result<(), AuthnError> {
         let called = Instant::now();
         let mut state = self.state.lock().await;
         if let Some(began) = state.began {
@@ -105,12 +105,12 @@ impl Provider {
         let outcome = fetched.map_err(|error| {
             self.failures
                 .warn("fetch the keys of an OIDC issuer", &self.config.url, &error);
-            match self.keys.read().is_empty() {
+            AuthnError::Rejected(match self.keys.read().is_empty() {
                 true => "oidc: authenticator not initialized".to_owned(),
                 false => {
                     format!("oidc: verify token: failed to verify signature: fetching keys {error}")
                 }
-            }
+            })
         });
         state.outcome = Some(outcome.clone());
         outcome

@@ -105,5 +105,5 @@ fn a_distributed_groups_claim_is_not_ignored() {
         ["b"]
     );
     let error = user(json!({"sub": "a", "_claim_names": {"groups": "source"}})).unwrap_err();
-    assert!(error.contains("distributed claim"), "{error}");
+    assert!(error.to_string().contains("distributed claim"), "{error}");
 }

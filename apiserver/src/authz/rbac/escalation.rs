@@ -31,13 +31,18 @@ pub enum EscalationError {
 ///
 /// # Errors
 /// Kubernetes' message with the missing permissions; or the rules have too many combinations.
-pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> Result<(), String> {
+pub fn confirm(
+    rules: &Rules,
+    user: &User,
+    namespace: &str,
+    wanted: &[Rule],
+) -> Result<(), EscalationError> {
     let (held, errors) = rules.of_user(user, namespace);
     let subrules = subrule_count(&held, wanted);
     if subrules > MAX_COMBINATIONS {
-        return Err(format!(
+        return Err(EscalationError::Forbidden(format!(
             "too many rules to compare: {subrules} combinations, at most {MAX_COMBINATIONS} are allowed"
-        ));
+        )));
     }
     let missing = uncovered(&held, wanted);
     if missing.is_empty() {
@@ -55,7 +60,7 @@ pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> 
         let errors = crate::authz::joined(errors);
         text.push_str(&format!("; resolution errors: [{errors}]"));
     }
-    Err(text)
+    Err(EscalationError::Forbidden(text))
 }
 
 /// The escalation check for a user's write of a role or binding. An update that [`changes_only_gc_fields`] needs none.
@@ -128,7 +133,7 @@ impl Writer<'_> {
     }
 
     fn confirm(&self, namespace: &str, wanted: &[Rule]) -> Result<(), EscalationError> {
-        confirm(self.rules, self.user, namespace, wanted).map_err(EscalationError::Forbidden)
+        confirm(self.rules, self.user, namespace, wanted)
     }
 
     fn is_master(&self) -> bool {

@@ -4,11 +4,18 @@ use api::status::field::{Error, Path};
 use cel::{Activation, Env, PER_CALL_LIMIT, Program, Type};
 use serde_json::Value;
 
+use crate::cel_budget::EvalError;
+
 const MAX_CONDITIONS: usize = 64;
 
 /// Compiled conditions, with their sources.
 #[derive(Default)]
 pub(in crate::authz) struct MatchConditions(Vec<(String, Program)>);
+
+/// The failures of conditions, of which none is false.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", describe(.0))]
+pub(super) struct ConditionError(Vec<EvalError>);
 
 impl MatchConditions {
     /// Compiles the list at `path`. The result is incomplete if anything was added to `errors`.
@@ -45,7 +52,7 @@ impl MatchConditions {
     }
 
     /// Returns whether all conditions hold. One that is false outweighs the errors of the others.
-    pub(super) fn matches(&self, spec: &Value) -> Result<bool, String> {
+    pub(super) fn matches(&self, spec: &Value) -> Result<bool, ConditionError> {
         let mut activation = Activation::new();
         activation.bind("request", cel::Value::json(spec));
         let mut errors = Vec::new();
@@ -53,13 +60,21 @@ impl MatchConditions {
             match program.eval(&activation, PER_CALL_LIMIT).result {
                 Ok(value) if value.as_bool() == Some(false) => return Ok(false),
                 Ok(_) => {}
-                Err(error) => errors.push(format!(
-                    "cel evaluation error: expression '{source}' resulted in error: {error}"
-                )),
+                Err(error) => errors.push(EvalError::new(source, error)),
             }
         }
-        api::status::aggregate(errors).map_or(Ok(true), Err)
+        errors
+            .is_empty()
+            .then_some(true)
+            .ok_or(ConditionError(errors))
     }
+}
+
+fn describe(errors: &[EvalError]) -> String {
+    let texts = errors
+        .iter()
+        .map(|it| format!("cel evaluation error: {it}"));
+    api::status::aggregate(texts).unwrap_or_default()
 }
 
 fn request_type() -> Type {

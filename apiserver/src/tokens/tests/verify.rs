@@ -210,7 +210,7 @@ fn evaluates_token_reviews() {
             json!({"kind": "TokenReview", "spec": {"token": token, "audiences": audiences}});
         let (token, audiences) = review::token_spec(&review, &authenticators.audiences)?;
         let found = authenticators.authenticate_token(token, &audiences, now());
-        let found = found.map_err(|error| error.to_string());
+
         review::token_status(&review, &audiences, found).map(|review| review["status"].clone())
     };
     let good = token(json!({"audiences": ["vault"]}));

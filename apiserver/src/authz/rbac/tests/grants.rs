@@ -81,7 +81,9 @@ fn users_cannot_grant_permissions_they_lack() {
         rule(&[""], &["pods"], &["get", "delete", "create"]),
         json!({"nonResourceURLs": ["/metrics"], "verbs": ["get"]}),
     ];
-    let why = confirm(&rules, &jane, "dev", &wanted.each_ref().map(Rule::of)).unwrap_err();
+    let why = confirm(&rules, &jane, "dev", &wanted.each_ref().map(Rule::of))
+        .unwrap_err()
+        .to_string();
     assert_eq!(
         why,
         "user \"jane\" (groups=[\"a\" \"b\"]) is attempting to grant RBAC permissions not currently held:\n\
@@ -96,7 +98,9 @@ fn users_cannot_grant_permissions_they_lack() {
         "b",
         &binding("ClusterRole", "gone", &[("User", "", "jane")]),
     );
-    let why = confirm(&rules, &jane, "dev", &wanted.each_ref().map(Rule::of)).unwrap_err();
+    let why = confirm(&rules, &jane, "dev", &wanted.each_ref().map(Rule::of))
+        .unwrap_err()
+        .to_string();
     assert!(why.ends_with(
         "; resolution errors: [clusterrole.rbac.authorization.k8s.io \"gone\" not found]"
     ));
@@ -190,7 +194,9 @@ fn rejects_rules_with_too_many_combinations() {
     let big = json!({"apiGroups": many, "resources": many, "verbs": many, "resourceNames": many});
     let big = [Rule::of(&big)];
     let jane = user("jane", &[]);
-    let why = confirm(&cluster(), &jane, "dev", &big).unwrap_err();
+    let why = confirm(&cluster(), &jane, "dev", &big)
+        .unwrap_err()
+        .to_string();
     assert!(
         why.starts_with("too many rules to compare: 81000000000000 "),
         "{why}"
