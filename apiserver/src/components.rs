@@ -10,10 +10,12 @@ use http::Request;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use tower::BoxError;
 
 use crate::cache::Cache;
 use crate::connect::pass::{self, Way};
 use crate::connect::{authority, dial};
+use crate::storage::StoreError;
 
 /// The names of the components, in the order in which they are listed.
 pub(crate) const NAMES: [&str; 3] = ["controller-manager", "scheduler", "etcd-0"];
@@ -29,6 +31,21 @@ pub struct Components {
     in_process: Mutex<Vec<(&'static str, Check)>>,
 }
 
+/// Why a component is unhealthy.
+#[derive(Debug, thiserror::Error)]
+enum ProbeError {
+    #[error("context deadline exceeded")]
+    Timeout,
+    #[error("{0} has stopped")]
+    Stopped(String),
+    #[error(transparent)]
+    Store(StoreError),
+    #[error("Get \"https://127.0.0.1:{0}/healthz\": {1}")]
+    Get(u16, BoxError),
+    #[error("HTTP probe failed with statuscode: {0}")]
+    Status(u16),
+}
+
 impl Components {
     /// Declares that `scheduler` or `controller-manager` runs in this process, and how to see that it still does.
     pub fn register(
@@ -42,14 +59,16 @@ impl Components {
     /// Probes one of [`NAMES`], and returns its ComponentStatus.
     pub(crate) async fn status(&self, cache: &Cache, name: &str) -> Value {
         let probed = tokio::time::timeout(PROBE_TIMEOUT, self.probe(cache, name)).await;
-        let condition = match probed.unwrap_or_else(|_| Err("context deadline exceeded".into())) {
+        let condition = match probed.unwrap_or(Err(ProbeError::Timeout)) {
             Ok(()) => json!({"type": "Healthy", "status": "True", "message": "ok"}),
-            Err(error) => json!({"type": "Healthy", "status": "False", "message": error}),
+            Err(error) => {
+                json!({"type": "Healthy", "status": "False", "message": error.to_string()})
+            }
         };
         json!({"metadata": {"name": name}, "conditions": [condition]})
     }
 
-    async fn probe(&self, cache: &Cache, name: &str) -> Result<(), String> {
+    async fn probe(&self, cache: &Cache, name: &str) -> Result<(), ProbeError> {
         let is_running = {
             let in_process = self.in_process.lock();
             let found = in_process.iter().find(|(known, _)| *known == name);
@@ -57,46 +76,42 @@ impl Components {
         };
         match (is_running, name) {
             (Some(true), _) => Ok(()),
-            (Some(false), _) => Err(format!("{name} has stopped")),
+            (Some(false), _) => Err(ProbeError::Stopped(name.to_owned())),
             (None, "controller-manager") => probe_port(10257).await,
             (None, "scheduler") => probe_port(10259).await,
             (None, _) => {
                 let key = format!("{}health", cache.prefix());
                 let read = cache.store().get(key.as_bytes()).await;
-                read.map(drop).map_err(|error| error.to_string())
+                read.map(drop).map_err(ProbeError::Store)
             }
         }
     }
 }
 
-/// Requests `/healthz` on loopback. The components' certificates are self-signed by default, and are not verified.
-async fn probe_port(port: u16) -> Result<(), String> {
+async fn probe_port(port: u16) -> Result<(), ProbeError> {
+    match get_healthz(port).await {
+        Ok(200..400) => Ok(()),
+        Ok(code) => Err(ProbeError::Status(code)),
+        Err(error) => Err(ProbeError::Get(port, error)),
+    }
+}
+
+/// Returns the status code of `/healthz` on loopback. The components' certificates are self-signed by default, and are
+/// not verified.
+async fn get_healthz(port: u16) -> Result<u16, BoxError> {
     const HOST: &str = "127.0.0.1";
-    let failed = |error: String| format!("Get \"https://{HOST}:{port}/healthz\": {error}");
-    let client = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody);
-    let client = client.map_err(|error| error.to_string())?;
-    let socket = dial::socket(HOST, port)
-        .await
-        .map_err(|error| failed(error.to_string()))?;
+    let client = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody)?;
+    let socket = dial::socket(HOST, port).await?;
     let way = Way {
-        io: dial::secured(&client, HOST, socket)
-            .await
-            .map_err(|error| failed(error.to_string()))?,
+        io: dial::secured(&client, HOST, socket).await?,
         authority: authority(HOST, port),
         target: "/healthz".to_owned(),
     };
     let (parts, ()) = Request::new(()).into_parts();
-    let response = pass::send(way, parts, Empty::<Bytes>::new()).await;
-    let response = response.map_err(failed)?;
+    let response = pass::send(way, parts, Empty::<Bytes>::new()).await?;
     let code = response.status().as_u16();
     // Read to the end, so that the component does not log a reset connection.
-    drop(
-        Limited::new(response.into_body(), RESPONSE_MAX)
-            .collect()
-            .await,
-    );
-    match code {
-        200..400 => Ok(()),
-        _ => Err(format!("HTTP probe failed with statuscode: {code}")),
-    }
+    let body = Limited::new(response.into_body(), RESPONSE_MAX);
+    drop(body.collect().await);
+    Ok(code)
 }

@@ -17,6 +17,21 @@ pub(crate) const SERVICE: &str = "kubernetes.io/service-name";
 /// A resolved host and port.
 pub(crate) type HostPort = (String, u16);
 
+/// Why a Service leads nowhere.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ResolveError {
+    #[error("service {0:?} not found")]
+    NotFound(String),
+    #[error("no service port {0} found for service {1:?}")]
+    NoPort(u16, String),
+    #[error("cannot route to service with ClusterIP \"None\"")]
+    Headless,
+    #[error("unsupported service type {0:?}")]
+    Type(String),
+    #[error("no endpoints available for service {0:?}")]
+    NoEndpoints(String),
+}
+
 /// Resolves a Service's port to one of its endpoints if `by_endpoint`, and otherwise to its ClusterIP.
 ///
 /// # Errors
@@ -26,9 +41,9 @@ pub(crate) fn resolve(
     (namespace, name): (&str, &str),
     port: u16,
     by_endpoint: bool,
-) -> Result<HostPort, String> {
+) -> Result<HostPort, ResolveError> {
     let service = service(cache, namespace, name);
-    let service = service.ok_or_else(|| format!("service {name:?} not found"))?;
+    let service = service.ok_or_else(|| ResolveError::NotFound(name.to_owned()))?;
     match by_endpoint {
         true => of_endpoint(&service, &slices(cache, namespace, name), port),
         false => of_service(&service, port),
@@ -62,32 +77,27 @@ fn number(value: &Value) -> Option<u16> {
 ///
 /// # Errors
 /// It has no such port.
-fn port(service: &Value, port: u16) -> Result<&Value, String> {
+fn port(service: &Value, port: u16) -> Result<&Value, ResolveError> {
     let ports = items(&service["spec"]["ports"]);
     let found = ports.iter().find(|it| number(&it["port"]) == Some(port));
-    found.ok_or_else(|| {
-        let name = object::name(service);
-        format!("no service port {port} found for service {name:?}")
-    })
+    found.ok_or_else(|| ResolveError::NoPort(port, object::name(service).to_owned()))
 }
 
 /// Resolves a Service to its ClusterIP.
 ///
 /// # Errors
 /// The Service has no address, or no such port.
-pub(crate) fn of_service(service: &Value, service_port: u16) -> Result<HostPort, String> {
+pub(crate) fn of_service(service: &Value, service_port: u16) -> Result<HostPort, ResolveError> {
     let spec = &service["spec"];
     let text = |key: &str| spec[key].as_str().unwrap_or_default();
     match text("type") {
-        "ClusterIP" if text("clusterIP") == "None" => {
-            Err("cannot route to service with ClusterIP \"None\"".to_owned())
-        }
+        "ClusterIP" if text("clusterIP") == "None" => Err(ResolveError::Headless),
         "ClusterIP" | "LoadBalancer" | "NodePort" => {
             port(service, service_port)?;
             Ok((text("clusterIP").to_owned(), service_port))
         }
         "ExternalName" => Ok((text("externalName").to_owned(), service_port)),
-        other => Err(format!("unsupported service type {other:?}")),
+        other => Err(ResolveError::Type(other.to_owned())),
     }
 }
 
@@ -99,10 +109,10 @@ pub(crate) fn of_endpoint(
     service: &Value,
     slices: &[Value],
     service_port: u16,
-) -> Result<HostPort, String> {
+) -> Result<HostPort, ResolveError> {
     let kind = service["spec"]["type"].as_str().unwrap_or_default();
     if !matches!(kind, "ClusterIP" | "LoadBalancer" | "NodePort") {
-        return Err(format!("unsupported service type {kind:?}"));
+        return Err(ResolveError::Type(kind.to_owned()));
     }
     let name = port(service, service_port)?["name"]
         .as_str()
@@ -113,10 +123,7 @@ pub(crate) fn of_endpoint(
         let addresses = ready.filter_map(|it| it["addresses"][0].as_str());
         addresses.filter_map(move |address| Some((address.to_owned(), port?)))
     });
-    let none = || {
-        let name = object::name(service);
-        format!("no endpoints available for service {name:?}")
-    };
+    let none = || ResolveError::NoEndpoints(object::name(service).to_owned());
     candidates.choose(&mut rand::rng()).ok_or_else(none)
 }
 

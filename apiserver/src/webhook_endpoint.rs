@@ -7,6 +7,7 @@ mod metrics;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use api::status::text::quote;
 use api::validate::tree::text;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -19,7 +20,7 @@ use serde_json::Value;
 pub(crate) use self::metrics::{AdmissionOutcome, Metrics};
 use crate::cache::Cache;
 use crate::config_file::ConfigError;
-use crate::service_resolver;
+use crate::service_resolver::{self, ResolveError};
 use crate::webhook::{
     CallError, Client, ClientConfig, Kubeconfig, Reply, ResponseError, TransportError, is_loopback,
 };
@@ -118,7 +119,7 @@ impl Endpoint {
         Some((namespace, name, port.unwrap_or(443)))
     }
 
-    fn resolve(&self, caller: Caller<'_>) -> Result<Option<String>, String> {
+    fn resolve(&self, caller: Caller<'_>) -> Result<Option<String>, ResolveError> {
         let Some((namespace, name, port)) = self.service() else {
             return Ok(None);
         };
@@ -162,18 +163,34 @@ impl Endpoint {
     }
 }
 
+/// Why the review that a webhook has returned is not accepted.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidReview {
+    #[error("expected webhook response of {expected}, got {found}")]
+    Kind { expected: String, found: String },
+    #[error("expected response.uid={}, got {}", quote(.expected), quote(.found))]
+    Uid { expected: String, found: String },
+    /// A field is missing, or must not be set.
+    #[error("{0}")]
+    Field(&'static str),
+    /// The webhook reports a failure of its own.
+    #[error("{0}")]
+    Failed(String),
+}
+
 impl<T> Review<T> {
     /// Checks that the review names its own version and kind, which a `v1` review must.
-    pub(crate) fn expect_kind(&self, api_version: &str, kind: &str) -> Result<(), String> {
+    pub(crate) fn expect_kind(&self, api_version: &str, kind: &str) -> Result<(), InvalidReview> {
         let found_version = self.api_version.as_deref().unwrap_or_default();
         let found_kind = self.kind.as_deref().unwrap_or_default();
         if (found_version, found_kind) == (api_version, kind) {
             return Ok(());
         }
         let no_group = if found_version.contains('/') { "" } else { "/" };
-        Err(format!(
-            "expected webhook response of {api_version}, Kind={kind}, got {no_group}{found_version}, Kind={found_kind}"
-        ))
+        Err(InvalidReview::Kind {
+            expected: format!("{api_version}, Kind={kind}"),
+            found: format!("{no_group}{found_version}, Kind={found_kind}"),
+        })
     }
 }
 

@@ -108,9 +108,7 @@ async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Avai
         Ok(list) => list,
         Err(_) => {
             let again = select_ok((0..PARALLEL_RETRIES).map(|_| fetch())).await;
-            again
-                .map(|(list, _)| list)
-                .map_err(|why| Availability::not(FAILED, why))?
+            again?.0
         }
     };
     let list: Value = serde_json::from_slice(&list).unwrap_or_default();
@@ -121,17 +119,20 @@ async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Avai
 }
 
 /// Fetches the server's discovery document for the group version.
-async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, String> {
-    let address = remote.address(cache).map_err(|why| why.to_string())?;
+async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, Availability> {
+    let unavailable = |why: String| Availability::not(FAILED, why);
+    let address = remote.address(cache);
+    let address = address.map_err(|why| unavailable(why.to_string()))?;
     let url = format!("https://{}/{path}", authority(&address.0, address.1));
-    let failed = |why: String| format!("failing or missing response from {url}: {why}");
+    let failed =
+        |why: String| unavailable(format!("failing or missing response from {url}: {why}"));
     match tokio::time::timeout(PROBE_TIMEOUT, remote.get(&address, &format!("/{path}"))).await {
         Ok(Ok((200..=299, list))) => Ok(list),
         // A redirect counts as available.
         Ok(Ok((300..=399, _))) => Ok(Bytes::new()),
         Ok(Ok((code, _))) => Err(failed(format!("bad status from {url}: {code}"))),
         Ok(Err(why)) => Err(failed(format!("Get {url:?}: {why}"))),
-        Err(_) => Err(format!("timed out waiting for {url}")),
+        Err(_) => Err(unavailable(format!("timed out waiting for {url}"))),
     }
 }
 

@@ -120,7 +120,9 @@ fn resolves_services_to_addresses() {
         address("example.com", 443)
     );
     assert_eq!(
-        of_service(&service("ClusterIP"), 444).unwrap_err(),
+        of_service(&service("ClusterIP"), 444)
+            .unwrap_err()
+            .to_string(),
         "no service port 444 found for service \"s\""
     );
     let slices = [slice(false, "https"), slice(true, "https"), slice(true, "")];
@@ -129,7 +131,9 @@ fn resolves_services_to_addresses() {
         address("10.1.0.1", 8443)
     );
     assert_eq!(
-        of_endpoint(&service("ClusterIP"), &slices[..1], 443).unwrap_err(),
+        of_endpoint(&service("ClusterIP"), &slices[..1], 443)
+            .unwrap_err()
+            .to_string(),
         "no endpoints available for service \"s\""
     );
 }

@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 
 use super::dial::Kubelets;
 use super::location::Location;
-use super::pass::{self, Way, stream_response};
+use super::pass::{self, PassError, Way, stream_response};
 use super::{headers, links, redirect, stream, transport_error};
 use crate::authn::strip_identity;
 use crate::chain::body;
@@ -95,13 +95,9 @@ where
         let query = parts.uri.query().map(|query| format!("?{query}"));
         return permanent_redirect(&format!("{path}/{}", query.unwrap_or_default()));
     }
-    let failed =
-        |error: String| Status::unavailable(format!("error trying to reach service: {error}"));
+
     let backend = Way {
-        io: kubelets
-            .dial(&location)
-            .await
-            .map_err(|error| failed(error.to_string()))?,
+        io: kubelets.dial(&location).await.map_err(not_reached)?,
         authority: location.authority(),
         target: location.target(),
     };
@@ -110,7 +106,7 @@ where
     let response = onward(backend, (prefix, rest), parts, body).await;
     let source = location.authority();
     let rewrite = |url: &str| redirect::rewrite(url, prefix, &source, &own_host);
-    Ok(links::rewrite_response(response.map_err(failed)?, rewrite).await)
+    Ok(links::rewrite_response(response.map_err(not_reached)?, rewrite).await)
 }
 
 /// Proxies a request to a backend that is exposed under this server's path `prefix`; `rest` is the path below it.
@@ -122,7 +118,7 @@ pub(crate) async fn onward<B>(
     (prefix, rest): (&str, &str),
     mut parts: Parts,
     body: B,
-) -> std::result::Result<Response<Body>, String>
+) -> std::result::Result<Response<Body>, PassError>
 where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,
@@ -196,6 +192,10 @@ fn host(parts: &Parts) -> String {
         .map(str::to_owned)
         .or_else(authority)
         .unwrap_or_default()
+}
+
+fn not_reached(error: impl std::fmt::Display) -> Status {
+    Status::unavailable(format!("error trying to reach service: {error}"))
 }
 
 fn permanent_redirect(to: &str) -> Result<Response<Body>> {

@@ -30,21 +30,28 @@ pub(crate) struct Way {
     pub(crate) target: String,
 }
 
+/// Why a backend gave no response.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PassError {
+    #[error(transparent)]
+    Target(#[from] http::uri::InvalidUri),
+    #[error(transparent)]
+    Host(#[from] http::header::InvalidHeaderValue),
+    #[error(transparent)]
+    Http(#[from] hyper::Error),
+}
+
 impl Way {
     /// Builds the backend request, replacing the URI and `Host`.
-    fn request<B>(&self, parts: Parts, body: B) -> Result<Request<B>, String> {
+    fn request<B>(&self, parts: Parts, body: B) -> Result<Request<B>, PassError> {
         let mut request = Request::new(body);
         *request.method_mut() = parts.method;
-        *request.uri_mut() = self.target.parse().map_err(error_text)?;
+        *request.uri_mut() = self.target.parse()?;
         *request.headers_mut() = parts.headers;
-        let host = HeaderValue::from_str(&self.authority).map_err(error_text)?;
+        let host = HeaderValue::from_str(&self.authority)?;
         request.headers_mut().insert(HOST, host);
         Ok(request)
     }
-}
-
-fn error_text(error: impl std::fmt::Display) -> String {
-    error.to_string()
 }
 
 /// Sends a request and streams its body.
@@ -55,7 +62,7 @@ pub(crate) async fn send<B>(
     backend: Way,
     parts: Parts,
     mut body: B,
-) -> Result<Response<Incoming>, String>
+) -> Result<Response<Incoming>, PassError>
 where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,
@@ -82,7 +89,7 @@ where
     };
     let ((), response) =
         futures::future::join(pumping, dial::http::send(backend.io, request)).await;
-    response.map_err(error_text)
+    Ok(response?)
 }
 
 /// Opens a tunnel between `client` and the backend if it accepts the upgrade, and otherwise returns its response.
@@ -93,11 +100,9 @@ pub(crate) async fn tunnel(
     backend: Way,
     parts: Parts,
     client: OnUpgrade,
-) -> Result<Response<Body>, String> {
+) -> Result<Response<Body>, PassError> {
     let request = backend.request(parts, Empty::<Bytes>::new())?;
-    let mut response = dial::http::send(backend.io, request)
-        .await
-        .map_err(error_text)?;
+    let mut response = dial::http::send(backend.io, request).await?;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
         return Ok(stream_response(response));
     }

@@ -41,12 +41,9 @@ pub(super) async fn tunnel(
     let Some(client) = parts.extensions.remove::<OnUpgrade>() else {
         return Err(Status::bad_request("Upgrade request required"));
     };
-    let dial_error = |error: String| transport_error(format!("error dialing backend: {error}"));
+
     let backend = Way {
-        io: kubelets
-            .dial(location)
-            .await
-            .map_err(|error| dial_error(error.to_string()))?,
+        io: kubelets.dial(location).await.map_err(dial_error)?,
         authority: location.authority(),
         target: location.target(),
     };
@@ -54,4 +51,8 @@ pub(super) async fn tunnel(
     pass::tunnel(backend, parts, client)
         .await
         .map_err(dial_error)
+}
+
+fn dial_error(error: impl std::fmt::Display) -> Status {
+    transport_error(format!("error dialing backend: {error}"))
 }

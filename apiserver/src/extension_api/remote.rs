@@ -10,6 +10,7 @@ use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::upgrade::OnUpgrade;
 use serde_json::Value;
 use tls::Trust;
+use tower::BoxError;
 
 use super::registration::Reference;
 use super::{Aggregation, resolver};
@@ -27,25 +28,27 @@ const DOCUMENT_MAX: usize = 8 * 1024 * 1024;
 pub struct Remote {
     pub(crate) reference: Reference,
     /// An error if the TLS settings of the APIService or the flags are invalid.
-    client: Result<tls::Client, String>,
+    client: Result<tls::Client, tls::Error>,
     by_endpoint: bool,
 }
 
 /// Why a proxied request got no response.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum ProxyError {
     /// The APIService's connection settings are invalid.
+    #[error("{0}")]
     Setup(String),
     /// The Service cannot be resolved to an address.
-    Unresolved(String),
+    #[error(transparent)]
+    Unresolved(resolver::ResolveError),
     /// The connection could not be established, or was closed.
-    Broken(String),
+    #[error("{0}")]
+    Broken(BoxError),
 }
 
-impl std::fmt::Display for ProxyError {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (Self::Setup(why) | Self::Unresolved(why) | Self::Broken(why)) = self;
-        out.write_str(why)
+impl ProxyError {
+    fn broken(cause: impl Into<BoxError>) -> Self {
+        Self::Broken(cause.into())
     }
 }
 
@@ -57,9 +60,8 @@ impl Remote {
             (&[], false) => Trust::Checked,
             (ca_bundle, false) => Trust::Those(ca_bundle),
         };
-        let client = tls::Client::new(&aggregation.identity, trust);
         Arc::new(Self {
-            client: client.map_err(|error| error.to_string()),
+            client: tls::Client::new(&aggregation.identity, trust),
             by_endpoint: aggregation.by_endpoint,
             reference,
         })
@@ -87,13 +89,12 @@ impl Remote {
         target: String,
     ) -> Result<Way, ProxyError> {
         let client = self.client.as_ref();
-        let client = client.map_err(|why| ProxyError::Setup(why.clone()))?;
+        let client = client.map_err(|why| ProxyError::Setup(why.to_string()))?;
         let socket = dial::endpoint(host, *port).await;
-        let broken = |error: dial::DialError| ProxyError::Broken(error.to_string());
-        let socket = socket.map_err(broken)?;
+        let socket = socket.map_err(ProxyError::broken)?;
         let io = dial::secured(client, &self.reference.host(), socket).await;
         Ok(Way {
-            io: io.map_err(broken)?,
+            io: io.map_err(ProxyError::broken)?,
             authority: authority(host, *port),
             target,
         })
@@ -118,7 +119,7 @@ impl Remote {
         let connection = self
             .connect(&self.address(cache)?, target.to_owned())
             .await?;
-        authn::set_identity_headers(user, &mut parts.headers).map_err(ProxyError::Broken)?;
+        authn::set_identity_headers(user, &mut parts.headers).map_err(ProxyError::broken)?;
         let response = match parts.extensions.remove::<OnUpgrade>() {
             Some(client) if headers::is_upgrade(&parts.headers) => {
                 pass::tunnel(connection, parts, client).await
@@ -128,7 +129,7 @@ impl Remote {
                 forward::onward(connection, ("", &path), parts, body).await
             }
         };
-        response.map_err(ProxyError::Broken)
+        response.map_err(ProxyError::broken)
     }
 
     /// Fetches a document as this server's own superuser, and returns the status code and body.
@@ -150,14 +151,14 @@ impl Remote {
         parts
             .headers
             .insert(ACCEPT, HeaderValue::from_static("application/json"));
-        authn::set_identity_headers(&user, &mut parts.headers).map_err(ProxyError::Broken)?;
+        authn::set_identity_headers(&user, &mut parts.headers).map_err(ProxyError::broken)?;
         let response = pass::send(connection, parts, Empty::<Bytes>::new()).await;
-        let response = response.map_err(ProxyError::Broken)?;
+        let response = response.map_err(ProxyError::broken)?;
         let code = response.status().as_u16();
         let body = Limited::new(response.into_body(), DOCUMENT_MAX)
             .collect()
             .await;
-        let body = body.map_err(|why| ProxyError::Broken(why.to_string()))?;
+        let body = body.map_err(ProxyError::Broken)?;
         Ok((code, body.to_bytes()))
     }
 }

@@ -9,6 +9,8 @@ use api::status::text::quote;
 use http::Uri;
 use tower::BoxError;
 
+use crate::service_resolver::ResolveError;
+
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
@@ -29,8 +31,8 @@ pub(crate) enum CallError {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TransportError {
     /// The webhook's Service has no usable address.
-    #[error("{0}")]
-    Unresolved(String),
+    #[error(transparent)]
+    Unresolved(ResolveError),
     #[error("failed to read token file {}: {source}", .path.display())]
     TokenFile { path: PathBuf, source: io::Error },
     #[error(transparent)]

@@ -15,7 +15,7 @@ use super::Failure;
 use crate::admission::dynamic::{Attributes, Versioned};
 use crate::annotations;
 use crate::webhook::WireStatus;
-use crate::webhook_endpoint::Review;
+use crate::webhook_endpoint::{InvalidReview, Review};
 
 const KIND: &str = "AdmissionReview";
 
@@ -76,11 +76,11 @@ pub(super) fn verify(
     version: &str,
     uid: &str,
     is_mutating: bool,
-) -> Result<Response, String> {
+) -> Result<Response, InvalidReview> {
     let mut response = review
         .response
         .take()
-        .ok_or("webhook response was absent")?;
+        .ok_or(InvalidReview::Field("webhook response was absent"))?;
     response.patch.take_if(|patch| patch.is_empty());
     if version == "v1beta1" {
         response.patch_type = None;
@@ -89,8 +89,8 @@ pub(super) fn verify(
     }
     let found = response.uid.as_deref().unwrap_or_default();
     if found != uid {
-        let (uid, found) = (quote(uid), quote(found));
-        return Err(format!("expected response.uid={uid}, got {found}"));
+        let (expected, found) = (uid.to_owned(), found.to_owned());
+        return Err(InvalidReview::Uid { expected, found });
     }
     review.expect_kind("admission.k8s.io/v1", KIND)?;
     let why = match (is_mutating, &response.patch, response.patch_type.as_deref()) {
@@ -101,7 +101,7 @@ pub(super) fn verify(
         (false, _, Some(_)) => "validating webhook may not return response.patchType",
         _ => return Ok(response),
     };
-    Err(why.to_owned())
+    Err(InvalidReview::Field(why))
 }
 
 impl Response {

@@ -10,7 +10,7 @@ use serde_json::value::RawValue;
 
 use crate::object;
 use crate::webhook::WireStatus;
-use crate::webhook_endpoint::{Caller, Endpoint, Review};
+use crate::webhook_endpoint::{Caller, Endpoint, InvalidReview, Review};
 
 const KIND: &str = "ConversionReview";
 
@@ -45,7 +45,7 @@ pub(super) enum Failure {
     #[error("failed: {0}")]
     Call(String),
     #[error("failed: {0}")]
-    Malformed(String),
+    Malformed(InvalidReview),
     #[error("returned {returned} objects, expected {expected}")]
     Count { returned: usize, expected: usize },
     #[error("returned invalid {0}")]
@@ -107,24 +107,26 @@ fn verify(
     review: Review<Response>,
     version: &str,
     uid: &str,
-) -> Result<Vec<Box<RawValue>>, String> {
+) -> Result<Vec<Box<RawValue>>, InvalidReview> {
     let is_strict = version == "v1";
     if is_strict {
         review.expect_kind("apiextensions.k8s.io/v1", KIND)?;
     }
-    let response = review.response.ok_or("no response provided")?;
+    let response = review
+        .response
+        .ok_or(InvalidReview::Field("no response provided"))?;
     let found = response.uid.unwrap_or_default();
     if is_strict && found != uid {
-        let (uid, found) = (quote(uid), quote(&found));
-        return Err(format!("expected response.uid={uid}, got {found}"));
+        let expected = uid.to_owned();
+        return Err(InvalidReview::Uid { expected, found });
     }
     let result = response.result.unwrap_or_default();
     match (&*result.status.unwrap_or_default(), result.message) {
         ("Success", _) => Ok(response.converted_objects.unwrap_or_default()),
-        (_, Some(message)) if !message.is_empty() => Err(message),
-        (status, _) => Err(format!(
+        (_, Some(message)) if !message.is_empty() => Err(InvalidReview::Failed(message)),
+        (status, _) => Err(InvalidReview::Failed(format!(
             "response.result.status was '{status}', not 'Success'"
-        )),
+        ))),
     }
 }
 
