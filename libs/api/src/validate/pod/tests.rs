@@ -82,3 +82,52 @@ fn probes_are_bounded() {
     ];
     assert_eq!(messages(&pod), expected);
 }
+
+/// Calls `visit` with the type and the name of each field of the types that most releases of Kubernetes extend.
+fn each_field(mut visit: impl FnMut(&str, &str)) {
+    let schema = crate::schema::builtin();
+    for name in [
+        "PodSpec",
+        "Container",
+        "PodSecurityContext",
+        "SecurityContext",
+    ] {
+        let id = schema.named(&format!("io.k8s.api.core.v1.{name}")).unwrap();
+        for field in &schema.get(id).fields {
+            visit(name, &field.json);
+        }
+    }
+}
+
+#[test]
+fn every_field_is_validated_or_known_to_need_no_rule() {
+    const WITHOUT_RULE: &str = "args automountServiceAccountToken enableServiceLinks priority runAsNonRoot \
+        schedulerName serviceAccount stdin stdinOnce terminationMessagePath tty workingDir";
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/validate/pod");
+    let mut rules = String::new();
+    for entry in std::fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_file() && !path.ends_with("tests.rs") {
+            rules += &std::fs::read_to_string(path).unwrap();
+        }
+    }
+    each_field(|of, field| {
+        assert!(
+            rules.contains(&format!("\"{field}\""))
+                || WITHOUT_RULE.split(' ').any(|it| it == field),
+            "no rule reads {of}.{field}; see docs/contribute/changes.md"
+        );
+    });
+}
+
+#[test]
+fn every_field_is_shown_in_errors() {
+    each_field(|of, field| {
+        let mut types = include_str!("../shown.txt").lines();
+        let fields = types.find(|line| line.starts_with(&format!("{of} ")));
+        assert!(
+            fields.unwrap().contains(&format!(",{field},")),
+            "shown.txt lacks {of}.{field}; see docs/contribute/changes.md"
+        );
+    });
+}
