@@ -52,7 +52,7 @@ impl Local for End {
         false
     }
 
-    fn removed(&self) {}
+    fn removed_by(&self, _: u64) {}
 }
 
 struct Node {

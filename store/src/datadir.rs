@@ -266,15 +266,6 @@ fn unusable(Conflict { path, cause }: Conflict) -> Error {
     }
 }
 
-/// Lists the unknown files in the directory, for a warning.
-///
-/// # Errors
-/// If the directory cannot be read; a missing one is empty.
-pub fn unknown_files(path: &Path) -> Result<Vec<String>, Error> {
-    let names = names(path)?;
-    Ok(names.into_iter().filter(|name| name != "member").collect())
-}
-
 /// Records in `member` the location of a separate WAL, once it exists. The default location is not recorded.
 ///
 /// # Errors
@@ -318,32 +309,6 @@ fn make(path: &Path) -> Result<(), Error> {
         path: path.into(),
         why,
     })
-}
-
-/// The names in a directory; none if there is no directory.
-fn names(path: &Path) -> Result<Vec<String>, Error> {
-    let fail = |why| Error::Access {
-        step: "open",
-        path: path.to_owned(),
-        why,
-    };
-    let entries = match fs::read_dir(path) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(fail(error)),
-    };
-    let mut names = Vec::new();
-    for entry in entries {
-        names.push(
-            entry
-                .map_err(fail)?
-                .file_name()
-                .to_string_lossy()
-                .into_owned(),
-        );
-    }
-    names.sort_unstable();
-    Ok(names)
 }
 
 /// Takes the lock file that guards `dir`.

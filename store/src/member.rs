@@ -31,7 +31,7 @@ pub use copy::{Copy, CopyError, data_dir_of, restore_from};
 pub use defrag::defragment;
 pub use embedded::Embedded;
 pub use open::{Opened, open};
-pub use run::{Running, start};
+pub use run::Running;
 pub use serve::{serve, serve_embedded};
 
 use std::path::PathBuf;

@@ -27,10 +27,10 @@ pub use handle::Handle;
 pub use link::Link;
 pub use log::{Boot, EntrySource};
 pub(crate) use outbox::BULK_PROPOSAL_BYTES;
-pub use outbox::{Nowhere, Outbox};
+pub use outbox::Outbox;
 pub use persist::{Gathered, Job, gather};
-pub(crate) use thread::start_with;
-pub use thread::{Start, Started, start};
+pub(crate) use thread::start;
+pub use thread::{Start, Started};
 
 pub use crate::cluster::conf_change::Change;
 pub use crate::outcome::{ProposeError, ReadError};

@@ -7,10 +7,6 @@ use tokio::sync::oneshot;
 pub use crate::outcome::ReadWaiter as Waiter;
 use crate::raft::{Handle, ReadError};
 
-/// The maximum number of reads waiting for a quorum: as many as connections can carry, each costing one oneshot
-/// channel.
-pub const READS_MAX: usize = 1_000_000;
-
 /// Waits until the applied state includes every write acknowledged before the call (Raft §6.4). A leader that is the
 /// sole voter needs no ReadIndex.
 ///

@@ -33,8 +33,6 @@ pub struct Machine {
     waiting_reads: BTreeMap<u64, Vec<ReadWaiter>>,
     /// Whether a checkpoint is in progress.
     is_checkpointing: bool,
-    /// The last checkpoint failed.
-    has_failed: bool,
     /// Whether a physical compaction is in progress.
     is_compacting: bool,
     /// Compactions whose hash has not started, each with the previous compact revision.
@@ -111,7 +109,6 @@ impl Machine {
             state,
             waiting_reads: BTreeMap::new(),
             is_checkpointing: false,
-            has_failed: false,
             // Resumes an unfinished compaction.
             is_compacting: true,
             hashes_wanted: VecDeque::new(),
@@ -336,15 +333,6 @@ impl Machine {
         (self.bytes_since_checkpoint + self.bytes_in_checkpoint) as u64
     }
 
-    /// Begins a checkpoint if the last one failed, however little has been applied since.
-    pub fn retry_checkpoint(&mut self) -> Option<(mvcc::CheckpointJob, SnapshotMark)> {
-        if self.has_failed {
-            self.checkpoint(Rewrite::default())
-        } else {
-            None
-        }
-    }
-
     /// Begins a checkpoint, if one can begin now.
     pub(crate) fn checkpoint(
         &mut self,
@@ -372,7 +360,6 @@ impl Machine {
         if !std::mem::take(&mut self.is_checkpointing) {
             return false;
         }
-        self.has_failed = result.is_err();
         match result {
             Ok(done) => {
                 self.state.write().store.finish_checkpoint(done);
@@ -387,17 +374,6 @@ impl Machine {
         }
     }
 
-    /// Abandons the checkpoint that was begun, because it cannot be run.
-    pub fn abort_checkpoint(&mut self) {
-        self.is_checkpointing = false;
-        self.has_failed = true;
-    }
-
-    /// Whether the last checkpoint failed; see [`Machine::retry_checkpoint`].
-    pub fn checkpoint_has_failed(&self) -> bool {
-        self.has_failed
-    }
-
     /// Replaces the state with a Raft snapshot's, and returns the old one.
     pub fn install(&mut self, state: State) -> State {
         let mut present = self.state.write();
@@ -408,7 +384,6 @@ impl Machine {
             present.applied.0
         );
         self.is_checkpointing = false;
-        self.has_failed = false;
         self.is_compacting = true;
         self.hashes_wanted.clear();
         self.hash_planned = None;

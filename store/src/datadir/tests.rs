@@ -10,7 +10,6 @@ fn a_new_directory_is_owner_only() {
     assert!(!dir.is_initialized());
     assert_eq!(loose_mode(&path), None);
     assert_eq!(loose_mode(&path.join("member")), None);
-    assert_eq!(unknown_files(&path).unwrap(), Vec::<String>::new());
 }
 
 #[test]
@@ -64,11 +63,9 @@ fn the_error_names_a_directory_that_cannot_be_created() {
 }
 
 #[test]
-fn unknown_files_and_loose_permissions_are_reported() {
+fn loose_permissions_are_reported() {
     let root = tempfile::tempdir().unwrap();
-    fs::write(root.path().join("notes.txt"), b"").unwrap();
     fs::set_permissions(root.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    assert_eq!(unknown_files(root.path()).unwrap(), ["notes.txt"]);
     assert!(loose_mode(root.path()).unwrap().contains("0755"));
 }
 

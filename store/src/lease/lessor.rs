@@ -118,17 +118,6 @@ impl Lessor {
         self.deadlines.lock().by_expiry()
     }
 
-    /// Renews a lease and returns its TTL. An expired lease is not renewed; this waits for its revocation.
-    ///
-    /// # Errors
-    /// See [`RenewError`].
-    pub async fn renew(&self, id: i64, proposer: &Proposer) -> Result<i64, RenewError> {
-        match self.renew_all(&[id], proposer).await?[0] {
-            0 => Err(RenewError::NotFound),
-            ttl => Ok(ttl),
-        }
-    }
-
     /// Keeps leases from running out while their renewal waits for a quorum.
     pub(crate) fn extend(&self, ids: &[i64]) {
         let now = self.now();
@@ -136,7 +125,8 @@ impl Lessor {
         ids.iter().for_each(|id| deadlines.extend(*id, now));
     }
 
-    /// As [`Lessor::renew`], with one proposal for all checkpoints to be cleared. A lease that does not exist gets 0.
+    /// Renews leases and returns their TTLs, with 0 for one that does not exist. An expired lease is not renewed; this
+    /// waits for its revocation. One proposal clears all their checkpoints.
     pub(crate) async fn renew_all(
         &self,
         ids: &[i64],

@@ -69,10 +69,6 @@ impl peer::Local for Local {
         self.member.members.borrow().is_removed(id)
     }
 
-    fn removed(&self) {
-        self.removed_by(0);
-    }
-
     fn removed_by(&self, peer: u64) {
         self.removed.send_modify(|peers| _ = peers.insert(peer));
     }

@@ -69,29 +69,12 @@ pub struct Running {
     background: JoinSet<()>,
 }
 
-/// Starts all threads and tasks. The member serves no clients before it has [joined](Running::join).
+/// Starts all threads and tasks. The member serves no clients before it has [joined](Running::join). `link` has the
+/// damage that opening has found.
 ///
 /// # Errors
 /// A thread cannot be started.
-pub fn start(
-    config: &Config,
-    opened: Opened,
-    metrics: Arc<Metrics>,
-    outbox: Arc<dyn Outbox>,
-    others: Arc<dyn Others>,
-) -> Result<Running, Error> {
-    start_with(
-        config,
-        opened,
-        raft::Link::default(),
-        metrics,
-        outbox,
-        others,
-    )
-}
-
-/// As [`start`], with the damage that opening has put into `link`.
-pub(super) fn start_with(
+pub(super) fn start(
     config: &Config,
     opened: Opened,
     link: raft::Link,
@@ -145,8 +128,8 @@ pub(super) fn start_with(
         metrics: metrics.clone(),
         failed: failed_sender,
     };
-    let started = raft::start_with(start, &boot, link)
-        .map_err(Error::io("start the threads of", &directory))?;
+    let started =
+        raft::start(start, &boot, link).map_err(Error::io("start the threads of", &directory))?;
     let first = boot.applied.0;
     let replay_end = boot.tail.last().map_or(0, |(entry, _)| entry.index);
     drop(boot);

@@ -142,8 +142,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
         .into_iter()
         .map(|listener| listener.moved_to(peers.control()));
     let bound_peers = bound_peers.collect::<Result<_, _>>()?;
-    let mut running =
-        run::start_with(&config, opened, link, metrics, peers.clone(), peers.clone())?;
+    let mut running = run::start(&config, opened, link, metrics, peers.clone(), peers.clone())?;
     metrics_port.started(running.member.clone());
     let removed = super::removal::Reports::default();
     // As in etcd a member that is new to its cluster has nothing that could differ.

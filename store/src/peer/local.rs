@@ -47,12 +47,7 @@ pub trait Local: Send + Sync + 'static {
     fn is_removed(&self, id: u64) -> bool;
 
     /// Called once per peer that reports this member as removed.
-    fn removed(&self);
-
-    /// As [`Local::removed`], with the ID of the peer.
-    fn removed_by(&self, _peer: u64) {
-        self.removed();
-    }
+    fn removed_by(&self, peer: u64);
 
     /// Sends a Raft snapshot, with its `MsgSnapshot`, to a peer. Runs on a dedicated thread until the transfer ends.
     ///

@@ -299,16 +299,16 @@ impl Peers {
         self.links.read().get(&id)?.link.client()
     }
 
-    /// Forwards a lease renewal to the leader and returns the TTL, or 0 if the lease does not exist. Renewals that
+    #[cfg(test)]
+    pub(super) async fn renew(&self, leader: u64, id: i64) -> Result<i64, Status> {
+        Ok(self.renew_all(leader, vec![id]).await?[0])
+    }
+
+    /// Forwards lease renewals to the leader and returns the TTLs, with 0 for a lease that does not exist. Renewals that
     /// arrive while others are in flight are batched. Must run inside the runtime.
     ///
     /// # Errors
     /// The leader is unreachable or has stepped down; its [`Status`] is passed through.
-    pub async fn renew(&self, leader: u64, id: i64) -> Result<i64, Status> {
-        Ok(self.renew_all(leader, vec![id]).await?[0])
-    }
-
-    /// As [`Peers::renew`], for several leases.
     pub(crate) async fn renew_all(&self, leader: u64, ids: Vec<i64>) -> Result<Vec<i64>, Status> {
         let link = self.links.read().get(&leader).map(|e| e.link.clone());
         let link = link.ok_or_else(unreachable_error)?;

@@ -208,7 +208,7 @@ impl Local for Member {
         self.removed_ids.lock().contains(&id)
     }
 
-    fn removed(&self) {
+    fn removed_by(&self, _: u64) {
         self.record.lock().removed += 1;
     }
 }

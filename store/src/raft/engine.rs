@@ -9,8 +9,8 @@
 //! propose, read, another member's message, the WAL ──event──▶ queue ──▶ round, here or on the thread
 //! ```
 //!
-//! The queue itself is unbounded, but its inputs are not: at most [`crate::propose::PROPOSALS_MAX`] proposals and
-//! [`crate::read::READS_MAX`] reads are in flight, and each passes through it once.
+//! The queue itself is unbounded, but its inputs are not: at most [`crate::propose::PROPOSALS_MAX`] proposals are in
+//! flight, and as many reads as the connections have streams. Each passes through it once.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering, fence};
 use std::sync::mpsc::{Receiver, Sender, channel};

@@ -15,13 +15,3 @@ pub trait Outbox: Send + Sync {
     /// with [`super::Handle::snapshot_sent`].
     fn send_snapshot(&self, to: u64, message: Bytes);
 }
-
-/// The outbox of a single-member cluster, which has no peers to send to.
-#[derive(Debug)]
-pub struct Nowhere;
-
-impl Outbox for Nowhere {
-    fn send(&self, _to: u64, _messages: Vec<Bytes>) {}
-
-    fn send_snapshot(&self, _to: u64, _message: Bytes) {}
-}

@@ -56,16 +56,11 @@ pub struct Start {
     pub failed: tokio::sync::oneshot::Sender<()>,
 }
 
-/// Starts both threads from the recovered state.
+/// Starts both threads from the recovered state. `link` has what is already known about the member's disk.
 ///
 /// # Errors
 /// Raft rejects the settings, or a thread cannot be started.
-pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
-    start_with(start, boot, Link::default())
-}
-
-/// As [`start`], with what is already known about the member's disk.
-pub(crate) fn start_with(start: Start, boot: &Boot, link: Link) -> std::io::Result<Started> {
+pub(crate) fn start(start: Start, boot: &Boot, link: Link) -> std::io::Result<Started> {
     let Start {
         settings,
         tick,

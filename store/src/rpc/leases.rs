@@ -54,14 +54,6 @@ impl Member {
         .await
     }
 
-    /// Renews a lease, if this member is the leader.
-    ///
-    /// # Errors
-    /// This member is not the leader, or cannot confirm it.
-    pub async fn renew_here(&self, id: i64) -> Result<i64, Status> {
-        Ok(self.renew_all_here(&[id]).await?[0])
-    }
-
     /// Renews leases with one quorum round, if this member leads.
     pub(crate) async fn renew_all_here(&self, ids: &[i64]) -> Result<Vec<i64>, Status> {
         if self.raft.link().is_leader() {

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use futures::FutureExt;
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::BoxFuture;
 use proto::etcdserverpb as pb;
 use tonic::Status;
 
@@ -20,13 +20,8 @@ pub trait Others: Send + Sync {
     /// leader's error.
     fn promote(&self, leader: u64, id: u64) -> BoxFuture<'_, Result<Vec<pb::Member>, Status>>;
 
-    /// Forwards a renewal to the leader. Returns the TTL, or 0 if the lease does not exist.
-    fn renew(&self, leader: u64, id: i64) -> BoxFuture<'_, Result<i64, Status>>;
-
-    /// As [`Others::renew`], for several leases.
-    fn renew_all(&self, leader: u64, ids: Vec<i64>) -> BoxFuture<'_, Result<Vec<i64>, Status>> {
-        try_join_all(ids.into_iter().map(|id| self.renew(leader, id))).boxed()
-    }
+    /// Forwards renewals to the leader. Returns the TTLs, with 0 for a lease that does not exist.
+    fn renew_all(&self, leader: u64, ids: Vec<i64>) -> BoxFuture<'_, Result<Vec<i64>, Status>>;
 
     /// Requests a lease's remaining TTL from the leader.
     fn time_to_live(
@@ -55,10 +50,6 @@ impl Others for Peers {
             Ok(reply.into_inner().members)
         }
         .boxed()
-    }
-
-    fn renew(&self, leader: u64, id: i64) -> BoxFuture<'_, Result<i64, Status>> {
-        Peers::renew(self, leader, id).boxed()
     }
 
     fn renew_all(&self, leader: u64, ids: Vec<i64>) -> BoxFuture<'_, Result<Vec<i64>, Status>> {

@@ -88,42 +88,27 @@ fn a_hash_that_fails_does_not_hold_up_the_compaction() {
 }
 
 #[test]
-fn only_a_failed_checkpoint_is_tried_again() {
+fn a_checkpoint_can_follow_a_failed_one() {
     let (mut machine, backend) = machine();
     machine.checkpoint_entries = Some(2);
     apply(&mut machine, vec![put("1")]);
     assert!(machine.begin_checkpoint().is_none(), "too little was done");
-    assert!(machine.retry_checkpoint().is_none(), "nothing has failed");
     apply(&mut machine, vec![put("2")]);
     let (job, _) = machine.begin_checkpoint().unwrap();
     assert!(
-        machine.retry_checkpoint().is_none(),
+        machine.checkpoint(Rewrite::default()).is_none(),
         "a checkpoint is running"
     );
     backend.fail_after(Some(0));
     assert!(!machine.checkpointed(job.run()));
-    assert!(machine.checkpoint_has_failed());
     assert!(
         machine.begin_checkpoint().is_none(),
         "nothing was done since"
     );
-    let (job, mark) = machine.retry_checkpoint().unwrap();
+    let (job, mark) = machine.checkpoint(Rewrite::default()).unwrap();
     assert_eq!(mark.index, 2);
     backend.fail_after(None);
     assert!(machine.checkpointed(job.run()));
-    assert!(!machine.checkpoint_has_failed());
-    assert!(machine.retry_checkpoint().is_none(), "it went well");
-}
-
-#[test]
-fn a_checkpoint_that_cannot_run_counts_as_failed() {
-    let (mut machine, _) = machine();
-    machine.checkpoint_entries = Some(1);
-    apply(&mut machine, vec![put("1")]);
-    drop(machine.begin_checkpoint().unwrap());
-    machine.abort_checkpoint();
-    assert!(machine.checkpoint_has_failed());
-    assert!(machine.retry_checkpoint().is_some());
 }
 
 /// Commands that enable authentication and log in root.

@@ -21,7 +21,7 @@ use crate::metrics::Metrics;
 use crate::raft::driver::Settings;
 use crate::raft::log::Boot;
 use crate::raft::persist::RETRY_INTERVAL;
-use crate::raft::{Handle, Nowhere, Outbox, Start, Started, convert, start};
+use crate::raft::{Handle, Link, Outbox, Start, Started, convert, start};
 use crate::responder::Responder;
 use crate::threads::Threads;
 use crate::wal::{self, SnapshotMark, Wal};
@@ -68,11 +68,21 @@ fn member(
             failed,
         },
         boot,
+        Link::default(),
     )
     .unwrap();
     let (raft, at) = (started.handle.clone(), apply_queue.clone());
     std::thread::spawn(move || at.work(Box::new(AcceptAll { inbox, raft })));
     (started, apply_queue)
+}
+
+/// The outbox of a member without peers.
+struct Nowhere;
+
+impl Outbox for Nowhere {
+    fn send(&self, _: u64, _: Vec<Bytes>) {}
+
+    fn send_snapshot(&self, _: u64, _: Bytes) {}
 }
 
 /// A state machine that accepts every command.

@@ -214,7 +214,8 @@ fn an_existing_directory_is_filled_in_place() {
     restore(&file, &link, 0).unwrap();
     assert_eq!(identity(), before);
     assert!(link.is_symlink());
-    assert_eq!(datadir::unknown_files(&volume).unwrap(), ["lost+found"]);
+    assert!(volume.join("lost+found").exists());
+    assert_eq!(std::fs::read_dir(&volume).unwrap().count(), 2);
     assert!(reopen(&volume).get(b"a").unwrap().is_some());
 }
 
