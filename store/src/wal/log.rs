@@ -17,7 +17,7 @@ use super::reader::{Files, Reader};
 use super::record::{Body, FORMAT, Record};
 use super::replay::{self, State, Visit};
 use super::segment::{self, Writable};
-use super::span::Span;
+use super::span::{Disorder, Span};
 use super::{Batch, Entry, HardState, Options, Position, Replay, SnapshotMark, Step, Summary};
 use crate::disk::Disk;
 
@@ -302,15 +302,17 @@ impl Wal {
     /// The span after `batch`, if the batch keeps the log's order.
     fn check(&self, batch: &Batch, body: &Body<'_>) -> Result<Span, Error> {
         let reject = |reason| Error::Order { reason };
+        let disordered = |rule: Disorder| reject(rule.to_string());
+        // A copy, because a batch that is rejected or does not fit the disk must change nothing.
         let mut span = self.span.clone();
         if let Some(mark) = &batch.snapshot {
             if mark.index == 0 {
                 return Err(reject("a snapshot mark needs an index".to_owned()));
             }
-            span.mark(mark).map_err(reject)?;
+            span.mark(mark).map_err(disordered)?;
         }
         for entry in &batch.entries {
-            span.entry(entry.index, entry.term).map_err(reject)?;
+            span.entry(entry.index, entry.term).map_err(disordered)?;
         }
         let commit = batch.hard_state.unwrap_or(self.hard_state).commit;
         if commit > span.last() {

@@ -9,7 +9,7 @@ use super::error::Error;
 use super::frame::HEADER;
 use super::record::{self, FORMAT, Record};
 use super::scan::{self, End, Frame, SegmentFile};
-use super::span::{Effect, Span};
+use super::span::{Disorder, Effect, Span};
 use super::{EntryRef, HardState, Position, SnapshotMark, Step, sector, segment};
 use crate::disk::{Disk, DiskFile};
 
@@ -149,7 +149,7 @@ fn check_end(state: &mut State, segments: &[Segment]) -> Result<(), Error> {
     state
         .span
         .settle()
-        .map_err(|reason| Error::corrupt(&first.path, 0, reason))?;
+        .map_err(|reason| Error::corrupt(&first.path, 0, reason.to_string()))?;
     if state.hard_state.commit > state.span.last() {
         return Err(Error::corrupt(
             &last.path,
@@ -263,7 +263,7 @@ impl Reading<'_> {
         self.state.hard_state = hard_state;
         if let Some(mark) = &snapshot {
             let effect = self.state.span.mark(mark);
-            effect.map_err(|reason| self.damage(reason))?;
+            effect.map_err(|reason| self.damage(reason.to_string()))?;
         }
         self.state.snapshot = snapshot;
         Ok(())
@@ -296,8 +296,8 @@ impl Reading<'_> {
         Ok(())
     }
 
-    fn report(&self, effect: Result<Effect, String>, visit: &mut Visit<'_>) -> Result<(), Error> {
-        match effect.map_err(|reason| self.damage(reason))? {
+    fn report(&self, effect: Result<Effect, Disorder>, visit: &mut Visit<'_>) -> Result<(), Error> {
+        match effect.map_err(|reason| self.damage(reason.to_string()))? {
             Effect::Nothing => {}
             Effect::Truncate(from) => visit(Step::Truncate { from }),
         }

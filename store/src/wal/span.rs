@@ -36,6 +36,25 @@ pub(super) enum Effect {
     Truncate(u64),
 }
 
+/// The rule that an entry or mark breaks.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Disorder {
+    #[error("{0} index overflows")]
+    Overflow(&'static str),
+    #[error(
+        "the log begins with entry {first}, but a snapshot covers only entries up to {covered}"
+    )]
+    Beginning { first: u64, covered: u64 },
+    #[error("entry {index} is at or before the snapshot mark {mark}")]
+    Covered { index: u64, mark: u64 },
+    #[error("entry {index} is out of order: the next index must be from {from} to {to}")]
+    Index { index: u64, from: u64, to: u64 },
+    #[error("entry {index} has term {term}, lower than the previous entry's {before}")]
+    Term { index: u64, term: u64, before: u64 },
+    #[error("snapshot mark {index} is older than the one at {before}")]
+    Mark { index: u64, before: u64 },
+}
+
 impl Span {
     /// A log that starts at index 1 or, if `floating`, at any index.
     pub(super) fn new(floating: bool) -> Span {
@@ -53,32 +72,32 @@ impl Span {
         self.last
     }
 
-    /// Finishes replay. The error names a missing entry.
-    pub(super) fn settle(&mut self) -> Result<(), String> {
+    /// Finishes replay.
+    pub(super) fn settle(&mut self) -> Result<(), Disorder> {
         if self.floating && self.runs.is_empty() {
             self.first = self.base + 1;
             self.last = self.base;
         } else if self.floating && self.first > self.base + 1 {
-            return Err(format!(
-                "the log begins with entry {}, but a snapshot covers only entries up to {}",
-                self.first, self.base
-            ));
+            return Err(Disorder::Beginning {
+                first: self.first,
+                covered: self.base,
+            });
         }
         self.floating = false;
         Ok(())
     }
 
-    /// Adds the next entry. The error names the violated rule.
-    pub(super) fn entry(&mut self, index: u64, term: u64) -> Result<Effect, String> {
+    /// Adds the next entry.
+    pub(super) fn entry(&mut self, index: u64, term: u64) -> Result<Effect, Disorder> {
         if index == u64::MAX {
-            return Err("entry index overflows".to_owned());
+            return Err(Disorder::Overflow("entry"));
         }
         if self.floating && (self.runs.is_empty() || index < self.first) {
             if index <= self.base {
-                return Err(format!(
-                    "entry {index} is at or before the snapshot mark {}",
-                    self.base
-                ));
+                return Err(Disorder::Covered {
+                    index,
+                    mark: self.base,
+                });
             }
             let effect = match self.runs.is_empty() {
                 true => Effect::Nothing,
@@ -90,11 +109,11 @@ impl Span {
             return Ok(effect);
         }
         if index < self.first || index > self.last + 1 {
-            return Err(format!(
-                "entry {index} is out of order: the next index must be from {} to {}",
-                self.first,
-                self.last + 1
-            ));
+            return Err(Disorder::Index {
+                index,
+                from: self.first,
+                to: self.last + 1,
+            });
         }
         let effect = if index <= self.last {
             self.runs.retain(|&(start, _)| start < index);
@@ -105,9 +124,11 @@ impl Span {
         match self.runs.last() {
             Some(&(_, before)) if before == term => {}
             Some(&(_, before)) if before > term => {
-                return Err(format!(
-                    "entry {index} has term {term}, lower than the previous entry's {before}"
-                ));
+                return Err(Disorder::Term {
+                    index,
+                    term,
+                    before,
+                });
             }
             _ => self.runs.push((index, term)),
         }
@@ -115,10 +136,10 @@ impl Span {
         Ok(effect)
     }
 
-    /// Adds a snapshot mark. The error names the violated rule.
-    pub(super) fn mark(&mut self, mark: &SnapshotMark) -> Result<Effect, String> {
+    /// Adds a snapshot mark.
+    pub(super) fn mark(&mut self, mark: &SnapshotMark) -> Result<Effect, Disorder> {
         if mark.index == u64::MAX {
-            return Err("snapshot mark index overflows".to_owned());
+            return Err(Disorder::Overflow("snapshot mark"));
         }
         let before_first = mark.index + 1 < self.first;
         if self.floating && (self.runs.is_empty() || before_first) && mark.index >= self.base {
@@ -126,11 +147,10 @@ impl Span {
             return Ok(Effect::Nothing);
         }
         if before_first || mark.index < self.base {
-            return Err(format!(
-                "snapshot mark {} is older than the one at {}",
-                mark.index,
-                self.base.max(self.first - 1)
-            ));
+            return Err(Disorder::Mark {
+                index: mark.index,
+                before: self.base.max(self.first - 1),
+            });
         }
         if mark.index + 1 == self.first {
             self.floating = false;
