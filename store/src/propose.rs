@@ -134,6 +134,7 @@ impl Proposer {
         }
         let name = Command::kind_name(&data);
         let admitted = inner.backlog.admit(command.borrow(), data.len());
+        // Counts against the backlog until this function returns.
         let _admitted = admitted.ok_or(ProposeError::TooManyRequests)?;
         drop(command);
         let began = Instant::now();
@@ -148,14 +149,16 @@ impl Proposer {
         let mut abandoned = Abandoned(Some(&inner.metrics));
         let outcome = tokio::time::timeout(inner.timeout, outcome).await;
         abandoned.disarm();
-        let success = matches!(outcome, Ok(Ok(Ok(Ok(_)))));
+        let outcome = match outcome {
+            Ok(Ok(settled)) => settled,
+            // Raft drops its waiters when the member stops.
+            Ok(Err(_)) => Err(ProposeError::Stopped),
+            Err(_) => Err(ProposeError::Timeout),
+        };
+        // A command that the state machine rejects is a failed request, but no failed proposal.
+        let success = matches!(outcome, Ok(Ok(_)));
         inner.metrics.requests.observe(name, success, began);
-        match outcome {
-            Ok(Ok(Ok(outcome))) => Ok(outcome),
-            Ok(Ok(Err(error))) => self.failed(error),
-            Ok(Err(_)) => self.failed(ProposeError::Stopped),
-            Err(_) => self.failed(ProposeError::Timeout),
-        }
+        outcome.inspect_err(|_| inner.metrics.server.proposals_failed.inc())
     }
 
     async fn slow_down(&self, bytes: usize) -> Result<Option<SemaphorePermit<'_>>, ProposeError> {
@@ -166,11 +169,6 @@ impl Proposer {
             return Err(ProposeError::NoSpace);
         }
         permit.map_err(|_| ProposeError::TooManyRequests)
-    }
-
-    fn failed(&self, error: ProposeError) -> Result<Outcome, ProposeError> {
-        self.inner.metrics.server.proposals_failed.inc();
-        Err(error)
     }
 }
 

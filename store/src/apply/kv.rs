@@ -110,6 +110,7 @@ pub(super) fn finish(txn: WriteTxn<'_>, leases: &mut Table, effects: &mut Effect
 /// Returns the WAL location of a value that is a slice of the entry being applied.
 fn log_ref(context: EntryContext<'_>, value: &Bytes) -> Option<LogRef> {
     let entry = context.position?;
+    // Decoding shares the buffer, so the addresses give the offset. A value from elsewhere has no place in the WAL.
     let start = (value.as_ptr() as usize).checked_sub(context.entry.as_ptr() as usize)?;
     if start + value.len() > context.entry.len() {
         return None;

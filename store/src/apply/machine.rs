@@ -85,7 +85,7 @@ pub struct Applied {
     /// The auth revision after the batch.
     pub auth_revision: u64,
     /// Counts of the applied commands, for metrics.
-    pub tally: ApplyStats,
+    pub stats: ApplyStats,
 }
 
 /// The result of one slice of a physical compaction.
@@ -206,7 +206,7 @@ impl Machine {
             live_bytes,
             revision,
             auth_revision,
-            tally: stats,
+            stats,
         }
     }
 

@@ -66,11 +66,11 @@ pub struct Worker {
     /// Receiving end of the apply queue.
     pub tasks: Inbox<Task>,
     /// Sending end of the apply queue.
-    pub desk: Arc<CombiningQueue<Task>>,
+    pub apply_queue: Arc<CombiningQueue<Task>>,
     /// Receives the applied index.
     pub raft: Handle,
     /// Delivers results to waiting requests.
-    pub answers: Responder,
+    pub responder: Responder,
     /// Receives watch events.
     pub hub: Arc<watch::Hub>,
     /// Tracks lease expiry.
@@ -119,7 +119,7 @@ impl Worker {
     /// The thread cannot be started.
     pub fn start(self) -> std::io::Result<JoinHandle<()>> {
         self.machine.state.write().store.abridges = true;
-        let queue = self.desk.clone();
+        let queue = self.apply_queue.clone();
         let run = Run {
             metrics_recorder: ApplyMetrics::new(self.metrics.clone(), self.warn_after),
             throttle: Throttle::between_commands(self.raft.link().applied_index()),
@@ -218,19 +218,20 @@ impl Run {
 
     fn finish_batch(&mut self, applied: Applied, started: Instant) {
         self.metrics_recorder
-            .record(&applied.tally, started.elapsed());
+            .record(&applied.stats, started.elapsed());
         self.worker.space.set_live(applied.live_bytes);
         self.worker
             .revision
             .store(applied.revision, Ordering::Release);
         let auth_revision = &self.worker.metrics.server.auth_revision;
         auth_revision.set(i64::try_from(applied.auth_revision).unwrap_or(i64::MAX));
+        // Watchers and tokens learn of a write before its client does.
         self.perform(applied.effects);
         for (index, conf) in applied.changed {
             self.worker.raft.changed(index, conf);
         }
         self.applied(applied.last);
-        self.worker.answers.outcomes(applied.answers);
+        self.worker.responder.outcomes(applied.answers);
         let link = self.worker.raft.link();
         if let Some(halted) = self.worker.machine.halted() {
             link.damage.report(FoundBy::Apply, halted.to_string());
@@ -239,7 +240,7 @@ impl Run {
             .schedule
             .applied(&self.worker.machine, &link.disk_space)
         {
-            self.worker.desk.unpark();
+            self.worker.apply_queue.unpark();
         }
     }
 
@@ -256,6 +257,10 @@ impl Run {
 
     fn applied(&self, (index, term): (u64, u64)) {
         let worker = &self.worker;
+        debug_assert!(
+            index >= worker.raft.link().applied_index(),
+            "the applied index only grows"
+        );
         worker.raft.link().set_applied(index, term);
         worker.raft.applied(index);
         worker.metrics.server.proposals_applied.set(index as i64);
@@ -272,7 +277,7 @@ impl Run {
                     self.compaction_since.get_or_insert_with(Instant::now);
                     self.worker.compacting.send_replace(true);
                     // Leaves the work to the apply thread, since this may be an inline caller.
-                    self.worker.desk.unpark();
+                    self.worker.apply_queue.unpark();
                 }
                 Effect::Membership(_) => self.publish_members(),
                 Effect::Auth(notice) => self.worker.tokens.notice(notice, Instant::now()),
@@ -291,7 +296,7 @@ impl Run {
     fn complete_reads(&mut self) {
         let applied = self.worker.raft.link().applied_index();
         let waiters = self.worker.machine.readable(applied);
-        self.worker.answers.reads(waiters);
+        self.worker.responder.reads(waiters);
     }
 
     /// Prepares the hash of compacted history, or removes a slice of it.
@@ -327,7 +332,7 @@ impl Run {
         let Some(job) = self.worker.machine.begin_hash() else {
             return;
         };
-        let queue = self.worker.desk.clone();
+        let queue = self.worker.apply_queue.clone();
         let spawned = std::thread::Builder::new()
             .name("hash".into())
             .spawn(move || {

@@ -122,9 +122,9 @@ pub(super) fn start(
         settings,
         tick: config.heartbeat_interval,
         wal,
-        desk: apply_queue.clone(),
+        apply_queue: apply_queue.clone(),
         outbox,
-        answers: responder.clone(),
+        responder: responder.clone(),
         metrics: metrics.clone(),
         failed: failed_sender,
     };
@@ -153,9 +153,9 @@ pub(super) fn start(
         machine: Machine::new(state.clone(), replay_end, checkpoint_entries(config))
             .with_mark(marked),
         tasks,
-        desk: apply_queue.clone(),
+        apply_queue: apply_queue.clone(),
         raft: raft.clone(),
-        answers: responder,
+        responder,
         hub: hub.clone(),
         leases: leases.clone(),
         space: space.clone(),

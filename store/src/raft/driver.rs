@@ -310,6 +310,7 @@ impl Driver {
         if ready.hs().is_some_and(|hs| (hs.term, hs.vote) != own) {
             self.voting = Some(number);
         }
+        // A leader sends its entries while it writes them, but nothing in a term or after a vote that a crash could undo.
         match self.voting {
             Some(voting) => self.held_back.push_back((voting, ready.take_messages())),
             None => self.send(ready.take_messages(), actions),
@@ -330,6 +331,7 @@ impl Driver {
         }
         let entries = ready.take_entries();
         let held_back = ready.take_persisted_messages();
+        // A new commit index alone is not worth an fsync: it is learned again after a restart.
         if ready.must_sync() {
             self.raw.mut_store().append(&entries);
             actions.persist.push(PersistJob {
@@ -349,6 +351,7 @@ impl Driver {
             self.held_back.push_back((number, promises));
         }
         self.raw.advance_append_async(ready);
+        // With no job in flight, no report from the WAL would complete this `Ready`.
         if self.disk.oldest().is_none() {
             self.raw.on_persist_ready(number);
             self.release(number, actions);
@@ -356,6 +359,10 @@ impl Driver {
     }
 
     fn persisted(&mut self, number: u64, positions: &[(u64, Position)], actions: &mut Actions) {
+        debug_assert!(
+            number <= self.last_ready,
+            "the WAL confirms only what it was given"
+        );
         self.raw.mut_store().written(positions);
         self.disk.persisted(number);
         // This job also completes the following `Ready`s that had nothing to persist, up to the next job.
@@ -402,6 +409,7 @@ impl Driver {
                 }
             };
             let waiter = self.proposals.settle(command::request_id(&data));
+            debug_assert!(entry.term >= self.emitted_term, "committed terms ascend");
             if entry.term > self.emitted_term {
                 self.emitted_term = entry.term;
                 self.proposals.passed(entry.term);

@@ -222,6 +222,16 @@ impl Log {
     }
 
     pub(super) fn set_hard_state(&mut self, hard_state: HardState) {
+        let (old, new) = (&self.hard_state, &hard_state);
+        debug_assert!(
+            new.term >= old.term && new.commit >= old.commit,
+            "hard state {new:?} goes back from {old:?}"
+        );
+        debug_assert!(
+            new.term > old.term || old.vote == 0 || new.vote == old.vote,
+            "a second vote in term {}",
+            new.term
+        );
         self.hard_state = hard_state;
     }
 

@@ -45,11 +45,11 @@ pub struct Start {
     /// The write-ahead log.
     pub wal: Wal,
     /// The apply queue, which receives committed entries and confirmed reads.
-    pub desk: Arc<CombiningQueue<Task>>,
+    pub apply_queue: Arc<CombiningQueue<Task>>,
     /// The peer transport.
     pub outbox: Arc<dyn Outbox>,
     /// Delivers results to waiting requests.
-    pub answers: Responder,
+    pub responder: Responder,
     /// The member's metrics.
     pub metrics: Arc<Metrics>,
     /// Fires when the WAL cannot be written any more.
@@ -65,9 +65,9 @@ pub(crate) fn start(start: Start, boot: &Boot, link: Link) -> std::io::Result<St
         settings,
         tick,
         wal,
-        desk: apply_queue,
+        apply_queue,
         outbox,
-        answers: responder,
+        responder,
         metrics,
         failed,
     } = start;

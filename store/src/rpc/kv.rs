@@ -89,27 +89,23 @@ impl pb::kv_server::Kv for Service {
         &self,
         request: Request<pb::PutRequest>,
     ) -> Result<Response<pb::PutResponse>, Status> {
-        let by = self.0.credentials(&request);
-        let mut line = self
-            .0
-            .audit
-            .as_ref()
-            .map(|log| audited::begin_put(log, &request));
+        let member = &self.0;
+        let by = member.credentials(&request);
+        let audit = member.audit.as_ref();
+        let mut line = audit.map(|log| audited::begin_put(log, &request));
         let request = request.into_inner();
         if let Some(line) = &mut line {
-            audited::add_user(line, &self.0, &by).await;
+            audited::add_user(line, member, &by).await;
         }
-        let outcome = match self
-            .0
-            .reject_on_learner()
-            .and_then(|()| check::put(&request))
-        {
-            Ok(()) => self.0.propose(&by, Command::Put(request)).await,
+        // No early return: the audit log records a rejected put, too.
+        let checked = member.reject_on_learner();
+        let outcome = match checked.and_then(|()| check::put(&request)) {
+            Ok(()) => member.propose(&by, Command::Put(request)).await,
             Err(status) => Err(status),
         };
         let outcome = outcome.and_then(|reply| match reply {
             Reply::Put(mut response) => {
-                response.header = self.0.complete(response.header);
+                response.header = member.complete(response.header);
                 Ok(response)
             }
             other => mismatched(&other),

@@ -223,7 +223,12 @@ impl Wal {
         let span = self.check(batch, &body)?;
         let result = self.append_checked(&body);
         match &result {
-            Ok(_) => {
+            Ok(positions) => {
+                assert_eq!(
+                    positions.len(),
+                    batch.entries.len(),
+                    "each entry has a position"
+                );
                 self.span = span;
                 self.remember(batch);
                 self.reserve_spare();
@@ -406,6 +411,10 @@ impl Wal {
 
     /// Advances the tail past a durable frame.
     fn written(&mut self, segment: Writable, end: u64) {
+        debug_assert!(
+            (segment.number, end) > (self.current.number, self.current.tail),
+            "the log only grows"
+        );
         if self.spare.as_ref().map(|spare| spare.number) == Some(segment.number) {
             self.spare = None;
         }

@@ -114,6 +114,10 @@ impl Hub {
         let mut inner = self.inner.lock();
         let mut posted = Posted::default();
         for (revision, events) in batch {
+            debug_assert!(
+                revision > inner.published,
+                "revisions are published in order"
+            );
             inner.published = revision;
             if inner.exact.is_empty() && inner.ranges.is_empty() {
                 continue;

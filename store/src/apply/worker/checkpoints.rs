@@ -21,7 +21,7 @@ impl Run {
             return;
         };
         self.is_checkpoint_stale = false;
-        let queue = self.worker.desk.clone();
+        let queue = self.worker.apply_queue.clone();
         let metrics = self.worker.metrics.clone();
         let progress = space.checkpoint_progress.clone();
         let spawned = std::thread::Builder::new()

@@ -28,7 +28,7 @@ impl Run {
             self.complete_reads();
         }
         if self.deferred.is_some() {
-            self.worker.desk.unpark();
+            self.worker.apply_queue.unpark();
         }
     }
 

@@ -17,6 +17,10 @@ pub(super) struct Disk {
 
 impl Disk {
     pub(super) fn submitted(&mut self, number: u64, bytes: usize) {
+        assert!(
+            self.jobs.back().is_none_or(|(last, _)| *last < number),
+            "persist jobs ascend"
+        );
         self.jobs.push_back((number, bytes));
         self.bytes += bytes;
     }
