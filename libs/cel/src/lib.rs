@@ -21,23 +21,36 @@
 //! assert_eq!(evaluation.result.unwrap().as_bool(), Some(true));
 //! ```
 
-mod access;
-mod activation;
-mod check;
+// The modules by layer, from the top. None imports from a layer above its own.
+
+// Environments, which compile expressions.
 mod device;
 mod env;
-mod error;
-mod estimate;
+
+// Evaluation.
+mod activation;
 mod eval;
-mod formats;
-mod issues;
-mod library;
-mod plan;
 mod program;
-mod schema;
+
+// Compilation.
+mod check;
+mod estimate;
+mod issues;
+mod plan;
 mod syntax;
+
+// The functions and operators.
+mod library;
+
+// Values and their types.
+mod formats;
+mod schema;
 mod types;
 mod value;
+
+// Foundations.
+mod access;
+mod error;
 
 pub use access::{AccessCheck, Authorizer, Decision};
 pub use activation::Activation;

@@ -14,27 +14,38 @@
 //! - [`HttpsOptions`] configures an HTTP client of another crate with the same rules.
 //! - [`self_signed`] generates the certificates for `--auto-tls`.
 
-mod chain;
+// The modules by layer, from the top. None imports from a layer above its own.
+
+// The ends of a connection, and their setup.
 mod client;
-mod curves;
 pub mod deferred;
-mod error;
-mod files;
-mod first_request;
 mod https;
-mod keys;
-mod names;
-mod optional_client_cert;
-mod p521;
-mod provider;
-mod revoked;
 pub mod self_signed;
 mod server;
+
+// The checks of a peer's certificate.
+mod chain;
+mod names;
+mod optional_client_cert;
+mod revoked;
+mod verify;
+
+// Keys and CA bundles from files.
+mod files;
+mod keys;
+mod trusted;
+
+// Algorithms and settings.
+mod curves;
+mod p521;
+mod provider;
 mod settings;
 mod signature;
 mod suites;
-mod trusted;
-mod verify;
+
+// Foundations.
+mod error;
+mod first_request;
 
 pub use chain::is_client_of;
 pub use client::{Client, ClientStream, Trust};
