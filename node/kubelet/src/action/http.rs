@@ -5,6 +5,7 @@ mod tests;
 
 use std::time::Duration;
 
+use api::version::{MAJOR, MINOR};
 use http::{Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::{Bytes, Incoming};
@@ -186,10 +187,7 @@ async fn send(
     let authority = uri.authority().map(ToString::to_string);
     request = request.header("Host", own_host.or(authority).unwrap_or_default());
     if agent {
-        request = request.header(
-            "User-Agent",
-            format!("kube-probe/1.{}", api::release::minor()),
-        );
+        request = request.header("User-Agent", format!("kube-probe/{MAJOR}.{MINOR}"));
     }
     if accept {
         request = request.header("Accept", "*/*");
