@@ -48,7 +48,7 @@ pub(crate) enum Error {
     #[error("{0}: {1}")]
     Read(PathBuf, io::Error),
     #[error("{0}: {1}")]
-    Parse(PathBuf, serde_norway::Error),
+    Parse(PathBuf, reconcile::config_file::Error),
     #[error("{0}: expected a CredentialProviderConfig of kubelet.config.k8s.io/v1")]
     Kind(PathBuf),
     #[error("{0} has no provider")]
@@ -83,9 +83,6 @@ pub(crate) fn load(
         let is_usable = token["requireServiceAccount"] == false;
         let instead = match is_usable {
             true => "the plugin gets no ServiceAccount token",
-            false if token["requireServiceAccount"].is_string() => {
-                "the plugin is never run unless requireServiceAccount is written as false"
-            }
             false => "the plugin requires a ServiceAccount token, so it is never run",
         };
         warnings.add(
@@ -148,21 +145,13 @@ fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn read(path: PathBuf) -> Result<Vec<Provider>, Error> {
     let bytes = fs::read(&path).map_err(|error| Error::Read(path.clone(), error))?;
-    let mut file = reconcile::config_file::parse::<File>(&bytes)
+    let file = reconcile::config_file::parse::<File>(&bytes)
         .map_err(|error| Error::Parse(path.clone(), error))?
         .file;
     if file.kind != "CredentialProviderConfig"
         || !is_of_group(&file.api_version, "kubelet.config.k8s.io")
     {
         return Err(Error::Kind(path));
-    }
-    // These attributes have no type, so YAML 1.2 accepts `no` in them as a string. To Kubernetes it is a boolean.
-    if let Ok(document) = api::wire::yaml::read_any(&bytes) {
-        for (index, provider) in file.providers.iter_mut().enumerate() {
-            if let Some(attributes) = &mut provider.token_attributes {
-                attributes.clone_from(&document.value["providers"][index]["tokenAttributes"]);
-            }
-        }
     }
     Ok(file.providers)
 }

@@ -124,10 +124,10 @@ fn an_invalid_provider_is_an_error() {
 }
 
 #[test]
-fn both_dialects_of_yaml_are_read() {
+fn yaml_is_read_as_by_kubernetes() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("a.yaml");
-    for args in ["args: [no, 010]", "<<: {args: ['no', '010']}"] {
+    for args in ["args: ['no', '010']", "<<: {args: ['no', '010']}"] {
         let text = format!(
             "apiVersion: kubelet.config.k8s.io/v1
 kind: CredentialProviderConfig
