@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 use crate::clients::{Clients, Connector};
 use crate::flags::Flags;
 use crate::pod::{self, Action, Summary};
-use crate::streams::Streams;
+use crate::streams::{Streams, follow_policies};
 use crate::tokens::Tokens;
 use crate::watches::{self, Referenced};
 use crate::{heartbeat, node, writes};
@@ -150,10 +150,7 @@ impl Fleet {
         let fleet = self.clone();
         tasks.spawn(async move {
             let node = fleet.node(number);
-            fleet
-                .streams
-                .follow_policies(&node.clients, number, &node.name)
-                .await;
+            follow_policies(&node.clients, &node.name).await;
         });
     }
 

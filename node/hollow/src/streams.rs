@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use addons::informer::{Changes, on_demand};
-use addons::network_policy::{Connection, Subscription};
+use addons::network_policy::Connection;
 use feed::Mode;
 use k8s_openapi::api::core::v1::{Namespace, Node, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
-use kube::{Api, Client};
 use reconcile::Backoff;
-use reconcile::informer::{self, Store, config};
+use reconcile::informer::config;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -18,7 +16,7 @@ use crate::clients::Clients;
 use crate::report::Report;
 use crate::watches::all;
 
-/// How long a node that was refused the feed waits until it asks again. The time doubles with each refusal.
+/// How long a node that was refused a stream waits until it asks again. The time doubles with each refusal.
 const MIN_RETRY: Duration = Duration::from_secs(2);
 const MAX_RETRY: Duration = Duration::from_secs(300);
 
@@ -27,8 +25,6 @@ pub(crate) struct Streams {
     pub(crate) report: Report,
     /// `None` until the server has responded to a node.
     has_feed: watch::Sender<Option<bool>>,
-    /// Where nodes watch all policies, only the first decodes them, and tells the others whether there are any.
-    has_policies: watch::Sender<bool>,
 }
 
 impl Streams {
@@ -36,7 +32,6 @@ impl Streams {
         Self {
             report: Report::new(nodes),
             has_feed: watch::Sender::default(),
-            has_policies: watch::Sender::default(),
         }
     }
 
@@ -77,55 +72,24 @@ impl Streams {
             tokio::time::sleep(backoff.next_delay()).await;
         }
     }
+}
 
-    /// Runs for as long as it is polled.
-    pub(crate) async fn follow_policies(&self, clients: &Clients, number: u32, node: &str) {
-        let mut connection = Connection::for_policies(node, clients.kubelet.clone());
-        let mut fallback = JoinSet::new();
-        loop {
-            if let Ok(lines) = connection.open().await {
-                fallback.shutdown().await;
-                // A stream that fails is opened again, like one that ends.
-                let _ = futures::io::copy_buf(lines, &mut futures::io::sink()).await;
-            } else if fallback.is_empty() {
-                if number == 0 {
-                    fallback.spawn(track_policies(
-                        clients.proxy.clone(),
-                        self.has_policies.clone(),
-                    ));
-                } else {
-                    fallback.spawn(all::<NetworkPolicy>(&clients.proxy, config()));
-                }
-                let has_policies = self.has_policies.subscribe();
-                fallback.spawn(follow_peers(
-                    clients.kubelet.clone(),
-                    node.to_owned(),
-                    has_policies,
-                ));
+/// Runs for as long as it is polled.
+pub(crate) async fn follow_policies(clients: &Clients, node: &str) {
+    let mut connection = Connection::new(node, clients.kubelet.clone());
+    let mut watch = JoinSet::new();
+    let mut backoff = Backoff::new(MIN_RETRY, MAX_RETRY);
+    loop {
+        if let Ok(lines) = connection.open().await {
+            watch.shutdown().await;
+            backoff.reset();
+            // A stream that fails is opened again, like one that ends.
+            let _ = futures::io::copy_buf(lines, &mut futures::io::sink()).await;
+        } else {
+            if watch.is_empty() {
+                watch.spawn(all::<NetworkPolicy>(&clients.proxy, config()));
             }
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
-}
-
-async fn follow_peers(kubelet: Client, node: String, mut has_policies: watch::Receiver<bool>) {
-    let mut peers = None;
-    has_policies.mark_changed();
-    while has_policies.changed().await.is_ok() {
-        let start = || Subscription::start(&node, kubelet.clone(), None, Changes::default());
-        on_demand(&mut peers, *has_policies.borrow_and_update(), start);
-    }
-}
-
-async fn track_policies(client: Client, has_policies: watch::Sender<bool>) {
-    let store = Store::default();
-    let publish =
-        |_| _ = has_policies.send_if_modified(|it| std::mem::replace(it, !store.is_empty()) != *it);
-    informer::follow(
-        Api::<NetworkPolicy>::all(client),
-        config(),
-        store.clone(),
-        drop,
-        publish,
-    )
-    .await;
 }
