@@ -6,7 +6,6 @@ mod access;
 pub mod docker_config;
 mod exec;
 mod keyring;
-mod name;
 mod provider;
 #[cfg(test)]
 mod tests;
@@ -15,6 +14,7 @@ use std::collections::HashMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use api::image::Name;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use parking_lot::Mutex;
@@ -122,14 +122,18 @@ impl Images {
         &self,
         request: &ImageRequest<'_>,
     ) -> Result<PulledImage, ImageError> {
-        let full_name = name::with_tag(request.image).map_err(|error| {
+        let written = request.image;
+let name = Name::parse(written).map_err(|error| {
             let message = format!(
-                "Failed to apply default image tag {:?}: {error}",
-                request.image
+"Failed to apply default image tag {written:?}: couldn't parse image name {written:?}: {error}"
             );
             self.record_event(request, EventType::Warning, "InspectFailed", &message);
             missing("InvalidImageName", message)
         })?;
+        let full_name = match name.tag.or(name.digest) {
+            Some(_) => written.to_owned(),
+            None => format!("{written}:latest"),
+        };
         let existing = self
             .accessible(request, &full_name)
             .await

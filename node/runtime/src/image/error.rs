@@ -26,7 +26,7 @@ pub enum Error {
         /// The invalid reference.
         reference: String,
         /// The rule that it breaks.
-        why: &'static str,
+        why: api::image::Invalid,
     },
     /// No image has this name or id.
     #[error("image {0:?}: not found")]

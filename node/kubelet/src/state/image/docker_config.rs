@@ -12,13 +12,13 @@ use std::process::Stdio;
 use std::time::Duration;
 use std::{env, fs};
 
+use api::image::Name;
 use gojson::{Document, Object, Value};
 use proto::cri::AuthConfig;
 use tokio::process::Command;
 
 use super::exec;
 use super::keyring::{self, Keyring};
-use super::name::registry;
 
 /// Tells a credential helper the image, of which Docker's protocol passes only the registry.
 pub const IMAGE_VARIABLE: &str = "PINTLE_PULLED_IMAGE";
@@ -170,7 +170,7 @@ impl DockerConfig {
             return Ok(found.add(image, &document.root())?);
         }
         let config = document.root().object()?;
-        let host = keyring::normalize_registry(registry(image));
+        let host = keyring::normalize_registry(Name::split(image).host);
         if let Some(name) = helper_name(&config, &host) {
             match self.run_helper(&name, &host, image).await {
                 Ok(auth) => found.auths.extend(auth),

@@ -5,13 +5,13 @@
 #[cfg(test)]
 mod tests;
 
+use api::image::Name;
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use gojson::{Document, Value};
 use k8s_openapi::api::core::v1::Secret;
 use proto::cri::AuthConfig;
 
-use super::name::{registry, repository};
 
 const CONFIG_KEY: &str = ".dockerconfigjson";
 /// The older format: the content of `auths` alone.
@@ -157,7 +157,8 @@ pub(super) fn normalize_registry(key: &str) -> String {
 
 /// Whether an image matches `HOST[:PORT][/PATH]`. A `*` stands for any part of one label of the host.
 pub(super) fn matches_image(location: &str, image: &str) -> bool {
-    let host = registry(image);
+    let name = Name::split(image);
+    let host = name.host;
     let (wanted, path) = location.split_once('/').unwrap_or((location, ""));
     let same_host = {
         let host = normalize_registry(host);
@@ -172,7 +173,7 @@ pub(super) fn matches_image(location: &str, image: &str) -> bool {
         }
     };
     let as_written = image.strip_prefix(host).unwrap_or(image);
-    let qualified = format!("{}/", repository(image));
+    let qualified = format!("{}/", name.repository());
     let has_path = |own: &str| own.trim_start_matches('/').starts_with(path);
     same_host && (has_path(as_written) || has_path(&qualified[host.len()..]))
 }

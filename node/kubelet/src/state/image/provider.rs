@@ -14,13 +14,14 @@ use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
+use api::image::Name;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tokio::process::Command;
 
 use super::docker_config::Credentials;
-use super::{exec, keyring, name};
+use super::{exec, keyring};
 use crate::base::credential_providers::{GoDuration, Provider};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -82,7 +83,7 @@ impl Plugin {
 
     /// Adds the plugin's credentials for an image, if it is responsible for that.
     pub(super) async fn add_credentials(&self, image: &str, found: &mut Credentials) {
-        let repository = name::repository(image);
+        let repository = Name::split(image).repository();
         if !self
             .provider
             .match_images
@@ -181,7 +182,7 @@ impl Scope {
     fn key(self, repository: &str) -> &str {
         match self {
             Self::Image => repository,
-            Self::Registry => name::registry(repository),
+            Self::Registry => Name::split(repository).host,
             Self::Global => "",
         }
     }
