@@ -141,8 +141,7 @@ impl Client {
             let basic = HeaderValue::from_str(&format!("Basic {pair}"))?;
             request.headers_mut().insert(AUTHORIZATION, basic);
         }
-        let stream = target.stream(self.globals.tls.as_ref()).await;
-        let stream = stream.map_err(anyhow::Error::msg)?;
+        let stream = target.stream(self.globals.tls.as_ref()).await?;
         let (head, body) = dial::http::send(stream, request).await?.into_parts();
         Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
     }

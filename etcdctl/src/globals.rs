@@ -203,7 +203,7 @@ fn discovered(flags: &Parsed, io: &mut Io) -> Result<Vec<String>, Failure> {
         .build()
         .map_err(|why| failed(why.to_string()))?;
     let found = runtime.block_on(dial::srv::clients(&domain, &text("discovery-srv-name")));
-    let found = found.map_err(failed)?;
+    let found = found.map_err(|why| failed(why.to_string()))?;
     let allows_insecure = flags.switch("insecure-discovery");
     let mut endpoints = Vec::new();
     for server in found {

@@ -63,7 +63,7 @@ impl Client {
             };
             match outcome {
                 Some(Ok(connection)) => return Ok(connection),
-                Some(Err(why)) => failure = status::never_connected(&why),
+                Some(Err(why)) => failure = status::never_connected(&why.to_string()),
                 None => return Err(failure),
             }
         }
@@ -106,7 +106,7 @@ impl Client {
         self.globals.endpoints.iter().map(|text| target(text))
     }
 
-    async fn dial(&self, target: &Target) -> Result<Connection, String> {
+    async fn dial(&self, target: &Target) -> Result<Connection, dial::Error> {
         let pings = Pings {
             interval: self.globals.keepalive_time,
             timeout: self.globals.keepalive_timeout,

@@ -150,9 +150,9 @@ fn discovered(
         return Ok(Vec::new());
     }
     let service = from_env(env, "ETCDCTL_DISCOVERY_SRV_NAME");
-    let servers = runtime.block_on(dial::srv::clients(&domain, &service));
+    let servers = runtime.block_on(dial::srv::clients(&domain, &service))?;
     let mut endpoints = Vec::new();
-    for server in servers.map_err(anyhow::Error::msg)? {
+    for server in servers {
         let url = server.url();
         if !allows_insecure && server.scheme == "http" {
             let shown = quote(url.as_bytes());

@@ -21,8 +21,8 @@ pub(crate) enum StartError {
     #[error("failed to resolve endpoint host: {0}")]
     EndpointHost(String),
     /// The SRV lookup failed.
-    #[error("{0}")]
-    Discovery(String),
+    #[error(transparent)]
+    Discovery(dial::Error),
     #[error("listen tcp {address}: bind: {}", dial::os_error(.source))]
     Bind {
         address: SocketAddr,

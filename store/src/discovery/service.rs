@@ -46,7 +46,7 @@ enum Transient {
     #[error("no endpoint")]
     NoEndpoint,
     #[error("{0}")]
-    Dial(String),
+    Dial(dial::Error),
     #[error("{}", .0.message())]
     Rpc(#[from] tonic::Status),
     #[error("context deadline exceeded")]

@@ -87,7 +87,8 @@ async fn connect(url: &Url, secure: &mut Secure) -> Result<Stream, Error> {
     if url.host.is_empty() {
         return Err(Error::other("http: no Host in request URL"));
     }
-    let stream = target.stream(None).await.map_err(Error::Connection)?;
+    let stream = target.stream(None).await;
+    let stream = stream.map_err(|error| Error::Connection(error.to_string()))?;
     match is_secure {
         true => secure.handshake(url, stream).await,
         false => Ok(stream),

@@ -167,7 +167,10 @@ async fn members_metrics(State(state): State<HttpState>) -> Response {
             (headers, Body::from(body)).into_response()
         }
         outcome => {
-            let why = outcome.map_or("i/o timeout".to_owned(), |o| o.err().unwrap_or_default());
+            let why = match outcome {
+                Ok(Err(why)) => why.to_string(),
+                _ => "i/o timeout".to_owned(),
+            };
             tracing::warn!(endpoint, error = why, "failed to fetch a member's metrics");
             plain(StatusCode::INTERNAL_SERVER_ERROR, "Internal server error")
         }

@@ -136,6 +136,7 @@ async fn keep(
                 state.lost.notified().await;
             }
             Err(why) => {
+                let why = why.to_string();
                 let last = state.why.lock().replace(why.clone());
                 if last.is_none() {
                     tracing::warn!(address = target.shown(), error = why, "failed to connect");
