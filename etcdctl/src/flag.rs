@@ -104,9 +104,7 @@ impl Value {
             Kind::Int => Self::Int(strconv::parse_int(text, 0)?),
             Kind::Unsigned => Self::Unsigned(strconv::parse_uint(text, 0)?),
             Kind::Text => Self::Text(text.to_vec()),
-            Kind::Duration => {
-                Self::Duration(duration::parse(&lossy(text)).map_err(anyhow::Error::msg)?)
-            }
+            Kind::Duration => Self::Duration(duration::parse(&lossy(text))?),
             Kind::List if text.is_empty() => Self::List(Vec::new()),
             Kind::List => Self::List(text.split(|b| *b == b',').map(<[u8]>::to_vec).collect()),
         })

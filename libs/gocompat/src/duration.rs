@@ -9,12 +9,29 @@ use std::time::Duration;
 
 use crate::quote::quote_time as quote;
 
+/// A text that is no duration. It displays as Go's message.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// It is malformed, or out of range.
+    #[error("time: invalid duration {}", quote(.0))]
+    Invalid(String),
+    /// A number in it has no unit.
+    #[error("time: missing unit in duration {}", quote(.0))]
+    MissingUnit(String),
+    /// This unit in that text is unknown.
+    #[error("time: unknown unit {} in duration {}", quote(.0), quote(.1))]
+    UnknownUnit(String, String),
+    /// It is negative where it must not be.
+    #[error("duration {} is negative", quote(.0))]
+    Negative(String),
+}
+
 /// Parses a duration such as `1h30m`, `-1.5s` or `0` into nanoseconds.
 ///
 /// # Errors
 /// Returns Go's message, for example `time: missing unit in duration "5"`.
-pub fn parse(text: &str) -> Result<i64, String> {
-    let invalid = || format!("time: invalid duration {}", quote(text));
+pub fn parse(text: &str) -> Result<i64, Error> {
+    let invalid = || Error::Invalid(text.to_owned());
     let (negative, mut rest) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),
         Some(b'+') => (false, &text[1..]),
@@ -45,7 +62,7 @@ pub fn parse(text: &str) -> Result<i64, String> {
             .count();
         let (unit, next) = after.split_at(unit_len);
         if unit.is_empty() {
-            return Err(format!("time: missing unit in duration {}", quote(text)));
+            return Err(Error::MissingUnit(text.to_owned()));
         }
         let nanos: u64 = match unit {
             "ns" => 1,
@@ -54,10 +71,7 @@ pub fn parse(text: &str) -> Result<i64, String> {
             "s" => 1_000_000_000,
             "m" => 60_000_000_000,
             "h" => 3_600_000_000_000,
-            _ => {
-                let (unit, text) = (quote(unit), quote(text));
-                return Err(format!("time: unknown unit {unit} in duration {text}"));
-            }
+            _ => return Err(Error::UnknownUnit(unit.to_owned(), text.to_owned())),
         };
         let value = if whole.is_empty() {
             Some(0)
@@ -84,10 +98,10 @@ pub fn parse(text: &str) -> Result<i64, String> {
 ///
 /// # Errors
 /// Returns the error of [`parse`], or says that the duration is negative.
-pub fn parse_non_negative(text: &str) -> Result<Duration, String> {
+pub fn parse_non_negative(text: &str) -> Result<Duration, Error> {
     u64::try_from(parse(text)?)
         .map(Duration::from_nanos)
-        .map_err(|_| format!("duration {} is negative", quote(text)))
+        .map_err(|_| Error::Negative(text.to_owned()))
 }
 
 fn digits(text: &str) -> usize {

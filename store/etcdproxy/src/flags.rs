@@ -30,7 +30,7 @@ pub(crate) struct Members {
 ///
 /// # Errors
 /// Go's message for an invalid duration.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+pub(crate) fn duration(text: &str) -> Result<Duration, gocompat::duration::Error> {
     let nanoseconds = gocompat::duration::parse(text)?;
     // Go has negative ones too; here they mean what zero does.
     Ok(Duration::from_nanos(

@@ -141,7 +141,7 @@ impl Options {
         };
         let ttl = match option("ttl") {
             Some(text) => {
-                let nanos = gocompat::duration::parse(text).map_err(anyhow::Error::msg)?;
+                let nanos = gocompat::duration::parse(text)?;
                 Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
             }
             None => TTL_DEFAULT,

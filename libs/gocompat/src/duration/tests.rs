@@ -29,7 +29,7 @@ fn durations_are_read_and_printed_as_go_does() {
         ),
         ("3000000h", r#"time: invalid duration "3000000h""#),
     ] {
-        assert_eq!(parse(text).unwrap_err(), expected);
+        assert_eq!(parse(text).unwrap_err().to_string(), expected);
     }
 }
 
@@ -88,7 +88,7 @@ fn durations_parse_as_in_go() {
         ("3x", "time: unknown unit \"x\" in duration \"3x\""),
         ("9999999999h", "time: invalid duration \"9999999999h\""),
     ] {
-        assert_eq!(parse(text), Err(error.to_owned()));
+        assert_eq!(parse(text).unwrap_err().to_string(), error);
     }
 }
 
@@ -115,5 +115,5 @@ fn non_negative_durations() {
 #[test]
 fn errors_escape_non_ascii_bytes() {
     let expected = r#"time: unknown unit "\xc2\xb5" in duration "1\xc2\xb5""#;
-    assert_eq!(parse("1µ").unwrap_err(), expected);
+    assert_eq!(parse("1µ").unwrap_err().to_string(), expected);
 }
