@@ -7,6 +7,7 @@ use http::request::Parts;
 use http::{HeaderValue, Response};
 
 use crate::chain::reply;
+use crate::config_file::ConfigError;
 use crate::flags::Flags;
 use crate::serve::Body;
 use crate::tokens::{PublicKey, discovery};
@@ -24,14 +25,15 @@ impl Published {
     ///
     /// # Errors
     /// The JWKS URI is not an https URL.
-    pub fn new(flags: &Flags, keys: &[PublicKey]) -> Result<Option<Self>, String> {
+    pub(crate) fn new(flags: &Flags, keys: &[PublicKey]) -> Result<Option<Self>, ConfigError> {
         let jwks_uri = flags.service_account_jwks_uri.clone();
         if let Some(uri) = &jwks_uri
             && !uri.starts_with("https://")
         {
             return Err(format!(
                 "service-account-jwks-uri requires https scheme, parsed as: {uri}"
-            ));
+            )
+            .into());
         }
         let issuer = flags.service_account_issuer.first();
         let issuer = issuer.filter(|issuer| issuer.starts_with("https://") && !keys.is_empty());

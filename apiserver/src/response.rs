@@ -215,9 +215,7 @@ pub(crate) fn check(endpoint: &ServedResource, form: Form, entry: &Entry) -> Res
     match (&endpoint.custom, form) {
         // Metadata is the same in every version.
         (None, _) | (_, Form::Metadata(_)) => Ok(()),
-        (Some(custom), _) => custom
-            .check_conversion(&entry.version)
-            .map_err(Status::internal),
+        (Some(custom), _) => custom.check_conversion(&entry.version),
     }
 }
 

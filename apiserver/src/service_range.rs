@@ -8,6 +8,8 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 
+use crate::config_file::ConfigError;
+
 /// A Service CIDR: an [`IpNet`] without host bits, and the rules for allocating cluster IPs from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cidr(IpNet);
@@ -26,7 +28,7 @@ impl Ranges {
     ///
     /// # Errors
     /// A range is invalid. The messages match Kubernetes.
-    pub fn read(cidrs: &[String], ports: &str) -> Result<Self, String> {
+    pub(crate) fn read(cidrs: &[String], ports: &str) -> Result<Self, ConfigError> {
         let cidrs: Vec<Cidr> = cidrs
             .iter()
             .map(|text| {
@@ -39,7 +41,7 @@ impl Ranges {
         if cidrs.is_empty() || cidrs.len() > 2 || is_double {
             return Err(
                 "--service-cluster-ip-range must contain one or two CIDRs of different families"
-                    .to_owned(),
+                    .into(),
             );
         }
         let numbers = ports.split_once('-').and_then(|(first, last)| {

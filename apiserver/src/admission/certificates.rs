@@ -43,23 +43,34 @@ pub struct Subject {
     pub organizations: Vec<String>,
 }
 
+/// Why a CSR has no subject. The messages for invalid ASN.1 differ from Kubernetes'.
+#[derive(Debug, thiserror::Error)]
+pub enum CsrError {
+    /// It is not PEM, or PEM of another type.
+    #[error("PEM block type must be CERTIFICATE REQUEST")]
+    Pem,
+    /// Its ASN.1 is invalid.
+    #[error("{0}")]
+    Der(String),
+}
+
 /// Parses the subject from a CSR's `spec.request`, which is base64-encoded PEM.
 ///
 /// # Errors
-/// The CSR is malformed. The messages for invalid ASN.1 differ from Kubernetes'.
-pub fn subject(request: &Value) -> Result<Subject, String> {
+/// The CSR is malformed.
+pub fn subject(request: &Value) -> Result<Subject, CsrError> {
     use base64::Engine as _;
     let engine = base64::engine::general_purpose::STANDARD;
     let bytes = engine.decode(request.as_str().unwrap_or_default());
     let bytes = bytes.unwrap_or_default();
     let pem = x509_parser::pem::parse_x509_pem(&bytes).ok();
     let Some((_, pem)) = pem.filter(|(_, pem)| pem.label == "CERTIFICATE REQUEST") else {
-        return Err("PEM block type must be CERTIFICATE REQUEST".into());
+        return Err(CsrError::Pem);
     };
     let parsed = X509CertificationRequest::from_der(&pem.contents);
-    let (rest, parsed) = parsed.map_err(|error| error.to_string())?;
+    let (rest, parsed) = parsed.map_err(|error| CsrError::Der(error.to_string()))?;
     if !rest.is_empty() {
-        return Err("asn1: syntax error: trailing data".into());
+        return Err(CsrError::Der("asn1: syntax error: trailing data".into()));
     }
     Ok(read(&parsed.certification_request_info.subject))
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 pub(crate) use self::authorizer::Authorizer;
 pub(crate) use self::compile::{Checker, Scope};
-use crate::cel_budget::{Budget, Exhausted};
+use crate::cel_budget::{Budget, EvalError, Exhausted};
 
 /// A compiled expression. One that does not compile fails when it is evaluated.
 pub(crate) struct Expression {
@@ -33,6 +33,24 @@ pub(crate) struct Inputs<'a> {
 pub(crate) struct Evaluator<'a> {
     activation: Activation<'a>,
     pub(crate) budget: Budget,
+}
+
+/// Why an expression has no value.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ExpressionError {
+    #[error("compilation error: {0}")]
+    Compile(String),
+    #[error(transparent)]
+    Eval(EvalError),
+}
+
+/// Why expressions that share a budget have no result. This is subject to the failure policy.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum GroupError {
+    #[error(transparent)]
+    Exhausted(#[from] Exhausted),
+    #[error("{}", api::status::aggregate(.0.iter().map(ToString::to_string)).unwrap_or_default())]
+    Failed(Vec<ExpressionError>),
 }
 
 impl std::fmt::Debug for Expression {
@@ -68,10 +86,10 @@ impl<'a> Evaluator<'a> {
     pub(crate) fn evaluate(
         &mut self,
         expression: &'a Expression,
-    ) -> Result<Result<cel::Value<'a>, String>, Exhausted> {
+    ) -> Result<Result<cel::Value<'a>, ExpressionError>, Exhausted> {
         let program = match &expression.program {
             Ok(program) => program,
-            Err(error) => return Ok(Err(format!("compilation error: {error}"))),
+            Err(error) => return Ok(Err(ExpressionError::Compile(error.clone()))),
         };
         let evaluation = program.eval(&self.activation, PER_CALL_LIMIT);
         self.budget.spend(
@@ -79,12 +97,7 @@ impl<'a> Evaluator<'a> {
                 .cost
                 .saturating_add(self.activation.take_variables_cost()),
         )?;
-        let describe = |error| {
-            format!(
-                "expression '{}' resulted in error: {error}",
-                expression.source
-            )
-        };
+        let describe = |error| ExpressionError::Eval(EvalError::new(&expression.source, error));
         Ok(evaluation.result.map_err(describe))
     }
 }

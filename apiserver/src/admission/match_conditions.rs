@@ -5,7 +5,7 @@ use api::validate::tree::{items, text};
 use serde_json::Value;
 
 use super::dynamic::{Attributes, Target, Versioned};
-use super::expression::{Authorizer, Evaluator, Expression, Inputs, Scope};
+use super::expression::{Authorizer, Evaluator, Expression, GroupError, Inputs, Scope};
 use crate::cel_budget::Budget;
 
 /// CEL expressions that must all hold for a webhook or policy to apply.
@@ -35,7 +35,7 @@ impl MatchConditions {
         request: &Attributes<'_>,
         target: &Target,
         objects: &Versioned<'_>,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, GroupError> {
         self.matches_with(request, target, objects, &Value::Null)
     }
 
@@ -46,7 +46,7 @@ impl MatchConditions {
         target: &Target,
         objects: &Versioned<'_>,
         params: &Value,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, GroupError> {
         if self.is_empty() {
             return Ok(true);
         }
@@ -67,12 +67,15 @@ impl MatchConditions {
         let mut evaluator = Evaluator::new(inputs, Budget::MATCH_CONDITIONS);
         let mut errors = Vec::new();
         for condition in &self.0 {
-            match evaluator.evaluate(condition).map_err(|it| it.to_string())? {
+            match evaluator.evaluate(condition)? {
                 Ok(result) if result.as_bool() == Some(false) => return Ok(false),
                 Ok(_) => {}
                 Err(error) => errors.push(error),
             }
         }
-        api::status::aggregate(errors).map_or(Ok(true), Err)
+        errors
+            .is_empty()
+            .then_some(true)
+            .ok_or(GroupError::Failed(errors))
     }
 }

@@ -20,7 +20,7 @@ use api::validate::tree::{items, text};
 use serde_json::Value;
 
 pub(crate) use self::mutating::MutatingPolicies;
-use self::params::ParamRef;
+use self::params::{ParamError, ParamRef};
 pub(crate) use self::validating::ValidatingPolicies;
 use super::dynamic::{self, Attributes, Matcher, Target, View};
 use super::expression::{Expression, Scope};
@@ -118,7 +118,7 @@ impl<T: Send + Sync + 'static> Policies<T> {
                 .param_kind
                 .as_ref()
                 .map(|kind| params::resource(&request.served, kind));
-            let (target, source) = match (target.map_err(|it| it.message), source.transpose()) {
+            let (target, source) = match (target.map_err(ParamError::Status), source.transpose()) {
                 (Ok(target), Ok(source)) => (target, source),
                 (Err(problem), _) | (_, Err(problem)) => {
                     if policy.fails_closed && !own.is_empty() {
@@ -215,13 +215,9 @@ impl Binding {
         request: &Attributes<'_>,
         object: &Value,
         source: Option<&Arc<ServedResource>>,
-    ) -> Result<Vec<Value>, String> {
+    ) -> Result<Vec<Value>, ParamError> {
         if let Some(matcher) = &self.matcher
-            && matcher
-                .matches(request, object)
-                .await
-                .map_err(|it| it.message)?
-                .is_none()
+            && matcher.matches(request, object).await?.is_none()
         {
             return Ok(Vec::new());
         }

@@ -77,7 +77,7 @@ impl Backend {
         output: Output,
         mut delivery: Delivery,
         lost: &IntCounterVec,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, ConfigError> {
         let (name, format) = match &output {
             Output::Log(_, format) => ("log", *format),
             Output::Webhook(..) => ("webhook", Format::Item),
@@ -233,7 +233,7 @@ impl Output {
     }
 }
 
-fn validate(name: &str, delivery: &Delivery) -> Result<(), String> {
+fn validate(name: &str, delivery: &Delivery) -> Result<(), ConfigError> {
     let (qps, burst) = delivery.throttle.unwrap_or((1.0, 1));
     let (event_bytes, batch_bytes) = delivery.truncate.unwrap_or((1, 1));
     for (kind, what, value) in [
@@ -246,13 +246,14 @@ fn validate(name: &str, delivery: &Delivery) -> Result<(), String> {
         if value.is_nan() || value <= 0.0 {
             return Err(format!(
                 "invalid audit {kind} {name} {what} {value}, must be a positive number"
-            ));
+            )
+            .into());
         }
     }
     if batch_bytes < event_bytes {
         return Err(format!(
             "invalid audit truncate {name} max batch size {batch_bytes}, must be greater than max event size ({event_bytes})"
-        ));
+        ).into());
     }
     Ok(())
 }

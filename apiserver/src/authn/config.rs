@@ -147,7 +147,7 @@ impl Configuration {
                 .oidc_required_claim
                 .iter()
                 .map(rule)
-                .collect::<Result<_, String>>()?,
+                .collect::<Result<_, ConfigError>>()?,
             claim_mappings: ClaimMappings {
                 username: mapping(claim.to_owned(), prefix),
                 groups: mapping(

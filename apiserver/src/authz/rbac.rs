@@ -23,7 +23,7 @@ mod rules;
 pub use aggregate::{Aggregated, aggregate};
 pub use reconcile::{Change, reconcile};
 pub use rule::Rule;
-pub use rules::{RoleRef, Rules};
+pub use rules::{RoleError, RoleRef, Rules};
 
 /// The API group of roles and bindings.
 pub const GROUP: &str = "rbac.authorization.k8s.io";

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::sync::OnceLock;
 
+use crate::fault::Status;
+
 /// The parameters of a query, in their order.
 #[derive(Clone, Debug, Default)]
 pub struct Query {
@@ -72,8 +74,9 @@ impl Query {
     ///
     /// # Errors
     /// The value is not an integer. The message matches Go's.
-    pub fn number(&self, name: &str) -> Result<Option<i64>, String> {
+    pub fn number(&self, name: &str) -> Result<Option<i64>, Status> {
         let parse = |text: &str| gocompat::strconv::parse_int(text.as_bytes(), 10);
-        Ok(self.get(name).map(parse).transpose()?)
+        let number = self.get(name).map(parse).transpose();
+        number.map_err(|error| Status::bad_request(error.to_string()))
     }
 }

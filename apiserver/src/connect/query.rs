@@ -27,7 +27,7 @@ pub(super) fn check(query: &Query, subresource: &str, pod: &str) -> Result<()> {
 /// # Errors
 /// A numeric parameter is malformed or too small.
 pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
-    let number = |name: &str| query.number(name).map_err(Status::bad_request);
+    let number = |name: &str| query.number(name);
     let (since, tail, limit) = (
         number("sinceSeconds")?,
         number("tailLines")?,

@@ -91,11 +91,11 @@ impl Custom {
     ///
     /// # Errors
     /// It cannot. Changing only `apiVersion` would serve the wrong fields and prune the right ones.
-    pub fn check_conversion(&self, stored: &str) -> Result<(), String> {
+    pub fn check_conversion(&self, stored: &str) -> Result<(), Status> {
         match self.converter().is_some_and(|it| it.is_needed(stored)) {
-            true => Err(format!(
+            true => Err(Status::internal(format!(
                 "an object of {stored} needs the conversion webhook"
-            )),
+            ))),
             false => Ok(()),
         }
     }

@@ -64,9 +64,7 @@ impl Server {
         query: &Query,
         is_revoked: Option<IsRevoked>,
     ) -> Result<Response<Body>> {
-        let seconds = query
-            .number("timeoutSeconds")
-            .map_err(Status::bad_request)?;
+        let seconds = query.number("timeoutSeconds")?;
         let seconds = seconds
             .filter(|it| (1..MAX_SECONDS).contains(it))
             .unwrap_or(MAX_SECONDS);

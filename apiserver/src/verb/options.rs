@@ -53,10 +53,8 @@ impl ListOptions {
 
     /// Everything but the resource version, whose errors Kubernetes reports last.
     pub(super) fn validate(query: &Query, is_watch: bool) -> Result<Self> {
-        let timeout = query
-            .number("timeoutSeconds")
-            .map_err(Status::bad_request)?;
-        let limit = query.number("limit").map_err(Status::bad_request)?;
+        let timeout = query.number("timeoutSeconds")?;
+        let limit = query.number("limit")?;
         let (labels, fields) = (query.text("labelSelector"), query.text("fieldSelector"));
         let syntax = |error: SelectorError| Status::bad_request(error.to_string());
         LabelSelector::parse(labels).map_err(syntax)?;

@@ -2,7 +2,7 @@
 //!
 //! Edits, field management and admission see a `Scale`. Its replicas, and their owners, then go back into the object.
 
-use api::apply::Replicas;
+use api::apply::{ManagedFieldsError, Replicas};
 use api::crd::ScalePaths;
 use api::status::field::{Error, Path};
 use api::validate::tree::{int, items, text};
@@ -138,7 +138,7 @@ fn managers(object: &Value) -> &[Value] {
 /// Translates `managedFields` with the path of the replicas in each version of the resource.
 fn with_paths(
     ctx: &RequestContext,
-    translate: impl FnOnce(Replicas<'_>) -> std::result::Result<Vec<Value>, String>,
+    translate: impl FnOnce(Replicas<'_>) -> std::result::Result<Vec<Value>, ManagedFieldsError>,
 ) -> Result<Option<Value>> {
     let endpoint = &ctx.endpoint;
     let declared = endpoint

@@ -144,12 +144,12 @@ pub fn read_delete(value: &Value, ctx: &RequestContext) -> Result<Options> {
 
 /// The `DeleteOptions` that a query stands for, without `dryRun`.
 fn from_query(query: &Query) -> Result<Value> {
-    let grace = query.number("gracePeriodSeconds");
+    let grace = query.number("gracePeriodSeconds")?;
     let precondition = |name: &str| query.get(name).filter(|value| !value.is_empty());
     let (uid, version) = (precondition("uid"), precondition("resourceVersion"));
     Ok(json!({
         UNSAFE: query.flag(UNSAFE),
-        "gracePeriodSeconds": grace.map_err(Status::bad_request)?,
+        "gracePeriodSeconds": grace,
         "propagationPolicy": query.get("propagationPolicy"),
         "orphanDependents": query.get("orphanDependents").map(|_| query.flag("orphanDependents")),
         "preconditions": uid.or(version).map(|_| json!({"uid": uid, "resourceVersion": version})),

@@ -25,7 +25,7 @@ fn parses_csr_subjects() {
     assert_eq!(read.common_name, "system:node:a");
     assert_eq!(read.organizations, ["system:nodes"]);
     for other in [json!("x"), json!(null), json!("LS0tLS1CRUdJTg==")] {
-        let error = subject(&other).unwrap_err();
+        let error = subject(&other).unwrap_err().to_string();
         assert_eq!(error, "PEM block type must be CERTIFICATE REQUEST");
     }
 }

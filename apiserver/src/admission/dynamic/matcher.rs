@@ -1,6 +1,6 @@
 //! Decides whether a webhook, a policy or a policy binding matches a request, and in which version it sees it.
 
-use api::selector::LabelSelector;
+use api::selector::{LabelSelector, SelectorError};
 use api::validate::tree::{items, text};
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ pub(crate) struct Matcher {
 }
 
 /// A selector, or why it is invalid.
-type Selector = std::result::Result<LabelSelector, String>;
+type Selector = std::result::Result<LabelSelector, SelectorError>;
 
 #[derive(Debug)]
 struct Rule {
@@ -53,7 +53,7 @@ impl Matcher {
     pub(crate) fn of_match_resources(spec: &Value) -> Self {
         let selector = |field: &str| match &spec[field] {
             Value::Null => Ok(LabelSelector::everything()),
-            selector => LabelSelector::from_object(selector).map_err(|error| error.to_string()),
+            selector => LabelSelector::from_object(selector),
         };
         Self {
             rules: Some(Rule::list(&spec["resourceRules"])).filter(|rules| !rules.is_empty()),

@@ -1,10 +1,11 @@
 //! `NodeRestriction` for token audiences: finds the audiences that a pod's projected and CSI volumes refer to.
 
+use api::status::Reason;
 use api::validate::tree;
 use serde_json::Value;
 
 use super::NodeRequest;
-use crate::fault::Status;
+use crate::fault::{Result, Status};
 use crate::object;
 
 /// In-tree volume plugins, and the CSI drivers that they were migrated to (csi-translation-lib).
@@ -22,11 +23,7 @@ const DRIVERS: [(&str, &str); 7] = [
 ///
 /// # Errors
 /// No volume does, and a lookup failed.
-pub(super) fn is_referenced(
-    ctx: &NodeRequest<'_>,
-    pod: &Value,
-    audience: &str,
-) -> Result<bool, String> {
+pub(super) fn is_referenced(ctx: &NodeRequest<'_>, pod: &Value, audience: &str) -> Result<bool> {
     let mut errors = Vec::new();
     for volume in tree::items(&pod["spec"]["volumes"]) {
         let sources = tree::items(&volume["projected"]["sources"]).iter();
@@ -39,10 +36,11 @@ pub(super) fn is_referenced(
         match has_audience(ctx, pod, volume, audience) {
             Ok(true) => return Ok(true),
             Ok(false) => {}
-            Err(error) => errors.push(error),
+            Err(error) => errors.push(error.message),
         }
     }
-    api::status::aggregate(errors).map_or(Ok(false), Err)
+    let missing = api::status::aggregate(errors);
+    missing.map_or(Ok(false), |all| Err(Status::failure(Reason::NotFound, all)))
 }
 
 fn has_audience(
@@ -50,18 +48,18 @@ fn has_audience(
     pod: &Value,
     volume: &Value,
     audience: &str,
-) -> Result<bool, String> {
+) -> Result<bool> {
     let Some(driver) = driver_of(ctx, pod, volume)? else {
         return Ok(false);
     };
     let found = ctx.lookup.get("storage.k8s.io", "csidrivers", "", &driver);
-    let missing = || Status::not_found("storage.k8s.io", "csidriver", &driver).message;
+    let missing = || Status::not_found("storage.k8s.io", "csidriver", &driver);
     let found = found.ok_or_else(missing)?;
     let mut requests = tree::items(&found["spec"]["tokenRequests"]).iter();
     Ok(requests.any(|request| tree::text(&request["audience"]) == audience))
 }
 
-fn driver_of(ctx: &NodeRequest<'_>, pod: &Value, volume: &Value) -> Result<Option<String>, String> {
+fn driver_of(ctx: &NodeRequest<'_>, pod: &Value, volume: &Value) -> Result<Option<String>> {
     let claim = if volume["ephemeral"]["volumeClaimTemplate"].is_object() {
         Some(format!(
             "{}-{}",
@@ -77,7 +75,7 @@ fn driver_of(ctx: &NodeRequest<'_>, pod: &Value, volume: &Value) -> Result<Optio
     };
     let get = |resource, kind, namespace, name: &str| {
         let found = ctx.lookup.get("", resource, namespace, name);
-        found.ok_or_else(|| Status::not_found("", kind, name).message)
+        found.ok_or_else(|| Status::not_found("", kind, name))
     };
     let claim = get(
         "persistentvolumeclaims",

@@ -144,7 +144,7 @@ impl Pass<'_> {
             Ok(true) if !self.reinvocation.skips(&id) => {}
             Ok(_) => return Ok(()),
             Err(error) => {
-                self.fail(policy, Some(binding), error);
+                self.fail(policy, Some(binding), error.to_string());
                 return Ok(());
             }
         }

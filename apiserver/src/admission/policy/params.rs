@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use api::schema::Gvk;
-use api::selector::LabelSelector;
+use api::selector::{LabelSelector, SelectorError};
 use api::validate::tree::text;
 use serde_json::Value;
 
 use crate::admission::dynamic::Attributes;
 use crate::cache::{Cache, Decompressor, Entry, Wait};
 use crate::custom::Custom;
+use crate::fault::Status;
 use crate::registry::{Served, ServedResource};
 use crate::storage::StoreError;
+use crate::storage::encoding::Unreadable;
 
 /// A binding's `paramRef`.
 #[derive(Debug)]
@@ -20,9 +22,33 @@ pub(super) struct ParamRef {
     namespace: String,
     /// Empty if the selector applies.
     name: String,
-    selector: Result<LabelSelector, String>,
+    selector: Result<LabelSelector, SelectorError>,
     /// Whether `parameterNotFoundAction` is `Deny`.
     is_required: bool,
+}
+
+/// Why a binding has no parameters.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ParamError {
+    #[error("failed to find resource referenced by paramKind: '{}/{}, Kind={}'", .0.group, .0.version, .0.kind)]
+    Kind(Gvk),
+    #[error("paramRef.namespace must not be provided for a cluster-scoped `paramKind`")]
+    ClusterScopedParams,
+    #[error(
+        "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources"
+    )]
+    ClusterScopedRequest,
+    #[error("no params found for policy binding with `Deny` parameterNotFoundAction")]
+    NotFound,
+    #[error(transparent)]
+    Selector(SelectorError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Unreadable(#[from] Unreadable),
+    /// Matching the binding or converting the parameters has failed.
+    #[error(transparent)]
+    Status(#[from] Status),
 }
 
 /// The `paramKind` of a policy's spec.
@@ -35,7 +61,7 @@ pub(super) fn kind(spec: &Value) -> Option<Gvk> {
 pub(super) fn resource<'a>(
     served: &'a Served,
     of: &Gvk,
-) -> Result<&'a Arc<ServedResource>, String> {
+) -> Result<&'a Arc<ServedResource>, ParamError> {
     let Gvk {
         group,
         version,
@@ -44,11 +70,7 @@ pub(super) fn resource<'a>(
     let resource = served.registry.kind(group, version, kind);
     resource
         .and_then(|it| served.find(group, version, &it.plural))
-        .ok_or_else(|| {
-            format!(
-                "failed to find resource referenced by paramKind: '{group}/{version}, Kind={kind}'"
-            )
-        })
+        .ok_or_else(|| ParamError::Kind(of.clone()))
 }
 
 impl ParamRef {
@@ -56,8 +78,7 @@ impl ParamRef {
         Self {
             namespace: text(&reference["namespace"]).to_owned(),
             name: text(&reference["name"]).to_owned(),
-            selector: LabelSelector::from_object(&reference["selector"])
-                .map_err(|it| it.to_string()),
+            selector: LabelSelector::from_object(&reference["selector"]),
             is_required: reference["parameterNotFoundAction"] == "Deny",
         }
     }
@@ -67,28 +88,21 @@ impl ParamRef {
         &self,
         request: &Attributes<'_>,
         source: &Arc<ServedResource>,
-    ) -> Result<Vec<Value>, String> {
+    ) -> Result<Vec<Value>, ParamError> {
         let namespace = match (
             source.namespaced,
             self.namespace.as_str(),
             request.namespace,
         ) {
             (false, "", _) => "",
-            (false, ..) => {
-                return Err(
-                    "paramRef.namespace must not be provided for a cluster-scoped `paramKind`"
-                        .into(),
-                );
-            }
-            (true, "", "") => {
-                return Err("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources".into());
-            }
+            (false, ..) => return Err(ParamError::ClusterScopedParams),
+            (true, "", "") => return Err(ParamError::ClusterScopedRequest),
             (true, "", namespace) | (true, namespace, _) => namespace,
         };
         let mut entries = self.entries(request.cache, source, namespace)?;
         if !request.cache.holds(&source.folder) {
             let reading = Box::pin(self.stored_entries(request.cache, source, namespace));
-            entries = reading.await.map_err(|it| it.to_string())?;
+            entries = reading.await?;
         } else if entries.is_empty() && !self.name.is_empty() {
             // The object may have been created a moment ago.
             let key = source.rest(namespace, &self.name);
@@ -96,19 +110,16 @@ impl ParamRef {
                 let view = request.cache.latest(Wait::Short).await?;
                 view.load(&source.folder, &key).await
             };
-            loading.await.map_err(|it| it.to_string())?;
+            loading.await?;
             entries = self.entries(request.cache, source, namespace)?;
         }
         if entries.is_empty() && self.is_required {
-            return Err(
-                "no params found for policy binding with `Deny` parameterNotFoundAction".into(),
-            );
+            return Err(ParamError::NotFound);
         }
         if let Some(converter) = source.custom.as_ref().and_then(Custom::converter) {
-            let converted = converter
+            converter
                 .entries(request.caller(), &source.object_shape(), &mut entries)
-                .await;
-            converted.map_err(|error| error.message)?;
+                .await?;
         }
         let present = |entry: &Arc<Entry>| {
             let mut object = entry.tree()?;
@@ -141,12 +152,13 @@ impl ParamRef {
         cache: &Cache,
         source: &ServedResource,
         namespace: &str,
-    ) -> Result<Vec<Arc<Entry>>, String> {
+    ) -> Result<Vec<Arc<Entry>>, ParamError> {
         let key = source.rest(namespace, &self.name);
         if !self.name.is_empty() {
             return Ok(Vec::from_iter(cache.bucket(&source.folder).get(&key)));
         }
-        let selector = self.selector.as_ref().map_err(String::clone)?;
+        let selector = self.selector.as_ref();
+        let selector = selector.map_err(|error| ParamError::Selector(error.clone()))?;
         let snapshot = cache.snapshot(&source.folder);
         let selected = snapshot
             .from(&key, "")

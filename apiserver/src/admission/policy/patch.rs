@@ -51,9 +51,9 @@ impl Mutation {
         target: &Target,
     ) -> Result<Value, MutationError> {
         let mut evaluator = Evaluator::new(inputs, Budget::OBJECT);
-        let result = evaluator
-            .evaluate(&self.expression)
-            .map_err(|it| it.to_string())??;
+        let result = evaluator.evaluate(&self.expression);
+        let result = result.map_err(|exhausted| exhausted.to_string())?;
+        let result = result.map_err(|error| error.to_string())?;
         result
             .check_type_names()
             .map_err(|error| format!("type mismatch: {error}"))?;

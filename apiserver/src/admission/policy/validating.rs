@@ -11,7 +11,9 @@ use serde_json::Value;
 
 use super::{Binding, Denial, Invocation, Policies, Policy};
 use crate::admission::dynamic::{self, Attributes, DynamicPlugin, Versioned, View};
-use crate::admission::expression::{Authorizer, Evaluator, Expression, Inputs, Scope};
+use crate::admission::expression::{
+    Authorizer, Evaluator, Expression, ExpressionError, GroupError, Inputs, Scope,
+};
 use crate::annotations;
 use crate::cache::Cache;
 use crate::cel_budget::{self, Budget, Exhausted};
@@ -47,7 +49,7 @@ struct Validation {
 struct Verdict {
     failures: Vec<Failure>,
     /// The key of each audit annotation, and its value or why it has none.
-    annotations: Vec<(String, Result<String, String>)>,
+    annotations: Vec<(String, Result<String, ExpressionError>)>,
 }
 
 struct Failure {
@@ -152,7 +154,7 @@ impl Checks {
             for (index, error) in unmet {
                 let validation = &self.validations[index];
                 let (message, reason) = match error {
-                    Some(error) => (error, Reason::Invalid),
+                    Some(error) => (error.to_string(), Reason::Invalid),
                     None => (validation.message(&mut evaluator), validation.reason),
                 };
                 verdict.failures.push(Failure {
@@ -236,10 +238,10 @@ impl Invocation<Checks> {
         let namespace = policy.namespace(request).await?;
         let verdict = self
             .evaluate(request, &objects, &namespace)
-            .unwrap_or_else(|message| {
+            .unwrap_or_else(|error| {
                 let failure = Failure {
                     index: 0,
-                    message,
+                    message: error.to_string(),
                     reason: Reason::Invalid,
                 };
                 Verdict {
@@ -257,7 +259,7 @@ impl Invocation<Checks> {
         request: &Attributes<'_>,
         objects: &Versioned<'_>,
         namespace: &Value,
-    ) -> Result<Verdict, String> {
+    ) -> Result<Verdict, GroupError> {
         let policy = &self.policy;
         if !policy
             .conditions
@@ -274,10 +276,7 @@ impl Invocation<Checks> {
             variables: &policy.variables,
             authorizer: Some(&Authorizer(request)),
         };
-        policy
-            .effect
-            .evaluate(inputs, policy.fails_closed)
-            .map_err(|it| it.to_string())
+        Ok(policy.effect.evaluate(inputs, policy.fails_closed)?)
     }
 }
 
@@ -334,7 +333,8 @@ impl Report {
                 }
                 // This denies whatever the binding's actions are.
                 Err(error) if policy.fails_closed => {
-                    self.deny(policy.denial(Some(binding), error), Reason::Invalid)
+                    let denial = policy.denial(Some(binding), error.to_string());
+                    self.deny(denial, Reason::Invalid);
                 }
                 _ => {}
             }

@@ -4,7 +4,7 @@ use super::*;
 use crate::authn::config::Configuration;
 
 /// Configures one issuer whose valid configuration is changed at a JSON pointer.
-fn configure(pointer: &str, value: Value) -> Result<Oidc, String> {
+fn configure(pointer: &str, value: Value) -> Result<Oidc, ConfigError> {
     let mut issuer = json!({
         "issuer": {"url": "https://id.example", "audiences": ["kube"], "certificateAuthority": null},
         "claimMappings": {"username": {"expression": "claims.sub"}, "groups": null, "uid": null, "extra": null},
@@ -13,14 +13,12 @@ fn configure(pointer: &str, value: Value) -> Result<Oidc, String> {
     });
     *issuer.pointer_mut(pointer).unwrap() = value;
     let file = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration", "jwt": [issuer]});
-    let config =
-        Configuration::parse(file.to_string().as_bytes()).map_err(|error| error.to_string())?;
+    let config = Configuration::parse(file.to_string().as_bytes())?;
     Oidc::new(
         &config.jwt,
         vec!["RS256".to_owned()],
         vec!["https://own".to_owned()],
     )
-    .map_err(|error| error.to_string())
 }
 
 #[test]
@@ -84,7 +82,8 @@ fn invalid_configurations_are_rejected() {
             "expression: Required value",
         ),
     ] {
-        let error = configure(pointer, value).err().unwrap_or_default();
+        let error = configure(pointer, value).err();
+        let error = error.map(|it| it.to_string()).unwrap_or_default();
         assert!(error.contains(expected), "{expected}: {error}");
     }
     let verified =

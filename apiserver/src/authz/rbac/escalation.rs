@@ -129,7 +129,8 @@ impl Writer<'_> {
             return Ok(());
         }
         let wanted = self.rules.of_role(&role, namespace);
-        self.confirm(namespace, wanted.map_err(EscalationError::NoRole)?)
+        let wanted = wanted.map_err(|error| EscalationError::NoRole(error.to_string()))?;
+        self.confirm(namespace, wanted)
     }
 
     fn confirm(&self, namespace: &str, wanted: &[Rule]) -> Result<(), EscalationError> {

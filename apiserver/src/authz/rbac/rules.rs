@@ -23,6 +23,17 @@ pub struct RoleRef {
     pub name: String,
 }
 
+/// Why a `roleRef` names no rules. The messages match Kubernetes.
+#[derive(Debug, thiserror::Error)]
+pub enum RoleError {
+    /// Its kind is neither Role nor ClusterRole.
+    #[error("unsupported role reference kind: {}", quoted(.0))]
+    Kind(String),
+    /// There is no `role` or `clusterrole` of this name.
+    #[error("{}.{} {} not found", .0, GROUP, quoted(.1))]
+    NotFound(&'static str, String),
+}
+
 impl RoleRef {
     /// Parses a binding's `roleRef`.
     #[must_use]
@@ -199,20 +210,20 @@ impl Rules {
     /// Resolves the `roleRef` of a binding in this namespace to its rules.
     ///
     /// # Errors
-    /// The role does not exist. The message matches Kubernetes.
-    pub fn of_role(&self, role: &RoleRef, namespace: &str) -> Result<&[Rule], String> {
+    /// The role does not exist.
+    pub fn of_role(&self, role: &RoleRef, namespace: &str) -> Result<&[Rule], RoleError> {
         let (namespace, resource) = match role.kind.as_str() {
             "Role" => (namespace, "role"),
             "ClusterRole" => ("", "clusterrole"),
-            kind => return Err(format!("unsupported role reference kind: {}", quoted(kind))),
+            kind => return Err(RoleError::Kind(kind.to_owned())),
         };
         // The empty namespace holds the ClusterRoles, which a reference to a Role must not match.
         let is_role = role.kind == "ClusterRole" || !namespace.is_empty();
         let found = self.roles.get(&(namespace.to_owned(), role.name.clone()));
-        found.filter(|_| is_role).map(AsRef::as_ref).ok_or_else(|| {
-            let name = quoted(&role.name);
-            format!("{resource}.{GROUP} {name} not found")
-        })
+        found
+            .filter(|_| is_role)
+            .map(AsRef::as_ref)
+            .ok_or_else(|| RoleError::NotFound(resource, role.name.clone()))
     }
 
     /// Returns a user's rules in a namespace, cluster-wide ones first, and errors for missing roles.
@@ -224,7 +235,7 @@ impl Rules {
             for binding in bindings.values() {
                 match self.of_role(&binding.role, namespace) {
                     Ok(found) => rules.extend_from_slice(found),
-                    Err(why) => errors.push(why),
+                    Err(why) => errors.push(why.to_string()),
                 }
             }
         }
@@ -256,7 +267,7 @@ impl Authorizer for Rules {
                         return Decision::Allow(allowed(namespace, name, binding, user));
                     }
                     Ok(_) => {}
-                    Err(why) => errors.push(why),
+                    Err(why) => errors.push(why.to_string()),
                 }
             }
         }

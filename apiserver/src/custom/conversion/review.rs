@@ -1,7 +1,6 @@
 //! `ConversionReview`, in `v1` and `v1beta1`: the call of a conversion webhook, and the checks of its response.
 
 use api::status::field::{self, Path};
-use api::status::text::quote;
 use api::validate::meta;
 use api::validate::tree::{map, text};
 use serde::{Deserialize, Serialize};

@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::PatchType;
-use super::go_errors::{self, json_type};
+use super::go_errors::{self, json_type, undecodable};
 use crate::fault::{Result, Status};
 use crate::kind;
 use crate::request_context::{FieldValidation, RequestContext};
@@ -152,7 +152,7 @@ impl<'a> Document<'a> {
         let patched = match (self.kind, patch) {
             (PatchType::Json, _) => {
                 if is_checked {
-                    problems = go_errors::check_operations(patch, problems).map_err(undecodable)?;
+                    problems = go_errors::check_operations(patch, problems)?;
                 }
                 let operations = patch.as_array().map_or(0, Vec::len);
                 crate::blocking::for_objects(operations, || patch::json::apply(&object, self.body))
@@ -266,10 +266,6 @@ fn without_managed_fields(object: &Value) -> Value {
 fn not_an_object(patch: &Value) -> String {
     let found = json_type(patch);
     format!("json: cannot unmarshal {found} into Go value of type map[string]interface {{}}")
-}
-
-fn undecodable(why: String) -> Status {
-    Status::bad_request(format!("error decoding patch: {why}"))
 }
 
 fn status_of(error: &PatchError) -> Status {

@@ -4,6 +4,8 @@ use api::schema::{Schema, Shape, TypeId};
 use api::validate::tree::map;
 use serde_json::Value;
 
+use crate::fault::Status;
+
 /// The type of a value as Go's JSON decoder names it.
 pub(in crate::verb) fn json_type(value: &Value) -> &'static str {
     match value {
@@ -34,13 +36,21 @@ pub(super) fn format(value: &Value) -> String {
     }
 }
 
+/// The error for a patch that cannot be decoded.
+pub(super) fn undecodable(why: String) -> Status {
+    Status::bad_request(format!("error decoding patch: {why}"))
+}
+
 /// Checks the structure of a JSON patch. Returns its unknown fields together with its duplicate ones.
 pub(super) fn check_operations(
     patch: &Value,
     duplicates: Vec<String>,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Status> {
     let mismatch = |value: &Value, into: &str| {
-        format!("json: cannot unmarshal {} into Go {into}", json_type(value))
+        undecodable(format!(
+            "json: cannot unmarshal {} into Go {into}",
+            json_type(value)
+        ))
     };
     let operations = match patch {
         Value::Null => return Ok(Vec::new()),
