@@ -69,29 +69,6 @@ pub struct Options {
     pub admission_control_config_file: Option<PathBuf>,
 }
 
-impl From<Flags> for Options {
-    fn from(flags: Flags) -> Self {
-        Self {
-            logging: telemetry::log::Logging::default(),
-            flags,
-            endpoint_reconciler_type: "lease".to_owned(),
-            apiserver_count: 1,
-            production: production::ProductionFlags::default(),
-            type_check_admission_policies: false,
-            enforces_network_policy: false,
-            local_txn: None,
-            accepts_tunnels: false,
-            instance: None,
-            revocations: None,
-            node_feed: None,
-            reads_events_from_store: false,
-            listens_once_cached: false,
-            auth: auth::AuthFlags::default(),
-            admission_control_config_file: None,
-        }
-    }
-}
-
 impl Options {
     pub(crate) fn reconciler(&self) -> Reconciler {
         match self.endpoint_reconciler_type.as_str() {
