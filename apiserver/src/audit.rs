@@ -12,7 +12,6 @@
 
 mod backend;
 mod event;
-mod log_file;
 mod objects;
 mod policy;
 mod record;

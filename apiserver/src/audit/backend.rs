@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use failures::FailureLog;
+use osutil::log_file::{LogFile, Rotation};
 use parking_lot::Mutex;
 use prometheus::{IntCounter, IntCounterVec};
 use tokio::sync::mpsc::error::TrySendError;
@@ -16,7 +17,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::event::{Event, Format};
-use super::log_file::{LogFile, Rotation};
 use crate::config_file::ConfigError;
 use crate::flags::audit::{AuditFlags, Delivery, Mode};
 use crate::webhook::{CallError, Client};
@@ -188,8 +188,9 @@ impl Output {
             max_days: flags.audit_log_maxage,
             max_backups: flags.audit_log_maxbackup,
             compress: flags.audit_log_compress,
+            local_time: false,
         };
-        let file = LogFile::open(Path::new(path), rotation);
+        let file = LogFile::open(Path::new(path), rotation, 0o600);
         let file = file.map_err(|error| {
             ConfigError::context(format!("failed to open audit log {path}"), error)
         })?;

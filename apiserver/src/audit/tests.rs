@@ -1,8 +1,5 @@
-use std::io::Read as _;
-
 use http::Method;
 
-use super::log_file::{LogFile, Rotation};
 use super::policy::{Level, Policy, Stage, Verdict};
 use crate::authn::User;
 use crate::chain::info::{Info, ListQuery};
@@ -81,42 +78,4 @@ fn an_invalid_policy_is_rejected() {
         let found = policy(&format!("rules: {rules}")).err().unwrap();
         assert!(found.contains(error), "{found}");
     }
-}
-
-#[test]
-fn rotation_keeps_the_newest_files_and_touches_no_others() {
-    let directory = tempfile::tempdir().unwrap();
-    let file = |name: &str| directory.path().join(name);
-    let expired = file("audit-2001-02-03T04-05-06.007.log");
-    for path in [&expired, &file("audit-notes.log")] {
-        std::fs::write(path, "notes").unwrap();
-    }
-    let rotation = Rotation {
-        max_bytes: 4,
-        max_days: 1,
-        max_backups: 2,
-        compress: true,
-    };
-    drop(LogFile::open(&file("audit.log"), rotation).unwrap());
-    assert!(!expired.exists());
-    let mut log = LogFile::open(&file("audit.log"), rotation).unwrap();
-    for line in ["a\n", "b\n", "c\n", "d\n", "too long\n", "e\n"] {
-        log.append(line.as_bytes()).unwrap();
-    }
-    drop(log);
-    let entries = std::fs::read_dir(directory.path()).unwrap();
-    let mut paths: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
-    paths.sort();
-    let contents = paths.iter().map(|path| {
-        let (mut file, mut text) = (std::fs::File::open(path).unwrap(), String::new());
-        match path.extension().unwrap() == "gz" {
-            true => flate2::read::GzDecoder::new(file).read_to_string(&mut text),
-            false => file.read_to_string(&mut text),
-        }
-        .unwrap();
-        text
-    });
-    let contents: Vec<String> = contents.collect();
-    assert_eq!(contents, ["c\nd\n", "too long\n", "notes", "e\n"]);
-    assert!(paths[0].to_str().unwrap().ends_with(".log.gz"));
 }
