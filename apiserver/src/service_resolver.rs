@@ -1,7 +1,7 @@
 //! Service resolver: the host and port at which the Service of an APIService or a webhook is reached (Kubernetes'
 //! `ResolveCluster` and `ResolveEndpoint`).
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use rand::seq::IteratorRandom as _;
 use serde_json::Value;
 

@@ -1,11 +1,11 @@
 //! `NamespaceLifecycle` admission plugin: rejects creates in a missing or terminating namespace, and protects three
 //! system namespaces from deletion.
 
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
+use super::unstructured;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
@@ -45,7 +45,7 @@ impl Plugin for NamespaceLifecycle {
         let Some(namespace) = lookup.get_shared("", "namespaces", "", name) else {
             return Err(Status::not_found("", "namespaces", name));
         };
-        if tree::text(&namespace["status"]["phase"]) != "Terminating" {
+        if unstructured::text(&namespace["status"]["phase"]) != "Terminating" {
             return Ok(());
         }
         let why = format!(

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use api::pod_resources::{self, Field, JsonPod, Options};
 use api::quantity::Quantity;
 use api::resource_list::{self, ResourceList};
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -56,8 +55,8 @@ impl Plugin for LimitRanger {
         };
         for range in lookup.list("", "limitranges", request.namespace) {
             let mut errors = Vec::new();
-            for limit in tree::items(&range["spec"]["limits"]) {
-                let kind = tree::text(&limit["type"]);
+            for limit in unstructured::items(&range["spec"]["limits"]) {
+                let kind = unstructured::text(&limit["type"]);
                 let stored = request.old.map(|old| demands(request.resource, kind, old));
                 let mut stored = stored.into_iter().flatten();
                 for demand in demands(request.resource, kind, checked) {
@@ -90,10 +89,12 @@ fn fill(pod: &mut Value, range: &Value) {
         ("requests", "request", BTreeMap::new()),
         ("limits", "limit", BTreeMap::new()),
     ];
-    for limit in tree::items(&range["spec"]["limits"]) {
+    for limit in unstructured::items(&range["spec"]["limits"]) {
         if limit["type"] == "Container" {
-            defaults[0].2.extend(tree::map(&limit["defaultRequest"]));
-            defaults[1].2.extend(tree::map(&limit["default"]));
+            defaults[0]
+                .2
+                .extend(unstructured::map(&limit["defaultRequest"]));
+            defaults[1].2.extend(unstructured::map(&limit["default"]));
         }
     }
     let mut notes = Vec::new();
@@ -102,7 +103,7 @@ fn fill(pod: &mut Value, range: &Value) {
         ("initContainers", "init container"),
     ] {
         for container in unstructured::items_mut(unstructured::field_mut(pod, "spec"), field) {
-            let name = tree::text(&container["name"]).to_owned();
+            let name = unstructured::text(&container["name"]).to_owned();
             for (kind, word, values) in &defaults {
                 let mut set = Vec::new();
                 for (resource, value) in values {
@@ -143,7 +144,7 @@ fn demands<'a>(resource: &str, of: &'a str, object: &Value) -> Vec<Demand<'a>> {
         }
         ("pods", "Container") => ["containers", "initContainers"]
             .into_iter()
-            .flat_map(|field| tree::items(&spec[field]))
+            .flat_map(|field| unstructured::items(&spec[field]))
             .map(|it| demand(&it["resources"]["requests"], &it["resources"]["limits"]))
             .collect(),
         ("pods", "Pod") => vec![Demand {

@@ -1,7 +1,7 @@
 //! The `matchConditions` of admission webhooks and policies.
 
+use api::unstructured::{items, text};
 use api::validate::admission::Role;
-use api::validate::tree::{items, text};
 use serde_json::Value;
 
 use super::dynamic::{Attributes, Target, Versioned};

@@ -5,11 +5,11 @@
 
 use api::resource_list;
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -40,7 +40,7 @@ impl Plugin for NodeDeclaredFeatureValidator {
             return Ok(());
         };
         let generation = |of: &Value| of["metadata"]["generation"].as_i64();
-        let name = tree::text(&new["spec"]["nodeName"]);
+        let name = unstructured::text(&new["spec"]["nodeName"]);
         if name.is_empty() || generation(new) == generation(old) {
             return Ok(());
         }
@@ -52,7 +52,7 @@ impl Plugin for NodeDeclaredFeatureValidator {
             return Err(request.forbidden(object, format!("node {} not found", quote(name))));
         };
         let declared = |feature: &&str| {
-            let mut all = tree::items(&node["status"]["declaredFeatures"]).iter();
+            let mut all = unstructured::items(&node["status"]["declaredFeatures"]).iter();
             all.any(|found| found == feature)
         };
         let missing: Vec<&str> = needed.into_iter().filter(|it| !declared(it)).collect();
@@ -97,18 +97,18 @@ fn is_same(old: &Value, new: &Value) -> bool {
 }
 
 fn resizes_init_container(old: &Value, new: &Value) -> bool {
-    let new = tree::items(&new["initContainers"]).iter();
-    let mut pairs = tree::items(&old["initContainers"]).iter().zip(new);
+    let new = unstructured::items(&new["initContainers"]).iter();
+    let mut pairs = unstructured::items(&old["initContainers"]).iter().zip(new);
     pairs.any(|(old, new)| {
-        tree::text(&old["restartPolicy"]) != "Always"
+        unstructured::text(&old["restartPolicy"]) != "Always"
             && !is_same(&old["resources"], &new["resources"])
     })
 }
 
 fn resizes_memory_volume(old: &Value, new: &Value) -> bool {
-    let count = |spec: &Value| tree::items(&spec["volumes"]).len();
-    let new_volumes = tree::items(&new["volumes"]).iter();
-    let mut pairs = tree::items(&old["volumes"]).iter().zip(new_volumes);
+    let count = |spec: &Value| unstructured::items(&spec["volumes"]).len();
+    let new_volumes = unstructured::items(&new["volumes"]).iter();
+    let mut pairs = unstructured::items(&old["volumes"]).iter().zip(new_volumes);
     let resizes = |old: &Value, new: &Value| {
         let size = |of: &Value| resource_list::quantity(&of["emptyDir"]["sizeLimit"]);
         let sizes = size(old).zip(size(new));

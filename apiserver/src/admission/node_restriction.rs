@@ -3,7 +3,6 @@
 //! A kubelet is identified as the user `system:node:<name>` in the group `system:nodes`.
 
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::certificates;
@@ -152,7 +151,7 @@ fn claim_status(ctx: &NodeRequest<'_>) -> Result<()> {
 fn difference(old: &Value, new: &Value) -> String {
     let mut names = Vec::new();
     for section in ["metadata", "spec", "status"] {
-        let fields = tree::map(&old[section]).chain(tree::map(&new[section]));
+        let fields = unstructured::map(&old[section]).chain(unstructured::map(&new[section]));
         let differ = fields.filter(|(name, _)| old[section].get(name) != new[section].get(name));
         names.extend(differ.map(|(name, _)| format!("{section}.{name}")));
     }

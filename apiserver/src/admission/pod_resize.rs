@@ -3,7 +3,6 @@
 use api::pod_resources::{self, Field, JsonPod, Options};
 use api::resource_list;
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -37,7 +36,7 @@ impl Plugin for PodResizeValidator {
         let Some(pod) = object.filter(|_| is_resize) else {
             return Ok(());
         };
-        let name = tree::text(&pod["spec"]["nodeName"]);
+        let name = unstructured::text(&pod["spec"]["nodeName"]);
         let generation = |of: &Value| of["metadata"]["generation"].as_i64();
         if name.is_empty() || generation(pod) == generation(request.previous()) {
             return Ok(());

@@ -10,11 +10,11 @@ mod restricted;
 mod violation;
 
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
+use super::unstructured;
 use crate::fault::{Result, Status};
 
 pub use checks::{details, violations};
@@ -227,18 +227,21 @@ fn warn(request: &Request<'_>, rules: Rules, pod: Pod<'_>) {
 /// Whether a pod update changes containers or images, and so must be evaluated again.
 fn is_significant(new: &Value, old: &Value) -> bool {
     let images = |pod: &Value, field: &str| -> Vec<String> {
-        let all = tree::items(&pod["spec"][field]).iter();
-        all.map(|it| tree::text(&it["image"]).to_owned()).collect()
+        let all = unstructured::items(&pod["spec"][field]).iter();
+        all.map(|it| unstructured::text(&it["image"]).to_owned())
+            .collect()
     };
     let differs = |field: &str| images(new, field) != images(old, field);
     let is_known = |container: &Value| {
-        let mut all = tree::items(&old["spec"]["ephemeralContainers"]).iter();
+        let mut all = unstructured::items(&old["spec"]["ephemeralContainers"]).iter();
         let found = all.find(|it| it["name"] == container["name"]);
-        found.is_some_and(|it| tree::text(&it["image"]) == tree::text(&container["image"]))
+        found.is_some_and(|it| {
+            unstructured::text(&it["image"]) == unstructured::text(&container["image"])
+        })
     };
     differs("containers")
         || differs("initContainers")
-        || !tree::items(&new["spec"]["ephemeralContainers"])
+        || !unstructured::items(&new["spec"]["ephemeralContainers"])
             .iter()
             .all(is_known)
 }

@@ -1,6 +1,5 @@
 //! `PodTopologyLabels` admission plugin: copies a node's topology labels to the pods bound to it.
 
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -34,9 +33,9 @@ impl Plugin for PodTopologyLabels {
             return Ok(());
         }
         let node = match request.subresource {
-            "" => tree::text(&object["spec"]["nodeName"]),
+            "" => unstructured::text(&object["spec"]["nodeName"]),
             "binding" if object["target"]["kind"] == "Node" => {
-                tree::text(&object["target"]["name"])
+                unstructured::text(&object["target"]["name"])
             }
             _ => "",
         };

@@ -15,8 +15,8 @@ mod validating;
 use std::sync::Arc;
 
 use api::schema::Gvk;
+use api::unstructured::{items, text};
 use api::validate::admission::Role;
-use api::validate::tree::{items, text};
 use serde_json::Value;
 
 pub(crate) use self::mutating::MutatingPolicies;

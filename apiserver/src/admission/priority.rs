@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -89,7 +88,7 @@ fn default_class(lookup: &dyn Lookup) -> Option<Arc<Value>> {
 
 /// Sets the priority and preemption policy of a new pod.
 fn fill(request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-    let named = tree::text(&pod["spec"]["priorityClassName"]).to_owned();
+    let named = unstructured::text(&pod["spec"]["priorityClassName"]).to_owned();
     let class = if named.is_empty() {
         default_class(lookup)
     } else {

@@ -5,7 +5,7 @@
 //! a privileged pod that predates the flag could never be removed.
 
 use api::status::field::{Error, Path};
-use api::validate::tree::{is_true, items};
+use api::unstructured::{is_true, items};
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};

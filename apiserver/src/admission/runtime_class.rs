@@ -1,7 +1,6 @@
 //! `RuntimeClass` admission plugin: applies a RuntimeClass's overhead, node selector and tolerations to its pods.
 
 use api::resource_list;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
@@ -40,7 +39,7 @@ impl Plugin for RuntimeClass {
         if class["overhead"].is_object() {
             let fixed = &class["overhead"]["podFixed"];
             let own = &object["spec"]["overhead"];
-            let has_own = tree::map(own).next().is_some();
+            let has_own = unstructured::map(own).next().is_some();
             if has_own && !resource_list::equal(own, fixed) {
                 return Err(request.forbidden(Some(object), OTHER_OVERHEAD));
             }
@@ -91,10 +90,10 @@ fn class_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<O
 
 /// Merges the RuntimeClass's node selector and tolerations into the pod.
 fn schedule(request: &Request<'_>, object: &mut Value, scheduling: &Value) -> Result<()> {
-    for (key, wanted) in tree::map(&scheduling["nodeSelector"]) {
+    for (key, wanted) in unstructured::map(&scheduling["nodeSelector"]) {
         let own = &object["spec"]["nodeSelector"][key];
         if !own.is_null() && own != wanted {
-            let (own, wanted) = (tree::text(own), tree::text(wanted));
+            let (own, wanted) = (unstructured::text(own), unstructured::text(wanted));
             let why = format!(
                 "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {wanted}; \
                  pod.spec.nodeSelector[{key}] = {own}"
@@ -105,9 +104,9 @@ fn schedule(request: &Request<'_>, object: &mut Value, scheduling: &Value) -> Re
             unstructured::map_mut(unstructured::field_mut(object, "spec"), "nodeSelector");
         selector.insert(key.clone(), wanted.clone());
     }
-    let own = tree::items(&object["spec"]["tolerations"]).iter();
+    let own = unstructured::items(&object["spec"]["tolerations"]).iter();
     let all: Vec<Value> = own
-        .chain(tree::items(&scheduling["tolerations"]).iter())
+        .chain(unstructured::items(&scheduling["tolerations"]).iter())
         .cloned()
         .collect();
     let merged = merge(&all);
@@ -139,8 +138,8 @@ pub(super) fn covers(by: &Value, one: &Value) -> bool {
     if by == one {
         return true;
     }
-    let covering = |key: &str| tree::text(&by[key]);
-    let other = |key: &str| tree::text(&one[key]);
+    let covering = |key: &str| unstructured::text(&by[key]);
+    let other = |key: &str| unstructured::text(&one[key]);
     let takes_all_keys = covering("key").is_empty() && covering("operator") == "Exists";
     if covering("key") != other("key") && !takes_all_keys {
         return false;

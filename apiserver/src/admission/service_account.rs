@@ -4,7 +4,6 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use api::status::Reason;
-use api::validate::tree;
 use serde_json::{Value, json};
 
 use super::plugin::{Lookup, Plugin};
@@ -63,7 +62,7 @@ impl Plugin for ServiceAccount {
             return self.validate(request, Some(object), lookup);
         }
         let spec = unstructured::field_mut(object, "spec");
-        if tree::text(&spec["serviceAccountName"]).is_empty() {
+        if unstructured::text(&spec["serviceAccountName"]).is_empty() {
             unstructured::set(spec, "serviceAccountName", Some(DEFAULT.into()));
             unstructured::set(spec, "serviceAccount", Some(DEFAULT.into()));
         }
@@ -73,10 +72,10 @@ impl Plugin for ServiceAccount {
         if automount.into_iter().flatten().next().unwrap_or(true) {
             self.mount(spec);
         }
-        if tree::items(&spec["imagePullSecrets"]).is_empty() {
-            let secrets = tree::items(&account["imagePullSecrets"]).iter();
+        if unstructured::items(&spec["imagePullSecrets"]).is_empty() {
+            let secrets = unstructured::items(&account["imagePullSecrets"]).iter();
             let secrets: Vec<Value> = secrets
-                .map(|secret| json!({"name": tree::text(&secret["name"])}))
+                .map(|secret| json!({"name": unstructured::text(&secret["name"])}))
                 .collect();
             let secrets = (!secrets.is_empty()).then(|| secrets.into());
             unstructured::set(spec, "imagePullSecrets", secrets);
@@ -102,7 +101,7 @@ impl Plugin for ServiceAccount {
             let error = mirror_pod_error(pod);
             return error.map_or(Ok(()), |why| Err(request.forbidden(object, why)));
         }
-        if tree::text(&pod["spec"]["serviceAccountName"]).is_empty() {
+        if unstructured::text(&pod["spec"]["serviceAccountName"]).is_empty() {
             let why = format!(
                 "no service account specified for pod {}/{}",
                 request.namespace,
@@ -124,7 +123,7 @@ impl Plugin for ServiceAccount {
 }
 
 fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Arc<Value>> {
-    let name = tree::text(&pod["spec"]["serviceAccountName"]);
+    let name = unstructured::text(&pod["spec"]["serviceAccountName"]);
     let namespace = request.namespace;
     let found = lookup.get_shared("", "serviceaccounts", namespace, name);
     found.ok_or_else(|| {
@@ -140,9 +139,9 @@ fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result
 impl ServiceAccount {
     /// Mounts the token in each container that has no mount at that path.
     fn mount(&self, spec: &mut Value) {
-        let found = tree::items(&spec["volumes"])
+        let found = unstructured::items(&spec["volumes"])
             .iter()
-            .map(|volume| tree::text(&volume["name"]))
+            .map(|volume| unstructured::text(&volume["name"]))
             .find(|name| name.starts_with(VOLUME))
             .map(ToOwned::to_owned);
         let has_volume = found.is_some();
@@ -150,7 +149,7 @@ impl ServiceAccount {
         let mut is_used = false;
         for field in ["initContainers", "containers"] {
             for container in unstructured::items_mut(spec, field) {
-                let exists = tree::items(&container["volumeMounts"])
+                let exists = unstructured::items(&container["volumeMounts"])
                     .iter()
                     .any(|mount| mount["mountPath"] == MOUNT_PATH);
                 if exists {
@@ -190,14 +189,15 @@ fn token_volume() -> Value {
 /// Returns an error message if a mirror pod references a service account, a token or a Secret.
 fn mirror_pod_error(pod: &Value) -> Option<&'static str> {
     let spec = &pod["spec"];
-    if !tree::text(&spec["serviceAccountName"]).is_empty() {
+    if !unstructured::text(&spec["serviceAccountName"]).is_empty() {
         return Some("a mirror pod may not reference service accounts");
     }
     if references::has_secrets(spec) {
         return Some("a mirror pod may not reference secrets");
     }
-    let volumes = tree::items(&spec["volumes"]).iter();
-    let mut sources = volumes.flat_map(|volume| tree::items(&volume["projected"]["sources"]));
+    let volumes = unstructured::items(&spec["volumes"]).iter();
+    let mut sources =
+        volumes.flat_map(|volume| unstructured::items(&volume["projected"]["sources"]));
     let has_token = sources.any(|source| source["serviceAccountToken"].is_object());
     has_token.then_some("a mirror pod may not use ServiceAccountToken volume projections")
 }
@@ -206,8 +206,9 @@ fn mirror_pod_error(pod: &Value) -> Option<&'static str> {
 fn limit(pod: &Value, account: &Value, is_ephemeral: bool) -> Option<String> {
     let spec = &pod["spec"];
     let named = |field: &str| -> HashSet<&str> {
-        let all = tree::items(&account[field]).iter();
-        all.map(|secret| tree::text(&secret["name"])).collect()
+        let all = unstructured::items(&account[field]).iter();
+        all.map(|secret| unstructured::text(&secret["name"]))
+            .collect()
     };
     let mountable = named("secrets");
     let end = format!(
@@ -218,10 +219,10 @@ fn limit(pod: &Value, account: &Value, is_ephemeral: bool) -> Option<String> {
         let within = &spec["ephemeralContainers"];
         return limit_containers(within, "ephemeral container", &mountable, &end);
     }
-    let volumes = tree::items(&spec["volumes"])
+    let volumes = unstructured::items(&spec["volumes"])
         .iter()
         .filter(|volume| volume["secret"].is_object());
-    let mut secrets = volumes.map(|volume| tree::text(&volume["secret"]["secretName"]));
+    let mut secrets = volumes.map(|volume| unstructured::text(&volume["secret"]["secretName"]));
     if let Some(secret) = secrets.find(|secret| !mountable.contains(secret)) {
         return Some(format!(
             "volume with secret.secretName=\"{secret}\" {end} secret"
@@ -236,8 +237,10 @@ fn limit(pod: &Value, account: &Value, is_ephemeral: bool) -> Option<String> {
         }
     }
     let pullable = named("imagePullSecrets");
-    let refs = tree::items(&spec["imagePullSecrets"]).iter().enumerate();
-    let mut refs = refs.map(|(at, secret)| (at, tree::text(&secret["name"])));
+    let refs = unstructured::items(&spec["imagePullSecrets"])
+        .iter()
+        .enumerate();
+    let mut refs = refs.map(|(at, secret)| (at, unstructured::text(&secret["name"])));
     let (at, secret) = refs.find(|(_, secret)| !pullable.contains(secret))?;
     Some(format!(
         "imagePullSecrets[{at}].name=\"{secret}\" {end} imagePullSecret"
@@ -250,21 +253,21 @@ fn limit_containers(
     mountable: &HashSet<&str>,
     end: &str,
 ) -> Option<String> {
-    for container in tree::items(containers) {
-        let name = tree::text(&container["name"]);
-        for env in tree::items(&container["env"]) {
+    for container in unstructured::items(containers) {
+        let name = unstructured::text(&container["name"]);
+        for env in unstructured::items(&container["env"]) {
             let key = &env["valueFrom"]["secretKeyRef"];
-            let secret = tree::text(&key["name"]);
+            let secret = unstructured::text(&key["name"]);
             if key.is_object() && !mountable.contains(secret) {
-                let env = tree::text(&env["name"]);
+                let env = unstructured::text(&env["name"]);
                 return Some(format!(
                     "{description} {name} with envVar {env} referencing secret.secretName=\"{secret}\" {end} \
                      secret"
                 ));
             }
         }
-        for from in tree::items(&container["envFrom"]) {
-            let secret = tree::text(&from["secretRef"]["name"]);
+        for from in unstructured::items(&container["envFrom"]) {
+            let secret = unstructured::text(&from["secretRef"]["name"]);
             if from["secretRef"].is_object() && !mountable.contains(secret) {
                 return Some(format!(
                     "{description} {name} with envFrom referencing secret.secretName=\"{secret}\" {end} secret"

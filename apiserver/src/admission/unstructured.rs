@@ -1,6 +1,7 @@
-//! Edits of unstructured objects (`serde_json::Value`) that tolerate missing and mistyped fields. The readers of plain
-//! values are in [`api::validate::tree`].
+//! Accessors for unstructured objects (`serde_json::Value`) that tolerate missing and mistyped fields: those of
+//! [`api::unstructured`], and the edits that plugins make.
 
+pub(super) use api::unstructured::{items, map, text};
 use serde_json::{Map, Value};
 
 /// The value of a missing field.

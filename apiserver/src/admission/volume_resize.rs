@@ -2,11 +2,11 @@
 
 use api::quota::storage_class;
 use api::resource_list;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
+use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -45,7 +45,7 @@ impl Plugin for PersistentVolumeClaimResize {
         if size(new) <= size(old) {
             return Ok(());
         }
-        if tree::text(&old["status"]["phase"]) != "Bound" {
+        if unstructured::text(&old["status"]["phase"]) != "Bound" {
             let why = "Only bound persistent volume claims can be expanded";
             return Err(request.forbidden(object, why));
         }

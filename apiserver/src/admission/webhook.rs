@@ -7,7 +7,7 @@ mod validating;
 use std::time::{Duration, Instant};
 
 use api::status::text::quote;
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use failures::FailureLog;
 use serde_json::Value;
 

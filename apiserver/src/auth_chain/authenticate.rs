@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use credentials::{Jwt, bootstrap};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;

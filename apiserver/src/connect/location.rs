@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use rand::Rng as _;
 use serde_json::Value;
 

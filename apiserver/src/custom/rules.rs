@@ -8,7 +8,7 @@ mod evaluate;
 
 use api::crd::rule_field_path;
 use api::status::field::Kind;
-use api::validate::tree::{items, map, text};
+use api::unstructured::{items, map, text};
 use cel::{CompileError, Env, Program, Schema, Type};
 use serde_json::Value;
 

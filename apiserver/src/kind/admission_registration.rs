@@ -1,7 +1,7 @@
 //! Strategies of webhook configurations, admission policies and their bindings.
 
 use api::status::field::{Error, Path};
-use api::validate::tree::text;
+use api::unstructured::text;
 use api::validate::{Subject, admission};
 use serde_json::Value;
 

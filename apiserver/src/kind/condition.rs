@@ -1,6 +1,6 @@
 //! Reads and sets the entries of `status.conditions`.
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use jiff::Timestamp;
 use serde_json::Value;
 

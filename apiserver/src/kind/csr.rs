@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use serde_json::Value;
 
 use super::strategy::{Strategy, Subresource, items_mut, restore};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api::status::field::{Error, Path};
 use api::status::text::quote;
-use api::validate::tree::map;
+use api::unstructured::map;
 use api::validate::{meta, name};
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::status::field::{Error, Path};
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use jiff::Timestamp;
 use serde_json::Value;
 

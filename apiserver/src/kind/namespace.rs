@@ -1,6 +1,6 @@
 //! The Namespace strategy. `spec.finalizers` holds a terminating namespace until its content is deleted.
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use serde_json::{Value, json};
 
 use super::deletion::{Deletion, FOREGROUND, ORPHAN, Options, Propagation, Termination};

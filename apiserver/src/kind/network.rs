@@ -1,7 +1,7 @@
 //! Strategies of Endpoints, EndpointSlice and the kinds of `networking.k8s.io`.
 
+use api::unstructured::items;
 use api::validate::name;
-use api::validate::tree::items;
 use serde_json::Value;
 
 use super::strategy::{SPEC, Strategy, Subresource, increment_generation, items_mut};

@@ -3,8 +3,8 @@
 #[cfg(test)]
 mod tests;
 
+use api::unstructured::{items, text};
 use api::validate::pod::{prepare, qos_class};
-use api::validate::tree::{items, text};
 use serde_json::{Value, json};
 
 use super::deletion::Deletion;

@@ -21,7 +21,7 @@ mod prepare;
 
 pub use crate::service_range::{Cidr, Ranges};
 
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use serde_json::Value;
 
 use super::deletion::Deletion;

@@ -1,6 +1,6 @@
 //! Strategies of volumes, claims and the kinds of `storage.k8s.io`.
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::{Value, json};
 
 use super::deletion::Deletion;

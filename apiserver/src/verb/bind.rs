@@ -3,7 +3,7 @@
 use api::schema::Gvk;
 use api::status::Reason;
 use api::status::field::{self, Error, Path};
-use api::validate::tree::{items, map, text};
+use api::unstructured::{items, map, text};
 use bytes::Bytes;
 use http::Response;
 use serde_json::{Value, json};

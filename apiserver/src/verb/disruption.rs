@@ -5,7 +5,7 @@
 
 use api::selector::LabelSelector;
 use api::status::{Cause, Reason};
-use api::validate::tree::{map, text};
+use api::unstructured::{map, text};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::Value;
 
 use crate::request_context::RequestContext;

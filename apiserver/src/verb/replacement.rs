@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use api::validate::tree::map;
+use api::unstructured::map;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::Value;

@@ -5,7 +5,7 @@
 use api::apply::{ManagedFieldsError, Replicas};
 use api::crd::ScalePaths;
 use api::status::field::{Error, Path};
-use api::validate::tree::{int, items, text};
+use api::unstructured::{int, items, text};
 use api::validate::{meta, name};
 use http::Response;
 use serde_json::{Value, json};

@@ -11,7 +11,7 @@ mod tests;
 
 use api::balancer;
 use api::ingress::CONTROLLER;
-use api::validate::tree::map;
+use api::unstructured::map;
 use serde_json::Value;
 
 use self::Scope::{Container, Kind, Pod};

@@ -1,12 +1,12 @@
 //! `CertificateApproval` admission plugin: approving or denying a CSR requires the `approve` verb on its signer.
 
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::{GROUP, REQUESTS, may};
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
+use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -34,7 +34,7 @@ impl Plugin for CertificateApproval {
         if request.subresource != "approval" || !request.is_of(GROUP, REQUESTS) {
             return Ok(());
         }
-        let signer = tree::text(&request.previous()["spec"]["signerName"]);
+        let signer = unstructured::text(&request.previous()["spec"]["signerName"]);
         if may(request, "approve", signer) {
             return Ok(());
         }

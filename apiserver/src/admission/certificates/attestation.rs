@@ -2,7 +2,6 @@
 //! that signer.
 
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::{GROUP, may};
@@ -37,7 +36,7 @@ impl Plugin for ClusterTrustBundleAttest {
         let Some(bundle) = object.filter(|_| concerned) else {
             return Ok(());
         };
-        let signer = tree::text(&bundle["spec"]["signerName"]);
+        let signer = unstructured::text(&bundle["spec"]["signerName"]);
         let is_collected =
             request.operation == Operation::Update && strip(bundle) == strip(request.previous());
         if signer.is_empty() || is_collected || may(request, "attest", signer) {

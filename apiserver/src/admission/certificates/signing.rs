@@ -1,7 +1,6 @@
 //! `CertificateSigning` admission plugin: issuing a CSR's certificate requires the `sign` verb on its signer.
 
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::{GROUP, REQUESTS, may};
@@ -41,7 +40,7 @@ impl Plugin for CertificateSigning {
         if is_same("certificate") && is_same("conditions") {
             return Ok(());
         }
-        let signer = tree::text(&old["spec"]["signerName"]);
+        let signer = unstructured::text(&old["spec"]["signerName"]);
         if may(request, "sign", signer) {
             return Ok(());
         }

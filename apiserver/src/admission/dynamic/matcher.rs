@@ -1,7 +1,7 @@
 //! Decides whether a webhook, a policy or a policy binding matches a request, and in which version it sees it.
 
 use api::selector::{LabelSelector, SelectorError};
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use serde_json::Value;
 
 use super::{Attributes, Scope, Target};

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use api::unstructured::{items, map};
 use api::validate::admission::{Compiler, Role};
-use api::validate::tree::{items, map};
 use cel::{CompileError, Env, Program, Type};
 use serde_json::Value;
 

@@ -1,10 +1,10 @@
 //! `NodeRestriction` for token audiences: finds the audiences that a pod's projected and CSI volumes refer to.
 
 use api::status::Reason;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::NodeRequest;
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -25,12 +25,12 @@ const DRIVERS: [(&str, &str); 7] = [
 /// No volume does, and a lookup failed.
 pub(super) fn is_referenced(ctx: &NodeRequest<'_>, pod: &Value, audience: &str) -> Result<bool> {
     let mut errors = Vec::new();
-    for volume in tree::items(&pod["spec"]["volumes"]) {
-        let sources = tree::items(&volume["projected"]["sources"]).iter();
+    for volume in unstructured::items(&pod["spec"]["volumes"]) {
+        let sources = unstructured::items(&volume["projected"]["sources"]).iter();
         let mut tokens = sources
             .map(|source| &source["serviceAccountToken"])
             .filter(|token| token.is_object());
-        if tokens.any(|token| tree::text(&token["audience"]) == audience) {
+        if tokens.any(|token| unstructured::text(&token["audience"]) == audience) {
             return Ok(true);
         }
         match has_audience(ctx, pod, volume, audience) {
@@ -55,8 +55,8 @@ fn has_audience(
     let found = ctx.lookup.get("storage.k8s.io", "csidrivers", "", &driver);
     let missing = || Status::not_found("storage.k8s.io", "csidriver", &driver);
     let found = found.ok_or_else(missing)?;
-    let mut requests = tree::items(&found["spec"]["tokenRequests"]).iter();
-    Ok(requests.any(|request| tree::text(&request["audience"]) == audience))
+    let mut requests = unstructured::items(&found["spec"]["tokenRequests"]).iter();
+    Ok(requests.any(|request| unstructured::text(&request["audience"]) == audience))
 }
 
 fn driver_of(ctx: &NodeRequest<'_>, pod: &Value, volume: &Value) -> Result<Option<String>> {
@@ -64,7 +64,7 @@ fn driver_of(ctx: &NodeRequest<'_>, pod: &Value, volume: &Value) -> Result<Optio
         Some(format!(
             "{}-{}",
             object::name(pod),
-            tree::text(&volume["name"])
+            unstructured::text(&volume["name"])
         ))
     } else {
         let name = volume["persistentVolumeClaim"]["claimName"].as_str();
@@ -83,7 +83,7 @@ fn driver_of(ctx: &NodeRequest<'_>, pod: &Value, volume: &Value) -> Result<Optio
         ctx.request.namespace,
         &claim,
     )?;
-    let name = tree::text(&claim["spec"]["volumeName"]);
+    let name = unstructured::text(&claim["spec"]["volumeName"]);
     let volume = get("persistentvolumes", "persistentvolume", "", name)?;
     Ok(driver(&volume["spec"]))
 }

@@ -3,7 +3,6 @@
 
 use api::status::Reason;
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::token::permission_check;
@@ -22,7 +21,7 @@ const SIGNERS: [&str; 2] = [
 /// Checks that a CSR for a kubelet signer has the node's own name as its subject.
 pub(super) fn signing(ctx: &NodeRequest<'_>) -> Result<()> {
     let spec = &ctx.object["spec"];
-    let signer = tree::text(&spec["signerName"]);
+    let signer = unstructured::text(&spec["signerName"]);
     if ctx.request.operation != Operation::Create || !SIGNERS.contains(&signer) {
         return Ok(());
     }
@@ -49,7 +48,7 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
         return ctx.forbid(format!("unexpected subresource {subresource}"));
     }
     let spec = &ctx.object["spec"];
-    let spec_field = |field: &str| tree::text(&spec[field]);
+    let spec_field = |field: &str| unstructured::text(&spec[field]);
     let qualified = |name: &str| quote(&format!("{}/{name}", request.namespace));
     let named = quote(spec_field("nodeName"));
     if spec_field("nodeName") != ctx.node {
@@ -102,7 +101,7 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
         return ctx.forbid(format!("pod {pod_name} is a mirror pod"));
     }
     let account = spec_field("serviceAccountName");
-    let running = tree::text(&pod["spec"]["serviceAccountName"]);
+    let running = unstructured::text(&pod["spec"]["serviceAccountName"]);
     if account != running {
         return ctx.forbid(format!(
             "PodCertificateRequest for pod {pod_name} contains serviceAccountName ({}) that differs \
@@ -132,15 +131,16 @@ pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
 }
 
 fn by_signer(ctx: &NodeRequest<'_>, pod: &Value, pod_name: &str) -> Result<()> {
-    let signer = tree::text(&ctx.object["spec"]["signerName"]);
-    let volumes = tree::items(&pod["spec"]["volumes"]).iter();
-    let mut sources = volumes.flat_map(|volume| tree::items(&volume["projected"]["sources"]));
+    let signer = unstructured::text(&ctx.object["spec"]["signerName"]);
+    let volumes = unstructured::items(&pod["spec"]["volumes"]).iter();
+    let mut sources =
+        volumes.flat_map(|volume| unstructured::items(&volume["projected"]["sources"]));
     if sources.any(|source| source["podCertificate"]["signerName"] == signer) {
         return Ok(());
     }
     let resource = signer.replace('/', ":");
     let verb = "request-serviceaccounts-podcertificate-signer";
-    let account = tree::text(&ctx.object["spec"]["serviceAccountName"]);
+    let account = unstructured::text(&ctx.object["spec"]["serviceAccountName"]);
     if (ctx.request.may)(&permission_check(ctx, verb, &resource, account)) {
         return Ok(());
     }

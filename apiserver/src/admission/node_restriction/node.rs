@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use api::validate::tree;
 use serde_json::Value;
 
 use super::NodeRequest;
@@ -69,9 +68,9 @@ fn update(ctx: &NodeRequest<'_>) -> Result<()> {
         ));
     }
     let is_same = |section: &str, field: &str| {
-        tree::items(&new[section][field])
+        unstructured::items(&new[section][field])
             .iter()
-            .eq(tree::items(&old[section][field]).iter())
+            .eq(unstructured::items(&old[section][field]).iter())
     };
     if !is_same("spec", "taints") {
         return ctx.forbid(format!("node {node} is not allowed to modify taints"));
@@ -90,7 +89,7 @@ fn update(ctx: &NodeRequest<'_>) -> Result<()> {
 
 /// Returns the changed labels that a kubelet may not modify, separated by commas.
 fn forbidden(new: &Value, old: &Value) -> String {
-    let all = tree::map(new).chain(tree::map(old));
+    let all = unstructured::map(new).chain(unstructured::map(old));
     let changed = all.filter(|(key, _)| new.get(key) != old.get(key));
     let keys: BTreeSet<&str> = changed
         .map(|(key, _)| key.as_str())

@@ -2,7 +2,6 @@
 //! only its own pods.
 
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::NodeRequest;
@@ -51,7 +50,7 @@ fn create(ctx: &NodeRequest<'_>) -> Result<()> {
             "node {node} can only create pods with spec.nodeName set to itself"
         ));
     }
-    let owners: Vec<&Value> = tree::items(&pod["metadata"]["ownerReferences"])
+    let owners: Vec<&Value> = unstructured::items(&pod["metadata"]["ownerReferences"])
         .iter()
         .collect();
     match owners.as_slice() {
@@ -102,7 +101,7 @@ fn owned(ctx: &NodeRequest<'_>, owner: &Value) -> Result<()> {
     let found = found.ok_or_else(|| Status::not_found("", "node", ctx.node))?;
     // As in Kubernetes, "expected" is the UID in the reference and "got" is the Node's.
     let (expected, got) = (
-        tree::text(&owner["uid"]),
+        unstructured::text(&owner["uid"]),
         object::metadata_str(&found, "uid"),
     );
     if expected == got {
@@ -124,7 +123,9 @@ pub(super) fn status(ctx: &NodeRequest<'_>) -> Result<()> {
             "node {node} can only update pod status for pods with spec.nodeName set to itself"
         ));
     }
-    if !tree::map(&old["metadata"]["labels"]).eq(tree::map(&new["metadata"]["labels"])) {
+    if !unstructured::map(&old["metadata"]["labels"])
+        .eq(unstructured::map(&new["metadata"]["labels"]))
+    {
         return ctx.forbid(format!(
             "node {node} cannot update labels through pod status"
         ));

@@ -1,11 +1,11 @@
 //! `NodeRestriction` for TokenRequests: a kubelet gets service account tokens only for the pods it runs, with the
 //! audiences their volumes need.
 
-use api::validate::tree;
 use serde_json::Value;
 
 use super::{NodeRequest, audience};
 use crate::admission::request::{Operation, PermissionCheck};
+use crate::admission::unstructured;
 use crate::fault::Result;
 use crate::object;
 
@@ -15,11 +15,11 @@ pub(super) fn request(ctx: &NodeRequest<'_>) -> Result<()> {
         return Ok(());
     }
     let bound = &ctx.object["spec"]["boundObjectRef"];
-    let name = tree::text(&bound["name"]);
+    let name = unstructured::text(&bound["name"]);
     if bound["apiVersion"] != "v1" || bound["kind"] != "Pod" || name.is_empty() {
         return ctx.forbid("node requested token not bound to a pod");
     }
-    let uid = tree::text(&bound["uid"]);
+    let uid = unstructured::text(&bound["uid"]);
     if uid.is_empty() {
         return ctx.forbid("node requested token with a pod binding without a uid");
     }
@@ -37,9 +37,9 @@ pub(super) fn request(ctx: &NodeRequest<'_>) -> Result<()> {
 }
 
 fn for_audience(ctx: &NodeRequest<'_>, pod: &Value) -> Result<()> {
-    let mut audiences = tree::items(&ctx.object["spec"]["audiences"])
+    let mut audiences = unstructured::items(&ctx.object["spec"]["audiences"])
         .iter()
-        .map(tree::text);
+        .map(unstructured::text);
     let requested = audiences.next().unwrap_or_default();
     if audiences.next().is_some() {
         return ctx.forbid("node may only request 0 or 1 audiences");

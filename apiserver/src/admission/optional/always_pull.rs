@@ -5,7 +5,6 @@ use std::collections::HashSet;
 
 use api::status::Reason;
 use api::status::field::{Error, Path};
-use api::validate::tree;
 use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
@@ -72,8 +71,8 @@ impl Plugin for AlwaysPullImages {
 fn is_applicable(request: &Request<'_>, pod: &Value) -> bool {
     fn images(pod: &Value) -> impl Iterator<Item = &str> {
         let all = CONTAINERS.iter();
-        let all = all.flat_map(|field| tree::items(&pod["spec"][*field]));
-        all.map(|container| tree::text(&container["image"]))
+        let all = all.flat_map(|field| unstructured::items(&pod["spec"][*field]));
+        all.map(|container| unstructured::text(&container["image"]))
     }
     if !request.is_main_resource("", "pods") {
         return false;
@@ -87,13 +86,13 @@ fn errors(spec: &Value) -> Vec<Error> {
     let root = Path::new("spec");
     let mut check = |path: &Path<'_>, policy: &Value| {
         if policy != "Always" {
-            let policy = tree::text(policy);
+            let policy = unstructured::text(policy);
             errors.push(Error::not_supported(path, policy, ["Always"]));
         }
     };
     for field in CONTAINERS {
         let list = root.child(field);
-        for (at, container) in tree::items(&spec[field]).iter().enumerate() {
+        for (at, container) in unstructured::items(&spec[field]).iter().enumerate() {
             let item = list.index(at);
             check(
                 &item.child("imagePullPolicy"),
@@ -102,7 +101,7 @@ fn errors(spec: &Value) -> Vec<Error> {
         }
     }
     let list = root.child("volumes");
-    for (at, volume) in tree::items(&spec["volumes"]).iter().enumerate() {
+    for (at, volume) in unstructured::items(&spec["volumes"]).iter().enumerate() {
         if volume["image"].is_object() {
             let item = list.index(at);
             let image = item.child("image");

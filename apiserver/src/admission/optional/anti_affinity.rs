@@ -1,11 +1,11 @@
 //! `LimitPodHardAntiAffinityTopology` admission plugin: restricts required pod anti-affinity to the hostname topology
 //! key, so that a pod cannot exclude others from a whole zone.
 
-use api::validate::tree;
 use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
+use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -37,8 +37,9 @@ impl Plugin for LimitPodHardAntiAffinityTopology {
             return Ok(());
         };
         let affinity = &pod["spec"]["affinity"]["podAntiAffinity"];
-        let terms = tree::items(&affinity["requiredDuringSchedulingIgnoredDuringExecution"]).iter();
-        let mut keys = terms.map(|term| tree::text(&term["topologyKey"]));
+        let terms =
+            unstructured::items(&affinity["requiredDuringSchedulingIgnoredDuringExecution"]).iter();
+        let mut keys = terms.map(|term| unstructured::text(&term["topologyKey"]));
         let Some(key) = keys.find(|key| *key != ALLOWED) else {
             return Ok(());
         };

@@ -3,7 +3,7 @@
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Instant;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use failures::TokenBucket;
 use lru::LruCache;
 use parking_lot::Mutex;

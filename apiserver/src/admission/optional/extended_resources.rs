@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use api::validate::tree;
 use serde_json::{Value, json};
 
 use crate::admission::plugin::{Lookup, Plugin};
@@ -32,8 +31,8 @@ impl Plugin for ExtendedResourceToleration {
             return Ok(());
         }
         let containers = ["containers", "initContainers"].iter();
-        let containers = containers.flat_map(|field| tree::items(&object["spec"][*field]));
-        let names = containers.flat_map(|it| tree::map(&it["resources"]["requests"]));
+        let containers = containers.flat_map(|field| unstructured::items(&object["spec"][*field]));
+        let names = containers.flat_map(|it| unstructured::map(&it["resources"]["requests"]));
         let names: BTreeSet<String> = names
             .map(|(name, _)| name.clone())
             .filter(|name| is_extended(name))
@@ -42,7 +41,7 @@ impl Plugin for ExtendedResourceToleration {
             let ours = json!({"key": name, "operator": "Exists", "effect": "NoSchedule"});
             let is_same = |found: &Value| {
                 let fields = ["key", "operator", "effect", "value"];
-                let text = |of: &Value, field: &str| tree::text(&of[field]).to_owned();
+                let text = |of: &Value, field: &str| unstructured::text(&of[field]).to_owned();
                 fields
                     .iter()
                     .all(|field| text(found, field) == text(&ours, field))

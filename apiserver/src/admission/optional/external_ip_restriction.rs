@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};

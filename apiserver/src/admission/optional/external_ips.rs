@@ -1,10 +1,10 @@
 //! `DenyServiceExternalIPs` admission plugin: rejects new entries in a Service's `externalIPs`.
 
-use api::validate::tree;
 use serde_json::Value;
 
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
+use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
@@ -33,10 +33,10 @@ impl Plugin for DenyServiceExternalIPs {
             return Ok(());
         };
         let is_old = |ip: &Value| {
-            let mut old = tree::items(&request.previous()["spec"]["externalIPs"]).iter();
+            let mut old = unstructured::items(&request.previous()["spec"]["externalIPs"]).iter();
             old.any(|found| found == ip)
         };
-        if tree::items(&service["spec"]["externalIPs"])
+        if unstructured::items(&service["spec"]["externalIPs"])
             .iter()
             .all(is_old)
         {

@@ -5,8 +5,8 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use api::validate::tree::items;
-use api::validate::tree::map;
+use api::unstructured::items;
+use api::unstructured::map;
 use futures::future::BoxFuture;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use api::status::Reason;
+use api::unstructured::map;
 use api::validate::name;
-use api::validate::tree::map;
 use serde::Deserialize;
 use serde_json::Value;
 

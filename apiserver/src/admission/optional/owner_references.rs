@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use api::schema::Gvk;
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use futures::future::BoxFuture;
 use serde_json::Value;
 

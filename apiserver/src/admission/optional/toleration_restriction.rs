@@ -1,8 +1,8 @@
 //! `PodTolerationRestriction` admission plugin: adds default tolerations to pods, and rejects those that are not allowed.
 
 use api::status::Reason;
+use api::unstructured::items;
 use api::validate::pod::qos_class;
-use api::validate::tree::items;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

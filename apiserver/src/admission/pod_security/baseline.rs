@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use api::sysctls::SAFE;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::violation::{Found, Pod, describe_containers, found, join, join_set, plural, setters};
+use crate::admission::unstructured;
 
 const CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
@@ -38,7 +38,7 @@ fn forbidden<'a>(
     for container in pod.containers() {
         let bad = values(container);
         if !bad.is_empty() {
-            names.push(tree::text(&container["name"]));
+            names.push(unstructured::text(&container["name"]));
             all.extend(bad);
         }
     }
@@ -48,7 +48,7 @@ fn forbidden<'a>(
 pub(super) fn app_armor(pod: Pod<'_>) -> Found {
     let bad = |of: &Value| {
         let profile = context(of, "appArmorProfile");
-        let kind = tree::text(&profile["type"]);
+        let kind = unstructured::text(&profile["type"]);
         let is_bad = profile.is_object() && !matches!(kind, "RuntimeDefault" | "Localhost");
         is_bad.then(|| kind.to_owned())
     };
@@ -57,16 +57,17 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Found {
     let mut offenders = setters(by_pod.is_some(), &containers);
     kinds.extend(by_pod);
     let mut values: Vec<String> = kinds.into_iter().collect();
-    let annotations = tree::map(&pod.metadata["annotations"]);
+    let annotations = unstructured::map(&pod.metadata["annotations"]);
     let annotations = annotations.filter(|(key, value)| {
-        let value = tree::text(value);
+        let value = unstructured::text(value);
         key.starts_with("container.apparmor.security.beta.kubernetes.io/")
             && !value.is_empty()
             && value != "runtime/default"
             && !value.starts_with("localhost/")
     });
     let quote = api::status::text::quote;
-    let annotations = annotations.map(|(key, value)| format!("{key}={}", quote(tree::text(value))));
+    let annotations =
+        annotations.map(|(key, value)| format!("{key}={}", quote(unstructured::text(value))));
     let mut annotations: Vec<String> = annotations.collect();
     annotations.sort();
     if !annotations.is_empty() {
@@ -93,9 +94,9 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Found {
 
 pub(super) fn capabilities(pod: Pod<'_>) -> Found {
     let (containers, added) = forbidden(pod, |container| {
-        let added = tree::items(&context(container, "capabilities")["add"])
+        let added = unstructured::items(&context(container, "capabilities")["add"])
             .iter()
-            .map(tree::text);
+            .map(unstructured::text);
         let bad = added.filter(|name| !CAPABILITIES.contains(name));
         bad.map(ToOwned::to_owned).collect()
     });
@@ -121,10 +122,12 @@ pub(super) fn host_namespaces(pod: Pod<'_>) -> Found {
 }
 
 pub(super) fn host_path(pod: Pod<'_>) -> Found {
-    let volumes = tree::items(&pod.spec["volumes"])
+    let volumes = unstructured::items(&pod.spec["volumes"])
         .iter()
         .filter(|volume| volume["hostPath"].is_object());
-    let names: Vec<&str> = volumes.map(|volume| tree::text(&volume["name"])).collect();
+    let names: Vec<&str> = volumes
+        .map(|volume| unstructured::text(&volume["name"]))
+        .collect();
     if names.is_empty() {
         return None;
     }
@@ -134,7 +137,7 @@ pub(super) fn host_path(pod: Pod<'_>) -> Found {
 
 pub(super) fn host_ports(pod: Pod<'_>) -> Found {
     let (containers, ports) = forbidden(pod, |container| {
-        let ports = tree::items(&container["ports"]).iter();
+        let ports = unstructured::items(&container["ports"]).iter();
         let ports = ports.filter_map(|port| port["hostPort"].as_i64());
         ports
             .filter(|port| *port != 0)
@@ -167,7 +170,9 @@ pub(super) fn host_probes(pod: Pod<'_>) -> Found {
         let hosts = handlers
             .into_iter()
             .flat_map(|of| [&of["httpGet"]["host"], &of["tcpSocket"]["host"]]);
-        let hosts = hosts.map(tree::text).filter(|host| !host.is_empty());
+        let hosts = hosts
+            .map(unstructured::text)
+            .filter(|host| !host.is_empty());
         hosts.map(ToOwned::to_owned).collect()
     });
     let containers: BTreeSet<&str> = containers.into_iter().collect();
@@ -230,7 +235,7 @@ pub(super) fn se_linux(pod: Pod<'_>, has_engine: bool) -> Found {
     let (mut sets_user, mut sets_role) = (false, false);
     let mut is_bad = |of: &Value| {
         let options = context(of, "seLinuxOptions");
-        let kind = tree::text(&options["type"]);
+        let kind = unstructured::text(&options["type"]);
         let is_known = matches!(
             kind,
             "" | "container_t" | "container_init_t" | "container_kvm_t"
@@ -238,7 +243,7 @@ pub(super) fn se_linux(pod: Pod<'_>, has_engine: bool) -> Found {
         if !is_known {
             kinds.insert(kind.to_owned());
         }
-        let has = |field: &str| !tree::text(&options[field]).is_empty();
+        let has = |field: &str| !unstructured::text(&options[field]).is_empty();
         sets_user |= has("user");
         sets_role |= has("role");
         !is_known || has("user") || has("role")
@@ -247,7 +252,7 @@ pub(super) fn se_linux(pod: Pod<'_>, has_engine: bool) -> Found {
     let mut containers = Vec::new();
     for container in pod.containers() {
         if is_bad(container) {
-            containers.push(tree::text(&container["name"]));
+            containers.push(unstructured::text(&container["name"]));
         }
     }
     let offenders = setters(by_pod, &containers);
@@ -274,7 +279,7 @@ pub(super) fn se_linux(pod: Pod<'_>, has_engine: bool) -> Found {
 
 pub(super) fn seccomp_annotations(pod: Pod<'_>) -> Found {
     let containers = pod.containers().map(|container| {
-        let name = tree::text(&container["name"]);
+        let name = unstructured::text(&container["name"]);
         format!("container.seccomp.security.alpha.kubernetes.io/{name}")
     });
     let keys = ["seccomp.security.alpha.kubernetes.io/pod".to_owned()];
@@ -283,7 +288,7 @@ pub(super) fn seccomp_annotations(pod: Pod<'_>) -> Found {
         let Some(value) = pod.metadata["annotations"].get(&key) else {
             continue;
         };
-        let value = tree::text(value);
+        let value = unstructured::text(value);
         let is_good = matches!(value, "runtime/default" | "docker/default")
             || value.starts_with("localhost/");
         if !is_good {
@@ -307,7 +312,7 @@ pub(super) fn seccomp_profile(of: &Value) -> Option<Result<(), String>> {
     if !profile.is_object() {
         return None;
     }
-    match tree::text(&profile["type"]) {
+    match unstructured::text(&profile["type"]) {
         "Localhost" | "RuntimeDefault" => Some(Ok(())),
         other => Some(Err(other.to_owned())),
     }
@@ -329,9 +334,9 @@ pub(super) fn seccomp(pod: Pod<'_>) -> Found {
 
 pub(super) fn sysctls(pod: Pod<'_>, allowed: usize) -> Found {
     let allowed = SAFE.get(..allowed).unwrap_or(&SAFE);
-    let set = tree::items(context(pod.spec, "sysctls"))
+    let set = unstructured::items(context(pod.spec, "sysctls"))
         .iter()
-        .map(|sysctl| tree::text(&sysctl["name"]));
+        .map(|sysctl| unstructured::text(&sysctl["name"]));
     let set: Vec<&str> = set.filter(|name| !allowed.contains(name)).collect();
     if set.is_empty() {
         return None;

@@ -1,6 +1,6 @@
 //! `PodSecurityConfiguration`: the policy of namespaces without labels, and exemptions.
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, HashSet};
 
 use api::status::text::quote;
-use api::validate::tree;
 use serde_json::Value;
 
 use super::PREFIX;
@@ -127,9 +126,9 @@ fn warnings(namespace: &str, rules: Rules, pods: Vec<Value>) -> Vec<String> {
 fn prioritized(pods: Vec<Value>) -> Vec<Value> {
     let mut seen = HashSet::new();
     let is_first = |pod: &Value| {
-        let mut owners = tree::items(&pod["metadata"]["ownerReferences"]).iter();
+        let mut owners = unstructured::items(&pod["metadata"]["ownerReferences"]).iter();
         let owner = owners.find(|owner| owner["controller"] == true);
-        owner.is_none_or(|owner| seen.insert(tree::text(&owner["uid"]).to_owned()))
+        owner.is_none_or(|owner| seen.insert(unstructured::text(&owner["uid"]).to_owned()))
     };
     let (mut first, others): (Vec<Value>, Vec<Value>) = pods.into_iter().partition(is_first);
     first.extend(others);

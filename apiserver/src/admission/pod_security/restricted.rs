@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use api::validate::tree;
 use serde_json::Value;
 
 use super::baseline;
 use super::violation::{Found, Pod, describe_containers, found, join, join_set, plural, setters};
+use crate::admission::unstructured;
 
 /// The volume types that the level `restricted` allows.
 const VOLUMES: [&str; 9] = [
@@ -60,8 +60,9 @@ pub(super) fn escalation(pod: Pod<'_>) -> Found {
 
 pub(super) fn capabilities(pod: Pod<'_>) -> Found {
     let of = |container: &Value, field: &str| -> Vec<String> {
-        let all = tree::items(&container["securityContext"]["capabilities"][field]).iter();
-        all.map(|name| tree::text(name).to_owned()).collect()
+        let all = unstructured::items(&container["securityContext"]["capabilities"][field]).iter();
+        all.map(|name| unstructured::text(name).to_owned())
+            .collect()
     };
     let not_dropping =
         pod.named(|container| !of(container, "drop").iter().any(|name| name == "ALL"));
@@ -94,7 +95,7 @@ pub(super) fn capabilities(pod: Pod<'_>) -> Found {
 
 pub(super) fn volumes(pod: Pod<'_>) -> Found {
     let has = |volume: &Value, kind: &str| volume[kind].is_object();
-    let volumes = tree::items(&pod.spec["volumes"]).iter();
+    let volumes = unstructured::items(&pod.spec["volumes"]).iter();
     let bad = volumes.filter(|volume| !VOLUMES.iter().any(|kind| has(volume, kind)));
     let bad: Vec<&Value> = bad.collect();
     if bad.is_empty() {
@@ -105,7 +106,10 @@ pub(super) fn volumes(pod: Pod<'_>) -> Found {
         (*kind.unwrap_or(&"unknown")).to_owned()
     });
     let kinds: BTreeSet<String> = kinds.collect();
-    let names: Vec<&str> = bad.iter().map(|it| tree::text(&it["name"])).collect();
+    let names: Vec<&str> = bad
+        .iter()
+        .map(|it| unstructured::text(&it["name"]))
+        .collect();
     let detail = format!(
         "{} {} {} {} {}",
         plural(names.len(), "volume", "volumes"),

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use api::validate::tree;
 use serde_json::Value;
+
+use crate::admission::unstructured;
 
 /// A failed Pod Security check.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,13 +40,13 @@ impl<'a> Pod<'a> {
         let fields = ["initContainers", "containers", "ephemeralContainers"];
         fields
             .into_iter()
-            .flat_map(|field| tree::items(&spec[field]))
+            .flat_map(|field| unstructured::items(&spec[field]))
     }
 
     /// Returns the names of the containers that match a predicate.
     pub(super) fn named(self, is: impl Fn(&Value) -> bool) -> Vec<&'a str> {
         let found = self.containers().filter(|container| is(container));
-        found.map(|it| tree::text(&it["name"])).collect()
+        found.map(|it| unstructured::text(&it["name"])).collect()
     }
 
     pub(super) fn is_windows(self) -> bool {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use api::status::text::quote;
 use api::status::{Cause, Reason};
-use api::validate::tree::items;
+use api::unstructured::items;
 use futures::future::BoxFuture;
 use serde_json::Value;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::schema::Gvk;
 use api::selector::{LabelSelector, SelectorError};
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::Value;
 
 use crate::admission::dynamic::Attributes;

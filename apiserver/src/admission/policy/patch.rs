@@ -2,8 +2,8 @@
 
 use api::patch::json::Outcome;
 use api::schema::{Schema, TypeId, builtin};
+use api::unstructured::text;
 use api::validate::admission::Role;
-use api::validate::tree::text;
 use api::{apply, patch, wire};
 use serde_json::Value;
 

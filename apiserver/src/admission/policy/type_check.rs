@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use api::schema::{Gvk, Schema, Shape, TypeId};
+use api::unstructured::{items, text};
 use api::validate::admission::Role;
-use api::validate::tree::{items, text};
 use cel::Type;
 use serde_json::{Map, Value, json};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use api::status::{Cause, Reason};
+use api::unstructured::{items, text};
 use api::validate::admission::Role;
-use api::validate::tree::{items, text};
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde_json::Value;

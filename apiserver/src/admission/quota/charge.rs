@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use api::quota::{Evaluator, extended};
 use api::resource_list::{self, ResourceList};
-use api::validate::tree;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -133,7 +132,7 @@ impl Evaluation<'_> {
     }
 
     fn takes(&self, quota: &Value, object: &Value) -> bool {
-        let mut hard = tree::map(&quota["status"]["hard"]);
+        let mut hard = unstructured::map(&quota["status"]["hard"]);
         hard.any(|(name, _)| self.tracks(name)) && self.evaluator.is_in_scope(quota, object)
     }
 
@@ -144,7 +143,7 @@ impl Evaluation<'_> {
         }
         let name = object::name(quota);
         let status = &quota["status"];
-        let hard = tree::map(&status["hard"]).map(|(name, _)| name.clone());
+        let hard = unstructured::map(&status["hard"]).map(|(name, _)| name.clone());
         let restricted: Vec<String> = hard.filter(|name| self.tracks(name)).collect();
         if let Some(lack) = self.evaluator.missing_resources(self.object, &restricted) {
             return Err(self.forbidden(format!("failed quota: {name}: {lack}")));

@@ -1,8 +1,9 @@
 //! API objects that a pod spec references: Secrets, ConfigMaps and others that a kubelet must fetch from the API
 //! server (Kubernetes' `pkg/api/pod`).
 
-use api::validate::tree;
 use serde_json::Value;
+
+use crate::admission::unstructured;
 
 const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
@@ -70,23 +71,23 @@ const PROJECTED: [(&str, &str); 5] = [
 ];
 
 fn is_named(value: &Value, key: &str) -> bool {
-    !tree::text(&value[key]).is_empty()
+    !unstructured::text(&value[key]).is_empty()
 }
 
 fn sources(volume: &Value) -> impl Iterator<Item = &Value> {
-    tree::items(&volume["projected"]["sources"]).iter()
+    unstructured::items(&volume["projected"]["sources"]).iter()
 }
 
 /// Whether any container has this kind of source in `envFrom` or `env`.
 fn in_environment(spec: &Value, from: &str, key: &str) -> bool {
     let mut containers = CONTAINERS
         .iter()
-        .flat_map(|field| tree::items(&spec[*field]));
+        .flat_map(|field| unstructured::items(&spec[*field]));
     containers.any(|container| {
-        tree::items(&container["envFrom"])
+        unstructured::items(&container["envFrom"])
             .iter()
             .any(|source| is_named(&source[from], "name"))
-            || tree::items(&container["env"])
+            || unstructured::items(&container["env"])
                 .iter()
                 .any(|env| is_named(&env["valueFrom"][key], "name"))
     })
@@ -104,11 +105,11 @@ pub fn has_secrets(spec: &Value) -> bool {
                 .any(|kind| is_named(&volume[*kind]["secretRef"], "name"))
             || sources(volume).any(|source| is_named(&source["secret"], "name"))
     };
-    tree::items(&spec["imagePullSecrets"])
+    unstructured::items(&spec["imagePullSecrets"])
         .iter()
         .any(|secret| is_named(secret, "name"))
         || in_environment(spec, "secretRef", "secretKeyRef")
-        || tree::items(&spec["volumes"]).iter().any(by_volume)
+        || unstructured::items(&spec["volumes"]).iter().any(by_volume)
 }
 
 /// Whether a pod spec references a ConfigMap.
@@ -119,7 +120,7 @@ pub fn has_config_maps(spec: &Value) -> bool {
             || sources(volume).any(|source| is_named(&source["configMap"], "name"))
     };
     in_environment(spec, "configMapRef", "configMapKeyRef")
-        || tree::items(&spec["volumes"]).iter().any(by_volume)
+        || unstructured::items(&spec["volumes"]).iter().any(by_volume)
 }
 
 /// Returns the first API resource that a pod spec references, as named in messages.
@@ -136,15 +137,15 @@ pub fn to_api(spec: &Value) -> Result<Option<&'static str>, String> {
     if has_config_maps(spec) {
         return Ok(Some("configmaps"));
     }
-    if !tree::items(&spec["resourceClaims"]).is_empty() {
+    if !unstructured::items(&spec["resourceClaims"]).is_empty() {
         return Ok(Some("resourceclaims"));
     }
     let known = |of: &Value, kinds: &[(&str, &'static str)]| {
         let found = kinds.iter().find(|(kind, _)| of[*kind].is_object());
         found.map(|(_, description)| *description)
     };
-    for volume in tree::items(&spec["volumes"]) {
-        let name = || api::status::text::quote(tree::text(&volume["name"]));
+    for volume in unstructured::items(&spec["volumes"]) {
+        let name = || api::status::text::quote(unstructured::text(&volume["name"]));
         if SELF_CONTAINED.iter().any(|kind| volume[*kind].is_object()) {
             continue;
         }

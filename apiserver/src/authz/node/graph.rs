@@ -9,7 +9,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::Value;
 
 use super::references::{claims, config_maps, resource_claims, secrets, secrets_of_volume};

@@ -1,7 +1,7 @@
 //! The Secrets, ConfigMaps, PVCs and ResourceClaims that pods and PersistentVolumes reference, for the Node
 //! authorizer's graph. Of a pod, the server decodes only the fields that [`super::pod_fields`] lists.
 
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use serde_json::Value;
 
 fn containers(spec: &Value) -> impl Iterator<Item = &Value> {

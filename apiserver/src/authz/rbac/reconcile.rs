@@ -1,7 +1,7 @@
 //! Reconciles RBAC roles and bindings with the bootstrap policy, keeping what users added (Kubernetes'
 //! `rbac/reconciliation`, without the removal of extra permissions and subjects).
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use serde_json::{Map, Value};
 
 use super::covers::uncovered;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::Value;
 
 use crate::authn::{SERVICE_ACCOUNT_PREFIX, User};

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use api::selector::Requirement;
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::{Value, json};
 
 use super::selectors::Selectors;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use api::status::Reason;
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use serde_json::{Value, json};
 
 use crate::controllers::service_repair::ADDRESSES;

@@ -1,8 +1,8 @@
 //! `ConversionReview`, in `v1` and `v1beta1`: the call of a conversion webhook, and the checks of its response.
 
 use api::status::field::{self, Path};
+use api::unstructured::{map, text};
 use api::validate::meta;
-use api::validate::tree::{map, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;

@@ -6,7 +6,7 @@ use std::collections::HashSet;
 
 use api::crd::{self, RuleChecker, Validator};
 use api::status::field::{Error, Path};
-use api::validate::tree::{items, map, text};
+use api::unstructured::{items, map, text};
 use cel::{Program, Schema};
 use serde_json::Value;
 

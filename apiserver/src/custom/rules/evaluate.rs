@@ -3,7 +3,7 @@
 use api::crd::Correlation;
 use api::status::field::{Error, Kind, Path};
 use api::status::text::quote;
-use api::validate::tree::map;
+use api::unstructured::map;
 use cel::{Activation, PER_CALL_LIMIT, Schema};
 use serde_json::Value;
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use api::status::Reason;
 use api::status::field::{Error, Path};
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use serde_json::{Value, json};
 
 use super::node_ports::{self, Need};

@@ -1,7 +1,7 @@
 //! Completes a Service's `ipFamilyPolicy` and `ipFamilies` from its ClusterIPs, its former state and the cluster's CIDRs.
 
 use api::status::field::{Error, Path};
-use api::validate::tree::{items, map, text};
+use api::unstructured::{items, map, text};
 use serde_json::{Value, json};
 
 use super::{Ranges, is_headless, needs_address};

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use api::validate::tree::{int, items};
+use api::unstructured::{int, items};
 use serde_json::Value;
 
 use super::{can_have_node_ports, needs_health_check, needs_ports};

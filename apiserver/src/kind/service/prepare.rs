@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use api::validate::tree::{int, items, text};
+use api::unstructured::{int, items, text};
 use serde_json::{Value, json};
 
 use super::{can_have_node_ports, needs_address, needs_health_check, needs_ports};

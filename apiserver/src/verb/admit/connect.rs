@@ -1,7 +1,7 @@
 //! Admission of CONNECT requests: `exec`, `attach`, `portforward` and `proxy`. Their object is the options in the URL.
 
 use api::schema::Gvk;
-use api::validate::tree::map;
+use api::unstructured::map;
 use serde_json::{Map, Value};
 
 use super::Admission;

@@ -29,8 +29,7 @@ impl Admission<'_> {
         plugins.mutate(&attributes, object, built_in).await?;
         if let Some(mutated) = object["metadata"].get("managedFields")
             && Some(mutated) != managers.as_ref()
-            && let Err(why) =
-                api::apply::validate_managed_fields(api::validate::tree::items(mutated))
+            && let Err(why) = api::apply::validate_managed_fields(api::unstructured::items(mutated))
         {
             self.ctx.warn(format!(
                 ".metadata.managedFields was in an invalid state after admission; this could be caused by an \

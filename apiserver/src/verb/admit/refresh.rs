@@ -1,6 +1,6 @@
 //! Brings the objects that admission looks up for a request up to date, also while the watch cache lags.
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::Value;
 
 use crate::cache::{Cache, Wait};

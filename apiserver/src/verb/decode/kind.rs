@@ -2,7 +2,7 @@
 
 use api::schema::{Gvk, builtin};
 use api::status::field::{Error, Path};
-use api::validate::tree::text;
+use api::unstructured::text;
 use api::wire::{self, DecodeError, envelope};
 use serde_json::Value;
 

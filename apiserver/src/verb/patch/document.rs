@@ -3,7 +3,7 @@
 use api::patch::{self, PatchError};
 use api::status::Reason;
 use api::status::field::{Error, Path};
-use api::validate::tree::map;
+use api::unstructured::map;
 use api::wire::{DecodeError, Read, json, normalize_strictly};
 use serde::de::IgnoredAny;
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! The texts of kube-apiserver's errors about patches, which name Go's types.
 
 use api::schema::{Schema, Shape, TypeId};
-use api::validate::tree::map;
+use api::unstructured::map;
 use serde_json::Value;
 
 use crate::fault::Status;

@@ -1,6 +1,6 @@
 //! The omitted parts of `managedFields`. The fields of a spec take as many bytes as the spec, and more time.
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use http::{Response, StatusCode};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};

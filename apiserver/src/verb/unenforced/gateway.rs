@@ -8,7 +8,7 @@ mod isolation;
 use std::collections::BTreeSet;
 
 use api::ingress::CONTROLLER;
-use api::validate::tree::items;
+use api::unstructured::items;
 use nginxcompat::permissions::{
     HOST_OWNERS, PORT_OWNERS, Permissions, PortOwners, Refusal, SHARE_HOSTS_WITH, SHARED_HOSTS,
     service_named,

@@ -3,7 +3,7 @@
 mod addresses;
 mod lease;
 
-use api::validate::tree::map;
+use api::unstructured::map;
 use api::wire::json::span;
 use bytes::Bytes;
 use serde_json::Value;

@@ -17,7 +17,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use api::validate::tree::{items, map, text};
+use api::unstructured::{items, map, text};
 use serde_json::{Map, Value, json};
 
 use crate::support::{Client, is_real};

@@ -5,7 +5,7 @@
 
 use api::ingress::GATEWAY_LABEL;
 use api::selector::LabelSelector;
-use api::validate::tree::items;
+use api::unstructured::items;
 use serde_json::{Value, json};
 
 use crate::admission::Lookup;

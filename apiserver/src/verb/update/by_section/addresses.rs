@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use api::wire::{json, protobuf};
 use bytes::Bytes;
 use foldhash::HashMap;

@@ -5,7 +5,7 @@
 #[cfg(test)]
 mod tests;
 
-use api::validate::tree::{items, map};
+use api::unstructured::{items, map};
 use api::wire::json::{self, span};
 use bytes::Bytes;
 use serde_json::{Map, Value};
