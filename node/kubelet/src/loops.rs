@@ -4,6 +4,7 @@ pub(crate) mod clean;
 pub(crate) mod credentials;
 pub(crate) mod evict;
 pub(crate) mod node;
+pub mod offline_stop;
 pub(crate) mod pleg;
 pub(crate) mod plugins;
 pub(crate) mod pod_resources;

@@ -5,3 +5,4 @@ pub(crate) mod hook;
 pub(crate) mod pod_certificates;
 pub(crate) mod probe;
 pub(crate) mod runtime_features;
+pub mod volume;

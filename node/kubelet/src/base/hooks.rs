@@ -7,7 +7,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 
-use crate::pods::{Pods, VolumeUsage};
+use crate::base::pods::{Pods, VolumeUsage};
 
 /// Why a hook has failed. The kubelet only reports it.
 pub type HookError = Box<dyn std::error::Error + Send + Sync>;

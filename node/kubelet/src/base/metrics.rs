@@ -7,7 +7,7 @@ use prometheus::{HistogramVec, IntCounterVec};
 use reconcile::metrics::{NO_LABELS, counter, exponential, histogram};
 use telemetry::health::HealthMetrics;
 
-use crate::pod::Kind;
+use crate::base::pod::Kind;
 
 /// The results of the kubelet's health checks.
 pub(crate) static HEALTH: LazyLock<HealthMetrics> = LazyLock::new(HealthMetrics::default);

@@ -3,8 +3,8 @@
 use api::sysctls::SAFE;
 use k8s_openapi::api::core::v1::Pod;
 
-use crate::pod::PodExt;
-use crate::worker_state::Failure;
+use crate::base::pod::PodExt;
+use crate::base::worker_state::Failure;
 
 /// The sysctls of an IPC namespace begin with one of these.
 const IPC: [&str; 4] = ["kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."];
@@ -120,7 +120,7 @@ fn only_listed_sysctls_of_the_pods_own_namespaces_pass() {
         let context = serde_json::json!({"sysctls": [{"name": name, "value": "1"}]});
         let spec = serde_json::json!({"containers": [], shared: true, "securityContext": context});
         assert_eq!(
-            list.admit(&crate::plan::tests::pod(spec)).is_ok(),
+            list.admit(&crate::rules::plan::tests::pod(spec)).is_ok(),
             is_admitted,
             "{name} {shared}"
         );

@@ -22,8 +22,8 @@ use k8s_openapi::api::core::v1::Pod;
 use telemetry::cadvisor::Cgroup;
 
 use crate::base::config::Config;
-use crate::pod::PodExt;
-use crate::resources::{self, Class};
+use crate::base::pod::PodExt;
+use crate::base::resources::{self, Class};
 pub(crate) use host::Host;
 pub(crate) use limits::NodeLimits;
 pub(crate) use qos::QosWeights;

@@ -15,7 +15,7 @@ use k8s_openapi::api::core::v1::Pod;
 use rustix::fs::{AtFlags, FileType, Gid, Mode, OFlags};
 use rustix::io::Errno;
 
-use crate::pod::PodExt as _;
+use crate::base::pod::PodExt as _;
 
 /// The permissions that files gain.
 const FILE: u32 = 0o660;

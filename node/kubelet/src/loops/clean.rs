@@ -9,10 +9,10 @@ use proto::cri;
 use tonic::Status;
 
 use crate::base::retry::Backoff;
-use crate::container;
-use crate::cri::Cri;
+use crate::host::cri::Cri;
 use crate::host::{cgroup, pod_dir};
-use crate::sandbox::UID;
+use crate::rules::container;
+use crate::rules::sandbox::UID;
 use crate::state::shared::Shared;
 use crate::steps::csi;
 

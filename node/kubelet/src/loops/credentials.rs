@@ -137,7 +137,7 @@ impl Sources {
     ) {
         let connection = current.subscribe();
         let errors =
-            crate::certificate_metrics::client(move || connection.borrow().as_ref()?.expires);
+            crate::base::certificate_metrics::client(move || connection.borrow().as_ref()?.expires);
         let mut backoff = Backoff::new(MIN_DELAY, MAX_BACKOFF);
         loop {
             while let Some(left) = renewal.and_then(time_until) {

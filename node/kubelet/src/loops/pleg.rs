@@ -9,8 +9,8 @@ use std::time::Duration;
 use proto::cri;
 use tonic::{Code, Status};
 
-use crate::cri::Cri;
-use crate::sandbox::UID;
+use crate::host::cri::Cri;
+use crate::rules::sandbox::UID;
 
 /// The relist interval for runtimes without container events.
 const RELIST_PERIOD: Duration = Duration::from_secs(1);

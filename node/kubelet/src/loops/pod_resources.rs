@@ -25,8 +25,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 use tower::ServiceExt as _;
 
-use crate::pod::{Kind, PodExt as _};
-use crate::pods::Pods as _;
+use crate::base::pod::{Kind, PodExt as _};
+use crate::base::pods::Pods as _;
 use crate::state::shared::Shared;
 
 const REQUEST_BYTES_MAX: usize = 4096;

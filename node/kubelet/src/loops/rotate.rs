@@ -14,9 +14,9 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use proto::cri::ReopenContainerLogRequest;
 
 use crate::base::config::LogLinks;
-use crate::pod::PodExt;
-use crate::pods::Pods as _;
-use crate::sandbox;
+use crate::base::pod::PodExt;
+use crate::base::pods::Pods as _;
+use crate::rules::sandbox;
 use crate::state::shared::Shared;
 
 /// Rotates container logs for as long as it is polled.

@@ -21,9 +21,9 @@ use rustix::fs::inotify::{CreateFlags, WatchFlags};
 use tokio::io::unix::AsyncFd;
 use tokio::sync::Notify;
 
-use crate::pod::{PodExt, is_static};
+use crate::base::pod::{PodExt, is_static};
+use crate::base::pods::Pods as _;
 use crate::pod_workers::workers::Workers;
-use crate::pods::Pods as _;
 use crate::state::shared::Shared;
 pub(crate) use manifest::{MIRROR, is_mirror};
 

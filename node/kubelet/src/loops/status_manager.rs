@@ -12,12 +12,12 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, FailureLog};
 use serde_json::{Map, Value, json};
 
-use crate::pod::{PodExt, is_static};
-use crate::restart::forced;
+use crate::base::pod::{PodExt, is_static};
 use crate::rules::evicted::DISRUPTION_REASON;
 use crate::rules::resize;
+use crate::rules::restart::forced;
+use crate::rules::status::OWN;
 use crate::state::table::Table;
-use crate::status::OWN;
 
 /// The maximum number of concurrent status updates.
 const WRITERS: usize = 10;

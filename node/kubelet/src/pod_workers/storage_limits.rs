@@ -19,15 +19,15 @@ use reconcile::events::EventType;
 use reconcile::pod_resources::TypedPod;
 use tokio::sync::watch;
 
+use crate::base::pod::{Kind, PodExt, is_critical};
+use crate::base::worker_state::Failure;
 use crate::host::pod_dir;
-use crate::pod::{Kind, PodExt, is_critical};
 use crate::pod_workers::worker::Desired;
 use crate::rules::evicted::{GRACE, REASON};
-use crate::sandbox::{self, UID};
+use crate::rules::sandbox::{self, UID};
 use crate::state::pod_files::disk_usage::{allocated, disk_usage};
 use crate::state::pod_files::{EMPTY_DIRS, disk_volumes};
 use crate::state::shared::Shared;
-use crate::worker_state::Failure;
 
 const RESOURCE: &str = "ephemeral-storage";
 /// The first interval between measurements. It doubles up to [`MAX_INTERVAL`].

@@ -1,5 +1,5 @@
-//! The pod worker: one task per pod that reads the runtime's status, computes actions ([`crate::plan`]), executes them,
-//! reports the pod's status ([`crate::status`]), and sleeps until something changes.
+//! The pod worker: one task per pod that reads the runtime's status, computes actions ([`crate::rules::plan`]), executes them,
+//! reports the pod's status ([`crate::rules::status`]), and sleeps until something changes.
 //!
 //! ```text
 //! run ─▶ sync: observe ─ plan ─ update status ─ execute, repeated while there are actions
@@ -31,20 +31,20 @@ use tokio::sync::{Mutex, Notify, watch};
 use tonic::Status;
 
 use crate::base::metrics;
+use crate::base::observed::RuntimePodStatus;
+use crate::base::pod::{PodExt, is_terminal_phase};
+use crate::base::references::Values;
 use crate::base::retry::Backoff;
-use crate::objects::Watched;
-use crate::observed::RuntimePodStatus;
-use crate::plan::{Cause, Plan, Step, plan};
-use crate::pod::{PodExt, is_terminal_phase};
-use crate::references::Values;
+use crate::base::worker_state::{Failure, PodWorkerState};
+use crate::host::objects::Watched;
 use crate::rules::evicted;
+use crate::rules::plan::{Cause, Plan, Step, plan};
+use crate::rules::status::{self, StatusInputs};
 use crate::state::shared::Shared;
 use crate::state::tokens::Tokens;
-use crate::status::{self, StatusInputs};
 use crate::steps::pod_certificates::PodCertificates;
 use crate::steps::probe::Probes;
-use crate::volume::manager::VolumeManager;
-use crate::worker_state::{Failure, PodWorkerState};
+use crate::steps::volume::manager::VolumeManager;
 
 /// The retry delay after a failure that no event will wake the worker for.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);

@@ -13,15 +13,15 @@ use reconcile::events::EventType;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
-use crate::admit::admit;
-use crate::pod::{PodExt, is_static};
+use crate::base::pod::{PodExt, is_static};
+use crate::base::pods::Pods as _;
+use crate::base::worker_state::Failure;
 use crate::pod_workers::storage_limits;
 use crate::pod_workers::worker::{Desired, Worker};
-use crate::pods::Pods as _;
+use crate::rules::admit::admit;
 use crate::rules::resize;
+use crate::rules::status;
 use crate::state::shared::Shared;
-use crate::status;
-use crate::worker_state::Failure;
 
 /// The workers of all pods on this node.
 pub(crate) struct Workers {

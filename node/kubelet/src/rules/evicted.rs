@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::pod::PodExt;
-use crate::status::seconds;
+use crate::base::pod::PodExt;
+use crate::rules::status::seconds;
 
 /// The reason in the status and the Event of an evicted pod.
 pub(crate) const REASON: &str = "Evicted";

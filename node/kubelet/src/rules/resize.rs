@@ -11,10 +11,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod, PodCondition, PodStatus, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::pod::PodExt;
-use crate::resources::{self, List};
-use crate::status::seconds;
-use crate::worker_state::Failure;
+use crate::base::pod::PodExt;
+use crate::base::resources::{self, List};
+use crate::base::worker_state::Failure;
+use crate::rules::status::seconds;
 
 pub(crate) const PENDING: &str = "PodResizePending";
 pub(crate) const IN_PROGRESS: &str = "PodResizeInProgress";

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use crate::action;
-use crate::pod::{Kind, Member, PodExt as _};
+use crate::base::pod::{Kind, Member, PodExt as _};
+use crate::host::action;
 
 /// The pod's termination grace period.
 pub(crate) const GRACE: &str = "io.kubernetes.pod.terminationGracePeriod";

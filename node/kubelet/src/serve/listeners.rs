@@ -144,7 +144,7 @@ pub(super) async fn serve(
         config: configz(config),
     };
     let (pods, runtime) = (shared.table.clone(), shared.cri.channel());
-    let pods: Arc<dyn crate::pods::Pods> = pods;
+    let pods: Arc<dyn crate::base::pods::Pods> = pods;
     let client = shared.client.clone();
     let (publish, issued) = watch::channel(None);
     let options = server::Options {

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::Server;
 use super::reply::{Reply, Response, json as handle};
-use crate::pod::CONFIG_SOURCE;
+use crate::base::pod::CONFIG_SOURCE;
 
 fn list(items: &impl serde::Serialize) -> Response {
     handle(&json!({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}))

@@ -30,7 +30,7 @@ use k8s_openapi::api::core::v1::{Node, PodStatus};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::resources::List;
+use crate::base::resources::List;
 pub(crate) use edits::Edits;
 pub(crate) use error::Error;
 use inventory::Inventory;

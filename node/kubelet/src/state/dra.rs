@@ -34,8 +34,8 @@ use reconcile::FailureLog;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
+use crate::base::pod::PodExt;
 use crate::base::retry::Backoff;
-use crate::pod::PodExt;
 use claim::Claim;
 use drivers::Drivers;
 use error::Error;

@@ -22,13 +22,13 @@ use proto::cri;
 use reconcile::events::EventType;
 use tonic::Status;
 
-use crate::back_off::BackOffs;
+use crate::base::back_off::BackOffs;
 use crate::base::credential_providers::Provider;
-use crate::cri::{Cri, image};
-use crate::events::Recorder;
-use crate::pod::{Member, PodExt};
-use crate::security::ImageUser;
-use crate::worker_state::Failure;
+use crate::base::pod::{Member, PodExt};
+use crate::base::worker_state::Failure;
+use crate::host::cri::{Cri, image};
+use crate::host::events::Recorder;
+use crate::rules::security::ImageUser;
 use access::Access;
 use docker_config::{DockerConfig, is_denied};
 use provider::Plugin;
@@ -123,10 +123,9 @@ impl Images {
         request: &ImageRequest<'_>,
     ) -> Result<PulledImage, ImageError> {
         let written = request.image;
-let name = Name::parse(written).map_err(|error| {
-            let message = format!(
-"Failed to apply default image tag {written:?}: couldn't parse image name {written:?}: {error}"
-            );
+        let name = Name::parse(written).map_err(|error| {
+            let cause = format!("couldn't parse image name {written:?}: {error}");
+            let message = format!("Failed to apply default image tag {written:?}: {cause}");
             self.record_event(request, EventType::Warning, "InspectFailed", &message);
             missing("InvalidImageName", message)
         })?;

@@ -5,9 +5,9 @@ use std::{fs, io};
 use k8s_openapi::api::core::v1::Pod;
 
 use crate::base::config::LogLinks;
-use crate::observed::RuntimeContainer;
-use crate::pod::PodExt as _;
-use crate::sandbox;
+use crate::base::observed::RuntimeContainer;
+use crate::base::pod::PodExt as _;
+use crate::rules::sandbox;
 
 pub(crate) const DEFAULT_DIRECTORY: &str = "/var/log/containers";
 /// With `.log`, the longest name that a file can have.

@@ -13,9 +13,9 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 
 use crate::base::blocking;
+use crate::base::pod::PodExt;
 use crate::host::pod_dir;
-use crate::pod::PodExt;
-use crate::sandbox;
+use crate::rules::sandbox;
 
 /// Where a pod's directory has its emptyDirs.
 pub(crate) const EMPTY_DIRS: &str = "volumes/kubernetes.io~empty-dir";

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::base::hooks::Hooks;
-use crate::pod::{PodExt, is_static, is_terminal_phase};
-use crate::pods::{MountedClaim, Pods, Terminations};
+use crate::base::pod::{PodExt, is_static, is_terminal_phase};
+use crate::base::pods::{MountedClaim, Pods, Terminations};
 
 /// This node's pods and their latest statuses, by UID.
 pub(crate) struct Table {

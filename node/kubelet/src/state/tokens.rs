@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, ServiceAccountTokenProjection};
 use kube::Client;
 
-use crate::pod::PodExt;
+use crate::base::pod::PodExt;
 pub use request::TokenRequest;
 use request::{DEFAULT_EXPIRATION_SECONDS, Key, Token, key, projected};
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::LifecycleHandler;
 
-use crate::action::{self, Outcome};
-use crate::cri::Cri;
-use crate::pod::Member;
+use crate::base::pod::Member;
+use crate::host::action::{self, Outcome};
+use crate::host::cri::Cri;
 
 /// Runs a container's lifecycle hook, for at most `timeout`.
 pub(crate) async fn run(

@@ -20,9 +20,9 @@ use reconcile::events::EventType;
 use reconcile::time::add;
 use serde_json::{Value, json};
 
+use crate::base::pod::PodExt;
+use crate::base::references;
 use crate::host::pod_dir;
-use crate::pod::PodExt;
-use crate::references;
 use crate::state::shared::Shared;
 
 /// A pending request is polled at half its age, within these bounds.

@@ -18,15 +18,15 @@ use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::action::{self, Outcome};
 use crate::base::budget::Budget;
 use crate::base::expand::{self, expand_to_text};
 use crate::base::hooks::{Hooks, NoHooks};
-use crate::cri::Cri;
-use crate::events::Recorder;
-use crate::observed::{RuntimeContainer, RuntimePodStatus, time};
-use crate::pod::{Kind, Member, PodExt};
-use crate::worker_state::ProbeResults;
+use crate::base::observed::{RuntimeContainer, RuntimePodStatus, time};
+use crate::base::pod::{Kind, Member, PodExt};
+use crate::base::worker_state::ProbeResults;
+use crate::host::action::{self, Outcome};
+use crate::host::cri::Cri;
+use crate::host::events::Recorder;
 
 /// The type of a probe. Its `Debug` output appears in event messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use k8s_openapi::api::core::v1::{
 };
 use proto::cri;
 
-use crate::cri::Cri;
-use crate::pod::{Member, PodExt as _};
+use crate::base::pod::{Member, PodExt as _};
+use crate::host::cri::Cri;
 use crate::state::shared::Shared;
 
 /// Why a pod's runtime handler, or one of its features, cannot be used.

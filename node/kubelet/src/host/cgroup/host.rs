@@ -11,8 +11,8 @@ use k8s_openapi::api::core::v1::{Container, Pod};
 use proto::cri::{HugepageLimit, LinuxContainerResources};
 
 use super::{MOUNT, UNIFIED};
-use crate::pod::PodExt;
-use crate::resources::{self, List};
+use crate::base::pod::PodExt;
+use crate::base::resources::{self, List};
 
 /// The limits that the host's cgroups support. A runtime fails on a setting whose file does not exist.
 #[derive(Clone, Copy, Debug)]

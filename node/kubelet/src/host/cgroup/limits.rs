@@ -8,7 +8,7 @@ use api::quantity::Quantity;
 
 use super::{MOUNT, UNIFIED, class_path, set, uses_more_than};
 use crate::base::config::Config;
-use crate::resources::Class;
+use crate::base::resources::Class;
 
 /// Without a reservation, the node keeps one in this many process IDs. That is less than `pid.available` evicts at.
 const DEFAULT_PID_SHARE: i64 = 32;
@@ -25,7 +25,7 @@ impl NodeLimits {
     /// `memory` is the node's capacity.
     pub(crate) fn new(config: &Config, memory: i64) -> Self {
         let reserved = |name| Some(Quantity::parse(config.reserved.get(name)?).ok()?.value());
-        let pids = Some(crate::pressure::pids().1).filter(|limit| *limit > 0);
+        let pids = Some(crate::host::pressure::pids().1).filter(|limit| *limit > 0);
         Self {
             memory: memory
                 .saturating_sub(reserved("memory").unwrap_or(0))

@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 
 use super::{class_path, set_cpu_shares};
 use crate::base::config::Config;
-use crate::pod::PodExt;
-use crate::resources::{self, Class};
+use crate::base::pod::PodExt;
+use crate::base::resources::{self, Class};
 
 /// The pods that count towards the weights.
 pub(crate) struct QosWeights {

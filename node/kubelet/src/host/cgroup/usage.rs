@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use super::limits::directory;
 use super::{class_path, parent};
 use crate::base::config::Config;
-use crate::resources::Class;
+use crate::base::resources::Class;
 
 /// The working set of all pods together.
 pub(crate) fn of_all_pods(config: &Config) -> Option<i64> {

@@ -32,7 +32,8 @@ pub(crate) async fn rotate(
 ) {
     (tls.cert, tls.key) = (Purpose::Server.current(dir), Purpose::Server.current(dir));
     let current = issued.subscribe();
-    let errors = crate::certificate_metrics::server(move || Some(current.borrow().as_ref()?.1));
+    let errors =
+        crate::base::certificate_metrics::server(move || Some(current.borrow().as_ref()?.1));
     let publish = |certificate: Certificate| -> Result<Certificate, Failure> {
         issued.send_replace(Some((
             tls::Server::with_unverified_client_cert(&tls)?,

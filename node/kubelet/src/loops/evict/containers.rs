@@ -8,10 +8,10 @@ use k8s_openapi::api::core::v1::Pod;
 use proto::cri::{self, Container, ContainerState};
 use tonic::Status;
 
+use crate::base::pod::PodExt;
+use crate::base::pods::Pods as _;
 use crate::host::pod_dir;
-use crate::pod::PodExt;
-use crate::pods::Pods as _;
-use crate::sandbox::{self, UID};
+use crate::rules::sandbox::{self, UID};
 use crate::state::shared::Shared;
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);

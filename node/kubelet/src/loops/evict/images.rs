@@ -13,7 +13,7 @@ use tonic::Status;
 use super::containers;
 use super::signals::Level;
 use crate::base::config::ImageGc;
-use crate::cri::image;
+use crate::host::cri::image;
 use crate::state::shared::Shared;
 
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -19,17 +19,17 @@ use super::signals::{Levels, Observer, condition};
 use super::usage::{Meter, Usage};
 use super::{PERIOD, containers, oversized, rank};
 use crate::base::hooks::OversizedVolume;
+use crate::base::pod::{PodExt, is_critical};
+use crate::base::pods::Pods as _;
 use crate::base::thresholds::Signal;
+use crate::base::worker_state::Failure;
 use crate::base::{blocking, metrics};
 use crate::host::pod_dir;
-use crate::pod::{PodExt, is_critical};
+use crate::host::pressure::Kind;
 use crate::pod_workers::workers::Workers;
-use crate::pods::Pods as _;
-use crate::pressure::Kind;
 use crate::rules::evicted::{GRACE, REASON};
 use crate::state::pod_files::EMPTY_DIRS;
 use crate::state::shared::Shared;
-use crate::worker_state::Failure;
 
 /// The longest interval between image garbage collections.
 const IMAGE_GC_PERIOD: Duration = Duration::from_secs(300);

@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::monitor::Breach;
 use super::usage::Usage;
-use crate::pod::PodExt;
+use crate::base::pod::PodExt;
 use crate::rules::evicted::NODE_LOW;
 
 pub(super) fn message(breach: &Breach, pod: &Pod, usage: &Usage) -> String {

@@ -14,8 +14,8 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::monitor::Breach;
 use crate::base::hooks::OversizedVolume;
-use crate::pods::Pods as _;
-use crate::pressure::Kind;
+use crate::base::pods::Pods as _;
+use crate::host::pressure::Kind;
 use crate::state::shared::Shared;
 
 const TIMEOUT: Duration = Duration::from_secs(30);

@@ -8,9 +8,9 @@ use std::cmp::Reverse;
 
 use k8s_openapi::api::core::v1::Pod;
 
+use crate::base::pod::PodExt;
+use crate::base::resources;
 use crate::base::thresholds::Signal;
-use crate::pod::PodExt;
-use crate::resources;
 
 /// The eviction order: the pod with the greatest key is evicted first.
 pub(super) fn rank(pod: &Pod, signal: Signal, used: i64) -> (bool, Reverse<i32>, i64) {

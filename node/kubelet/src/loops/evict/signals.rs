@@ -10,7 +10,7 @@ use proto::cri;
 use crate::base::blocking;
 use crate::base::thresholds::Signal;
 use crate::host::cgroup;
-use crate::pressure::{self, Kind};
+use crate::host::pressure::{self, Kind};
 use crate::state::shared::Shared;
 
 /// A file system or runtime that hangs must not keep memory from being observed.

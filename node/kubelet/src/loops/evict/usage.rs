@@ -12,10 +12,10 @@ use tokio::time::timeout;
 
 use super::containers;
 use super::signals::{Observer, condition};
+use crate::base::pod::PodExt;
 use crate::base::thresholds::Signal;
 use crate::host::cgroup;
-use crate::pod::PodExt;
-use crate::pressure::Kind;
+use crate::host::pressure::Kind;
 use crate::state::pod_files::{PodFiles, Size};
 use crate::state::shared::Shared;
 

@@ -6,8 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use proto::cri::RuntimeStatus;
 use tonic::Status;
 
-use crate::pressure::{Kind, Pressures};
-use crate::status::seconds;
+use crate::host::pressure::{Kind, Pressures};
+use crate::rules::status::seconds;
 
 /// Computes the kubelet's node conditions. Transition times are carried over from the previous ones.
 pub(super) fn conditions(

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::Node;
 use serde_json::{Map, Value, json};
 
-use crate::resources::is_extended;
+use crate::base::resources::is_extended;
 
 /// The status patch that makes `allocatable` follow `capacity` for extended resources, if it does not yet.
 pub(super) fn patch(node: &Node) -> Option<Value> {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use proto::cri::StatusResponse;
 use tonic::Status;
 
-use crate::cri::Cri;
+use crate::host::cri::Cri;
 
 /// How long a call for the Node's status waits for the runtime.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);

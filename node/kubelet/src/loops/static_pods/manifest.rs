@@ -10,7 +10,7 @@ use api::{defaults, wire};
 use k8s_openapi::api::core::v1::{Pod, PodStatus, Toleration};
 use sha2::{Digest as _, Sha256};
 
-use crate::pod::{CONFIG_SOURCE, PodExt};
+use crate::base::pod::{CONFIG_SOURCE, PodExt};
 
 /// The annotation of a mirror pod, with the UID of its static pod.
 pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";

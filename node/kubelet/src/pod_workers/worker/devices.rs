@@ -5,11 +5,11 @@ use k8s_openapi::api::core::v1::Pod;
 use reconcile::events::EventType;
 
 use super::{RetryAt, Worker};
+use crate::base::pod::{Member, PodExt, is_static};
 use crate::base::retry::Backoff;
-use crate::pod::{Member, PodExt, is_static};
+use crate::base::worker_state::Failure;
+use crate::rules::status;
 use crate::state::devices::Edits;
-use crate::status;
-use crate::worker_state::Failure;
 
 impl Worker {
     /// Allocates the devices of a new pod, or rejects it. Returns whether it may run.

@@ -8,10 +8,10 @@ use k8s_openapi::api::core::v1::Pod;
 
 use super::Worker;
 use super::observe::message_file;
+use crate::base::observed::{RuntimeContainer, RuntimePodStatus, is_ready};
+use crate::base::pod::PodExt;
 use crate::host::pod_dir;
-use crate::observed::{RuntimeContainer, RuntimePodStatus, is_ready};
-use crate::pod::PodExt;
-use crate::sandbox;
+use crate::rules::sandbox;
 
 /// The current instance of a container, and the one that `kubectl logs --previous` shows.
 const KEPT_INSTANCES: usize = 2;

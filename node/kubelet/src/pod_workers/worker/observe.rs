@@ -13,11 +13,11 @@ use proto::cri;
 use tonic::{Code, Status};
 
 use super::Worker;
-use crate::container::{MESSAGE_PATH, MESSAGE_POLICY};
-use crate::observed::{RuntimeContainer, RuntimePodStatus, order_addresses};
-use crate::pod::PodExt;
-use crate::restart::forced;
-use crate::sandbox::UID;
+use crate::base::observed::{RuntimeContainer, RuntimePodStatus, order_addresses};
+use crate::base::pod::PodExt;
+use crate::rules::container::{MESSAGE_PATH, MESSAGE_POLICY};
+use crate::rules::restart::forced;
+use crate::rules::sandbox::UID;
 
 /// The maximum size of a termination message, in bytes.
 const MAX_MESSAGE_BYTES: u64 = 4096;

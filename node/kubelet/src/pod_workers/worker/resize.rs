@@ -7,13 +7,13 @@ use proto::cri;
 use reconcile::events::EventType;
 
 use super::{RETRY_INTERVAL, RetryAt, Worker};
+use crate::base::observed::RuntimePodStatus;
+use crate::base::pod::{Member, PodExt, is_terminal_phase};
+use crate::base::resources;
+use crate::base::worker_state::Failure;
 use crate::host::cgroup;
-use crate::observed::RuntimePodStatus;
-use crate::plan::{RESOURCES, amounts_in};
-use crate::pod::{Member, PodExt, is_terminal_phase};
-use crate::resources;
+use crate::rules::plan::{RESOURCES, amounts_in};
 use crate::rules::resize;
-use crate::worker_state::Failure;
 
 /// Why a container keeps its old resources.
 #[derive(Debug, thiserror::Error)]

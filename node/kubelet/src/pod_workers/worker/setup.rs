@@ -9,17 +9,17 @@ use proto::cri;
 use reconcile::events::EventType;
 
 use super::{RetryAt, Worker};
+use crate::base::observed::RuntimePodStatus;
+use crate::base::pod::{Member, PodExt};
+use crate::base::references::{self, Values};
 use crate::base::retry::Backoff;
-use crate::env::Variables;
+use crate::base::worker_state::Failure;
 use crate::host::cgroup;
 use crate::host::pod_dir;
-use crate::observed::RuntimePodStatus;
-use crate::pod::{Member, PodExt};
-use crate::references::{self, Values};
-use crate::security::propagation;
-use crate::volume::manager::{self, Contents, MAX_FAILURES};
-use crate::volume::{self, VolumeLocations};
-use crate::worker_state::Failure;
+use crate::rules::env::Variables;
+use crate::rules::security::propagation;
+use crate::steps::volume::manager::{self, Contents, MAX_FAILURES};
+use crate::steps::volume::{self, VolumeLocations};
 
 /// The results of pod setup that starting containers needs.
 #[derive(Debug)]
@@ -120,7 +120,7 @@ impl Worker {
         &mut self,
         pod: &Pod,
         observed: &RuntimePodStatus,
-    ) -> Result<Contents, crate::objects::SyncTimeout> {
+    ) -> Result<Contents, crate::host::objects::SyncTimeout> {
         let now = Timestamp::now();
         self.tokens.fetch(&self.shared.client, pod, now).await;
         self.certificates.sync(&self.shared, pod, now).await;
@@ -148,7 +148,7 @@ impl Worker {
         &mut self,
         pod: &Pod,
         has_started: bool,
-    ) -> Result<Values, crate::objects::SyncTimeout> {
+    ) -> Result<Values, crate::host::objects::SyncTimeout> {
         let namespace = pod.namespace();
         for name in references::config_maps(pod) {
             let watch = || self.shared.config_maps.watch(namespace, &name, &self.wake);
@@ -179,7 +179,7 @@ impl Worker {
     async fn trust_bundles(
         &mut self,
         pod: &Pod,
-    ) -> Result<Vec<Arc<ClusterTrustBundle>>, crate::objects::SyncTimeout> {
+    ) -> Result<Vec<Arc<ClusterTrustBundle>>, crate::host::objects::SyncTimeout> {
         if references::projections(pod).all(|(.., source)| source.cluster_trust_bundle.is_none()) {
             return Ok(Vec::new());
         }

@@ -13,18 +13,18 @@ use reconcile::events::EventType;
 use super::setup::Setup;
 use super::{RETRY_INTERVAL, RetryAt, Worker};
 use crate::base::metrics;
-use crate::container::{self, ContainerInputs};
-use crate::env::{self, ServiceAddress, Sources};
-use crate::observed::{self, RuntimePodStatus, order_addresses};
-use crate::plan::{Cause, back_off_key};
-use crate::pod::{Member, PodExt, is_static};
-use crate::restart::forced;
+use crate::base::observed::{self, RuntimePodStatus, order_addresses};
+use crate::base::pod::{Member, PodExt, is_static};
+use crate::base::worker_state::Failure;
+use crate::rules::container::{self, ContainerInputs};
+use crate::rules::env::{self, ServiceAddress, Sources};
+use crate::rules::plan::{Cause, back_off_key};
+use crate::rules::restart::forced;
+use crate::rules::{dns, hosts, sandbox, security};
 use crate::state::image::{ImageError, ImageRequest, PulledImage};
 use crate::steps::hook;
 use crate::steps::runtime_features;
-use crate::volume::{VolumeLocation, VolumeLocations, mounts};
-use crate::worker_state::Failure;
-use crate::{dns, hosts, sandbox, security};
+use crate::steps::volume::{VolumeLocation, VolumeLocations, mounts};
 
 /// The initial delay after a failed pull, after which the container is reported as waiting.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);

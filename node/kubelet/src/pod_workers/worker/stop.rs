@@ -11,10 +11,10 @@ use tokio::sync::watch;
 use tonic::Status;
 
 use super::{RETRY_INTERVAL, RetryAt, Worker};
-use crate::observed::{RuntimeContainer, RuntimePodStatus};
-use crate::plan::Cause;
-use crate::pod::{Kind, PodExt};
-use crate::restart;
+use crate::base::observed::{RuntimeContainer, RuntimePodStatus};
+use crate::base::pod::{Kind, PodExt};
+use crate::rules::plan::Cause;
+use crate::rules::restart;
 use crate::steps::hook;
 
 /// The minimum grace period, in seconds.

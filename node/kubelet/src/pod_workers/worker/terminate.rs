@@ -10,11 +10,11 @@ use tonic::Status;
 
 use super::stop::grace;
 use super::{Desired, Next, RETRY_INTERVAL, RetryAt, Worker, after};
+use crate::base::observed::RuntimePodStatus;
+use crate::base::pod::PodExt;
 use crate::host::{cgroup, pod_dir};
-use crate::observed::RuntimePodStatus;
-use crate::pod::PodExt;
 use crate::rules::evicted;
-use crate::sandbox;
+use crate::rules::sandbox;
 
 impl Worker {
     /// Stops the remains of a terminal pod that is not deleted. Its logs are kept unless it was evicted.

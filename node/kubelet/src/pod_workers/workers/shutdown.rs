@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{Handle, Workers};
-use crate::pod::PodExt;
+use crate::base::pod::PodExt;
 use crate::pod_workers::worker::Worker;
 
 /// The priority of `system-cluster-critical`, below that of `system-node-critical`.

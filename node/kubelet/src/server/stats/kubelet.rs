@@ -9,7 +9,7 @@ use telemetry::scrape::{Kind, Text};
 use telemetry::targets::Host;
 
 use super::super::container::statuses;
-use crate::pods::Terminations;
+use crate::base::pods::Terminations;
 
 /// Renders the metrics in the Prometheus text format.
 pub(super) fn write(node: &str, pods: &[Arc<Pod>]) -> String {

@@ -21,7 +21,10 @@ fn this_machine_is_measured() {
         (1..=node.memory.total).contains(&node.memory.working_set),
         "{node:?}"
     );
-    assert_eq!(node.memory.total.cast_signed(), crate::machine::memory());
+    assert_eq!(
+        node.memory.total.cast_signed(),
+        crate::host::machine::memory()
+    );
 }
 
 #[test]

@@ -9,8 +9,8 @@ use telemetry::scrape::{Kind, Text};
 use super::super::Server;
 use super::node::Disk;
 use crate::base::blocking;
-use crate::pod::PodExt as _;
-use crate::pods::MountedClaim;
+use crate::base::pod::PodExt as _;
+use crate::base::pods::MountedClaim;
 use crate::state::pod_files::PodFiles;
 
 /// A network file system may not respond.

@@ -12,8 +12,8 @@ use super::edits::Edits;
 use super::inventory::{Allocation, Candidates};
 use super::plugin::{self, CALL_TIMEOUT};
 use super::{DeviceManager, Error};
-use crate::pod::{Kind, Member, PodExt, is_claimed};
-use crate::resources;
+use crate::base::pod::{Kind, Member, PodExt, is_claimed};
+use crate::base::resources;
 
 /// How long a container waits for a plugin to register again, or for a deleted pod to release its devices.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);

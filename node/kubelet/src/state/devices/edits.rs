@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use deviceplugin::ContainerAllocateResponse;
 use proto::cri;
 
-use crate::env::Variables;
+use crate::rules::env::Variables;
 
 /// The responses for one container.
 pub(crate) struct Edits(pub(super) Vec<ContainerAllocateResponse>);

@@ -20,7 +20,7 @@ use tonic::{Request, Response, Status};
 use super::inventory::{Devices, Outage, Resource};
 use super::plugin::Plugin;
 use super::{DeviceManager, Error};
-use crate::resources::is_extended;
+use crate::base::resources::is_extended;
 
 /// Registrations of further resource names are refused.
 const RESOURCES_MAX: usize = 256;

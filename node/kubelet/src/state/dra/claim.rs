@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Error;
-use crate::pod::PodExt;
+use crate::base::pod::PodExt;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Claim {

@@ -11,7 +11,7 @@ use tokio::sync::Mutex;
 
 use super::claim::{self, Claim};
 use super::{ClaimManager, Error, checkpoint};
-use crate::pod::PodExt;
+use crate::base::pod::PodExt;
 
 const API_TIMEOUT: Duration = Duration::from_secs(30);
 

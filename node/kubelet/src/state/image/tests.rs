@@ -160,7 +160,7 @@ async fn pull_on_a_full_disk(root: &Path) {
 
 #[test]
 fn on_a_full_disk_a_secret_pulls_only_an_image_that_is_present() {
-    crate::volume::in_mount_namespace(|root| {
+    crate::steps::volume::in_mount_namespace(|root| {
         let flags = rustix::mount::MountFlags::empty();
         rustix::mount::mount("tmpfs", root, "tmpfs", flags, c"size=64k").unwrap();
         let mut builder = tokio::runtime::Builder::new_current_thread();

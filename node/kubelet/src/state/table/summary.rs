@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{ContainerStatus, PodStatus};
 
-use crate::status::OWN;
+use crate::rules::status::OWN;
 
 /// Whether the server's status differs from the kubelet's in phase, addresses, conditions or containers.
 pub(super) fn differs(server: &PodStatus, own: &PodStatus) -> bool {

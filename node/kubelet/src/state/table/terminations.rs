@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{ContainerStatus, PodStatus};
 
-use crate::pods::Terminations;
+use crate::base::pods::Terminations;
 
 /// Adds the containers that have terminated between two statuses of a pod.
 pub(super) fn count(counts: &mut Terminations, old: &PodStatus, new: &PodStatus) {

@@ -7,9 +7,9 @@ use reconcile::call;
 use reconcile::discovery::Resource;
 use serde_json::json;
 
+use crate::base::pod::PodExt;
+use crate::base::references;
 use crate::base::retry::Backoff;
-use crate::pod::PodExt;
-use crate::references;
 
 /// The default token lifetime, in seconds.
 pub(super) const DEFAULT_EXPIRATION_SECONDS: i64 = 3600;

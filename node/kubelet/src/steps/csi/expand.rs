@@ -15,8 +15,8 @@ use tonic::Code;
 
 use super::mount::Mount;
 use super::request;
+use crate::base::pod::PodExt;
 use crate::host::plugin_socket::{self, CallError};
-use crate::pod::PodExt;
 use crate::state::csi_state::Error;
 use crate::state::csi_state::driver::TIMEOUT;
 use crate::state::csi_state::record::Record;

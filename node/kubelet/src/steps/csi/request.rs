@@ -14,8 +14,8 @@ use reconcile::decode::Lenient;
 use serde_json::json;
 
 use super::spec::Spec;
-use crate::pod::PodExt;
-use crate::references;
+use crate::base::pod::PodExt;
+use crate::base::references;
 use crate::state::csi_state::Error;
 use crate::state::csi_state::driver::Connection;
 use crate::state::csi_state::record::{Record, VolumeMode};

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::api::storage::v1::CSIDriverSpec;
 
-use crate::pod::PodExt;
+use crate::base::pod::PodExt;
 use crate::state::csi_state::Error;
 use crate::state::csi_state::record::{Phase, Record, VolumeMode, sha256};
 

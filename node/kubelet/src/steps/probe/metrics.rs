@@ -10,7 +10,7 @@ use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 use telemetry::registry::{encode, register};
 
 use super::ProbeKind;
-use crate::pod::PodExt as _;
+use crate::base::pod::PodExt as _;
 
 const LABELS: [&str; 6] = [
     "container",

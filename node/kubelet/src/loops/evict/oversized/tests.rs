@@ -1,9 +1,9 @@
 use std::time::Instant;
 
 use super::*;
+use crate::base::pods::VolumeUsage;
 use crate::base::thresholds::{Amount, Signal};
 use crate::loops::evict::signals::Level;
-use crate::pods::VolumeUsage;
 
 #[test]
 fn small_pods_are_spared_only_if_the_excess_accounts_for_the_pressure() {

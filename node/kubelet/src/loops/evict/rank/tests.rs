@@ -1,8 +1,8 @@
 use serde_json::json;
 
 use super::{Signal, rank};
-use crate::plan::tests::pod;
-use crate::pod::is_critical;
+use crate::base::pod::is_critical;
+use crate::rules::plan::tests::pod;
 
 #[test]
 fn pods_rank_by_exceeded_requests_then_priority_then_usage() {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{MIRROR, is_mirror, mirror, pod};
-use crate::pod::{PodExt as _, is_static};
+use crate::base::pod::{PodExt as _, is_static};
 
 const MANIFEST: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: etcd}\nspec:\n  containers:\n  - {name: a, image: etcd}\n";
 

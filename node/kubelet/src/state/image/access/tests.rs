@@ -78,7 +78,7 @@ fn the_image_of_an_abandoned_pull_stays_private_without_its_intent() {
 
 #[test]
 fn records_apply_on_a_full_disk_and_are_written_later() {
-    crate::volume::in_mount_namespace(|root| {
+    crate::steps::volume::in_mount_namespace(|root| {
         let flags = rustix::mount::MountFlags::empty();
         rustix::mount::mount("tmpfs", root, "tmpfs", flags, c"size=64k").unwrap();
         let access = Access::new(root);
