@@ -38,6 +38,9 @@ mod host;
 // The configuration, basic types and utilities.
 mod base;
 
+#[cfg(test)]
+mod pod_fields;
+
 pub use base::config::Config;
 pub use base::hooks::{HookError, Hooks, OversizedVolume};
 pub use base::{certificate_metrics, pod, pods, references};
