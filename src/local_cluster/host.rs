@@ -157,7 +157,7 @@ pub(super) async fn maintain_firewall(subnet: Subnet) -> anyhow::Result<()> {
         let family = shared_family();
         let subnets = family.on_link(subnet.gateway()).into_iter().map(subnet_of);
         let (_sender, machines) = watch::channel(BTreeSet::new());
-        tokio::spawn(firewall(BRIDGE, subnet.pool()).run_for(subnets.collect(), machines, stop));
+        tokio::spawn(firewall(BRIDGE, subnet.pool()).run(subnets.collect(), machines, stop));
         while shared_family() == family {
             tokio::time::sleep(REPAIR_INTERVAL).await;
         }

@@ -84,11 +84,7 @@ pub(crate) async fn nodes(server: &Arc<Server>, stop: &CancellationToken) {
     let mut impersonation = rule("", &["users"], &["impersonate"]);
     impersonation["resourceNames"] = json!(["system:kube-proxy"]);
     let rules = [
-        rule(
-            "internal.pintle.io",
-            &["nodepolicies", "policypeers"],
-            &["watch"],
-        ),
+        rule("internal.pintle.io", &["nodepolicies"], &["watch"]),
         impersonation,
     ];
     grant(server, NODE_AGENTS, NODES, &rules, stop).await;

@@ -167,10 +167,9 @@ fn joined_and_hollow_nodes_open_the_same_watches_on_one_connection() {
     });
 
     let as_node = "--as=system:node:joined --as-group=system:nodes";
-    let peers = "get --raw /apis/internal.pintle.io/v1/policypeers?watch=true&fieldSelector=metadata.name=hollow-0";
-    let policies = peers.replace("policypeers", "nodepolicies");
+    let policies = "get --raw /apis/internal.pintle.io/v1/nodepolicies?watch=true&fieldSelector=metadata.name=hollow-0";
     for user in [as_node, "--as=system:kube-proxy"] {
-        for request in ["get pods", peers, &policies] {
+        for request in ["get pods", policies] {
             let error = server
                 .try_kubectl(&format!("{user} {request}"))
                 .unwrap_err();
@@ -193,7 +192,6 @@ fn the_roles_of_an_early_release_are_brought_up_to_date() {
     server.apply(&format!(
         "---{OBJECTS}\n---\n{{apiVersion: v1, kind: Node, metadata: {{name: old}}}}"
     ));
-    server.kubectl("delete clusterrole,clusterrolebinding system:node-agents");
     for edit in [
         r#"clusterrole system:resource-metrics -p {"rules":[]}"#,
         r#"clusterrolebinding system:resource-metrics -p {"subjects":[{"kind":"User","name":"added"}]}"#,
@@ -230,6 +228,7 @@ fn the_roles_of_an_early_release_are_brought_up_to_date() {
     };
     assert_admits_peer_at(&server, "10.244.99.1");
 
+    server.kubectl("delete clusterrole,clusterrolebinding system:node-agents");
     server.stop();
     server.respawn();
     server.wait_until_ready();

@@ -10,7 +10,7 @@ use addons::annotations::NodeAnnotations;
 use addons::host_ports::HostPorts;
 use addons::load_balancer::LoadBalancers;
 use addons::local_volume::{self, Provisioner};
-use addons::network_policy::{Distributor, POLICIES_PATH, STREAM_PATH};
+use addons::network_policy::{Distributor, POLICIES_PATH};
 use addons::{manifests, switches};
 use apiserver::server::Server;
 use clap::ValueEnum as _;
@@ -98,9 +98,7 @@ impl Controllers {
             self.client.clone(),
             stop.clone(),
         ));
-        let policies = distributor.clone();
-        server.add_node_stream(POLICIES_PATH, move |node| policies.stream_policies(node));
-        server.add_node_stream(STREAM_PATH, move |node| distributor.stream(node));
+        server.add_node_stream(POLICIES_PATH, move |node| distributor.stream_policies(node));
     }
 
     /// Completes when the default classes exist, so that the user's first objects get them.

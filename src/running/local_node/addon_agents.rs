@@ -69,7 +69,7 @@ pub(crate) fn start(
         is_mounted: Arc::new(move |name| kubelet::volume::is_mounted_by_a_pod(&root, name)),
         disk_usage: kubelet::volume::disk_usage,
     };
-    let volumes = Arc::new(VolumeAgent::with_settings(
+    let volumes = Arc::new(VolumeAgent::new(
         node.name.clone(),
         node.data_dir.join(crate::state::data_dir::VOLUMES),
         annotations.clone(),
@@ -77,10 +77,11 @@ pub(crate) fn start(
     ));
     let ports = PortHolder {
         address: node.address,
+        secondary_address: node.secondary_address,
+        owners: port_owners,
         reserved_ports,
         annotations: annotations.clone(),
     };
-    let ports = ports.with_secondary(port_owners, node.secondary_address);
     let mut controllers: Vec<Arc<dyn Controller>> = vec![volumes.clone(), Arc::new(ports)];
     let enforcer = may_enforce_policies.then(|| {
         let enforcer = Enforcer::new(node.name.clone(), services.dns())

@@ -24,11 +24,11 @@ pub(crate) fn start(node_config: Option<&NodeConfig>, peer: Option<&Peer>) -> Op
     let stop = CancellationToken::new();
     let (firewall, nodes) = (of(node_config), node_config.other_nodes.subscribe());
     let Some(mut servers) = peer.map(other_servers) else {
-        tokio::spawn(firewall.run_for(node_config.pod_networks(), nodes, stop.clone()));
+        tokio::spawn(firewall.run(node_config.pod_networks(), nodes, stop.clone()));
         return Some(stop.drop_guard());
     };
     let (sender, machines) = watch::channel(&servers | &nodes.borrow());
-    tokio::spawn(firewall.run_for(node_config.pod_networks(), machines, stop.clone()));
+    tokio::spawn(firewall.run(node_config.pod_networks(), machines, stop.clone()));
     let data_dir = node_config.data_dir.clone();
     tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
         loop {

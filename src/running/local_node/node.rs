@@ -193,7 +193,7 @@ pub(crate) fn start(
     spawn_component(&mut components, "kubelet", serving);
     // A server has started it before its store.
     if node_config.firewall_rules && server.is_none() {
-        tokio::spawn(super::firewall::of(node_config).run_for(
+        tokio::spawn(super::firewall::of(node_config).run(
             node_config.pod_networks(),
             node_config.other_nodes.subscribe(),
             stop.clone(),

@@ -96,8 +96,9 @@ async fn route(node: NodeConfig, client: Client, stop: CancellationToken) {
         if is_needed {
             let routes = PodRoutes {
                 node: node.name.clone(),
-            }
-            .with_limits(node.pod_networks(), node.tunnel_mtu);
+                cluster: node.pod_networks(),
+                max_mtu: node.tunnel_mtu,
+            };
             node.other_nodes.set([].into());
             tokio::join!(
                 polling,

@@ -92,7 +92,7 @@ fn parse_san(text: &str) -> Result<String, &'static str> {
 
 /// Parses `--certificate-lifetime`.
 fn parse_lifetime(text: &str) -> anyhow::Result<Duration> {
-    let lifetime = gocompat::duration::parse_non_negative(text).map_err(anyhow::Error::msg)?;
+    let lifetime = gocompat::duration::parse_non_negative(text)?;
     let is_allowed = (MIN_LIFETIME..=MAX_LIFETIME).contains(&lifetime);
     anyhow::ensure!(
         is_allowed,

@@ -329,20 +329,17 @@ pub(crate) fn log(warnings: &[String]) {
     }
 }
 
-/// Turns a role's command line into its configuration.
-type Parser<T> = fn(Vec<String>) -> Result<(T, Warnings), String>;
-
 /// Runs a role's parser.
-fn parse<T>(
+fn parse<T, E: fmt::Display>(
     role: &str,
     own: Vec<String>,
     given: &[RoleArg],
-    configure: Parser<T>,
+    configure: fn(Vec<String>) -> Result<(T, Warnings), E>,
 ) -> anyhow::Result<(T, Vec<String>)> {
     refused::check(role, given)?;
     let mut arguments = merge(own, given);
     arguments.insert(0, role.to_owned());
-    match configure(arguments) {
+    match configure(arguments).map_err(|error| summary(&error.to_string())) {
         Ok((parsed, warnings)) => {
             let lines = warnings.lines().iter();
             Ok((
@@ -350,22 +347,21 @@ fn parse<T>(
                 lines.map(|line| format!("--{role}-arg: {line}")).collect(),
             ))
         }
-        Err(text) if given.is_empty() => bail!("failed to configure {role}: {}", summary(&text)),
-        Err(text) => bail!(
-            "--{role}-arg: {} (see `pintle {role} --help`)",
-            summary(&text)
-        ),
+        Err(text) if given.is_empty() => bail!("failed to configure {role}: {text}"),
+        Err(text) => bail!("--{role}-arg: {text} (see `pintle {role} --help`)"),
     }
 }
 
 fn controller_manager(
     arguments: Vec<String>,
-) -> Result<((controllers::Settings, controllers::flags::Flags), Warnings), String> {
+) -> anyhow::Result<((controllers::Settings, controllers::flags::Flags), Warnings)> {
     let (settings, flags, warnings) = controllers::run::configure(arguments)?;
     if flags.is_enabled("certificatesigningrequest-signing-controller")
         && !flags.is_enabled("certificatesigningrequest-approving-controller")
     {
-        return Err("--controllers cannot turn off the approval of CSRs alone: nodes renew certificates by it".to_owned());
+        bail!(
+            "--controllers cannot turn off the approval of CSRs alone: nodes renew certificates by it"
+        );
     }
     Ok(((settings, flags), warnings))
 }
