@@ -3,60 +3,81 @@
 //! A request passes through these modules in order: `serve` (TLS, HTTP), `chain` (filters), `authn`, `authz`, `verb`,
 //! then `cache` (reads) or `storage` (writes).
 
-mod access;
-pub mod admission;
+// Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
+
+// The command, and what it starts beside the server.
 pub mod aggregate;
-mod annotations;
+pub mod compaction;
+pub mod controllers;
+pub mod local;
+pub mod run;
+pub mod start;
+
+// The handler of requests.
+pub mod server;
+
+// The verbs, and the behaviour of each kind.
+pub mod kind;
+pub mod response;
+pub mod verb;
+
+// The state of one request, and that of all.
+pub mod request_context;
+pub mod shared;
+
+// The stages of a request, the served resources, and the endpoints beside them.
+pub mod admission;
 mod audit;
 pub mod auth_chain;
+pub mod components;
+pub mod connect;
+pub mod documents;
+mod extension_api;
+mod flow_control;
+pub mod issuer;
+pub mod metrics;
+pub mod registry;
+
+// What those are made of: the parts of HTTP requests, authenticators, authorizers and the versions of CRDs.
 pub mod authn;
 pub mod authz;
-mod blocking;
-pub mod cache;
-mod cel_budget;
 pub mod chain;
-pub mod compaction;
-pub mod components;
-mod config_file;
-pub mod connect;
-pub mod controllers;
 pub mod custom;
-pub mod documents;
-pub mod endpoint_socket;
-mod excerpt;
-mod extension_api;
-pub mod fault;
+pub mod tokens;
+
+// The settings, and what an embedding program supplies.
 mod feature_gates;
 pub mod flags;
-mod flow_control;
-pub mod go;
-pub mod health;
 pub mod instance;
-pub mod issuer;
-pub mod kind;
-pub mod local;
-mod metric_table;
-pub mod metrics;
 pub mod node_feed;
-pub mod object;
-pub mod registry;
-pub mod request_context;
-pub mod response;
-mod retry;
-mod review_client;
 pub mod revocation;
-pub mod run;
 mod runtime_config;
-pub mod serve;
-pub mod server;
 mod service_range;
+
+// Calls of webhooks.
+mod review_client;
 mod service_resolver;
-pub mod shared;
-pub mod start;
-pub mod storage;
-pub mod tokens;
-mod user;
-pub mod verb;
-mod wait_time;
 mod webhook;
 mod webhook_endpoint;
+
+// The stored objects and the watch cache, with their errors as statuses.
+pub mod cache;
+mod excerpt;
+pub mod fault;
+pub mod storage;
+
+// Basic types and utilities.
+mod access;
+mod annotations;
+mod blocking;
+mod cel_budget;
+mod config_file;
+pub mod endpoint_socket;
+pub mod go;
+pub mod health;
+mod metric_table;
+pub mod object;
+mod retry;
+pub mod serve;
+mod user;
+mod wait_time;
