@@ -14,6 +14,8 @@ pub(crate) mod reply;
 pub(crate) mod warnings;
 
 use api::status::{Details, Reason};
+use http::header::HOST;
+use http::request::Parts;
 use http::{HeaderMap, HeaderName};
 
 use crate::authz::{Attributes, forbidden_message};
@@ -27,6 +29,16 @@ pub fn joined(headers: &HeaderMap, name: HeaderName) -> String {
         .iter()
         .filter_map(|value| value.to_str().ok());
     values.collect::<Vec<_>>().join(",")
+}
+
+/// Returns the host that the request is addressed to.
+pub(crate) fn host(parts: &Parts) -> String {
+    let header = parts.headers.get(HOST).and_then(|host| host.to_str().ok());
+    let authority = || parts.uri.authority().map(ToString::to_string);
+    header
+        .map(str::to_owned)
+        .or_else(authority)
+        .unwrap_or_default()
 }
 
 /// Formats a `Warning` header (RFC 7234, 5.5): code, agent and quoted text.

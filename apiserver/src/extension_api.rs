@@ -98,7 +98,7 @@ impl Aggregation {
 }
 
 /// Marks a new local APIService as available.
-pub fn prepare_create(object: &mut Value, now: Timestamp) {
+pub(crate) fn prepare_create(object: &mut Value, now: Timestamp) {
     if object["spec"]["service"].is_null() {
         available::set(object, &Availability::local(), &time(now));
     }

@@ -2,11 +2,11 @@
 //! verify tokens.
 
 use bytes::Bytes;
-use http::header::{CACHE_CONTROL, HOST};
+use http::header::CACHE_CONTROL;
 use http::request::Parts;
 use http::{HeaderValue, Response};
 
-use crate::chain::reply;
+use crate::chain::{host, reply};
 use crate::config_file::ConfigError;
 use crate::flags::Flags;
 use crate::serve::Body;
@@ -64,14 +64,4 @@ impl Published {
         }
         Some(response)
     }
-}
-
-/// Returns the host that the request is addressed to.
-fn host(parts: &Parts) -> String {
-    let header = parts.headers.get(HOST).and_then(|host| host.to_str().ok());
-    let authority = || parts.uri.authority().map(ToString::to_string);
-    header
-        .map(str::to_owned)
-        .or_else(authority)
-        .unwrap_or_default()
 }

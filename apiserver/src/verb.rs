@@ -7,7 +7,7 @@ pub mod bind;
 pub(crate) mod component_status;
 pub mod create;
 pub mod delete;
-pub(crate) mod eviction;
+pub mod eviction;
 pub mod frames;
 pub mod get;
 pub mod list;

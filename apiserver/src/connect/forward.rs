@@ -15,8 +15,8 @@ use super::location::Location;
 use super::pass::{self, PassError, Way, stream_response};
 use super::{headers, links, redirect, stream, transport_error};
 use crate::authn::strip_identity;
-use crate::chain::body;
 use crate::chain::info::Info;
+use crate::chain::{body, host};
 use crate::fault::{Result, Status};
 use crate::serve::{Body, Peer};
 
@@ -95,7 +95,6 @@ where
         let query = parts.uri.query().map(|query| format!("?{query}"));
         return permanent_redirect(&format!("{path}/{}", query.unwrap_or_default()));
     }
-
     let backend = Way {
         io: kubelets.dial(&location).await.map_err(not_reached)?,
         authority: location.authority(),
@@ -183,15 +182,6 @@ fn add_forwarded_headers(parts: &mut Parts, prefix: &str, rest: &str, own_host: 
             parts.headers.insert(name, value);
         }
     }
-}
-
-fn host(parts: &Parts) -> String {
-    let header = parts.headers.get(HOST).and_then(|host| host.to_str().ok());
-    let authority = || parts.uri.authority().map(ToString::to_string);
-    header
-        .map(str::to_owned)
-        .or_else(authority)
-        .unwrap_or_default()
 }
 
 fn not_reached(error: impl std::fmt::Display) -> Status {

@@ -17,8 +17,6 @@ pub struct Custom {
     pub schema: Schema,
     /// The root type in the schema.
     pub id: TypeId,
-    /// The validator of its OpenAPI schema.
-    pub validator: Validator,
     /// The CRD that defines it.
     pub definition: Arc<Value>,
     /// This version's entry in the CRD.
@@ -47,7 +45,7 @@ pub(super) struct Checks {
 }
 
 impl Custom {
-    /// Builds one version of a CRD. `definition`, `declared` and `validator` are those of `outline`: the CRD without
+    /// Builds one version of a CRD. `definition` and `declared` are those of `outline`: the CRD without
     /// its schemas, which take megabytes as trees. `schema` has no value validations.
     pub(crate) fn new(
         definition: &Value,
@@ -66,7 +64,6 @@ impl Custom {
         let stored = crd::version(definition, shapes.stored_version());
         let list_kind = definition["status"]["acceptedNames"]["listKind"].as_str();
         Ok(Self {
-            validator: Validator::of_version(outline, name)?,
             is_stored_form: stored.is_some_and(|it| it["schema"] == declared["schema"]),
             converter: Converter::of(&definition["spec"], name, shapes),
             declared_json: declared.to_string().into(),
