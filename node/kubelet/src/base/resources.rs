@@ -7,6 +7,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+pub(crate) use api::pod_resources::QosClass as Class;
 use api::pod_resources::{self, Field, Options};
 use api::quantity::Quantity as Amount;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
@@ -26,61 +27,15 @@ const MIN_SHARES: i64 = 2;
 /// Resources by name.
 pub type List = BTreeMap<String, Quantity>;
 
-/// A QoS class.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Class {
-    /// CPU and memory requests equal the limits.
-    Guaranteed,
-    /// Has a CPU or memory request or limit.
-    Burstable,
-    /// Has no CPU or memory requests or limits.
-    BestEffort,
-}
-
-impl Class {
-    /// Its name in the API.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Guaranteed => "Guaranteed",
-            Self::Burstable => "Burstable",
-            Self::BestEffort => "BestEffort",
-        }
-    }
-}
-
 /// A pod's QoS class, which never changes.
 #[must_use]
 pub fn class(pod: &Pod) -> Class {
     match pod.status().qos_class.as_deref() {
-        Some("Guaranteed") => return Class::Guaranteed,
-        Some("Burstable") => return Class::Burstable,
-        Some("BestEffort") => return Class::BestEffort,
-        _ => {}
-    }
-    let own = pod.spec().resources.iter().cloned().collect::<Vec<_>>();
-    let all: Vec<ResourceRequirements> = if own.is_empty() {
-        (pod.inits().chain(pod.regulars()))
-            .map(|member| member.container.resources.clone().unwrap_or_default())
-            .collect()
-    } else {
-        own
-    };
-    let mut has_resources = false;
-    let mut guaranteed = true;
-    for resources in &all {
-        for name in ["cpu", "memory"] {
-            let request = milli(resources.requests.as_ref(), name);
-            let limit = milli(resources.limits.as_ref(), name);
-            has_resources |= request.is_some() || limit.is_some();
-            guaranteed &=
-                limit.is_some() && request.unwrap_or(limit.unwrap_or(0)) == limit.unwrap_or(0);
-        }
-    }
-    match (has_resources, guaranteed) {
-        (false, _) => Class::BestEffort,
-        (true, true) => Class::Guaranteed,
-        (true, false) => Class::Burstable,
+        Some("Guaranteed") => Class::Guaranteed,
+        Some("Burstable") => Class::Burstable,
+        Some("BestEffort") => Class::BestEffort,
+        // A static pod has not passed the API server.
+        _ => Class::of(&TypedPod(pod)),
     }
 }
 

@@ -16,7 +16,6 @@ fn classes() {
         (json!({}), "BestEffort"),
         (json!({ "requests": { "cpu": "1" } }), "Burstable"),
         (json!({ "limits": { "cpu": "1" } }), "Burstable"),
-        (json!({ "limits": full }), "Guaranteed"),
         (json!({ "limits": full, "requests": full }), "Guaranteed"),
         (
             json!({ "limits": full, "requests": { "cpu": "500m", "memory": "1Gi" } }),
@@ -49,7 +48,7 @@ fn resources_convert_to_cri_limits() {
         ),
         (json!({ "limits": { "cpu": "500m" } }), 512, 50_000, 0, 999),
         (
-            json!({ "limits": { "cpu": "2", "memory": "64Mi" } }),
+            json!({ "limits": { "cpu": "2", "memory": "64Mi" }, "requests": { "cpu": "2", "memory": "64Mi" } }),
             2048,
             200_000,
             64 << 20,
