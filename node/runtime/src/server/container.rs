@@ -211,6 +211,7 @@ impl Runtime {
                 .then(|| oci_options(pod, record))
                 .transpose()?,
         }));
+        // The shim's mount namespace is as old as the pod, and may lack a volume that was mounted later.
         let mounts = [File::open("/proc/thread-self/ns/mnt")?.into()];
         let started = shim::call_with(&self.paths.state(&pod.id), &request, &mounts).await;
         let explain = |error| format!("failed to start container {:?}: {error}", record.id);

@@ -70,6 +70,7 @@ impl Runtime {
         fs::create_dir_all(&directory)?;
         // After a crash, the next server finds this record and cleans up.
         store::write(&directory, record)?;
+        // Without a kubelet's cgroup for the pod, as with crictl, the runtime makes one and must remove it.
         let parent = self.tree.group(parent(&record.config));
         record.owns_group = !parent.iter().all(|group| group.directory.exists());
         let options = namespaces(&record.config);
@@ -95,6 +96,7 @@ impl Runtime {
             user_namespace,
             oci,
         };
+        // The shim holds the pod's namespaces, so it must exist before the network is attached.
         record.shim = shim::start(&self.launcher, &pod, self::parent(&record.config)).await?;
         if pod.network {
             let addresses = self
