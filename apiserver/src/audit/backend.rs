@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use failures::FailureLog;
+use failures::{FailureLog, TokenBucket};
 use osutil::log_file::{LogFile, Rotation};
 use parking_lot::Mutex;
 use prometheus::{IntCounter, IntCounterVec};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::event::{Event, Format};
 use crate::config_file::ConfigError;
@@ -267,7 +267,9 @@ async fn work(
     lost: IntCounter,
 ) {
     let failures = FailureLog::default();
-    let mut throttle = delivery.throttle.map(Throttle::new);
+    let now = || Instant::now().into_std();
+    let bucket = |(rate, burst): (f64, u32)| TokenBucket::new(rate, burst.into(), now());
+    let mut throttle = delivery.throttle.map(bucket);
     let mut carried = None;
     loop {
         let mut batch = next_batch(&delivery, &mut items, &mut carried).await;
@@ -280,8 +282,9 @@ async fn work(
         }
         let (count, mut is_written) = (events.len() as u64, true);
         if count > 0 {
-            if let Some(throttle) = &mut throttle {
-                throttle.wait().await;
+            let delay = throttle.as_mut().map(|it| it.reserve(1.0, now()));
+            if let Some(delay) = delay.filter(|it| !it.is_zero()) {
+                sleep(delay.min(WAIT_MAX)).await;
             }
             if let Err(error) = output.write(events).await {
                 is_written = false;
@@ -326,33 +329,4 @@ async fn next_batch(
         };
     }
     batch
-}
-
-/// A token bucket for batches.
-struct Throttle {
-    rate: f64,
-    burst: f64,
-    tokens: f64,
-    refilled: Instant,
-}
-
-impl Throttle {
-    fn new((rate, burst): (f64, u32)) -> Self {
-        Self {
-            rate,
-            burst: burst.into(),
-            tokens: burst.into(),
-            refilled: Instant::now(),
-        }
-    }
-
-    async fn wait(&mut self) {
-        let now = Instant::now();
-        let earned = (now - self.refilled).as_secs_f64() * self.rate;
-        (self.tokens, self.refilled) = ((self.tokens + earned).min(self.burst) - 1.0, now);
-        if self.tokens < 0.0 {
-            let seconds = (-self.tokens / self.rate).min(WAIT_MAX.as_secs_f64());
-            sleep_until(now + Duration::from_secs_f64(seconds)).await;
-        }
-    }
 }

@@ -4,10 +4,17 @@
 use std::time::SystemTime;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls_pki_types::CertificateDer;
 
 use super::x509::{ClientRoots, common_name};
 use super::{AuthnError, User, extra_key};
+
+/// What a header name cannot contain, and the percent sign.
+#[rustfmt::skip]
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'!').remove(b'#').remove(b'$').remove(b'&').remove(b'\'').remove(b'*').remove(b'+')
+    .remove(b'-').remove(b'.').remove(b'^').remove(b'_').remove(b'`').remove(b'|').remove(b'~');
 
 /// Trusts the identity headers of clients whose certificate is signed by the front-proxy CA.
 #[derive(Clone, Debug)]
@@ -137,26 +144,12 @@ pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), 
         add("X-Remote-Group", group)?;
     }
     for (key, values) in &user.extra {
-        let name = format!("X-Remote-Extra-{}", encoded(key));
+        let name = format!("X-Remote-Extra-{}", utf8_percent_encode(key, ESCAPED));
         for value in values {
             add(&name, value)?;
         }
     }
     Ok(())
-}
-
-/// Percent-encodes a key for use in a header name.
-fn encoded(key: &str) -> String {
-    let mut result = String::with_capacity(key.len());
-    for byte in key.bytes() {
-        match byte {
-            b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => result.push(char::from(byte)),
-            b'!' | b'#' | b'$' | b'&' | b'\'' | b'*' | b'+' | b'-' | b'.' | b'^' | b'_' | b'`'
-            | b'|' | b'~' => result.push(char::from(byte)),
-            _ => result.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    result
 }
 
 /// Strips a prefix from a header name, ignoring case.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use data_encoding::HEXLOWER;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime};
 use sha2::{Digest as _, Sha256};
@@ -142,10 +143,7 @@ pub fn user_of(certificate: &CertificateDer<'_>) -> Result<Option<User>, AuthnEr
             )));
         }
     };
-    let print: String = Sha256::digest(certificate)
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
+    let print = HEXLOWER.encode(&Sha256::digest(certificate));
     let extra = (
         CREDENTIAL_ID.to_owned(),
         vec![format!("X509SHA256={print}")],

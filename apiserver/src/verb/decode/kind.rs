@@ -4,6 +4,7 @@ use api::schema::{Gvk, builtin};
 use api::status::field::{Error, Path};
 use api::unstructured::text;
 use api::wire::{self, DecodeError, envelope};
+use data_encoding::HEXLOWER;
 use serde_json::Value;
 
 use crate::chain::media::Encoding;
@@ -43,11 +44,7 @@ pub(super) fn unrecognized(expected: &Gvk, cause: impl std::fmt::Display, bytes:
     let quoted = match start.first() {
         None => "<empty>".to_owned(),
         Some(b'{') => String::from_utf8_lossy(start).into_owned(),
-        Some(_) => start
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect::<Vec<_>>()
-            .concat(),
+        Some(_) => HEXLOWER.encode(start),
     };
     let (kind, more) = (
         &expected.kind,
