@@ -11,9 +11,8 @@ use serde_json::{Value, json};
 
 use crate::chain::indent::indented;
 use crate::chain::info::Info;
-use crate::chain::joined;
 use crate::chain::media::{self, Encoding};
-use crate::chain::reply;
+use crate::chain::{host, joined, reply};
 use crate::fault::{Result, Status};
 use crate::registry::Served;
 use crate::serve::Body;
@@ -110,7 +109,7 @@ fn discover(
             let make = || discovery::aggregated_groups(registry, &served.extensions(), form);
             return document_of(parts, served, "apis", form, make);
         }
-        (["api"], None) => ("", Some(discovery::versions(registry, &address(parts)))),
+        (["api"], None) => ("", Some(discovery::versions(registry, &host(parts)))),
         (["apis"], None) => ("", Some(discovery::groups(registry, &served.extensions()))),
         (["api", version], _) => ("", discovery::resources(registry, "", version)),
         (["apis", group], _) => (
@@ -217,16 +216,6 @@ fn document_of(
         headers.insert(ETAG, etag);
     }
     Ok(response)
-}
-
-fn address(parts: &Parts) -> String {
-    let host = parts
-        .headers
-        .get(http::header::HOST)
-        .and_then(|host| host.to_str().ok());
-    host.map(str::to_owned)
-        .or_else(|| parts.uri.authority().map(ToString::to_string))
-        .unwrap_or_default()
 }
 
 /// Returns the body of `/version`.

@@ -15,9 +15,3 @@ pub(crate) struct ProductionFlags {
     #[command(flatten)]
     pub(crate) audit: AuditFlags,
 }
-
-impl Default for ProductionFlags {
-    fn default() -> Self {
-        Self::parse_from(["kube-apiserver"])
-    }
-}
