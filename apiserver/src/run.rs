@@ -91,8 +91,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 ///
 /// # Errors
 /// A flag is unknown or invalid.
-pub fn configure(arguments: Vec<String>) -> Result<(Options, unenforced::Warnings), String> {
-    parse(arguments).map_err(|error| error.to_string())
+pub fn configure(arguments: Vec<String>) -> Result<(Options, unenforced::Warnings), clap::Error> {
+    parse(arguments)
 }
 
 /// Checks the admission plugins and their files, which [`configure`] leaves to the start.

@@ -287,8 +287,8 @@ impl ConnectionInfo {
 
 /// Parses a duration; `None` if it is absent, zero or invalid.
 fn duration(text: Option<&str>, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<Duration> {
-    let parsed =
-        crate::go::duration(text?).map_err(|error| errors.push(Error::invalid(path, text, error)));
+    let parsed = crate::go::duration(text?);
+    let parsed = parsed.map_err(|error| errors.push(Error::invalid(path, text, error.to_string())));
     parsed.ok().filter(|duration| !duration.is_zero())
 }
 
