@@ -27,15 +27,15 @@ pub(super) fn check(query: &Query, subresource: &str, pod: &str) -> Result<()> {
 /// # Errors
 /// A numeric parameter is malformed or too small.
 pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
-    let number = |name: &str| query.number(name);
     let (since, tail, limit) = (
-        number("sinceSeconds")?,
-        number("tailLines")?,
-        number("limitBytes")?,
+        query.number("sinceSeconds")?,
+        query.number("tailLines")?,
+        query.number("limitBytes")?,
     );
     let time = query.text("sinceTime");
     if !time.is_empty() {
-        api::wire::check_time(time).map_err(Status::bad_request)?;
+        let checked = api::wire::check_time(time);
+        checked.map_err(|error| Status::bad_request(error.to_string()))?;
     }
     let mut problems = Vec::new();
     // The feature gate PodLogsQuerySplitStreams is off.
