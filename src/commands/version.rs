@@ -15,7 +15,7 @@ pub(crate) struct Version {
 impl Version {
     /// Prints the versions; `own` is what `--version` prints.
     pub(crate) fn run(&self, own: &str, out: &mut dyn Write) -> anyhow::Result<()> {
-        let (kubernetes, etcd) = (api::release::VERSION, store::version::SERVER);
+        let (kubernetes, etcd) = (api::version::GIT_VERSION, store::version::SERVER);
         let platform = format!("linux/{}", gocompat::runtime::arch());
         match self.output {
             Format::Table => writeln!(

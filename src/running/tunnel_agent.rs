@@ -16,7 +16,7 @@ use crate::running::node_bootstrap::failover::Failover;
 
 /// Offers tunnels for as long as the runtime lasts.
 pub(crate) fn start(node_config: &NodeConfig, failover: &Failover) -> anyhow::Result<()> {
-    let settings = node_config.roles.kubelet(Vec::new())?.settings;
+    let settings = node_config.roles.kubelet(Vec::new())?;
     let kubelet: Vec<SocketAddr> = match (settings.address, settings.port) {
         // Only the kubelet learns which port the kernel picks.
         (_, 0) => return Ok(()),

@@ -235,7 +235,7 @@ fn named(name: &str) -> Value {
 }
 
 fn items(list: &Value) -> std::slice::Iter<'_, Value> {
-    api::validate::tree::items(list).iter()
+    api::unstructured::items(list).iter()
 }
 
 fn text(value: &Value) -> &str {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use std::{env, io};
 
 use anyhow::{Context as _, ensure};
-use api::release::VERSION;
+use api::version::GIT_VERSION;
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
@@ -22,19 +22,22 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The program in the user's cache, which is downloaded if it is not there.
 pub(super) fn cached(mirror: &Url) -> anyhow::Result<PathBuf> {
-    let path = cache_home()?.join("pintle").join(VERSION).join("kubectl");
+    let path = cache_home()?
+        .join("pintle")
+        .join(GIT_VERSION)
+        .join("kubectl");
     if path.is_file() {
         return Ok(path);
     }
     let base = mirror.as_str().trim_end_matches('/');
     let url = format!(
-        "{base}/{VERSION}/bin/linux/{}/kubectl",
+        "{base}/{GIT_VERSION}/bin/linux/{}/kubectl",
         gocompat::runtime::arch()
     );
     let host = mirror.host_str().unwrap_or_default();
     writeln!(
         io::stderr(),
-        "kubectl is not on PATH, so Pintle downloads {VERSION} from {host} to {}.",
+        "kubectl is not on PATH, so Pintle downloads {GIT_VERSION} from {host} to {}.",
         path.display()
     )?;
     block_on(install(&url, &path)).context(

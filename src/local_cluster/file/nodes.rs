@@ -123,7 +123,7 @@ impl Reader<'_> {
         if let Some(image) = node.get("image") {
             let reason = format!(
                 "the nodes run this program, which is Kubernetes {}",
-                api::release::VERSION
+                api::version::GIT_VERSION
             );
             self.warnings.ignore(image, reason)?;
         }

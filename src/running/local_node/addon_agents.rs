@@ -12,6 +12,7 @@ use addons::network_policy::{self, Enforcer};
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use kube::Client;
+use kubelet::HookError;
 use kubelet::OversizedVolume;
 use kubelet::pods::{Pods, VolumeUsage};
 use reconcile::{Controller, supervise};
@@ -121,30 +122,27 @@ pub(crate) fn start(
 
 #[async_trait]
 impl kubelet::Hooks for Agents {
-    async fn prepare_network(&self, pod: &Pod, ips: &[String]) -> Result<(), String> {
+    async fn prepare_network(&self, pod: &Pod, ips: &[String]) -> Result<(), HookError> {
         match &self.enforcer {
-            Some(enforcer) => enforcer.protect(&self.client, pod, ips).await,
+            Some(enforcer) => Ok(enforcer.protect(&self.client, pod, ips).await?),
             None => Ok(()),
         }
     }
 
     async fn prepare_volume(
         &self,
-        pod: &Pod,
+        _pod: &Pod,
         volume: &PersistentVolume,
-    ) -> Result<Option<PathBuf>, String> {
-        let uid = pod.metadata.uid.as_deref().unwrap_or_default();
-        let user = kubelet::volume::pod_folder(&self.kubelet_root, uid);
-        self.volumes.prepare(volume, user).await
+    ) -> Result<Option<PathBuf>, HookError> {
+        Ok(self.volumes.prepare(volume).await?)
     }
 
     fn was_paused(&self, uid: &str, since: Instant) -> bool {
         self.backups.was_paused(uid, since)
     }
 
-    async fn check_request(&self, headers: &http::HeaderMap) -> Result<(), String> {
-        let checked = instance::check(&self.kubelet, headers).await;
-        checked.map_err(|refusal| refusal.to_string())
+    async fn check_request(&self, headers: &http::HeaderMap) -> Result<(), HookError> {
+        Ok(instance::check(&self.kubelet, headers).await?)
     }
 
     fn serves(&self, path: &str) -> bool {

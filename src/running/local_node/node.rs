@@ -37,7 +37,7 @@ const PORT_OWNERS: &str = "runtime/port-owners.json";
 impl NodeConfig {
     /// The kubelet's HTTPS port.
     pub(crate) fn kubelet_port(&self) -> anyhow::Result<u16> {
-        Ok(self.roles.kubelet(Vec::new())?.settings.port)
+        Ok(self.roles.kubelet(Vec::new())?.port)
     }
 
     fn kubelet(
@@ -57,23 +57,20 @@ impl NodeConfig {
                 .map(|path| path_flag("pod-manifest-path", path)),
         );
         let mut config = self.roles.kubelet(own)?;
-        let mut settings = config.settings;
-        settings
+        config
             .certificate
             .get_or_insert_with(|| (tls.cert_file.clone(), tls.key_file.clone()));
-        settings
+        config
             .client_ca_file
             .get_or_insert_with(|| tls.client_ca_file.clone());
-        config.settings = kubelet::Settings {
-            node_name: self.name.clone(),
-            node_ips: self.addresses().values().collect(),
-            runtime_endpoint: self.endpoint(),
-            root_dir: self.data_dir.join("kubelet"),
-            pod_logs_dir: self.data_dir.join("logs"),
-            cgroup_root: self.id.cgroup_root(),
-            ..settings
-        };
-        Ok(config.with_external_ips(self.address_flags.external()))
+        config.node_name = self.name.clone();
+        config.node_ips = self.addresses().values().collect();
+        config.external_ips = self.address_flags.external();
+        config.runtime_endpoint = self.endpoint();
+        config.root_dir = self.data_dir.join("kubelet");
+        config.pod_logs_dir = self.data_dir.join("logs");
+        config.cgroup_root = self.id.cgroup_root();
+        Ok(config)
     }
 }
 
@@ -141,12 +138,9 @@ pub(crate) fn start(
         settings.images.registries = Some(node_config.registries.clone());
         settings.images.own = Some(crate::running::own_image::on_demand());
         settings.network.cni_conf_dir = node_config.network.conf_dir.clone();
-        let serving = runtime::serve_with_network(
-            settings,
-            node_config.handlers.clone(),
-            node_config.network.mode,
-            stop.clone(),
-        );
+        settings.network.mode = node_config.network.mode;
+        settings.handlers = node_config.handlers.clone();
+        let serving = runtime::serve(settings, stop.clone());
         spawn_component(&mut components, "container runtime", serving);
         if let Some(directory) = node_config.images.clone() {
             let importing = super::images_dir::follow(directory, node_config.endpoint());
@@ -165,7 +159,7 @@ pub(crate) fn start(
     let annotations = context.annotations.clone();
     let reporting = node_network::report_plugins(node_config.clone(), client.clone(), annotations);
     tokio::spawn(stop.clone().run_until_cancelled_owned(reporting));
-    context.reserved_ports.push(config.settings.port);
+    context.reserved_ports.push(config.port);
     let mut reserved = Reserved::new(
         context.reserved_ports.clone(),
         [services.networks(), pods.networks()].concat(),

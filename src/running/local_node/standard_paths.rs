@@ -42,7 +42,7 @@ pub(super) fn take(node: &NodeConfig, kubelet: &mut kubelet::Config) {
     };
     let id = node.id;
     // The host's /var/lib is not a rootless node's to change.
-    if let Err(error) = link_kubelet(id, &kubelet.settings.root_dir)
+    if let Err(error) = link_kubelet(id, &kubelet.root_dir)
         && !crate::host::container::is_rootless()
     {
         warn(KUBELET, "CSI drivers and device plugins", error);
@@ -52,7 +52,7 @@ pub(super) fn take(node: &NodeConfig, kubelet: &mut kubelet::Config) {
     {
         warn(CRI_SOCKET, "crictl and node agents", error);
     }
-    match mount_logs(id, &kubelet.settings.pod_logs_dir) {
+    match mount_logs(id, &kubelet.pod_logs_dir) {
         Ok(()) => kubelet.link_logs(log_links(id), POD_LOGS.into()),
         Err(error) => warn(POD_LOGS, "log shippers", error),
     }

@@ -103,7 +103,7 @@ fn wanted(subject: &Subject<'_>) -> Vec<Port> {
     if let Some(kubelet) = subject
         .has_node()
         .then(|| up.node.roles.kubelet(Vec::new()))
-        .and_then(|config| Some(config.ok()?.settings))
+        .and_then(Result::ok)
     {
         add(
             kubelet.address,

@@ -209,7 +209,7 @@ impl NodeArgs {
         let mut warnings = Vec::new();
         if !self.kubelet_arg.is_empty() {
             let given = &self.kubelet_arg;
-            warnings.extend(parse("kubelet", Vec::new(), given, kubelet::run::configure_all)?.1);
+            warnings.extend(parse("kubelet", Vec::new(), given, kubelet::run::configure)?.1);
             refused::check_kubelet_file(&self.kubelet_file()?)?;
         }
         if !self.kube_proxy_arg.is_empty() {
@@ -227,13 +227,7 @@ impl NodeArgs {
             own.retain(|own| name_of(own) != flag || file.get(field).is_none());
         }
         own.extend(merged);
-        Ok(parse(
-            "kubelet",
-            own,
-            &self.kubelet_arg,
-            kubelet::run::configure_all,
-        )?
-        .0)
+        Ok(parse("kubelet", own, &self.kubelet_arg, kubelet::run::configure)?.0)
     }
 
     /// The Service proxy.

@@ -56,7 +56,7 @@ fn a_kubelet_config_file_replaces_pintles_flags() {
     );
     std::fs::write(&path, "kind: KubeletConfiguration\nseccompDefault: false\n").unwrap();
     let ours = own("--seccomp-default=true --cluster-domain=cluster.local");
-    let settings = flags(&line).node.kubelet(ours).unwrap().settings;
+    let settings = flags(&line).node.kubelet(ours).unwrap();
     assert_eq!((settings.max_pods, settings.seccomp_default), (7, false));
     assert_eq!(settings.cluster_domain, "cluster.local");
     std::fs::write(&path, "kind: KubeletConfiguration\ncgroupsPerQOS: yes\n").unwrap();
