@@ -37,6 +37,7 @@ pub mod toleration;
 
 // Foundations.
 pub mod balancer;
+pub mod image;
 pub mod ingress;
 pub mod outline;
 pub mod pem;
