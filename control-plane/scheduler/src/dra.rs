@@ -22,7 +22,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use parking_lot::Mutex;
 use reconcile::informer::Key;
 use serde_json::Value;

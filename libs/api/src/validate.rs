@@ -58,7 +58,6 @@ mod signer;
 mod stateful_set;
 mod storage;
 mod template;
-pub mod tree;
 mod volume;
 pub mod warning;
 mod workload;

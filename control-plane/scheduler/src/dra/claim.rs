@@ -1,6 +1,6 @@
 //! The scheduler's view of a ResourceClaim.
 
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use reconcile::informer::Key;
 use serde_json::Value;
 

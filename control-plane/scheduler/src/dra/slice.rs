@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::quantity::{Format, Quantity};
-use api::validate::tree::{items, map as fields, text};
+use api::unstructured::{items, map as fields, text};
 use cel::DeviceAttribute;
 use k8s_openapi::api::core::v1::NodeSelector;
 use serde::Deserialize as _;

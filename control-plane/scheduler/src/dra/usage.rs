@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use serde_json::Value;
 
 use super::claim::results;

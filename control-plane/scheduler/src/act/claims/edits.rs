@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use reconcile::call;
 use serde_json::{Value, json};
 

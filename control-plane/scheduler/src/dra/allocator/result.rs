@@ -1,6 +1,6 @@
 //! The `status.allocation` of a claim, built from the search's picks.
 
-use api::validate::tree::items;
+use api::unstructured::items;
 use serde_json::{Value, json};
 
 use super::{Goal, Pick};

@@ -4,7 +4,7 @@
 use std::collections::hash_map::Entry;
 
 use api::toleration::{Taint, Toleration};
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 
 use super::{Allocator, Candidate, Failure, Goal, Pick, Search, address};
 use crate::dra::slice::Device;

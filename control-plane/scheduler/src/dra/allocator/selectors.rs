@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::fmt::Display;
 
-use api::validate::tree::text;
+use api::unstructured::text;
 use cel::DeviceSelector;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 use std::io::{BufRead as _, BufReader};
 
-use api::validate::tree::{items, text};
+use api::unstructured::{items, text};
 use serde_json::json;
 
 use super::*;

@@ -1,3 +1,0 @@
-//! Accessors for the fields of unstructured objects under validation.
-
-pub use crate::unstructured::{int, is_set, is_true, items, map, text};
