@@ -101,7 +101,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    containment::install_hook();
+    faults::install_hook();
     osutil::open_files::raise_limit();
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let called = arguments

@@ -164,7 +164,7 @@ impl Cache {
     /// end: their clients hold objects of that shape, and would write them back.
     pub fn set_shape(&self, resource_prefix: &str, shape: ObjectShape) {
         let bucket = self.bucket(resource_prefix);
-        containment::fatal(|| {
+        faults::fatal(|| {
             self.shapes.set(resource_prefix, shape, |shape, is_change| {
                 bucket.reshape(shape);
                 if is_change {

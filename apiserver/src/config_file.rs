@@ -83,7 +83,7 @@ impl ConfigFile {
 
     /// Calls `apply` with each new content, forever. Whatever it rejects leaves the previous configuration in effect.
     pub(crate) async fn watch(mut self, apply: impl Fn(&[u8]) -> Result<(), ConfigError>) {
-        let failures = failures::FailureLog::default();
+        let failures = faults::FailureLog::default();
         let path = self.path.display().to_string();
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;

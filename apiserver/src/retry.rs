@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use failures::Backoff;
+use faults::Backoff;
 
 /// The delay after the first failure; it doubles with each further one.
 const FIRST_DELAY: Duration = Duration::from_millis(100);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use failures::FailureLog;
+use faults::FailureLog;
 use lru::LruCache;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;

@@ -314,7 +314,7 @@ fn spawn_controller<F: Future<Output = ()> + Send + 'static>(
 ) -> tokio::task::JoinHandle<()> {
     let (server, stop) = (server.clone(), stop.clone());
     let start = move || run(server.clone(), stop.clone());
-    tokio::spawn(containment::restart(name, start))
+    tokio::spawn(faults::restart(name, start))
 }
 
 fn store_tls(flags: &Flags) -> Result<Option<tls::Client>, Failure> {

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use containment::Unit;
+use faults::Unit;
 use http::{Method, Request, Response, Version};
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::Incoming;
@@ -91,7 +91,7 @@ pub async fn serve<A: Handler>(
                 let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
                 connections.spawn(async move {
                     let serving = pin!(connection(socket, address, tls, handler, stop));
-                    let _ = containment::catch_async(Unit::Connection, address, serving).await;
+                    let _ = faults::catch_async(Unit::Connection, address, serving).await;
                 });
             }
             Err(error) => {

@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 
 use api::resources::Verb;
 use bytes::Bytes;
-use containment::Unit;
+use faults::Unit;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use http::request::Parts;
@@ -179,7 +179,7 @@ impl Server {
             let line = RequestLine::of(&parts);
             let responding = pin!(self.respond(&line, parts, body));
             let responding = pin!(crate::wait_time::scope(responding));
-            let response = containment::catch_async(Unit::Request, &line, responding).await;
+            let response = faults::catch_async(Unit::Request, &line, responding).await;
             response.unwrap_or_else(|_| panics::response())
         })
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use failures::FailureLog;
+use faults::FailureLog;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 

@@ -1,5 +1,5 @@
 //! `pintle service`: runs `pintle up` or `pintle join` as a systemd service. A member of the store has a service of its
-//! own, in [`etcdservice`].
+//! own, in [`etcdcmd::service`].
 //!
 //! Unit files are world-readable, so the flags go into a config file that only root reads. An installation that fails
 //! to start is rolled back.
@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use indicatif::ProgressBar;
-use units::files::{File, UNIT_DIR, current, read, write};
-use units::systemctl;
+use osutil::systemd::files::{File, UNIT_DIR, current, read, write};
+use osutil::systemd::systemctl;
 
 use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
 use crate::running::local_node::pods;
@@ -80,7 +80,7 @@ impl Service {
                 member: None,
                 grace,
             } => uninstall(grace, out),
-            Action::Uninstall { .. } => Ok(write!(out, "{}", etcdservice::uninstall()?)?),
+            Action::Uninstall { .. } => Ok(write!(out, "{}", etcdcmd::service::uninstall()?)?),
             Action::StopPods => {
                 let is_root = rustix::process::geteuid().is_root();
                 ensure!(is_root, "stopping pods requires root");
@@ -202,7 +202,7 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
 }
 
 /// Starts or restarts the service, and returns whether it has become ready in time.
-fn start() -> Result<bool, units::Error> {
+fn start() -> Result<bool, osutil::systemd::Error> {
     let progress = ProgressBar::new_spinner().with_message("Waiting until Pintle is ready");
     progress.enable_steady_tick(Duration::from_millis(100));
     let started = systemctl::run_within(&["restart", MAIN], START_TIMEOUT);
@@ -210,7 +210,7 @@ fn start() -> Result<bool, units::Error> {
     started
 }
 
-fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> Result<(), units::Error> {
+fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> Result<(), osutil::systemd::Error> {
     // These fail if the units were never loaded.
     let _ = systemctl::run(&["stop", MAIN]);
     if !was_installed {
@@ -282,7 +282,7 @@ fn install_member(flags: &[OsString], starts: bool, out: &mut dyn Write) -> anyh
     Ok(write!(
         out,
         "{}",
-        etcdservice::install(&flags, starts, &reserved)?
+        etcdcmd::service::install(&flags, starts, &reserved)?
     )?)
 }
 

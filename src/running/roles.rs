@@ -88,7 +88,7 @@ fn etcd(arguments: Vec<OsString>) -> ExitCode {
     let environment: Vec<(String, String)> = std::env::vars_os()
         .map(|(name, value)| (text(name), text(value)))
         .collect();
-    etcdproxy::etcd(&arguments, &environment)
+    etcdcmd::etcd(&arguments, &environment)
 }
 
 fn etcdctl(arguments: Vec<OsString>) -> ExitCode {

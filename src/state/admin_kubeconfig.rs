@@ -110,7 +110,7 @@ impl Access {
     /// A kubeconfig with the one context [`Self::name`].
     pub(crate) fn standalone(&self) -> String {
         let name = &self.name;
-        goyaml::write(&json!({
+        gocompat::yaml::write(&json!({
             "apiVersion": "v1",
             "clusters": [{"cluster": {CA: self.ca, "server": self.server}, "name": name}],
             "contexts": [{"context": {"cluster": name, "user": name}, "name": name}],
@@ -140,7 +140,7 @@ impl Access {
         let empty = || json!({"apiVersion": "v1", "kind": "Config"});
         let mut file = found.clone().unwrap_or_else(empty);
         self.merge_into(&mut file);
-        let text = goyaml::write(&file);
+        let text = gocompat::yaml::write(&file);
         // A file that spells out fewer certificates has YAML aliases, which Ruby's client refuses.
         let count = |text: &str| text.matches(CERTIFICATE).count();
         if found.as_ref() == Some(&file) && count(&String::from_utf8_lossy(&bytes)) >= count(&text)
@@ -203,7 +203,7 @@ fn former_name(file: &Value) -> Option<String> {
 
 /// None unless it is a mapping whose lists, if present, hold mappings.
 fn parse(bytes: &[u8]) -> Option<Value> {
-    let file = goyaml::read(bytes).ok()?.value;
+    let file = gocompat::yaml::read(bytes).ok()?.value;
     let is_valid = |list: &&str| match &file[*list] {
         Value::Array(entries) => entries.iter().all(Value::is_object),
         other => other.is_null(),

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use failures::FailureLog;
+use faults::FailureLog;
 use jiff::Timestamp;
 use osutil::log_file::LogFile;
 use parking_lot::{Condvar, Mutex};

@@ -73,6 +73,7 @@ pub mod http;
 pub mod peer;
 pub mod rpc;
 pub mod serve;
+pub mod switchover;
 
 // The process.
 pub mod etcd;

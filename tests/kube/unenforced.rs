@@ -250,10 +250,10 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
         ("kube-proxy", "node/proxy"),
         ("runtime", "node/runtime"),
         ("hollow-nodes", "node/hollow"),
-        ("etcd gateway", "store/etcdproxy"),
-        ("etcd grpc-proxy", "store/etcdproxy"),
+        ("etcd gateway", "store/etcdcmd"),
+        ("etcd grpc-proxy", "store/etcdcmd"),
     ] {
-        let code = code(&root.join(package).join("src")) + &code(&root.join("libs/serving/src"));
+        let code = code(&root.join(package).join("src")) + &code(&root.join("libs/kube/serving/src"));
         let mut command = Command::new(harness::binary("pintle").unwrap());
         let output =
             harness::output(command.args(role.split(' ')).arg("--help"), DEADLINE).unwrap();

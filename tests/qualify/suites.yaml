@@ -286,7 +286,7 @@ suites:
   - name: apidiff
     needs: [go]
     setup: package
-    sources: [tasks, harness, tests/apidiff, tests/kube/writes, libs/api/tests, tests/peers/kube-apiserver]
+    sources: [tasks, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/peers/kube-apiserver]
     shards:
       - {name: default, minutes: 5, run: cargo xtask test apidiff --seeds=10}
       - {name: no-short-paths, minutes: 2, run: PINTLE_TEST_SHORT_PATHS=false cargo xtask test apidiff --seeds=3}
@@ -295,7 +295,7 @@ suites:
   - name: self-checks
     needs: [root, go]
     setup: debug-assertions
-    sources: [tasks, cluster, conformance, harness, tests/apidiff, tests/kube/writes, libs/api/tests, tests/peers/kube-apiserver]
+    sources: [tasks, cluster, conformance, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/peers/kube-apiserver]
     shards:
       - {name: conformance, minutes: 9, run: 'cargo xtask conformance --focus "sig-(api-machinery|apps|node)" --skip "\[(Serial|Disruptive|Slow)\]"'}
       - {name: apidiff, minutes: 3, run: cargo xtask test apidiff --seeds=3}
@@ -323,13 +323,13 @@ suites:
 
   - name: validation
     needs: [cc, go]
-    sources: [tasks, harness, libs/api/tests, tests/interop/go/validation]
+    sources: [tasks, harness, libs/kube/api/tests, tests/interop/go/validation]
     shards:
       - {minutes: 3, run: cargo xtask test validation}
 
   - name: cel
     needs: [cc, go, $PINTLE_CEL_SPEC]
-    sources: [tasks, harness, libs/cel/tests, tests/interop/go/cel]
+    sources: [tasks, harness, libs/kube/cel/tests, tests/interop/go/cel]
     shards:
       - {minutes: 3, run: cargo xtask test cel}
 

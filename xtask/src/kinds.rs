@@ -14,9 +14,9 @@ use serde::Deserialize;
 const KUBERNETES: &str = "k8s.io/kubernetes@v1.37.2";
 
 const GENERATED: [(&str, &str); 3] = [
-    ("types", "libs/api/src/schema/v1_37.txt"),
-    ("names", "libs/api/src/wire/names.txt"),
-    ("resources", "libs/api/src/schema/resources.txt"),
+    ("types", "libs/kube/api/src/schema/v1_37.txt"),
+    ("names", "libs/kube/api/src/wire/names.txt"),
+    ("resources", "libs/kube/api/src/schema/resources.txt"),
 ];
 
 const CRDS: &str = "node/gateway/src/crds.json";

@@ -14,7 +14,7 @@ const TOOLS: &str =
     "apidiff clusterdiff decisions failover fuzz harness hollow load login nodeload sim xtask";
 /// `--lib` would build a test binary for these too.
 const WITHOUT_UNIT_TESTS: &str =
-    "allocator containment csiapi deviceplugin goyaml nftables proto serving units wire";
+    "allocator ipc nftables pluginapi proto serving";
 
 /// Runs the unit tests, then puts, gets and watches through `etcd-client` while members are killed.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {

@@ -18,7 +18,7 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     check
         .args(["check", "--locked", "--profile=quick"])
         .args(["--package=pintle", "--package=pintle-etcd"])
-        .args(["--package=etcdctl", "--package=etcdproxy"])
+        .args(["--package=etcdctl", "--package=etcdcmd"])
         .arg("--target-dir=target/rust-version")
         .env("RUSTC", prefix.join("bin/rustc"))
         .current_dir(workspace);

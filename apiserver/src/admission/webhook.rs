@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use api::status::text::quote;
 use api::unstructured::{items, text};
-use failures::FailureLog;
+use faults::FailureLog;
 use serde_json::Value;
 
 pub(super) use self::mutating::MutatingWebhooks;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use api::discovery::Extension;
 use api::status::Reason;
-use failures::FailureLog;
+use faults::FailureLog;
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::watch;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use failures::Backoff;
+use faults::Backoff;
 use futures::future::select_ok;
 use jiff::Timestamp;
 use serde_json::Value;

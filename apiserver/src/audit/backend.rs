@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use failures::{FailureLog, TokenBucket};
+use faults::{FailureLog, TokenBucket};
 use osutil::log_file::{LogFile, Rotation};
 use parking_lot::Mutex;
 use prometheus::{IntCounter, IntCounterVec};

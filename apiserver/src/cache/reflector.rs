@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use failures::FailureLog;
+use faults::FailureLog;
 use futures::{StreamExt as _, stream};
 use tokio::sync::watch;
 

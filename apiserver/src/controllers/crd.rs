@@ -65,7 +65,7 @@ async fn follow(server: &Arc<Server>) {
     let mut state = State::default();
     let mut cleaning = JoinSet::new();
     let mut cleanup_by_uid: HashMap<String, AbortHandle> = HashMap::new();
-    let failures = failures::FailureLog::default();
+    let failures = faults::FailureLog::default();
     cache.filled().await;
     let bucket = cache.bucket(STORAGE_PREFIX);
     loop {

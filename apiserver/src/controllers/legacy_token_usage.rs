@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use failures::FailureLog;
+use faults::FailureLog;
 use serde_json::Value;
 use tokio::sync::watch;
 

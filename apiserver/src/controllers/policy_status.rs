@@ -34,7 +34,7 @@ pub(crate) async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
 
 async fn follow(server: &Server) {
     let prefix = keys::resource_prefix(POLICIES.group, POLICIES.plural);
-    let failures = failures::FailureLog::default();
+    let failures = faults::FailureLog::default();
     server.shared().crds_loaded().await;
     loop {
         let snapshot = server.cache.snapshot(&prefix);

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use containment::Unit;
+use faults::Unit;
 use http::request::Parts;
 use http::{Method, Response, Uri};
 use http_body::{Body as _, Frame};
@@ -69,7 +69,7 @@ impl http_body::Body for Contained {
             return Poll::Ready(None);
         };
         let poll = || Pin::new(body).poll_frame(context);
-        containment::catch(Unit::Request, &this.request, poll).unwrap_or_else(|_| {
+        faults::catch(Unit::Request, &this.request, poll).unwrap_or_else(|_| {
             this.body = None;
             Poll::Ready(None)
         })

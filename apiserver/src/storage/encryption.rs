@@ -78,7 +78,7 @@ impl Encryption {
 
     /// Reloads the file whenever it changes. An invalid one leaves the previous configuration in effect.
     pub(crate) async fn keep_reloading(&self) {
-        let failures = failures::FailureLog::default();
+        let failures = faults::FailureLog::default();
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
             if let Err(error) = self.reload().await {

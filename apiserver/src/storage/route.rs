@@ -178,7 +178,7 @@ pub fn to_own(routes: tonic::service::Routes) -> Route {
             response.map(|body| tonic::body::Body::new(StoreBody(body)))
         })
         // The router's future calls the handler when it is first polled.
-        .map_future(containment::fatal_async);
+        .map_future(faults::fatal_async);
     BoxCloneSyncService::new(service.map_err(|error| match error {}))
 }
 
@@ -193,7 +193,7 @@ impl http_body::Body for StoreBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        containment::fatal(|| Pin::new(&mut self.0).poll_frame(context))
+        faults::fatal(|| Pin::new(&mut self.0).poll_frame(context))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -219,7 +219,7 @@ impl LocalTxn {
     }
 
     pub(super) async fn run(&self, request: TxnRequest) -> tonic::Result<TxnResponse> {
-        containment::fatal_async(containment::fatal(|| (self.0)(request))).await
+        faults::fatal_async(faults::fatal(|| (self.0)(request))).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! The validation of built-in kinds, as far as it depends on the server. `libs/api` tests the rules themselves.
+//! The validation of built-in kinds, as far as it depends on the server. `libs/kube/api` tests the rules themselves.
 
 use serde_json::json;
 

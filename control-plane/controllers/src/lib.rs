@@ -74,6 +74,9 @@ pub mod ttl_after_finished;
 pub mod volume_binder;
 pub mod volume_protection;
 
+// The metrics API, which the API server serves in the same process.
+pub mod usage;
+
 // What several of them do alike.
 mod adoption;
 mod batch;

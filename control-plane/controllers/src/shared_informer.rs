@@ -24,7 +24,7 @@ use std::convert::Infallible;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use containment::Unit;
+use faults::Unit;
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use kube::{Client, Resource};
@@ -384,7 +384,7 @@ impl<K> Listeners<K> {
             let change = Change { key, old, new };
             for (_, listener) in &self.all {
                 // The other controllers still need the change.
-                let _ = containment::catch(Unit::Informer, &change.key, || listener(&change));
+                let _ = faults::catch(Unit::Informer, &change.key, || listener(&change));
             }
         }
     }

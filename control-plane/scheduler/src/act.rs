@@ -55,7 +55,7 @@ impl Actor {
         let (Work::Bind(pod, _) | Work::Report(pod, _)) = &work;
         let (pod, executing) = (pod.clone(), std::pin::pin!(self.execute(work, started)));
         let name = format!("{}/{}", pod.namespace(), pod.name);
-        let executed = containment::catch_async(containment::Unit::Scheduling, name, executing);
+        let executed = faults::catch_async(faults::Unit::Scheduling, name, executing);
         if executed.await.is_err() {
             let now = Instant::now();
             self.shared.change(|state| {

@@ -10,7 +10,7 @@ mod tests;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use containment::Unit;
+use faults::Unit;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use tokio::time::Instant;
@@ -91,7 +91,7 @@ impl State {
                 continue;
             }
             let name = format_args!("{}/{}", pod.namespace(), pod.name);
-            match containment::catch(Unit::Scheduling, &name, || self.schedule(&pod, now)) {
+            match faults::catch(Unit::Scheduling, &name, || self.schedule(&pod, now)) {
                 Ok(Some(work)) => return Some(work),
                 Ok(None) => drop(self.queue.remove(&pod.uid)),
                 Err(_) => self.queue.failed(&pod.uid, now),

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use dial::{Connection, Pings, Target};
-use failures::Backoff;
+use faults::Backoff;
 use proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;

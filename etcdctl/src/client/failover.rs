@@ -9,7 +9,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use dial::Connection;
-use failures::Backoff;
+use faults::Backoff;
 use proto::etcdserverpb as pb;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Code, Status};

@@ -163,7 +163,7 @@ pub(crate) enum Error {
     )]
     Tokens(u64),
     #[error(transparent)]
-    Token(#[from] switchover::Error),
+    Token(#[from] store::switchover::Error),
     #[error(
         "failed to control the gateway at {0}: {1}; check its log, --migration-addr and token, and repeat the command"
     )]

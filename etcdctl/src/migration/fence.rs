@@ -7,7 +7,7 @@
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::alarm_request::AlarmAction;
-use switchover::Step;
+use store::switchover::Step;
 
 use super::cluster::Cluster;
 use super::error::{Error, Result};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
 use serde::{Deserialize, Serialize};
-use switchover::{Link, Reply, Request, Step, Token};
+use store::switchover::{Link, Reply, Request, Step, Token};
 use tokio::net::TcpStream;
 
 use super::error::{Error, Result};
@@ -91,7 +91,7 @@ impl Gateway {
 
 async fn limited<T>(
     address: &str,
-    work: impl Future<Output = Result<T, switchover::Error>>,
+    work: impl Future<Output = Result<T, store::switchover::Error>>,
 ) -> Result<T> {
     let why = match tokio::time::timeout(TIMEOUT, work).await {
         Ok(Ok(output)) => return Ok(output),

@@ -7,7 +7,7 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use switchover::Step;
+use store::switchover::Step;
 use tokio::time::{Instant, sleep};
 
 use super::cluster::Cluster;

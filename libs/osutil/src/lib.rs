@@ -8,7 +8,7 @@
 //! - [`open_files`]: the limit on open files, and accepting connections when it is reached.
 //! - [`process`]: CPU, memory and file descriptor usage of the current process.
 //! - [`shell`]: words of the commands that messages offer for pasting.
-//! - [`systemd`]: readiness notification.
+//! - [`systemd`]: units, `systemctl` and readiness notification.
 
 pub mod address;
 pub mod disk;

@@ -1,8 +1,15 @@
-//! Readiness notification for units of `Type=notify`.
+//! systemd: the syntax of units, their files, `systemctl`, and readiness notification for `Type=notify`.
+
+mod error;
+pub mod files;
+pub mod syntax;
+pub mod systemctl;
 
 use std::io;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+pub use error::Error;
 
 /// Sends `READY=1` to `NOTIFY_SOCKET`, which is a path or `@` and an abstract name. Does nothing if the
 /// variable is unset or empty.

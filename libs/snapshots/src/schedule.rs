@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use failures::Backoff;
+use faults::Backoff;
 use indicatif::ProgressBar;
 use jiff::{SignedDuration, Timestamp};
 

@@ -31,7 +31,7 @@ pub mod warnings;
 
 /// Runs blocking work off the async threads.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    match containment::blocking(work).await {
+    match faults::blocking(work).await {
         Ok(value) => value,
         // The runtime is shutting down.
         Err(_) => std::future::pending().await,

@@ -10,7 +10,7 @@ use futures::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Mutex, oneshot};
-use wire::Channel;
+use ipc::Channel;
 
 use crate::directory::Directory;
 use crate::log::LogWriter;

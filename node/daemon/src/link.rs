@@ -12,7 +12,7 @@ use serde::Serialize;
 use tokio::net::UnixStream;
 use tokio::sync::{Mutex, Notify};
 use tokio_util::sync::CancellationToken;
-use wire::Channel;
+use ipc::Channel;
 
 use crate::log;
 use crate::message::{Command, Hello, Report};

@@ -9,11 +9,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::process::Stdio;
 use std::time::Duration;
 
-use failures::{Backoff, FailureLog};
+use faults::{Backoff, FailureLog};
 use rustix::process::Pid;
 use serde::Serialize;
 use tokio::time::Instant;
-use wire::Channel;
+use ipc::Channel;
 
 use crate::directory::Directory;
 use crate::link::Link;

@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use containment::{Unit, catch_async};
+use faults::{Unit, catch_async};
 use futures::StreamExt as _;
 use hickory_server::net::BufDnsStreamHandle;
 use hickory_server::net::xfer::Protocol;

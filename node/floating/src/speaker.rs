@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use failures::FailureLog;
+use faults::FailureLog;
 use parking_lot::Mutex;
 
 use crate::election::TICK;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    containment::install_hook();
+    faults::install_hook();
     osutil::open_files::raise_limit();
     kubelet::run::run(std::env::args_os().collect())
 }

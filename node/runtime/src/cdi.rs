@@ -163,7 +163,7 @@ fn read(path: &Path) -> io::Result<Value> {
     }
     let mut spec: Value = match serde_json::from_slice(&bytes) {
         Ok(spec) => spec,
-        Err(_) => goyaml::read(&bytes).map_err(io::Error::other)?.value,
+        Err(_) => gocompat::yaml::read(&bytes).map_err(io::Error::other)?.value,
     };
     let version = spec["cdiVersion"].as_str().unwrap_or_default();
     if !matches!(

@@ -380,7 +380,7 @@ impl Images {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    match containment::blocking(work).await {
+    match faults::blocking(work).await {
         Ok(outcome) => outcome,
         Err(_) => Err(Error::Unusable("runtime is shutting down".to_owned())),
     }

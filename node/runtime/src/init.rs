@@ -32,7 +32,6 @@ use self::pid_namespace::Side;
 use self::users::UserNamespace;
 use crate::message::{InitResponse, Task};
 use crate::spec::CgroupDir;
-use crate::wire;
 
 /// An error message for the shim, in runc's wording where users know it.
 pub(crate) type Failure = String;
@@ -42,16 +41,16 @@ pub(crate) fn run() -> std::io::Result<()> {
     // Other processes in the container must not reach the host's files through this one.
     rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     let socket = std::io::stdin().as_fd().try_clone_to_owned()?;
-    let Some((task, mut descriptors)) = wire::receive::<Task>(&socket)? else {
+    let Some((task, mut descriptors)) = ipc::receive::<Task>(&socket)? else {
         return Ok(());
     };
     let last = descriptors.pop().ok_or(std::io::ErrorKind::InvalidInput)?;
-    let Some(((), mut pid_namespace)) = wire::receive::<()>(&socket)? else {
+    let Some(((), mut pid_namespace)) = ipc::receive::<()>(&socket)? else {
         return Ok(());
     };
     let failure = execute(&socket, &task, descriptors, last, pid_namespace.pop());
     if let Err(text) = failure {
-        wire::send(&socket, &InitResponse::Failed(text), &[])?;
+        ipc::send(&socket, &InitResponse::Failed(text), &[])?;
     }
     Ok(())
 }

@@ -59,7 +59,6 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
-use ::wire;
 use proto::archives::archives_server::ArchivesServer;
 use proto::cri::image_service_server::ImageServiceServer;
 use proto::cri::runtime_service_server::RuntimeServiceServer;

@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use containment::Unit;
+use faults::Unit;
 use http::{Request, Response};
 use tonic::Status;
 use tonic::body::Body;
@@ -20,7 +20,7 @@ where
         async move {
             let method = request.uri().clone();
             let call = pin!(service.oneshot(request));
-            let response = containment::catch_async(Unit::Request, method, call).await;
+            let response = faults::catch_async(Unit::Request, method, call).await;
             response.unwrap_or_else(|panic| Ok(Status::internal(panic.to_string()).into_http()))
         }
     }))

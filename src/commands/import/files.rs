@@ -106,7 +106,7 @@ pub(super) fn add_settings(
     };
     let config = read(path).context("pass the cluster's --encryption-provider-config")?;
     // A parser's error may quote a key.
-    let parsed = goyaml::read(config.as_bytes()).map_or(Value::Null, |it| it.value);
+    let parsed = gocompat::yaml::read(config.as_bytes()).map_or(Value::Null, |it| it.value);
     let shown = path.display();
     ensure!(
         text(&parsed, "/kind").starts_with("EncryptionConfig"),

@@ -89,7 +89,7 @@ impl Settings {
     ) -> anyhow::Result<Self> {
         let config = contents.object(KUBEADM_CONFIG);
         let config = text(&config, "/data/ClusterConfiguration");
-        let config = goyaml::read(config.as_bytes()).map_or(Value::Null, |it| it.value);
+        let config = gocompat::yaml::read(config.as_bytes()).map_or(Value::Null, |it| it.value);
         let manifests = pki_dir.join("../manifests");
         let api = Flags::find(&manifests, "kube-apiserver", &config["apiServer"]);
         let manager = Flags::find(
@@ -193,7 +193,7 @@ impl Flags {
     /// The flags in a component's manifest or, without one, its `extraArgs`.
     fn find(manifests: &Path, name: &str, section: &Value) -> Self {
         let manifest = std::fs::read_to_string(manifests.join(format!("{name}.yaml"))).ok();
-        let manifest = manifest.and_then(|text| goyaml::read(text.as_bytes()).ok());
+        let manifest = manifest.and_then(|text| gocompat::yaml::read(text.as_bytes()).ok());
         manifest.map_or_else(
             || Self::of_extra_args(&section["extraArgs"]),
             |pod| Self::of_pod(&pod.value),

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use units::syntax::{check_directory, check_program, quote};
+use osutil::systemd::syntax::{check_directory, check_program, quote};
 
 /// The unit of `pintle up` or `pintle join`.
 pub(super) const MAIN: &str = "pintle.service";

@@ -284,7 +284,7 @@ fn unit(pid: u32) -> Option<String> {
     let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
     let mut services = cgroups
         .split(['/', '\n'])
-        .filter(|it| it.ends_with(".service") && units::systemctl::is_available());
+        .filter(|it| it.ends_with(".service") && osutil::systemd::systemctl::is_available());
     services
         .find(|name| systemctl::main_pid(name) == Some(pid))
         .map(str::to_owned)

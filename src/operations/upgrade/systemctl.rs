@@ -1,4 +1,4 @@
-//! `systemctl` for an upgrade. Unlike that of [`units::systemctl`], it can be called within an async runtime, and
+//! `systemctl` for an upgrade. Unlike that of [`osutil::systemd::systemctl`], it can be called within an async runtime, and
 //! outlasts a Ctrl-C: an interrupted `stop` would leave the service stopped.
 
 use std::os::unix::process::CommandExt as _;

@@ -98,7 +98,7 @@ fn load_files(data_dir: &Path, kind: Kind) -> anyhow::Result<KeyPair> {
 
 fn kubeconfig_field(data_dir: &Path, kind: Kind, pointer: &str) -> anyhow::Result<String> {
     let path = path(data_dir, kind, "kubeconfig");
-    let file = goyaml::read(read(&path)?.as_bytes()).map_or(Value::Null, |it| it.value);
+    let file = gocompat::yaml::read(read(&path)?.as_bytes()).map_or(Value::Null, |it| it.value);
     let field = file.pointer(pointer).and_then(Value::as_str);
     let field = field.with_context(|| format!("{} is damaged", path.display()))?;
     Ok(field.to_owned())

@@ -13,7 +13,7 @@ use reconcile::FailureLog;
 use reconcile::informer::wait_for;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
-use usage::{Query, Usage};
+use controllers::usage::{Query, Usage};
 
 use crate::running::rbac;
 
@@ -42,7 +42,7 @@ pub(crate) fn start(server: &Arc<Server>, stop: &CancellationToken) {
 fn inner(usage: Usage) -> Inner {
     let usage = Arc::new(usage);
     Inner {
-        api: usage::extension(),
+        api: controllers::usage::extension(),
         answer: Arc::new(move |request: aggregate::ReadRequest| {
             let usage = usage.clone();
             Box::pin(async move {

@@ -258,7 +258,7 @@ impl NodeArgs {
         let failed = || format!("--kubelet-arg: failed to read {path}");
         let bytes = std::fs::File::open(path).and_then(osutil::fs::read_settings);
         let text = yaml::decode(&bytes.with_context(failed)?);
-        Ok(goyaml::read(text.as_bytes()).with_context(failed)?.value)
+        Ok(gocompat::yaml::read(text.as_bytes()).with_context(failed)?.value)
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) const PREFIX: &str = "pintle-";
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Invalid {
     #[error(transparent)]
-    Syntax(#[from] goyaml::Error),
+    Syntax(#[from] gocompat::yaml::Error),
     #[error("{0}")]
     DuplicateKey(String),
     #[error("line {0}: a second document begins here, which kubectl ignores")]
@@ -40,7 +40,7 @@ pub(super) struct Document(Value);
 impl Document {
     /// An empty text is an empty kubeconfig.
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, Invalid> {
-        let read = goyaml::read(bytes)?;
+        let read = gocompat::yaml::read(bytes)?;
         // kubectl ignores a second document and the first of two equal keys, which a rewrite would lose.
         if let Some(message) = read.duplicates.into_iter().next() {
             return Err(Invalid::DuplicateKey(message));
@@ -180,7 +180,7 @@ impl Document {
     }
 
     pub(super) fn text(&self) -> String {
-        goyaml::write(&self.0)
+        gocompat::yaml::write(&self.0)
     }
 
     pub(super) fn current_context(&self) -> Option<&str> {

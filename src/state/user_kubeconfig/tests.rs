@@ -30,7 +30,7 @@ fn file_with(text: &str) -> (tempfile::TempDir, UserKubeconfig) {
 }
 
 fn content(file: &UserKubeconfig) -> Value {
-    goyaml::read(&fs::read(file.path()).unwrap()).unwrap().value
+    gocompat::yaml::read(&fs::read(file.path()).unwrap()).unwrap().value
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn renewing_keeps_a_renamed_context() {
     let mut expected = content(&file);
     expected["contexts"][0]["name"] = "mine".into();
     expected["current-context"] = "mine".into();
-    fs::write(file.path(), goyaml::write(&expected)).unwrap();
+    fs::write(file.path(), gocompat::yaml::write(&expected)).unwrap();
     assert!(file.renew("dev", &source("new")).unwrap());
     assert!(!file.renew("lab", &source("other")).unwrap());
     expected["users"][0]["user"]["client-key-data"] = "bmV3".into();
@@ -195,7 +195,7 @@ fn selecting_keeps_a_renamed_context_unless_an_earlier_file_hides_it() {
         second.merge("dev", &source("old"), None).unwrap();
         let mut edited = content(&second);
         edited["contexts"][0]["name"] = renamed.into();
-        fs::write(second.path(), goyaml::write(&edited)).unwrap();
+        fs::write(second.path(), gocompat::yaml::write(&edited)).unwrap();
 
         let list = UserKubeconfig::of_list([first.path, second.path]).unwrap();
         let moved = "https://127.0.0.1:7001";

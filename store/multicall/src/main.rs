@@ -24,11 +24,11 @@ fn main() -> ExitCode {
 }
 
 fn etcd() -> ExitCode {
-    containment::install_hook();
+    faults::install_hook();
     allocator::start_background_thread();
     let arguments = Vec::from_iter(std::env::args_os().map(text));
     let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-    etcdproxy::etcd(&arguments, &Vec::from_iter(environment))
+    etcdcmd::etcd(&arguments, &Vec::from_iter(environment))
 }
 
 fn text(word: OsString) -> String {

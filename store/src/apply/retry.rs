@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use failures::Backoff;
+use faults::Backoff;
 
 /// Backoff after the first failure.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);

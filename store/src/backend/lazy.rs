@@ -94,7 +94,7 @@ impl LazyBackend {
 }
 
 fn contained<T>(step: &'static str, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
-    containment::as_error(work).map_err(|panic| Error::Engine {
+    faults::as_error(work).map_err(|panic| Error::Engine {
         step,
         source: Box::new(panic),
     })?

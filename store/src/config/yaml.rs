@@ -1,4 +1,4 @@
-//! The YAML of `--config-file`, which [`goyaml`] reads.
+//! The YAML of `--config-file`, which [`gocompat::yaml`] reads.
 //!
 //! Spellings such as `n`, `off` and `010` take their type from the setting, so that `name: n` names a member "n".
 //! They are parsed as strings, which [`boolean`] and [`integer`] resolve. Unlike in etcd, they may also be quoted.
@@ -6,8 +6,8 @@
 use serde_json::Value;
 
 /// The first document of a file.
-pub(super) fn parse(bytes: &[u8]) -> Result<Value, goyaml::Error> {
-    goyaml::read_keeping_text(bytes, is_ambiguous).map(|document| document.value)
+pub(super) fn parse(bytes: &[u8]) -> Result<Value, gocompat::yaml::Error> {
+    gocompat::yaml::read_keeping_text(bytes, is_ambiguous).map(|document| document.value)
 }
 
 /// The value of a boolean setting.
@@ -29,7 +29,7 @@ pub(super) fn integer<T: TryFrom<i128>>(value: &Value) -> Option<T> {
 
 fn resolve(value: &Value) -> Option<Value> {
     match value.as_str() {
-        Some(text) if is_ambiguous(text) => Some(goyaml::read(text.as_bytes()).ok()?.value),
+        Some(text) if is_ambiguous(text) => Some(gocompat::yaml::read(text.as_bytes()).ok()?.value),
         _ => Some(value.clone()),
     }
 }

@@ -21,7 +21,7 @@ pub(super) fn install(data_dir: PathBuf) {
     reason = "after a panic no destructor may be trusted, and every line of log is flushed by its own call"
 )]
 fn end(panic: &PanicHookInfo<'_>, data_dir: &Path) {
-    if containment::is_contained() {
+    if faults::is_contained() {
         return;
     }
     let error = text(panic.payload());

@@ -96,7 +96,7 @@ impl Listeners {
 }
 
 async fn reopen(addresses: &[Address]) -> Vec<Bound> {
-    let failures = failures::FailureLog::default();
+    let failures = faults::FailureLog::default();
     loop {
         match addresses.iter().map(Address::bind).collect() {
             Ok(bound) => return bound,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use failures::FailureLog;
+use faults::FailureLog;
 use proto::etcdserverpb as pb;
 
 use super::checkpoints::DAMAGED;

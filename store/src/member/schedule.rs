@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use failures::Backoff;
+use faults::Backoff;
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use snapshots::encryption::Note;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use failures::Backoff;
+use faults::Backoff;
 use tokio::time::sleep;
 
 use crate::damage::{self, FoundBy};

@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn_with_state};
 use bytes::Bytes;
-use failures::FailureLog;
+use faults::FailureLog;
 use parking_lot::{Mutex, RwLock};
 use proto::peer::DiskState;
 use proto::peer::notices_server::NoticesServer;

@@ -24,7 +24,7 @@ use crate::peer;
 use crate::receive_budget::{Arriving, ReceiveBudget};
 use crate::rpc::{CommonName, MemoryPermit};
 use crate::slow::{Origin, Slow};
-use authority::Lenient;
+use h2_authority::Lenient;
 use axum::body::Body;
 use futures::FutureExt as _;
 use http::header::CONTENT_TYPE;

@@ -1,7 +1,7 @@
 //! Protocol detection: distinguishes HTTP/2 from HTTP/1 by a connection's first bytes, which are kept for the next
 //! reader.
 
-use authority::PREFACE;
+use h2_authority::PREFACE;
 use bytes::BytesMut;
 use std::io;
 use std::time::Duration;

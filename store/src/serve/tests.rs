@@ -381,7 +381,7 @@ async fn localhost_and_every_address_can_be_listened_on() {
 async fn an_old_client_with_an_invalid_authority_is_served() {
     let served = Served::small();
     let mut socket = TcpStream::connect(served.addresses[0]).await.unwrap();
-    let mut out = BytesMut::from(authority::PREFACE);
+    let mut out = BytesMut::from(h2_authority::PREFACE);
     frame(&mut out, 4, 0, 0, &[]);
     socket.write_all(&out).await.unwrap();
     let mut encoder = hpack::Encoder::new();

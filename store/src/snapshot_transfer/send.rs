@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use failures::TokenBucket;
+use faults::TokenBucket;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 

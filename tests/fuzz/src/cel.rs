@@ -1,6 +1,6 @@
 //! CEL expressions: parsed, checked, estimated and evaluated in the environment of the comparison with Kubernetes.
 
-#[path = "../../../libs/cel/tests/common/outcome.rs"]
+#[path = "../../../libs/kube/cel/tests/common/outcome.rs"]
 mod outcome;
 
 use std::sync::LazyLock;
@@ -10,7 +10,7 @@ use crate::Target;
 pub(crate) const TARGET: Target = Target { seeds, run };
 
 /// Expressions from our own grammar, each with its outcome.
-const RECORDED: &str = include_str!("../../../libs/cel/tests/recorded/upstream.jsonl");
+const RECORDED: &str = include_str!("../../../libs/kube/cel/tests/recorded/upstream.jsonl");
 
 fn seeds() -> Vec<Vec<u8>> {
     let expression = |line| {

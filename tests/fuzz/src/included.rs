@@ -10,7 +10,7 @@
     reason = "the targets use only the parsers"
 )]
 
-#[path = "../../../libs/streams/src"]
+#[path = "../../../libs/kube/streams/src"]
 pub(crate) mod streams {
     pub(crate) mod pipe;
     pub(crate) mod spdy;

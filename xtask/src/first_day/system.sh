@@ -29,7 +29,7 @@ git clone --quiet --no-hardlinks . "$home/pintle"
 chroot "$root" chown -R you:you /home/you
 
 # None of these is on the user's PATH.
-version=$(sed -n 's/^pub const GIT_VERSION: &str = "\(.*\)";$/\1/p' libs/api/src/version.rs)
+version=$(sed -n 's/^pub const GIT_VERSION: &str = "\(.*\)";$/\1/p' libs/kube/api/src/version.rs)
 kubectl=$root/opt/mirror/$version/bin/linux/$(dpkg --print-architecture)/kubectl
 install -D target/peers/bin/kubectl "$kubectl"
 sha256sum "$kubectl" | cut -d' ' -f1 >"$kubectl.sha256"

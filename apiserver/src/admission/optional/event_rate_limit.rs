@@ -4,7 +4,7 @@ use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Instant;
 
 use api::unstructured::text;
-use failures::TokenBucket;
+use faults::TokenBucket;
 use lru::LruCache;
 use parking_lot::Mutex;
 use serde::Deserialize;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use credentials::{Jwt, PublicKey};
-use failures::FailureLog;
+use faults::FailureLog;
 use parking_lot::RwLock;
 use serde_json::Value;
 use tokio::sync::Mutex;

@@ -28,7 +28,7 @@ pub(super) fn is_due(definition: &Value) -> bool {
 /// Deletes a CRD's objects and removes its finalizer, retrying until that succeeds.
 pub(super) async fn run(server: Arc<Server>, definition: Value) {
     let name = object::name(&definition);
-    let failures = failures::FailureLog::default();
+    let failures = faults::FailureLog::default();
     while let Err(error) = finish(&server, &definition).await {
         if error.reason == Reason::NotFound {
             return;

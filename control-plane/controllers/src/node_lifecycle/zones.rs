@@ -7,7 +7,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use failures::TokenBucket;
+use faults::TokenBucket;
 use k8s_openapi::api::core::v1::Node;
 use kube::ResourceExt;
 

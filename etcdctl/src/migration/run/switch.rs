@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use switchover::Step;
+use store::switchover::Step;
 use tokio::time::{Instant, timeout};
 
 use super::{ANONYMOUS_V2, Migration};

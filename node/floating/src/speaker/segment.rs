@@ -5,7 +5,7 @@ use std::io;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use failures::FailureLog;
+use faults::FailureLog;
 
 use crate::election::{Election, LONG_LIFETIME, SHORT_LIFETIME, heartbeat_interval};
 use crate::heartbeat::{self, Entry, Heartbeat, Sender};

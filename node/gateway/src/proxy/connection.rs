@@ -159,7 +159,7 @@ pub(super) async fn serve(
     // A task of its own, so that the timeout's timer is not polled with every request.
     let serving = tokio::spawn(async move {
         let serving = std::pin::pin!(serving);
-        containment::catch_async(containment::Unit::Connection, client, serving).await?
+        faults::catch_async(faults::Unit::Connection, client, serving).await?
     });
     let abort = serving.abort_handle();
     tokio::select! {

@@ -24,7 +24,7 @@ pub(crate) async fn read<T: Send + 'static>(
 ) -> io::Result<T> {
     let reading = async {
         let turn = turn(&path).lock_owned().await;
-        let task = containment::detached(move || {
+        let task = faults::detached(move || {
             let _turn = turn;
             work(&path)
         });

@@ -25,7 +25,7 @@ impl Cleanups {
         work: impl FnOnce() -> io::Result<()> + Send + 'static,
     ) -> io::Result<()> {
         let permit = self.0.acquire().await;
-        let mut work = pin!(containment::detached(work));
+        let mut work = pin!(faults::detached(work));
         if let Ok(done) = tokio::time::timeout(OVERDUE, &mut work).await {
             return done?;
         }

@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use csiapi::registration::registration_client::RegistrationClient;
-use csiapi::registration::{InfoRequest, RegistrationStatus};
+use pluginapi::registration::registration_client::RegistrationClient;
+use pluginapi::registration::{InfoRequest, RegistrationStatus};
 use reconcile::Backoff;
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};

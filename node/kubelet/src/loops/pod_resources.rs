@@ -7,12 +7,12 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use authority::Lenient;
-use deviceplugin::KUBELET_SOCKET;
-use deviceplugin::pod_resources::pod_resources_lister_server::{
+use h2_authority::Lenient;
+use pluginapi::device::KUBELET_SOCKET;
+use pluginapi::pod_resources::pod_resources_lister_server::{
     PodResourcesLister, PodResourcesListerServer,
 };
-use deviceplugin::pod_resources::{
+use pluginapi::pod_resources::{
     AllocatableResponse, ContainerResources, Empty, GetRequest, GetResponse, ListResponse,
     PodResources,
 };

@@ -69,7 +69,7 @@ fn running(pod: &Pod, directory: &Path) -> Vec<(String, PathBuf)> {
 async fn rotate(shared: &Shared, id: String, file: &Path) -> io::Result<()> {
     let (current, max_files) = (file.to_owned(), shared.config.tuning.log_rotation.max_files);
     let old =
-        containment::blocking(move || rename_with_timestamp(&current, max_files, Timestamp::now()))
+        faults::blocking(move || rename_with_timestamp(&current, max_files, Timestamp::now()))
             .await??;
     let request = ReopenContainerLogRequest { container_id: id };
     let opened = shared.cri.runtime().reopen_container_log(request).await;

@@ -116,7 +116,7 @@ async fn measure(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> io::Result
     let directory = pod_dir::path(&config.root_dir, pod.uid());
     let volumes = directory.join(EMPTY_DIRS);
     let logs = sandbox::log_directory(&config.pod_logs_dir, pod);
-    let walk = containment::detached(move || {
+    let walk = faults::detached(move || {
         let add = |parent: &Path, used: &mut BTreeMap<String, i64>| {
             used.iter_mut().try_for_each(|(name, bytes)| {
                 *bytes = bytes.saturating_add(disk_usage(&parent.join(name))?);

@@ -21,7 +21,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use containment::Unit;
+use faults::Unit;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
@@ -207,7 +207,7 @@ impl Worker {
                     () = readiness => Next::Again,
                 }
             });
-            containment::catch_async(Unit::PodSync, pod.full_name(), syncing).await
+            faults::catch_async(Unit::PodSync, pod.full_name(), syncing).await
         };
         synced.unwrap_or_else(|_| {
             let message = "Failed to sync the pod: the kubelet panicked; see its log";

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use containment::Unit;
+use faults::Unit;
 use http::request::Parts;
 use http::{Method, Request, StatusCode, Version};
 use hyper::body::Incoming;
@@ -86,7 +86,7 @@ pub(super) async fn serve(
                         request.method() == Method::HEAD && request.version() == Version::HTTP_2;
                     let line = format!("{} {:.500}", request.method(), request.uri().path());
                     let reply = pin!(server.handle(request, &client_chain));
-                    let reply = containment::catch_async(Unit::Request, line, reply).await;
+                    let reply = faults::catch_async(Unit::Request, line, reply).await;
                     let mut response = reply.unwrap_or_else(|_| {
                         Reply::internal("the request caused a panic; see the kubelet's log").into()
                     });

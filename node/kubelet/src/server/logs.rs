@@ -88,7 +88,7 @@ pub(super) async fn handle(
         let name = path.display().to_string();
         let now = Timestamp::now();
         let sending = std::pin::pin!(read::send_output(path, options, now, sender, is_running));
-        let _ = containment::catch_async(containment::Unit::Request, name, sending).await;
+        let _ = faults::catch_async(faults::Unit::Request, name, sending).await;
     });
     let mut response = Response::new(streaming(futures::stream::poll_fn(move |cx| {
         receiver.poll_recv(cx)

@@ -114,5 +114,5 @@ impl Csi {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, Error> {
-    Ok(containment::blocking(work).await??)
+    Ok(faults::blocking(work).await??)
 }

@@ -25,7 +25,7 @@ mod tests;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use deviceplugin::pod_resources::ContainerDevices;
+use pluginapi::pod_resources::ContainerDevices;
 use k8s_openapi::api::core::v1::{Node, PodStatus};
 use parking_lot::Mutex;
 use tokio::sync::watch;

@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
-use deviceplugin::pod_resources::{self, ClaimResource, DynamicResource};
+use pluginapi::pod_resources::{self, ClaimResource, DynamicResource};
 use k8s_openapi::api::core::v1::{Pod, PodStatus, ResourceStatus};
 use kube::Client;
 use parking_lot::Mutex;

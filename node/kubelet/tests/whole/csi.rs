@@ -5,9 +5,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use csiapi::v1::node_service_capability::rpc::Type;
-use csiapi::v1::volume_capability::access_mode::Mode;
-use csiapi::v1::volume_capability::{AccessType, MountVolume};
+use pluginapi::csi::node_service_capability::rpc::Type;
+use pluginapi::csi::volume_capability::access_mode::Mode;
+use pluginapi::csi::volume_capability::{AccessType, MountVolume};
 use harness::wait_until;
 use reconcile::call;
 use serde_json::{Value, json};

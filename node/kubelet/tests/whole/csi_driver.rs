@@ -6,14 +6,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use csiapi::registration::registration_server::{Registration, RegistrationServer};
-use csiapi::registration::{
+use pluginapi::registration::registration_server::{Registration, RegistrationServer};
+use pluginapi::registration::{
     InfoRequest, PluginInfo, RegistrationStatus, RegistrationStatusResponse,
 };
-use csiapi::v1::node_server::{Node, NodeServer};
-use csiapi::v1::node_service_capability::{Rpc, rpc::Type};
-use csiapi::v1::volume_capability::AccessType;
-use csiapi::v1::{self as csi, NodePublishVolumeRequest, NodeStageVolumeRequest};
+use pluginapi::csi::node_server::{Node, NodeServer};
+use pluginapi::csi::node_service_capability::{Rpc, rpc::Type};
+use pluginapi::csi::volume_capability::AccessType;
+use pluginapi::csi::{self as csi, NodePublishVolumeRequest, NodeStageVolumeRequest};
 use harness::DEADLINE;
 use tokio::net::UnixListener;
 use tokio_stream::wrappers::UnixListenerStream;

@@ -1,7 +1,7 @@
 //! Device plugins, with a mock one, and pods that need dynamic resource allocation.
 
-use deviceplugin::pod_resources::pod_resources_lister_client::PodResourcesListerClient;
-use deviceplugin::pod_resources::{ContainerDevices, Empty, GetRequest};
+use pluginapi::pod_resources::pod_resources_lister_client::PodResourcesListerClient;
+use pluginapi::pod_resources::{ContainerDevices, Empty, GetRequest};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, POD};

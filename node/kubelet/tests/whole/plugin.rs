@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
-use deviceplugin::device_plugin_server::{DevicePlugin, DevicePluginServer};
-use deviceplugin::registration_client::RegistrationClient;
-use deviceplugin::*;
+use pluginapi::device::device_plugin_server::{DevicePlugin, DevicePluginServer};
+use pluginapi::device::registration_client::RegistrationClient;
+use pluginapi::device::*;
 use harness::DEADLINE;
 use tokio::net::UnixListener;
 use tokio::sync::watch;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    containment::install_hook();
+    faults::install_hook();
     osutil::open_files::raise_limit();
     let mut arguments: Vec<_> = std::env::args_os().collect();
     if arguments

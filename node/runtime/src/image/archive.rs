@@ -129,7 +129,7 @@ impl Archive {
                 "archive has neither index.json nor manifest.json; to import a root file system, specify an image name with --name",
             ));
         };
-        let saved = gojson::Document::parse(&bytes)
+        let saved = gocompat::json::Document::parse(&bytes)
             .and_then(|document| document.root().list(docker_manifest))
             .map_err(|error| self.invalid(format!("manifest.json: {error}")))?;
         let mut images = Vec::new();
@@ -361,12 +361,12 @@ impl Archive {
     }
 }
 
-fn docker_manifest(value: &gojson::Value<'_>) -> Result<DockerManifest, gojson::Error> {
+fn docker_manifest(value: &gocompat::json::Value<'_>) -> Result<DockerManifest, gocompat::json::Error> {
     let fields = value.object()?;
     Ok(DockerManifest {
         config: fields.field("Config").string()?,
-        repo_tags: fields.field("RepoTags").list(gojson::Value::string)?,
-        layers: fields.field("Layers").list(gojson::Value::string)?,
+        repo_tags: fields.field("RepoTags").list(gocompat::json::Value::string)?,
+        layers: fields.field("Layers").list(gocompat::json::Value::string)?,
     })
 }
 

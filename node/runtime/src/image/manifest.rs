@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use gojson::Value;
+use gocompat::json::Value;
 use oci_spec::image::{Arch, Os};
 
 use super::digest::Digest;
@@ -69,7 +69,7 @@ pub(crate) struct Search<'a> {
 impl Document {
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Error> {
         let failed = |error| Error::Unusable(format!("failed to read manifest: {error}"));
-        let document = gojson::Document::parse(bytes).map_err(failed)?;
+        let document = gocompat::json::Document::parse(bytes).map_err(failed)?;
         let document = document.root().object().map_err(failed)?;
         let manifests = document.field("manifests");
         let config = document.field("config");
@@ -141,7 +141,7 @@ impl<'a> Search<'a> {
     }
 }
 
-fn descriptor(value: &Value<'_>) -> Result<Descriptor, gojson::Error> {
+fn descriptor(value: &Value<'_>) -> Result<Descriptor, gocompat::json::Error> {
     let fields = value.object()?;
     Ok(Descriptor {
         media_type: fields.field("mediaType").string()?,
@@ -153,12 +153,12 @@ fn descriptor(value: &Value<'_>) -> Result<Descriptor, gojson::Error> {
     })
 }
 
-fn digest(value: &Value<'_>) -> Result<Digest, gojson::Error> {
+fn digest(value: &Value<'_>) -> Result<Digest, gocompat::json::Error> {
     Digest::parse(&value.string()?).ok_or_else(|| value.must_be("a sha256 digest"))
 }
 
 /// Reads a platform, and translates the architecture names of `uname` and Debian to Go's.
-fn platform(value: &Value<'_>) -> Result<Option<Platform>, gojson::Error> {
+fn platform(value: &Value<'_>) -> Result<Option<Platform>, gocompat::json::Error> {
     if value.is_null() {
         return Ok(None);
     }
@@ -257,8 +257,8 @@ impl ImageConfig {
             .map_err(|error| Error::Unusable(format!("failed to read image config: {error}")))
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, gojson::Error> {
-        let document = gojson::Document::parse(bytes)?;
+    fn decode(bytes: &[u8]) -> Result<Self, gocompat::json::Error> {
+        let document = gocompat::json::Document::parse(bytes)?;
         let image = document.root().object()?;
         let fields = image.field("config").object()?;
         let volumes = fields.field("Volumes");

@@ -21,7 +21,6 @@ use super::{Failure, explain, join, process, root, rootfs};
 use crate::oci::Bundle;
 use crate::oci::config::{self, Bind};
 use crate::spec::{Identity, Mount, Restrictions, Source, Spec};
-use crate::wire;
 
 /// The mount point of the scratch tmpfs. Every container gets this directory anyway.
 const SCRATCH: &str = "/dev";
@@ -40,7 +39,7 @@ struct Staged {
 /// Executes the shim's task, which comes on stdin.
 pub(crate) fn run() -> io::Result<()> {
     let socket = io::stdin();
-    let Some((bundle, mut descriptors)) = wire::receive::<Bundle>(&socket)? else {
+    let Some((bundle, mut descriptors)) = ipc::receive::<Bundle>(&socket)? else {
         return Ok(());
     };
     let host = descriptors.pop().ok_or(io::ErrorKind::InvalidInput)?;
@@ -49,7 +48,7 @@ pub(crate) fn run() -> io::Result<()> {
         .is_ok()
         .then(|| File::open("/proc/self/ns/mnt"))
         .transpose()?;
-    wire::send(
+    ipc::send(
         &socket,
         &prepared,
         namespace.as_ref().map(File::as_fd).as_slice(),

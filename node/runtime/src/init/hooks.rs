@@ -25,7 +25,6 @@ use rustix::process::{Pid, Signal, WaitOptions};
 use super::{Failure, bundle, explain, root};
 use crate::oci::config;
 use crate::spec::{Hook, Identity, Spec};
-use crate::wire;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How much of the end of a failed hook's output is reported, in bytes.
@@ -47,13 +46,13 @@ impl Helper {
             return Ok(Some(Self { socket, pid }));
         }
         drop(socket);
-        if let Ok(Some(((), trees))) = wire::receive::<()>(&theirs)
+        if let Ok(Some(((), trees))) = ipc::receive::<()>(&theirs)
             && let [tree] = trees.as_slice()
         {
             // Init reports a missing response.
             _ = match run_all(spec, host, tree) {
-                Ok(namespace) => wire::send(&theirs, &None::<Failure>, &[namespace.as_fd()]),
-                Err(failure) => wire::send(&theirs, &Some(failure), &[]),
+                Ok(namespace) => ipc::send(&theirs, &None::<Failure>, &[namespace.as_fd()]),
+                Err(failure) => ipc::send(&theirs, &Some(failure), &[]),
             };
         }
         Ok(None)
@@ -62,8 +61,8 @@ impl Helper {
     /// Has the hooks run on this process's root, and moves to the result.
     pub(super) fn run(self) -> Result<(), Failure> {
         let tree = root::tree(Path::new("/"))?;
-        wire::send(&self.socket, &(), &[tree.as_fd()]).map_err(failed)?;
-        let response = wire::receive::<Option<Failure>>(&self.socket).map_err(failed)?;
+        ipc::send(&self.socket, &(), &[tree.as_fd()]).map_err(failed)?;
+        let response = ipc::receive::<Option<Failure>>(&self.socket).map_err(failed)?;
         // If init has forked into a shared PID namespace, the shim reaps the helper instead.
         _ = rustix::process::waitpid(Some(self.pid), WaitOptions::empty());
         kill_leftovers();

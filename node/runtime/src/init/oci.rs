@@ -13,16 +13,15 @@ use rustix::thread::LinkNameSpaceType;
 
 use super::{Failure, bundle, explain, join};
 use crate::oci::{Launch, config, gvisor};
-use crate::wire;
 
 /// Executes the shim's task, which comes on stdin. Returns only on failure.
 pub(crate) fn run() -> io::Result<()> {
     let socket = io::stdin().as_fd().try_clone_to_owned()?;
-    let Some((launch, descriptors)) = wire::receive::<Launch>(&socket)? else {
+    let Some((launch, descriptors)) = ipc::receive::<Launch>(&socket)? else {
         return Ok(());
     };
     let Err(failure) = execute(&launch, descriptors);
-    wire::send(&socket, &failure, &[])
+    ipc::send(&socket, &failure, &[])
 }
 
 fn execute(launch: &Launch, descriptors: Vec<OwnedFd>) -> Result<Infallible, Failure> {

@@ -19,7 +19,6 @@ use rustix::thread::UnshareFlags;
 use super::{Failure, explain, process, root, rootfs};
 use crate::message::Done;
 use crate::spec::{Identity, Process};
-use crate::wire;
 
 /// Its UID and GID, as in the pause image of Kubernetes.
 const USER: u32 = 65_535;
@@ -32,11 +31,11 @@ const SYSTEM_CALLS: &str = "brk chdir execve exit exit_group futex madvise mmap 
 pub(crate) fn run() -> io::Result<()> {
     let directory = program_directory()?;
     let confined = confine(&directory);
-    wire::send(io::stdin(), &confined, &[])?;
+    ipc::send(io::stdin(), &confined, &[])?;
     confined.map_err(io::Error::other)?;
     let error = Command::new("./pause").env_clear().exec();
     let failed = Done::Err(explain("execute", "the pause program", error));
-    wire::send(io::stdin(), &failed, &[])
+    ipc::send(io::stdin(), &failed, &[])
 }
 
 /// A tmpfs that is mounted nowhere, with the pause program.

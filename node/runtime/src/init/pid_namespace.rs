@@ -16,7 +16,6 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use super::{Failure, explain};
 use crate::message::InitResponse;
-use crate::wire;
 
 /// Whether this side of the fork executes the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,13 +43,13 @@ fn fork(socket: &OwnedFd, namespace: OwnedFd) -> io::Result<Side> {
         released.read_exact(&mut [0])?;
         return Ok(Side::Inside);
     };
-    wire::send(
+    ipc::send(
         socket,
         &InitResponse::Forked(child.as_raw_nonzero().get()),
         &[],
     )?;
     // While the parent lives, the shim cannot reap the child, and so cannot miss its exit.
-    wire::receive::<()>(socket)?.ok_or(io::ErrorKind::UnexpectedEof)?;
+    ipc::receive::<()>(socket)?.ok_or(io::ErrorKind::UnexpectedEof)?;
     release.write_all(&[0])?;
     Ok(Side::Outside)
 }

@@ -15,7 +15,6 @@ use super::users::UserNamespace;
 use super::{Failure, borrowed, explain, null, rootfs, terminal, user};
 use crate::message::InitResponse;
 use crate::spec::{Capabilities, IdMap, Identity, Process, Variable};
-use crate::wire;
 
 /// The most that is read of `/etc/passwd` and of `/etc/group`.
 const USER_FILE_MAX: u64 = 10 << 20;
@@ -72,7 +71,7 @@ pub(super) fn run(
     let name = process.arguments.first().ok_or("no command specified")?;
     let path = find(name, &environment)?;
     let environment = Vec::from_iter(environment.iter().map(Variable::as_bytes));
-    wire::send(socket, &InitResponse::Ready(user), &borrowed(&master))
+    ipc::send(socket, &InitResponse::Ready(user), &borrowed(&master))
         .map_err(|error| explain("notify", "the shim", error))?;
     drop(master);
     for filter in &process.filters {

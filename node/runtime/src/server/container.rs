@@ -44,10 +44,10 @@ impl Runtime {
         let names = cdi::requested(config);
         if !names.is_empty() {
             let pod = self.pod(pod)?.record.lock().clone();
-            containment::detached(move || devices::cdi_edits(&pod, &names)).await??;
+            faults::detached(move || devices::cdi_edits(&pod, &names)).await??;
         }
         let mounts = config.mounts.clone();
-        containment::detached(move || mount_sources::create(&mounts)).await?
+        faults::detached(move || mount_sources::create(&mounts)).await?
     }
 
     /// Creates a container without starting it.
@@ -179,7 +179,7 @@ impl Runtime {
         pod: &store::Pod,
     ) -> Result<Running, Error> {
         // The source of a mount can be on a file system that does not respond.
-        let spec = containment::detached({
+        let spec = faults::detached({
             let (runtime, container) = (self.clone(), container.clone());
             let (record, pod) = (record.clone(), pod.clone());
             move || runtime.spec(&container, &record, &pod)

@@ -393,7 +393,7 @@ impl RuntimeService for Service {
 async fn measure<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Status> {
-    let done = containment::blocking(work).await;
+    let done = faults::blocking(work).await;
     done.map_err(|error| Status::internal(error.to_string()))
 }
 
@@ -403,7 +403,7 @@ async fn finish<T: Send + 'static>(
 ) -> Result<T, Status> {
     let contained = async {
         let (object, work) = ("a change of a pod or container", std::pin::pin!(work));
-        containment::catch_async(containment::Unit::Request, object, work).await
+        faults::catch_async(faults::Unit::Request, object, work).await
     };
     let done = tokio::spawn(tracing::Instrument::in_current_span(contained))
         .await

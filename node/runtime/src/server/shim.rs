@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use tokio::net::UnixStream;
 
 use crate::message::{Done, Pod, Request};
-use crate::wire::Channel;
+use ipc::Channel;
 
 pub(crate) use launcher::Launcher;
 

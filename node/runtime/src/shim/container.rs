@@ -20,7 +20,7 @@ use crate::message::{
 };
 use crate::spec::{CgroupDir, Identity, Process};
 use crate::stream::Stream;
-use crate::wire::Channel;
+use ipc::Channel;
 
 /// How long the log waits for other processes that still hold the streams of an exited program.
 const DRAIN_MAX: Duration = Duration::from_secs(2);

@@ -12,7 +12,7 @@ use super::pod::Shim;
 use crate::message::{Done, Ended, Kill, NOT_RUNNING, Running, Started, Task};
 use crate::spec::Process;
 use crate::stream::Stream;
-use crate::wire::Channel;
+use ipc::Channel;
 
 /// Starts a process in a container, and reports its start and later its exit.
 pub(super) async fn exec(

@@ -15,14 +15,13 @@ use std::os::unix::fs::FileExt as _;
 use rustix::process::{Pid, WaitOptions};
 
 use crate::message::Done;
-use crate::wire;
 
 /// The argument that selects this role.
 pub(crate) const NAME: &str = "launcher";
 
 /// Serves the requests on stdin. Each shim returns from here too, when its pod has ended.
 pub(super) fn run() -> io::Result<()> {
-    while let Some(((), streams)) = wire::receive::<()>(io::stdin())? {
+    while let Some(((), streams)) = ipc::receive::<()>(io::stdin())? {
         let forked = match sys::process::fork() {
             Ok(None) if sys::process::fork()?.is_some() => return Ok(()),
             Ok(None) => return become_shim(streams),
@@ -31,7 +30,7 @@ pub(super) fn run() -> io::Result<()> {
         };
         drop(streams);
         let done: Done = forked.map_err(|error| format!("failed to fork a shim: {error}"));
-        wire::send(io::stdin(), &done, &[])?;
+        ipc::send(io::stdin(), &done, &[])?;
     }
     Ok(())
 }
@@ -51,7 +50,7 @@ fn become_shim(streams: Vec<OwnedFd>) -> io::Result<()> {
     // Best effort: only `ps` shows the difference.
     let _ = replace_last_argument("pod");
     let pid = rustix::process::getpid().as_raw_nonzero().get();
-    wire::send(io::stdin(), &pid, &[])?;
+    ipc::send(io::stdin(), &pid, &[])?;
     super::pod::run()
 }
 

@@ -21,7 +21,6 @@ use rustix::thread::UnshareFlags;
 use super::ROLE;
 use crate::message::{Done, Pod};
 use crate::spec::IdMap;
-use crate::wire;
 
 /// Why a pod's namespaces could not be set up.
 #[derive(Debug, thiserror::Error)]
@@ -58,36 +57,36 @@ pub(super) fn create(pod: &Pod) -> Result<Option<File>, Error> {
 /// Runs the helper, whose stdin is a socket to the shim.
 pub(super) fn run_helper() -> io::Result<()> {
     let socket = io::stdin();
-    let Some((pod, _)) = wire::receive::<Pod>(&socket)? else {
+    let Some((pod, _)) = ipc::receive::<Pod>(&socket)? else {
         return Ok(());
     };
     let report = |outcome: Result<(), Error>| {
         let done: Done = outcome.map_err(|error| error.to_string());
-        wire::send(&socket, &done, &[])
+        ipc::send(&socket, &done, &[])
     };
     report(unshare(&pod, UnshareFlags::NEWUSER))?;
-    if wire::receive::<()>(&socket)?.is_some() {
+    if ipc::receive::<()>(&socket)?.is_some() {
         // Only the namespace's root may write its IPC sysctls.
         rustix::thread::set_thread_res_gid(Gid::ROOT, Gid::ROOT, Gid::ROOT)?;
         rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::ROOT, Uid::ROOT)?;
         report(configure(&pod))?;
-        wire::receive::<()>(&socket)?;
+        ipc::receive::<()>(&socket)?;
     }
     Ok(())
 }
 
 fn join_helper(pod: &Pod, map: IdMap, socket: &UnixStream, helper: u32) -> io::Result<File> {
-    let done = || match wire::receive::<Done>(socket)? {
+    let done = || match ipc::receive::<Done>(socket)? {
         Some((done, _)) => done.map_err(io::Error::other),
         None => Err(io::Error::other("the helper process exited unexpectedly")),
     };
-    wire::send(socket, pod, &[])?;
+    ipc::send(socket, pod, &[])?;
     done()?;
     for (file, range) in [("uid_map", map.uids), ("gid_map", map.gids)] {
         let line = format!("0 {} {}", range.host, range.length);
         procfs::write(format!("{helper}/{file}"), &line)?;
     }
-    wire::send(socket, &(), &[])?;
+    ipc::send(socket, &(), &[])?;
     done()?;
     let open = |name: &str| File::open(format!("/proc/{helper}/ns/{name}"));
     for name in ["net", "ipc", "uts"] {

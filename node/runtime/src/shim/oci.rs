@@ -24,7 +24,7 @@ use super::pod::Shim;
 use crate::message::{Container, PidNamespace, Pod};
 use crate::oci::{Bundle, Launch, OciRuntime, config};
 use crate::spec::{Identity, Process};
-use crate::wire::Channel;
+use ipc::Channel;
 
 /// The failure of a call of the runtime, or of its preparation.
 #[derive(Debug, thiserror::Error)]

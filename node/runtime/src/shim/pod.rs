@@ -20,7 +20,7 @@ use super::oci::Driver;
 use super::requests;
 use crate::init::seal::Program;
 use crate::message::{Done, Pod, Unrecorded};
-use crate::wire::{self, Channel};
+use ipc::{self, Channel};
 
 /// The capacity of the exit event channel. A server that lags reads the exit records instead.
 const ENDS_MAX: usize = 64;
@@ -58,7 +58,7 @@ impl Shim {
 /// Runs the shim until the pod stops.
 pub(super) fn run() -> io::Result<()> {
     let socket = io::stdin().as_fd().try_clone_to_owned()?;
-    let Some((pod, mut descriptors)) = wire::receive::<Pod>(&socket)? else {
+    let Some((pod, mut descriptors)) = ipc::receive::<Pod>(&socket)? else {
         return Ok(());
     };
     let listener = descriptors.pop().ok_or(io::ErrorKind::InvalidInput)?;
@@ -69,7 +69,7 @@ pub(super) fn run() -> io::Result<()> {
         .build()?;
     let (host, user_namespace) = match prepare(&pod) {
         Ok(namespaces) => namespaces,
-        Err(error) => return wire::send(&socket, &Done::Err(error.to_string()), &[]),
+        Err(error) => return ipc::send(&socket, &Done::Err(error.to_string()), &[]),
     };
     let local = tokio::task::LocalSet::new();
     local.block_on(&runtime, async {
@@ -77,10 +77,10 @@ pub(super) fn run() -> io::Result<()> {
             Ok(shim) => Rc::new(shim),
             Err(error) => {
                 let text = format!("failed to prepare the pod: {error}");
-                return wire::send(&socket, &Done::Err(text), &[]);
+                return ipc::send(&socket, &Done::Err(text), &[]);
             }
         };
-        wire::send(&socket, &Done::Ok(()), &[])?;
+        ipc::send(&socket, &Done::Ok(()), &[])?;
         drop(socket);
         serve(shim, listener).await
     })

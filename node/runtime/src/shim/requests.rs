@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use super::pod::Shim;
 use super::{container, exec};
 use crate::message::{Done, NOT_RUNNING, Request};
-use crate::wire::Channel;
+use ipc::Channel;
 
 /// Serves a connection's request.
 pub(super) async fn serve(shim: Rc<Shim>, connection: Channel) {

@@ -1,4 +1,4 @@
-// Command cel compiles and evaluates expressions in Kubernetes' CEL environment, for libs/cel to be compared with.
+// Command cel compiles and evaluates expressions in Kubernetes' CEL environment, for libs/kube/cel to be compared with.
 //
 // Usage: cel INPUT.json
 //

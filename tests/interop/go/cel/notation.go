@@ -16,7 +16,7 @@ import (
 	"k8s.io/apiserver/pkg/cel/mutation/dynamic"
 )
 
-// show writes a value as the Display of libs/cel's Value does.
+// show writes a value as the Display of libs/kube/cel's Value does.
 func show(value ref.Val) string {
 	switch v := value.(type) {
 	case types.Null:

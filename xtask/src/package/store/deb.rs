@@ -10,7 +10,7 @@ use std::path::Path;
 use super::{NAME, install, write_file};
 use crate::package::{Contents, VERSION, archives};
 
-const UNIT: &str = include_str!("../../../../store/service/pintle-etcd.service");
+const UNIT: &str = include_str!("../../../../store/etcdcmd/pintle-etcd.service");
 /// Paths, modes and contents.
 const FILES: [(&str, &str, &str); 6] = [
     ("DEBIAN/conffiles", "644", "/etc/default/pintle-etcd\n"),

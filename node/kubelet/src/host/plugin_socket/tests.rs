@@ -1,5 +1,5 @@
-use csiapi::v1::NodeGetInfoRequest;
-use csiapi::v1::node_client::NodeClient;
+use pluginapi::csi::NodeGetInfoRequest;
+use pluginapi::csi::node_client::NodeClient;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::UnixListener;
 

@@ -67,7 +67,7 @@ async fn remove_of_pod(shared: &Shared, pod: &Pod, own: &[&Container]) -> io::Re
         let logs = sandbox::log_directory(&shared.config.pod_logs_dir, pod);
         let messages = pod_dir::path(&shared.config.root_dir, pod.uid()).join("containers");
         let remove = move || sys::fs::remove_tree(&logs).and(sys::fs::remove_tree(&messages));
-        containment::blocking(remove).await??;
+        faults::blocking(remove).await??;
     }
     Ok(())
 }

@@ -4,10 +4,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use csiapi::registration::PluginInfo;
-use csiapi::v1::NodeGetCapabilitiesRequest;
-use csiapi::v1::node_client::NodeClient;
-use csiapi::v1::node_service_capability::rpc::Type as Capability;
+use pluginapi::registration::PluginInfo;
+use pluginapi::csi::NodeGetCapabilitiesRequest;
+use pluginapi::csi::node_client::NodeClient;
+use pluginapi::csi::node_service_capability::rpc::Type as Capability;
 use tonic::transport::Channel;
 
 use super::Error;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use deviceplugin::ContainerPreferredAllocationRequest;
+use pluginapi::device::ContainerPreferredAllocationRequest;
 use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};

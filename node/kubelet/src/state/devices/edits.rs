@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use deviceplugin::ContainerAllocateResponse;
+use pluginapi::device::ContainerAllocateResponse;
 use proto::cri;
 
 use crate::rules::env::Variables;
@@ -45,7 +45,7 @@ impl Edits {
                     });
                 }
             }
-            for deviceplugin::CdiDevice { name } in response.cdi_devices {
+            for pluginapi::device::CdiDevice { name } in response.cdi_devices {
                 if cdi_names.insert(name.clone()) {
                     config.cdi_devices.push(cri::CdiDevice { name });
                 }

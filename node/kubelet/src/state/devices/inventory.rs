@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use deviceplugin::ContainerAllocateResponse;
+use pluginapi::device::ContainerAllocateResponse;
 use k8s_openapi::api::core::v1::{ResourceHealth, ResourceStatus};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde::{Deserialize, Serialize};

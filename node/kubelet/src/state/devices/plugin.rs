@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use deviceplugin::device_plugin_client::DevicePluginClient;
-use deviceplugin::{
+use pluginapi::device::device_plugin_client::DevicePluginClient;
+use pluginapi::device::{
     AllocateRequest, ContainerAllocateRequest, ContainerAllocateResponse,
     ContainerPreferredAllocationRequest, DevicePluginOptions, Empty, HEALTHY, ListAndWatchResponse,
     PreStartContainerRequest, PreferredAllocationRequest,

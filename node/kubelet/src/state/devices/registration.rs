@@ -7,9 +7,9 @@ use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use authority::Lenient;
-use deviceplugin::registration_server::{Registration, RegistrationServer};
-use deviceplugin::{Empty, KUBELET_SOCKET, RegisterRequest, VERSION};
+use h2_authority::Lenient;
+use pluginapi::device::registration_server::{Registration, RegistrationServer};
+use pluginapi::device::{Empty, KUBELET_SOCKET, RegisterRequest, VERSION};
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::service::TowerToHyperService;

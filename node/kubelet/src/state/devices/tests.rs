@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use deviceplugin::{ContainerAllocateResponse, Device, ListAndWatchResponse, RegisterRequest};
+use pluginapi::device::{ContainerAllocateResponse, Device, ListAndWatchResponse, RegisterRequest};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 use tokio::sync::Notify;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use deviceplugin::dra::{self, Device};
+use pluginapi::dra::{self, Device};
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use deviceplugin::dra::Device;
+use pluginapi::dra::Device;
 use k8s_openapi::api::core::v1::ResourceHealth;
 use kube::Client;
 use parking_lot::Mutex;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use deviceplugin::dra::{Device, HealthReport, HealthStatus};
+use pluginapi::dra::{Device, HealthReport, HealthStatus};
 use k8s_openapi::api::core::v1::ResourceHealth;
 use tokio::time::Instant;
 

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use csiapi::registration::PluginInfo;
-use deviceplugin::dra::{
+use pluginapi::registration::PluginInfo;
+use pluginapi::dra::{
     Claim, ClaimsRequest, Device, HealthReport, PrepareResponse, UnprepareResponse,
 };
 use http::uri::PathAndQuery;

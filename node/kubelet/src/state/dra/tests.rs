@@ -1,9 +1,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use csiapi::registration::PluginInfo;
-use deviceplugin::dra::dra_plugin_server::{DraPlugin, DraPluginServer};
-use deviceplugin::dra::{
+use pluginapi::registration::PluginInfo;
+use pluginapi::dra::dra_plugin_server::{DraPlugin, DraPluginServer};
+use pluginapi::dra::{
     ClaimsRequest, Device, DeviceHealth, HealthReport, HealthStatus, PrepareResponse,
     PrepareResult, UnprepareResponse, UnprepareResult,
 };

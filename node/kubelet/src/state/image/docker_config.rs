@@ -13,7 +13,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use api::image::Name;
-use gojson::{Document, Object, Value};
+use gocompat::json::{Document, Object, Value};
 use proto::cri::AuthConfig;
 use tokio::process::Command;
 
@@ -60,7 +60,7 @@ enum FileError {
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error(transparent)]
-    Json(#[from] gojson::Error),
+    Json(#[from] gocompat::json::Error),
     #[error(transparent)]
     Entry(#[from] keyring::Error),
 }
@@ -257,7 +257,7 @@ fn helper_name(config: &Object<'_>, host: &str) -> Option<String> {
 }
 
 /// The user name and the secret in the output of `docker-credential-<name> get`.
-fn helper_login(output: &[u8]) -> Result<(String, String), gojson::Error> {
+fn helper_login(output: &[u8]) -> Result<(String, String), gocompat::json::Error> {
     let document = Document::parse_first(output)?;
     let login = document.root().object()?;
     Ok((

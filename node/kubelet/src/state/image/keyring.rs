@@ -8,7 +8,7 @@ mod tests;
 use api::image::Name;
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use gojson::{Document, Value};
+use gocompat::json::{Document, Value};
 use k8s_openapi::api::core::v1::Secret;
 use proto::cri::AuthConfig;
 
@@ -38,7 +38,7 @@ pub(super) enum Error {
     #[error("{0}: {1}")]
     InKey(&'static str, Box<Error>),
     #[error(transparent)]
-    Json(#[from] gojson::Error),
+    Json(#[from] gocompat::json::Error),
     #[error("auths[{0:?}] has no auth, username or identitytoken")]
     NoLogin(String),
 }
@@ -194,7 +194,7 @@ fn label_matches(pattern: &str, label: &str) -> bool {
 }
 
 /// Decodes `auth` into a user name and a password; `None` if it is empty.
-fn decode_auth(field: &Value<'_>) -> Result<Option<(String, String)>, gojson::Error> {
+fn decode_auth(field: &Value<'_>) -> Result<Option<(String, String)>, gocompat::json::Error> {
     // base64(1) wraps long lines.
     let encoded = field.string()?.replace(['\r', '\n'], "");
     if encoded.is_empty() {

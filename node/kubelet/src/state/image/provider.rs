@@ -96,7 +96,7 @@ impl Plugin {
         let added = logins
             .unwrap_or(Err(Error::Timeout(self.timeout)))
             .and_then(|logins| {
-                let logins = gojson::Document::parse(Value::Object(logins).to_string().as_bytes());
+                let logins = gocompat::json::Document::parse(Value::Object(logins).to_string().as_bytes());
                 let logins = logins.map_err(keyring::Error::from)?;
                 Ok(found.add(&repository, &logins.root())?)
             });

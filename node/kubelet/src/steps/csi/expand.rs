@@ -7,7 +7,7 @@
 //! ```
 
 use api::quantity::Quantity;
-use csiapi::v1::{CapacityRange, NodeExpandVolumeRequest};
+use pluginapi::csi::{CapacityRange, NodeExpandVolumeRequest};
 use reconcile::call;
 use reconcile::events::EventType;
 use serde_json::{Value, json};

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use csiapi::v1::node_service_capability::rpc::Type as Capability;
-use csiapi::v1::{NodePublishVolumeRequest, NodeStageVolumeRequest};
+use pluginapi::csi::node_service_capability::rpc::Type as Capability;
+use pluginapi::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSIDriverSpec};
 use kube::Api;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use csiapi::v1::{NodeGetInfoRequest, NodeGetInfoResponse};
+use pluginapi::csi::{NodeGetInfoRequest, NodeGetInfoResponse};
 use reconcile::{Error, call};
 use serde_json::{Value, json};
 

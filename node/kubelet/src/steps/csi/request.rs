@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use csiapi::v1::VolumeCapability;
-use csiapi::v1::node_service_capability::rpc::Type as Capability;
-use csiapi::v1::volume_capability::access_mode::Mode;
-use csiapi::v1::volume_capability::{AccessMode, AccessType, BlockVolume, MountVolume};
+use pluginapi::csi::VolumeCapability;
+use pluginapi::csi::node_service_capability::rpc::Type as Capability;
+use pluginapi::csi::volume_capability::access_mode::Mode;
+use pluginapi::csi::volume_capability::{AccessMode, AccessType, BlockVolume, MountVolume};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Secret, SecretReference};
 use k8s_openapi::api::storage::v1::CSIDriverSpec;

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use csiapi::v1::{NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest};
+use pluginapi::csi::{NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest};
 use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;

@@ -297,7 +297,7 @@ async fn apply_fs_group(
     let root = &shared.config.root_dir;
     let target = local::target(root, pod.uid(), bound);
     let is_shared = local::mounts(root, bound).any(|it| it != target);
-    let applying = containment::detached(move || match is_shared {
+    let applying = faults::detached(move || match is_shared {
         true => group.apply_shared(&target),
         false => group.apply(&target).map(|()| None),
     });

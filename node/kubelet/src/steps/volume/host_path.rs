@@ -11,13 +11,13 @@ use super::Error;
 
 /// As [`check`], for async code.
 pub(super) async fn set_up(source: HostPathVolumeSource) -> Result<PathBuf, Error> {
-    let checked = containment::detached(move || check(&source).map(|()| source.path.into()));
+    let checked = faults::detached(move || check(&source).map(|()| source.path.into()));
     checked.await?
 }
 
 /// As [`fs::metadata`].
 pub(super) async fn metadata(path: PathBuf) -> std::io::Result<fs::Metadata> {
-    containment::detached(move || fs::metadata(path)).await?
+    faults::detached(move || fs::metadata(path)).await?
 }
 
 /// Checks a `hostPath` against its `type`, or creates it.

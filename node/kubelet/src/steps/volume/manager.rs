@@ -195,7 +195,7 @@ impl VolumeManager {
         let locations: Vec<_> = mounts
             .filter_map(|it| self.mounted.get(&it.name).cloned())
             .collect();
-        containment::detached(move || {
+        faults::detached(move || {
             for location in locations {
                 if let VolumeLocation::Path(path) = location {
                     _ = std::fs::metadata(path);
@@ -211,7 +211,7 @@ impl VolumeManager {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
         let guard = self.directory.clone().lock_owned().await;
-        containment::detached(move || {
+        faults::detached(move || {
             let _guard = guard;
             work()
         })

@@ -211,8 +211,8 @@ impl Challenge {
     }
 }
 
-fn read_token(response: &[u8]) -> Result<String, gojson::Error> {
-    let document = gojson::Document::parse_first(response)?;
+fn read_token(response: &[u8]) -> Result<String, gocompat::json::Error> {
+    let document = gocompat::json::Document::parse_first(response)?;
     let fields = document.root().object()?;
     let access_token = fields.field("access_token").string()?;
     if access_token.is_empty() {

@@ -15,7 +15,7 @@ use super::Error;
 use crate::message::Done;
 use crate::shim::{ROLE, launcher};
 use crate::stream::Stream;
-use crate::wire::Channel;
+use ipc::Channel;
 
 /// There are many shims, and each has little to do: memory counts more than speed (docs/adr/0016).
 const SMALL: [(&str, &str); 1] = [(

@@ -13,7 +13,6 @@ use tempfile::TempDir;
 
 use super::Error;
 use crate::shim::children::Child;
-use crate::wire;
 
 /// How long the runtime may take to start, signal or delete something.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -117,6 +116,6 @@ impl Call {
         };
         let (connection, _) = listener.accept()?;
         connection.set_nonblocking(true)?;
-        wire::receive_descriptor(connection).map(Some)
+        ipc::receive_descriptor(connection).map(Some)
     }
 }

@@ -137,7 +137,7 @@ async fn grow(source: &Path, target: Option<&Path>) -> Result<(), Error> {
         return Ok(());
     };
     let path = target.to_owned();
-    let probing = containment::detached(move || {
+    let probing = faults::detached(move || {
         // Otherwise the node's own file system would be grown.
         if !sys::fs::is_mount_point(&path)? {
             return Err(io::Error::other("the volume is not mounted"));
