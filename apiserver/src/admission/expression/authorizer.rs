@@ -4,7 +4,7 @@ use cel::AccessCheck;
 
 use crate::admission::dynamic::Attributes;
 use crate::authn::User;
-use crate::authz::chain::Verdict;
+use crate::authz::Verdict;
 use crate::authz::{self, FieldRequirement};
 
 /// Checks permissions of the user of a request, or of a service account.

@@ -98,7 +98,7 @@ fn every_shard_is_a_valid_command_and_declares_root() {
             Ok(Task::Test { suite }) => suite.needs_root(),
             Ok(task) => matches!(
                 task,
-                Task::Conformance(_) | Task::Guest(_) | Task::Upgrade(_)
+                Task::Conformance(_) | Task::Guest(_) | Task::Upgrade
             ),
             Err(error) => {
                 invalid += &format!("{}: {error}", job.id());

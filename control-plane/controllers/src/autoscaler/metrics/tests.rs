@@ -91,7 +91,7 @@ async fn pods_metrics_are_averaged() {
     let target = json!({"type": "AverageValue", "averageValue": "5"});
     let metric = json!({"type": "Pods", "pods": {"metric": {"name": "rps"}, "target": target}});
     let found = recommend(2, Value::Null, metric).await;
-    assert_eq!(found, Ok((6, json!({"averageValue": "15"}))));
+    assert_eq!(found.unwrap(), (6, json!({"averageValue": "15"})));
 }
 
 #[tokio::test]
@@ -103,7 +103,7 @@ async fn an_object_metric_is_read_from_the_object_or_the_namespace() {
             "target": {"type": "Value", "value": "200"},
         }});
         let found = recommend(2, Value::Null, metric).await;
-        assert_eq!(found, Ok((3, json!({"value": "300"}))), "{kind}");
+        assert_eq!(found.unwrap(), (3, json!({"value": "300"})), "{kind}");
     }
 }
 
@@ -115,7 +115,7 @@ async fn external_metrics_are_summed_and_scale_from_zero() {
     );
     for (replicas, expected, average) in [(2, 5, "21"), (4, 4, "10500m"), (0, 5, "42")] {
         let found = recommend(replicas, Value::Null, metric.clone()).await;
-        assert_eq!(found, Ok((expected, json!({"averageValue": average}))));
+        assert_eq!(found.unwrap(), (expected, json!({"averageValue": average})));
     }
     let strict = json!({"scaleUp": {"tolerance": "0.01"}});
     assert_eq!(recommend(4, strict, metric).await.unwrap().0, 5);

@@ -42,7 +42,7 @@ fn selected_certificates_appear_once() {
             .iter()
             .map(|it| pki::certificate_pem(&[*it]))
             .collect();
-        assert_eq!(projected(source), Ok(expected));
+        assert_eq!(projected(source).unwrap(), expected);
     }
 }
 
