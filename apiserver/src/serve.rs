@@ -8,6 +8,7 @@
 mod tests;
 mod truncation;
 mod tunnel;
+mod unsent;
 
 use std::convert::Infallible;
 use std::io;
@@ -170,11 +171,13 @@ where
         let handler = handler.clone();
         async move {
             // hyper drops the body of a response to HEAD only in HTTP/1.
-            let is_head = request.method() == Method::HEAD && request.version() == Version::HTTP_2;
-            let mut response = handler.answer(request).await;
-            if is_head {
-                *response.body_mut() = Body::default();
-            }
+            let is_head = request.method() == Method::HEAD;
+            let is_http_2 = request.version() == Version::HTTP_2;
+            let response = handler.answer(request).await.map(|body| match is_http_2 {
+                true if is_head => Body::default(),
+                true => body,
+                false => unsent::limit(body),
+            });
             Ok::<_, Infallible>(Checked::response(response))
         }
     });

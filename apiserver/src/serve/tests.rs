@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::*;
@@ -172,4 +174,32 @@ async fn malformed_requests_do_not_add_up_to_the_end_of_their_connection() {
 #[tokio::test(start_paused = true)]
 async fn a_paused_client_keeps_its_connection() {
     assert!(serves_after(std::iter::empty(), Duration::from_secs(80)).await);
+}
+
+/// Responds with endless chunks of 64 KiB, and counts them.
+#[derive(Default)]
+struct Endless(AtomicUsize);
+
+impl Handler for Endless {
+    async fn answer(self: Arc<Self>, _: Request<Incoming>) -> Response<Body> {
+        let chunks = futures::stream::repeat_with(move || {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            Bytes::from(vec![0; 64 << 10])
+        });
+        Response::new(crate::chain::body::stream(chunks))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_stops_reading_holds_two_chunks() {
+    let (mut client, server) = tokio::io::duplex(1024);
+    let (_stop, stopped) = watch::channel(false);
+    let (server, handler) = (TokioIo::new(server), Arc::new(Endless::default()));
+    tokio::spawn(http(server, Peer::default(), handler.clone(), stopped));
+    client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+    for (read, made) in [(0, 2), (10 * (64 << 10) + 5000, 12)] {
+        client.read_exact(&mut vec![0; read]).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(handler.0.load(Ordering::Relaxed), made);
+    }
 }
