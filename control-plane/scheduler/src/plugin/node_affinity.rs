@@ -1,9 +1,14 @@
 //! The NodeAffinity plugin: `nodeSelector`, and required and preferred node affinity.
 
+use std::sync::Arc;
+
 use super::{Check, Plugin, Scope, Unschedulable, normalize};
 use crate::cluster_event::ClusterEvent;
-use crate::snapshot::{NodeInfo, Snapshot};
+use crate::snapshot::{Column, NodeInfo, Snapshot};
 use crate::view::{Node, Pod, node_affinity};
+
+/// Building a column reads every node, so a longer `nodeSelector` is compared directly.
+const COLUMNS_MAX: usize = 8;
 
 /// `addedAffinity`: node affinity that applies to all pods of a profile, in addition to their own.
 pub(super) type AddedAffinity = node_affinity::NodeAffinity;
@@ -20,7 +25,11 @@ impl Plugin for NodeAffinity {
         "NodeAffinity"
     }
 
-    fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
+    fn prepare<'a>(
+        &'a self,
+        pod: &'a Pod,
+        world: &'a Snapshot,
+    ) -> Result<Scope<'a>, Unschedulable> {
         if pod.node_affinity.matches_all() && self.added.matches_all() {
             return Ok(Scope::default());
         }
@@ -28,9 +37,17 @@ impl Plugin for NodeAffinity {
         if among.as_ref().is_some_and(Vec::is_empty) {
             return Err(Unschedulable::unresolvable("pod affinity terms conflict"));
         }
+        let column = |(label, value): (&String, &String)| {
+            let column = world.column(label);
+            let domain = column.domain(value);
+            (column, domain)
+        };
+        let selector = &pod.node_affinity.selector;
         Ok(Scope {
             among,
             ..Scope::each(AffinityFilter {
+                selector: (selector.len() <= COLUMNS_MAX)
+                    .then(|| selector.iter().map(column).collect()),
                 pod: &pod.node_affinity,
                 added: &self.added,
             })
@@ -65,8 +82,10 @@ impl Plugin for NodeAffinity {
     }
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct AffinityFilter<'a> {
+    /// The pod's `nodeSelector` as domains, which compare much faster than the labels of hundreds of nodes.
+    selector: Option<Vec<(Arc<Column>, Option<usize>)>>,
     pod: &'a node_affinity::NodeAffinity,
     added: &'a AddedAffinity,
 }
@@ -77,7 +96,14 @@ impl<'a> Check<'a> for AffinityFilter<'a> {
             let reason = "node(s) didn't match scheduler-enforced node affinity";
             return Err(Unschedulable::unresolvable(reason));
         }
-        if !self.pod.matches(&host.node) {
+        let is_in = |(column, domain): &(Arc<Column>, Option<usize>)| {
+            domain.is_some() && column.value(host.slot) == *domain
+        };
+        let matches = match &self.selector {
+            Some(selector) => selector.iter().all(is_in) && self.pod.matches_terms(&host.node),
+            None => self.pod.matches(&host.node),
+        };
+        if !matches {
             let reason = "node(s) didn't match Pod's node affinity/selector";
             return Err(Unschedulable::unresolvable(reason));
         }
@@ -85,6 +111,6 @@ impl<'a> Check<'a> for AffinityFilter<'a> {
     }
 
     fn copy(&self) -> Box<dyn Check<'a> + 'a> {
-        Box::new(*self)
+        Box::new(self.clone())
     }
 }

@@ -30,6 +30,12 @@ impl Column {
         (number != NONE).then_some(number as usize)
     }
 
+    /// The domain ID of a label value, if a node has or had it.
+    #[must_use]
+    pub fn domain(&self, value: &str) -> Option<usize> {
+        self.numbers.get(value).map(|number| *number as usize)
+    }
+
     /// An exclusive upper bound of the domain IDs.
     #[must_use]
     pub fn bound(&self) -> usize {

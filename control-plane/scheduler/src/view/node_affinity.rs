@@ -167,10 +167,14 @@ impl NodeAffinity {
     pub fn matches(&self, node: &Node) -> bool {
         let mut selector = self.selector.iter();
         selector.all(|(key, value)| labels::get(&node.labels, key) == Some(value))
-            && self
-                .required
-                .as_ref()
-                .is_none_or(|terms| terms.matches(&node.name, &node.labels))
+            && self.matches_terms(node)
+    }
+
+    /// Whether a node matches the required terms, whatever the `nodeSelector` says.
+    #[must_use]
+    pub fn matches_terms(&self, node: &Node) -> bool {
+        let terms = self.required.as_ref();
+        terms.is_none_or(|terms| terms.matches(&node.name, &node.labels))
     }
 
     /// The names of the only nodes that can match, if each term names nodes. Empty if the terms are contradictory.
