@@ -46,6 +46,8 @@ def measure(pintle: str) -> Results:
         plane.local.__dict__.pop("connection").close()
 
     with Plane(pintle, False) as plane:
+        # As Go's clients do. Some builds of OpenSSL prefer P-384, which costs the server a millisecond.
+        plane.tls.set_ecdh_curve("X25519")
         path = f"{GROUP}/namespaces/load/endpointslices"
         in_parallel(SLICES, lambda it: plane.request("POST", path, endpoint_slice(it)))
         before = plane.cpu()
