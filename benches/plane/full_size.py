@@ -5,12 +5,17 @@ import statistics
 import threading
 import time
 from collections.abc import Callable
+from contextlib import ExitStack
 from datetime import datetime
 
 from charts import Chart
 from nodes import RealNode, check_feed, isolate, realistic_flags
 from planes import JSON, PROTOBUF, TABLE, Plane, cpu_seconds, memory_mib
 from workloads import PODS, deploy, in_parallel, report
+
+# The Deployments in one namespace.
+BATCH = 100
+REFERENCE_NODES = 500
 
 
 def measure_latencies(plane: Plane, apps: int, count: int) -> None:
@@ -100,24 +105,47 @@ def measure_idle(
     return cores
 
 
-def fill(plane: Plane, apps: int, idle_cores: float) -> None:
-    """Runs Deployments of 30 pods, 100 in each namespace."""
+def start_batch(plane: Plane, first: int, count: int) -> tuple[float, float]:
+    """Runs Deployments of 30 pods in a namespace of their own. Returns the CPU time and the time."""
     before, start = plane.cpu(), time.monotonic()
-    for first in range(0, apps, 100):
-        namespace = f"load-{first // 100}" if first else "load"
-        if first:
-            plane.create_namespace(namespace)
-        count = min(100, apps - first)
-        deploy(plane, namespace, count, 30, True)
-        pods = 30 * (first + count)
-        report(f"RSS with {pods} pods, MiB", plane.memory_mib("VmRSS"))
-        report(f"store with {pods} pods, MiB", plane.store_mib())
-    used, seconds = plane.cpu() - before, time.monotonic() - start
+    namespace = f"load-{first // BATCH}" if first else "load"
+    if first:
+        plane.create_namespace(namespace)
+    deploy(plane, namespace, count, 30, True)
+    return plane.cpu() - before, time.monotonic() - start
+
+
+def fill(plane: Plane, apps: int, idle_cores: float) -> None:
+    """Fills a large cluster in turns with one of 500 nodes, since a machine's speed can change by half within minutes."""
+    used = seconds = reference_used = 0.0
+    reference_apps = 0
+    with ExitStack() as stack:
+        reference = None
+        if apps > REFERENCE_NODES:
+            reference = stack.enter_context(Plane(plane.pintle, False))
+            reference.start_nodes(REFERENCE_NODES, *realistic_flags(plane.pintle))
+        for first in range(0, apps, BATCH):
+            count = min(BATCH, apps - first)
+            cpu, elapsed = start_batch(plane, first, count)
+            used, seconds = used + cpu, seconds + elapsed
+            pods = 30 * (first + count)
+            report(f"RSS with {pods} pods, MiB", plane.memory_mib("VmRSS"))
+            report(f"store with {pods} pods, MiB", plane.store_mib())
+            # Each of the small cluster's batches is in the middle of a fifth of the large one's.
+            due = (first + count) * REFERENCE_NODES // apps
+            if reference and reference_apps + BATCH // 2 <= due:
+                reference_used += start_batch(reference, reference_apps, BATCH)[0]
+                reference_apps += BATCH
+    per_pod = used / (30 * apps)
     report("pods a second", 30 * apps / seconds)
-    report("CPU per pod, ms", used / (30 * apps) * 1e3)
+    report("CPU per pod, ms", per_pod * 1e3)
     # The nodes renew their Leases whether or not pods start.
     added = used - idle_cores * seconds
     report("CPU per pod beyond the idle cost, ms", added / (30 * apps) * 1e3)
+    if reference_apps:
+        reference_per_pod = reference_used / (30 * reference_apps)
+        report("CPU per pod with 500 nodes, ms", reference_per_pod * 1e3)
+        report("CPU per pod, times that with 500 nodes", per_pod / reference_per_pod)
 
 
 def measure_restart(plane: Plane) -> None:
