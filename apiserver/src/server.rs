@@ -7,6 +7,7 @@ mod concurrency;
 mod decoding;
 mod filters;
 pub mod health;
+mod heartbeat;
 mod index;
 mod managed;
 mod newest_version;
@@ -555,7 +556,11 @@ impl Server {
             "list" if has(Verb::List) => list::respond(&self.cache, ctx).await,
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
             "create" if has(Verb::Create) => create::create(cache, ctx, &read.await?).await,
-            "update" if has(Verb::Update) => update::update(cache, ctx, &read.await?).await,
+            "update" if has(Verb::Update) => {
+                let mut response = update::update(cache, ctx, &read.await?).await?;
+                heartbeat::add_header(cache, ctx, &mut response);
+                Ok(response)
+            }
             "patch" if has(Verb::Patch) => patch::patch(cache, ctx, &read.await?).await,
             "delete" if has(Verb::Delete) => delete::delete(cache, ctx, &read.await?).await,
             "deletecollection" if has(Verb::DeleteCollection) => {
@@ -604,8 +609,8 @@ fn stored_size(cache: &Cache, ctx: &RequestContext) -> usize {
     if ctx.info.name.is_empty() {
         return 0;
     }
-    let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
-    entry.map_or(0, |entry| entry.size())
+    let object = cache.bucket(&ctx.endpoint.folder).object(&ctx.rest());
+    object.map_or(0, |object| object.size())
 }
 
 fn request_context(

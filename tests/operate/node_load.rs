@@ -308,3 +308,30 @@ fn an_unused_volume_of_the_release_is_created_once(server: &Machine, node: &mut 
     wait_for("a missing volume", report, |it| it.contains("missing"));
     server.kubectl("delete pv pvc-1");
 }
+
+#[test]
+fn a_node_renews_its_lease_half_as_often_among_more_than_2500() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    // The Nodes without a machine then cause no further writes.
+    let flags = [
+        "--kube-controller-manager-arg=controllers=*,-node-lifecycle-controller",
+        "--cluster-cidr=10.128.0.0/9",
+    ];
+    let server = serve(&network, "server", &flags);
+    let _joined = join(&network, &server);
+    let duration = "get lease joined -n kube-node-lease -o jsonpath={.spec.leaseDurationSeconds}";
+    server.await_kubectl(duration, "40");
+
+    let node = |number| json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": format!("n{number}")}});
+    let nodes =
+        json!({"apiVersion": "v1", "kind": "List", "items": Vec::from_iter((0..2500).map(node))});
+    let file = network.directory().join("nodes.json");
+    fs::write(&file, nodes.to_string()).unwrap();
+    server.kubectl(&format!("create --validate=false -f {}", file.display()));
+    server.await_kubectl(duration, "80");
+
+    server.kubectl("delete node n0");
+    server.await_kubectl(duration, "40");
+}

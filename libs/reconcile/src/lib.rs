@@ -21,6 +21,7 @@ pub mod discovery;
 pub mod election;
 mod error;
 pub mod events;
+pub mod heartbeat;
 pub mod informer;
 mod key;
 mod key_map;

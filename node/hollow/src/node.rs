@@ -8,8 +8,6 @@ use serde_json::{Value, json};
 
 use crate::flags::Flags;
 
-/// The `leaseDurationSeconds` of a node.
-const LEASE_SECONDS: u32 = 40;
 /// The first node's IP.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 
@@ -120,7 +118,7 @@ pub(crate) fn lease(name: &str, owner: &str) -> Value {
         },
         "spec": {
             "holderIdentity": name,
-            "leaseDurationSeconds": LEASE_SECONDS,
+            "leaseDurationSeconds": reconcile::heartbeat::LEASE_DURATION.as_secs(),
             "renewTime": micro_now(),
         },
     })

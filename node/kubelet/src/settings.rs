@@ -104,7 +104,7 @@ impl Settings {
             anonymous: false,
             node_status_update_frequency: Duration::from_secs(10),
             node_status_report_frequency: Duration::from_secs(300),
-            node_lease_duration: Duration::from_secs(40),
+            node_lease_duration: reconcile::heartbeat::LEASE_DURATION,
             reserved: BTreeMap::new(),
             seccomp_default: false,
             eviction_hard: Thresholds::default(),

@@ -18,7 +18,7 @@ use crate::state::data_dir::NODE_NAME as NAME;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
-/// A kubelet renews its Lease every 10 s.
+/// A kubelet renews its Lease every 10 s, or every 20 in a large cluster.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(25);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 

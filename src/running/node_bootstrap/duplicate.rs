@@ -17,6 +17,7 @@ use kube::client::Body;
 use kube::{Api, Client, ResourceExt as _};
 use reconcile::FailureLog;
 use reconcile::call::{self, array, text};
+use reconcile::heartbeat::LEASE_DURATION;
 use reconcile::informer::wait_for;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
@@ -37,8 +38,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How late a renewal of the Lease may be.
 const SLACK: Duration = Duration::from_secs(3);
-/// A kubelet's default, in seconds. It renews its Lease four times in that time.
-const LEASE_DURATION: u64 = 40;
 
 /// A client whose requests wait until `admitted` is cancelled.
 pub(crate) fn held_back(client: Client, admitted: CancellationToken) -> Client {
@@ -133,7 +132,7 @@ async fn other_machine(
         return Ok(None);
     };
     let seconds = first["spec"]["leaseDurationSeconds"].as_u64();
-    let patience = Duration::from_secs(seconds.unwrap_or(LEASE_DURATION)) / 4 + SLACK;
+    let patience = seconds.map_or(LEASE_DURATION, Duration::from_secs) / 4 + SLACK;
     tracing::warn!(%address, ?patience, "the Node has another address, checking that no machine runs it there");
     let deadline = Instant::now() + patience;
     let renewed = |lease: &Value| text(lease, "/spec/renewTime").to_owned();

@@ -14,7 +14,7 @@ use k8s_openapi::api::core::v1::Node;
 use kube::{Client, ResourceExt};
 use reconcile::Error;
 use reconcile::events::{EventType, Recorder};
-use reconcile::{call, discovery};
+use reconcile::{call, discovery, heartbeat};
 
 use super::health::{self, Health};
 use super::zones::{self, Count, Zones};
@@ -167,7 +167,10 @@ impl<'a> Monitor<'a> {
         let lease = self.informers.leases.find(LEASES, &name);
         health.observe_cached(&node, lease.as_deref(), now);
         let grace = match nodes::ready(&node) {
-            Some(_) => self.settings.grace,
+            Some(_) => self
+                .settings
+                .grace
+                .saturating_add(extra_grace(lease.as_deref())),
             None => self.settings.startup_grace,
         };
         let mut node = node;
@@ -232,6 +235,12 @@ impl<'a> Monitor<'a> {
         }
         Ok(())
     }
+}
+
+fn extra_grace(lease: Option<&Lease>) -> Duration {
+    let seconds = lease.and_then(|it| it.spec.as_ref()?.lease_duration_seconds);
+    let seconds = seconds.and_then(|it| it.try_into().ok());
+    heartbeat::extra_grace(Duration::from_secs(seconds.unwrap_or_default()))
 }
 
 async fn live_lease(client: &Client, name: &str) -> Result<Option<Lease>, Error> {

@@ -11,6 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
 use kube::api::{Api, PostParams};
 use reconcile::call;
 use reconcile::decode::Lenient;
+use reconcile::heartbeat::Pace;
 
 use super::MAX_BACKOFF;
 use crate::base::retry::Backoff;
@@ -23,12 +24,13 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Renews the lease for as long as it is polled.
 pub(crate) async fn renew(shared: &Shared) {
-    let api: Api<Lenient<Lease>> = Api::namespaced(shared.client.clone(), NAMESPACE);
-    let period = shared.settings.node_lease_duration / 4;
+    let pace = Pace::default();
+    let api: Api<Lenient<Lease>> = Api::namespaced(pace.observe(&shared.client), NAMESPACE);
     let mut known: Option<Lenient<Lease>> = None;
     let mut backoff = Backoff::default();
     loop {
-        let written = call::within(TIMEOUT, write(shared, &api, known.take())).await;
+        let duration = pace.lease_duration(shared.settings.node_lease_duration);
+        let written = call::within(TIMEOUT, write(shared, &api, known.take(), duration)).await;
         let name = &shared.settings.node_name;
         shared
             .failures
@@ -36,7 +38,7 @@ pub(crate) async fn renew(shared: &Shared) {
         match written {
             Ok(lease) => {
                 (known, backoff) = (Some(lease), Backoff::default());
-                tokio::time::sleep(period).await;
+                tokio::time::sleep(duration / 4).await;
             }
             Err(_) => tokio::time::sleep(backoff.next_delay().min(MAX_BACKOFF)).await,
         }
@@ -47,16 +49,16 @@ async fn write(
     shared: &Shared,
     api: &Api<Lenient<Lease>>,
     known: Option<Lenient<Lease>>,
+    duration: Duration,
 ) -> Result<Lenient<Lease>, kube::Error> {
     let name = &shared.settings.node_name;
     let known = match known {
         Some(lease) => Some(lease),
         None => api.get_opt(name).await?,
     };
-    let seconds = shared.settings.node_lease_duration.as_secs();
     let spec = LeaseSpec {
         holder_identity: Some(name.clone()),
-        lease_duration_seconds: i32::try_from(seconds).ok(),
+        lease_duration_seconds: i32::try_from(duration.as_secs()).ok(),
         renew_time: Some(MicroTime(Timestamp::now())),
         ..LeaseSpec::default()
     };
