@@ -129,6 +129,10 @@ fn node(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
 
 fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
     let is_one_of = |names: &[&str]| arguments.first().is_some_and(|it| names.contains(&&**it));
+    // Only root gets the real node, whose rules are checked.
+    if is_one_of(&["full"]) && crate::peers::is_root()? {
+        crate::peers::install(&[("/usr/sbin/nft", "nftables")])?;
+    }
     let with_kubernetes = is_one_of(&["compare", "scheduler", "sizes"]);
     let mut path = crate::peers::plane(workspace, with_kubernetes)?.into_os_string();
     path.push(":");
