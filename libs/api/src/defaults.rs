@@ -169,7 +169,7 @@ fn set_default(fields: &mut Fields, field: &Field, default: &Value) {
     let is_unset =
         |value: &Value| value.is_null() || (!field.pointer && (value == "" || value == 0));
     if fields.get(&*field.json).is_none_or(is_unset) {
-        fields.insert(field.json.to_string(), default.clone());
+        fields.insert(field.key(), default.clone());
     }
 }
 

@@ -95,23 +95,42 @@ pub struct Type {
     pub loose: bool,
     /// Positions in `fields` by ascending JSON name.
     by_json: Vec<u16>,
-    /// The [`tag`] of each field.
-    tags: Box<[u8]>,
+    /// See [`hash_table`].
+    by_hash: Box<[u8]>,
+    /// Which of the first 64 fields are not pointers, and so are always in protobuf.
+    pub(crate) non_pointers: u64,
     /// Positions of the fields that are not omitted when empty.
     always: Box<[u16]>,
     /// The order of the fields in protobuf.
     layout: Vec<Step>,
 }
 
-/// Types with more fields than this are searched by name instead of by [`tag`].
-const MAX_TAGGED: usize = 64;
+/// Types with more fields are searched by name, since a CRD could give them all one [`hash`].
+const MAX_HASHED: u8 = 64;
+const VACANT: u8 = u8::MAX;
 
-/// A one-byte hash of a field's name.
-fn tag(name: &str) -> u8 {
+fn hash(name: &str) -> usize {
     let bytes = name.as_bytes();
     let at = |index: usize| bytes.get(index).copied().map_or(0, usize::from);
     let len = bytes.len();
-    (len * 37 + at(0) * 11 + at(len / 2) * 5 + at(len.wrapping_sub(1))).to_le_bytes()[0]
+    len * 37 + at(0) * 11 + at(len / 2) * 5 + at(len.wrapping_sub(1))
+}
+
+/// The positions of the fields, in an open-addressed table that is at most a third full. Empty if there are too many.
+fn hash_table(fields: &[Field]) -> Box<[u8]> {
+    if fields.len() > MAX_HASHED.into() {
+        return Box::default();
+    }
+    let mut table = vec![VACANT; (3 * fields.len()).next_power_of_two()];
+    let mask = table.len() - 1;
+    for (position, field) in (0..MAX_HASHED).zip(fields) {
+        let mut slot = hash(&field.json);
+        while table[slot & mask] != VACANT {
+            slot += 1;
+        }
+        table[slot & mask] = position;
+    }
+    table.into()
 }
 
 /// An entry of a type's protobuf layout.
@@ -134,7 +153,9 @@ impl Type {
         let always = positions
             .filter(|at| !fields[usize::from(*at)].omit)
             .collect();
-        let tags = fields.iter().map(|field| tag(&field.json)).collect();
+        let by_hash = hash_table(&fields);
+        let bits = (0..u64::BITS).zip(&fields);
+        let non_pointers = bits.map(|(at, it)| u64::from(!it.pointer) << at).sum();
         by_json.sort_by(|a, b| {
             fields[usize::from(*a)]
                 .json
@@ -150,7 +171,8 @@ impl Type {
             embedded: false,
             loose: false,
             by_json,
-            tags,
+            by_hash,
+            non_pointers,
             always,
             layout,
         }
@@ -171,10 +193,16 @@ impl Type {
     /// The position of the field of this JSON name in [`Self::fields`].
     #[must_use]
     pub fn position(&self, json: &str) -> Option<usize> {
-        if self.tags.len() <= MAX_TAGGED {
-            let expected = tag(json);
-            let mut tags = self.tags.iter().zip(&self.fields);
-            return tags.position(|(tag, field)| *tag == expected && *field.json == *json);
+        if let Some(mask) = self.by_hash.len().checked_sub(1) {
+            let mut slot = hash(json);
+            loop {
+                // A vacant slot is the position of no field.
+                let position = usize::from(self.by_hash[slot & mask]);
+                if *self.fields.get(position)?.json == *json {
+                    return Some(position);
+                }
+                slot += 1;
+            }
         }
         let name = |at: &u16| &*self.fields[usize::from(*at)].json;
         let found = self.by_json.binary_search_by_key(&json, name);
@@ -247,6 +275,13 @@ pub struct Field {
     pub omit: bool,
     /// How a strategic merge patch treats it.
     pub patch: Patch,
+}
+
+impl Field {
+    /// The name as the key of an object. `to_string` would take a box through the formatter.
+    pub(crate) fn key(&self) -> String {
+        String::from(&*self.json)
+    }
 }
 
 /// The schema of a field's value, a list's items or a map's values.

@@ -83,7 +83,7 @@ fn fill(schema: &Schema, shape: &Shape, value: &mut Value, added: &mut Added) ->
                 } else if let Some(default) = field.slot.default.as_ref().filter(|it| !it.is_null())
                 {
                     added.count(&field.json, default)?;
-                    map.insert(field.json.to_string(), default.clone());
+                    map.insert(field.key(), default.clone());
                 }
                 if let Some(value) = map.get_mut(&*field.json) {
                     fill(schema, &field.slot.shape, value, added)?;

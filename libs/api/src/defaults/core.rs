@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::image::pull_policy;
 use super::{Fields, Rule, inner, is_unset, set, text};
+use crate::unstructured::map;
 
 pub(super) const RULES: &[(&str, Rule)] = &[
     ("api.core.v1.Container", container),
@@ -98,17 +99,17 @@ fn pod(fields: &mut Fields) {
 
 /// A missing request defaults to the limit.
 fn requests(container: &mut Value) {
-    let limits = container["resources"]["limits"].as_object().cloned();
-    let Some(limits) = limits else {
+    let resources = &container["resources"];
+    let missing = map(&resources["limits"]).filter(|it| resources["requests"].get(it.0).is_none());
+    let limits: Vec<_> = missing.map(|it| (it.0.clone(), it.1.clone())).collect();
+    if limits.is_empty() {
         return;
-    };
+    }
     let resources = container["resources"].as_object_mut();
     let Some(requests) = resources.and_then(|resources| inner(resources, "requests")) else {
         return;
     };
-    for (name, limit) in limits {
-        requests.entry(name).or_insert(limit);
-    }
+    requests.extend(limits);
 }
 
 /// With `hostNetwork`, `hostPort` defaults to `containerPort`.

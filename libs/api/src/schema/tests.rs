@@ -22,6 +22,17 @@ fn a_pod_has_containers_by_name() {
 }
 
 #[test]
+fn each_field_is_found_by_its_name_alone() {
+    for (_, of) in builtin().types() {
+        for (position, field) in of.fields.iter().enumerate() {
+            assert_eq!(of.position(&field.json), Some(position), "{}", of.name);
+            assert_eq!(of.position(&format!("{}?", field.json)), None);
+        }
+        assert_eq!(of.position(""), None);
+    }
+}
+
+#[test]
 fn fields_are_found_in_inlined_messages() {
     let id = builtin().named("io.k8s.api.core.v1.Volume").unwrap();
     let volume = builtin().get(id);

@@ -13,7 +13,7 @@ pub(super) fn set_field(
     value: Value,
 ) {
     if !is_absent(schema, loose, field, &value) {
-        map.insert(field.json.to_string(), value);
+        map.insert(field.key(), value);
     }
 }
 
@@ -59,7 +59,7 @@ pub(super) fn fill(schema: &Schema, of: &Type, map: &mut Map<String, Value>) {
     }
     for field in of.never_omitted() {
         if !map.contains_key(&*field.json) {
-            map.insert(field.json.to_string(), unset(schema, field));
+            map.insert(field.key(), unset(schema, field));
         }
     }
 }

@@ -14,7 +14,7 @@ mod write;
 use serde_json::Value;
 
 use super::{DecodeError, EncodeError};
-use crate::schema::{Schema, TypeId};
+use crate::schema::{Field, Schema, TypeId};
 
 pub(super) use buffer::Buffer;
 pub(super) use input::{Input, Wire};
@@ -49,6 +49,15 @@ pub(super) fn write_to(
     buffer: &mut Buffer,
 ) -> Result<(), EncodeError> {
     write::root(schema, id, value, buffer)
+}
+
+/// How many of the fields of a message, `level` messages deep within its type, are not in a message that it inlines.
+fn own_fields(fields: &[Field], level: usize) -> usize {
+    let is_own = |field: &Field| field.within.len() == level;
+    match fields.last().is_none_or(is_own) {
+        true => fields.len(),
+        false => fields.partition_point(is_own),
+    }
 }
 
 #[cfg(test)]

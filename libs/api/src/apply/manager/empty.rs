@@ -23,7 +23,7 @@ fn of(schema: &Schema, id: TypeId) -> Map<String, Value> {
     // Go encodes an empty non-pointer struct despite `omitempty`, but not with `omitzero`.
     let fields = schema.get(id).fields.iter().filter(|field| !field.omit);
     fields
-        .map(|field| (field.json.to_string(), zero(schema, field)))
+        .map(|field| (field.key(), zero(schema, field)))
         .collect()
 }
 

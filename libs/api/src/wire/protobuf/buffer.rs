@@ -11,7 +11,7 @@ pub(in crate::wire) struct Buffer {
 
 impl Buffer {
     pub(in crate::wire) fn new() -> Self {
-        const FIRST: usize = 4096;
+        const FIRST: usize = 8192;
         Self {
             bytes: vec![0; FIRST],
             at: FIRST,
@@ -33,6 +33,7 @@ impl Buffer {
     }
 
     /// Puts bytes in front.
+    #[inline]
     pub(in crate::wire) fn put(&mut self, bytes: &[u8]) {
         if self.at < bytes.len() {
             self.grow(bytes.len());
@@ -52,7 +53,15 @@ impl Buffer {
         self.at = size - used;
     }
 
-    pub(in crate::wire) fn varint(&mut self, mut value: u64) {
+    #[inline]
+    pub(in crate::wire) fn varint(&mut self, value: u64) {
+        match u8::try_from(value) {
+            Ok(byte @ ..0x80) => self.put(&[byte]),
+            _ => self.long_varint(value),
+        }
+    }
+
+    fn long_varint(&mut self, mut value: u64) {
         let mut out = [0_u8; 10];
         let mut used = 0;
         loop {

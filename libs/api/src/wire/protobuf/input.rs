@@ -32,6 +32,7 @@ pub(in crate::wire) struct Input<'a>(pub(in crate::wire) &'a [u8]);
 
 impl<'a> Input<'a> {
     /// The next field's number and wire type; `None` at the end.
+    #[inline]
     pub(in crate::wire) fn tag(&mut self) -> Result<Option<(u32, Wire)>, DecodeError> {
         if self.0.is_empty() {
             return Ok(None);
@@ -66,7 +67,16 @@ impl<'a> Input<'a> {
         }
     }
 
+    #[inline]
     pub(in crate::wire) fn varint(&mut self) -> Result<u64, DecodeError> {
+        let [byte @ ..0x80, rest @ ..] = self.0 else {
+            return self.long_varint();
+        };
+        self.0 = rest;
+        Ok((*byte).into())
+    }
+
+    fn long_varint(&mut self) -> Result<u64, DecodeError> {
         let mut value = 0;
         for (at, byte) in self.0.iter().enumerate().take(10) {
             value |= u64::from(byte & 0x7f) << (at * 7);
@@ -92,6 +102,7 @@ impl<'a> Input<'a> {
     }
 
     /// A length-delimited value.
+    #[inline]
     pub(in crate::wire) fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let length = self.varint()?;
         if length.cast_signed() < 0 {
@@ -106,7 +117,8 @@ impl<'a> Input<'a> {
 
     /// A string. Invalid UTF-8 is replaced, as in Go's JSON encoder.
     pub(in crate::wire) fn text(&mut self) -> Result<String, DecodeError> {
-        Ok(String::from_utf8_lossy(self.bytes()?).into_owned())
+        let text = String::from_utf8(self.bytes()?.to_vec());
+        Ok(text.unwrap_or_else(|invalid| String::from_utf8_lossy(invalid.as_bytes()).into_owned()))
     }
 
     /// Skips a value.
@@ -144,10 +156,12 @@ fn go_name(json: &str) -> String {
     })
 }
 
+#[cold]
 pub(in crate::wire) fn error(text: String) -> DecodeError {
     DecodeError::Protobuf(text)
 }
 
+#[cold]
 fn ended() -> DecodeError {
     error("unexpected EOF".into())
 }

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::input::{Input, Wire, error, wrong_wire};
+use super::own_fields;
 use crate::schema::{Field, Schema, Shape, TypeId};
 use crate::wire::{DecodeError, MAX_NESTING, bytes, canon};
 
@@ -50,8 +51,7 @@ impl Reader<'_> {
         mut input: Input<'_>,
         map: &mut Map<String, Value>,
     ) -> Result<(), DecodeError> {
-        let own = fields.partition_point(|field| field.within.len() == level);
-        let (own, rest) = fields.split_at(own);
+        let (own, rest) = fields.split_at(own_fields(fields, level));
         let mut last = 0;
         while let Some((number, wire)) = input.tag()? {
             if let Ok(at) = own.binary_search_by_key(&number, |field| field.number) {

@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use super::buffer::Buffer;
 use super::input::Wire;
+use super::own_fields;
 use crate::schema::{Field, Schema, Shape, Type, TypeId};
 use crate::wire::{EncodeError, MAX_NESTING};
 
@@ -13,27 +14,48 @@ pub(super) struct Writer<'s, 'b> {
     pub(super) depth: usize,
 }
 
-/// The members of an object. Most fields of a type are not set, and a bit says so faster than the map.
-#[derive(Clone, Copy)]
+/// How many fields of a type [`Members`] knows by position. No built-in type has more.
+const INDEXED: usize = 64;
+
+/// The members of an object by position. Most fields of a type are not written, and a bit says so at once.
 struct Members<'v> {
     map: Option<&'v Map<String, Value>>,
-    /// Which of the type's first 64 fields are in the map.
-    present: u64,
+    values: [Option<&'v Value>; INDEXED],
+    written: u64,
 }
 
 impl<'v> Members<'v> {
     fn new(of: &Type, map: Option<&'v Map<String, Value>>) -> Self {
-        let keys = map.into_iter().flat_map(Map::keys);
-        let positions = keys.filter_map(|key| of.position(key).filter(|at| *at < 64));
-        let present = positions.fold(0, |bits, at| bits | 1 << at);
-        Self { map, present }
+        let mut members = Self {
+            map,
+            values: [None; INDEXED],
+            written: of.non_pointers,
+        };
+        for (key, value) in map.into_iter().flatten() {
+            if let Some(position) = of.position(key).filter(|it| *it < INDEXED) {
+                members.values[position] = Some(value);
+                members.written |= 1 << position;
+            }
+        }
+        members
     }
 
-    fn get(self, position: usize, field: &Field) -> Option<&'v Value> {
-        if position < 64 && self.present & 1 << position == 0 {
-            return None;
+    fn get(&self, position: usize, field: &Field) -> Option<&'v Value> {
+        match self.values.get(position) {
+            Some(value) => *value,
+            None => self.map?.get(&*field.json),
         }
-        self.map?.get(&*field.json)
+    }
+
+    /// Drops the last of `fields`, which start at the position `first`, as long as they are not written.
+    fn trim<'f>(&self, fields: &'f [Field], first: usize) -> &'f [Field] {
+        let end = first + fields.len();
+        if end >= INDEXED {
+            return fields;
+        }
+        let before_end = self.written & ((1 << end) - 1);
+        let written_end = INDEXED - before_end.leading_zeros() as usize;
+        &fields[..written_end.saturating_sub(first)]
     }
 }
 
@@ -81,7 +103,7 @@ impl Writer<'_, '_> {
         }
         self.depth += 1;
         let of = self.schema.get(id);
-        self.message(&of.fields, 0, 0, Members::new(of, map))?;
+        self.message(&of.fields, 0, 0, &Members::new(of, map))?;
         self.depth -= 1;
         Ok(())
     }
@@ -92,10 +114,11 @@ impl Writer<'_, '_> {
         fields: &[Field],
         first: usize,
         level: usize,
-        members: Members<'_>,
+        members: &Members<'_>,
     ) -> Result<(), EncodeError> {
-        let split = fields.partition_point(|field| field.within.len() == level);
-        let (mut own, mut rest) = fields.split_at(split);
+        let split = own_fields(fields, level);
+        let (own, mut rest) = fields.split_at(split);
+        let mut own = members.trim(own, first);
         while let Some(last) = own.last().or(rest.last()) {
             let inlined = rest.last().map(|field| field.within[level]);
             match inlined {
@@ -108,11 +131,9 @@ impl Writer<'_, '_> {
                     rest = before;
                 }
                 _ => {
-                    own = &own[..own.len() - 1];
-                    let value = members.get(first + own.len(), last);
-                    if value.is_some() || !last.pointer {
-                        self.field(last, value)?;
-                    }
+                    let before = own.len() - 1;
+                    self.field(last, members.get(first + before, last))?;
+                    own = members.trim(&own[..before], first);
                 }
             }
         }
