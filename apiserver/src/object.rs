@@ -73,7 +73,7 @@ pub fn set_finalizers(object: &mut Value, finalizers: Vec<String>) {
 /// Formats a time as objects hold it: RFC 3339, to the second.
 #[must_use]
 pub fn time(at: jiff::Timestamp) -> String {
-    at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+    format!("{at:.0}")
 }
 
 /// Sets `apiVersion` and `kind`.

@@ -115,12 +115,15 @@ impl fmt::Debug for Request<'_> {
 impl<'a> Request<'a> {
     /// Returns whether the request is for this resource or any of its subresources.
     #[must_use]
+    #[inline]
     pub fn is_of(&self, group: &str, resource: &str) -> bool {
+        // Inlined, the core group takes no call of `memcmp`, which with AVX-512 is 40 times slower for empty strings.
         self.group == group && self.resource == resource
     }
 
     /// Returns whether the request is for this resource itself, not a subresource.
     #[must_use]
+    #[inline]
     pub fn is_main_resource(&self, group: &str, resource: &str) -> bool {
         self.is_of(group, resource) && self.subresource.is_empty()
     }

@@ -10,6 +10,7 @@
 
 use api::selector::LabelSelector;
 use api::status::field::Error;
+use api::validate::tree::{at, at_mut};
 use api::validate::{self, Subject, pod, warning};
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -226,8 +227,7 @@ impl Strategy {
     /// Increments the generation of a prepared and normalized update that changes the desired state.
     pub(crate) fn count_generation(&self, ctx: &RequestContext, new: &mut Value, old: &Value) {
         let mut tracked = self.generation.unwrap_or_default().iter();
-        if ctx.info.subresource != "status" && tracked.any(|it| new.pointer(it) != old.pointer(it))
-        {
+        if ctx.info.subresource != "status" && tracked.any(|it| at(new, it) != at(old, it)) {
             increment_generation(new, old);
         }
     }
@@ -235,9 +235,9 @@ impl Strategy {
     fn drop_disabled(&self, new: &mut Value, old: &Value) {
         disabled::drop_unused(self.disabled, new, old);
         if let Some(path) = self.pod_template
-            && let Some(template) = new.pointer_mut(path)
+            && let Some(template) = at_mut(new, path)
         {
-            pod::prepare::drop_disabled_fields(template, old.pointer(path).unwrap_or(&Value::Null));
+            pod::prepare::drop_disabled_fields(template, at(old, path).unwrap_or(&Value::Null));
         }
     }
 }
@@ -251,10 +251,10 @@ pub(super) fn increment_generation(new: &mut Value, old: &Value) {
 /// Gives a field the value that it has in `old`, or removes it. Its parent must exist in `new`.
 pub(super) fn restore(new: &mut Value, old: &Value, path: &str) {
     let (parent, field) = path.rsplit_once('/').unwrap_or(("", path));
-    let Some(parent) = new.pointer_mut(parent).and_then(Value::as_object_mut) else {
+    let Some(parent) = at_mut(new, parent).and_then(Value::as_object_mut) else {
         return;
     };
-    match old.pointer(path) {
+    match at(old, path) {
         Some(value) if parent.get(field) == Some(value) => {}
         Some(value) => drop(parent.insert(field.to_owned(), value.clone())),
         None => drop(parent.remove(field)),
@@ -263,7 +263,7 @@ pub(super) fn restore(new: &mut Value, old: &Value, path: &str) {
 
 /// Restores a field that the client left out.
 pub(super) fn restore_if_unset(new: &mut Value, old: &Value, path: &str) {
-    if new.pointer(path).is_none_or(Value::is_null) {
+    if at(new, path).is_none_or(Value::is_null) {
         restore(new, old, path);
     }
 }
@@ -273,7 +273,7 @@ pub(super) fn items_mut<'a>(
     object: &'a mut Value,
     path: &str,
 ) -> impl Iterator<Item = &'a mut Value> + use<'a> {
-    let list = object.pointer_mut(path).and_then(Value::as_array_mut);
+    let list = at_mut(object, path).and_then(Value::as_array_mut);
     list.into_iter().flatten()
 }
 

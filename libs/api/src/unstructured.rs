@@ -25,6 +25,17 @@ pub fn map(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 
+/// The member at a path of names, such as `/spec/template`. `Value::pointer` would copy each name twice, to unescape it.
+#[must_use]
+pub fn at<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
+    path.split('/').skip(1).try_fold(value, Value::get)
+}
+
+/// As [`at`].
+pub fn at_mut<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Value> {
+    path.split('/').skip(1).try_fold(value, Value::get_mut)
+}
+
 /// Whether the value is not `null`.
 #[must_use]
 pub fn is_set(value: &Value) -> bool {

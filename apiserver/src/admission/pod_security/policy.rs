@@ -109,6 +109,9 @@ impl Policy {
     /// As [`Policy::of`], with this policy for what the labels leave out.
     pub(super) fn with_labels(self, labels: &Value) -> (Self, Vec<Error>) {
         let mut errors = Vec::new();
+        if !api::validate::tree::map(labels).any(|(key, _)| key.starts_with("pod-security.")) {
+            return (self, errors);
+        }
         let mut error = |key: &str, value: &str, why: &str| {
             let labels = Path::new("metadata.labels");
             errors.push(Error::invalid(&labels.key(key), value, why));

@@ -44,7 +44,8 @@ pub(super) fn is_fractional(amount: &Quantity) -> bool {
 
 /// Parses a quantity.
 pub(super) fn amount(value: &Value) -> Quantity {
-    Quantity::parse(text(value)).unwrap_or_default()
+    let parsed = value.as_str().and_then(|text| Quantity::parse(text).ok());
+    parsed.unwrap_or_default()
 }
 
 /// Whether this is a `hugepages-<size>` resource.
@@ -63,10 +64,9 @@ pub(super) fn may_overcommit(name: &str) -> bool {
 }
 
 fn is_extended(resource: &str) -> bool {
-    let in_quota = format!("requests.{resource}");
     !is_native(resource)
         && !resource.starts_with("requests.")
-        && name::qualified(&in_quota).is_empty()
+        && name::qualified(&format!("requests.{resource}")).is_empty()
 }
 
 /// Whether this is a standard quota resource.

@@ -104,9 +104,18 @@ fn apparmor(
     }
 }
 
+/// Whether any annotation names a seccomp or an AppArmor profile. Few pods have one.
+pub(super) fn has_profiles(annotations: &Value) -> bool {
+    let prefixes = [SECCOMP, SECCOMP_OF, APPARMOR_OF];
+    map(annotations).any(|(key, _)| prefixes.iter().any(|it| key.starts_with(it)))
+}
+
 /// Checks that a profile's field and annotation agree.
 pub(super) fn match_fields(meta: &Value, spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let annotations = &meta["annotations"];
+    if !has_profiles(annotations) {
+        return;
+    }
     let field = |of: &Value, name: &str| of["securityContext"][name].clone();
     let at = path.child("securityContext");
     let whole = &spec["securityContext"]["seccompProfile"];

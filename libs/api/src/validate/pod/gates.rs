@@ -59,10 +59,10 @@ fn mentions_gated_name(value: &Value) -> bool {
     });
     match value {
         Value::Array(items) => items.iter().any(mentions_gated_name),
-        // Nearly every pod has ports, whose `protocol` is not the gated one.
+        // Nearly every pod has ports, whose `protocol` is not the gated one. Variables are many, and have none.
         Value::Object(fields) => fields
             .iter()
-            .filter(|(name, _)| *name != "ports")
+            .filter(|(name, _)| !matches!(name.as_str(), "ports" | "env"))
             .any(|(name, value)| NAMES.contains(&name.as_str()) || mentions_gated_name(value)),
         _ => false,
     }

@@ -99,6 +99,9 @@ fn read_only(mount: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 }
 
 pub(super) fn devices(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+    if items(&container["volumeDevices"]).is_empty() {
+        return;
+    }
     let list = path.child("volumeDevices");
     let (mount_names, mount_paths) = taken(&container["volumeMounts"], "mountPath");
     let (mut names, mut paths) = (HashSet::new(), HashSet::new());

@@ -3,11 +3,12 @@
 
 use serde_json::{Map, Value, json};
 
-use super::annotations::APPARMOR_OF;
+use super::annotations::{APPARMOR_OF, has_profiles};
 use super::{apparmor, containers, gates};
 use crate::pod_resources::{self, Field, JsonPod, Options, is_pod_level_resource};
 use crate::quantity::Quantity;
 use crate::status::field::Path;
+use crate::unstructured::at_mut;
 use crate::validate::amounts;
 use crate::validate::tree::{is_set, items, text};
 
@@ -23,7 +24,7 @@ const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 /// Drops the disabled fields of a pod or template; `old` is null on create.
 pub fn drop_disabled_fields(object: &mut Value, old: &Value) {
-    let annotations = object.pointer_mut("/metadata/annotations");
+    let annotations = at_mut(object, "/metadata/annotations");
     if let Some(annotations) = annotations.and_then(Value::as_object_mut) {
         OLD.iter().for_each(|key| {
             annotations.remove(*key);
@@ -50,6 +51,9 @@ pub fn create(pod: &mut Value) -> Vec<String> {
 
 /// Merges the pod's label values into the selectors that have `matchLabelKeys` or `mismatchLabelKeys`.
 fn merge_keys(pod: &mut Value) {
+    if !is_set(&pod["spec"]["affinity"]) && !is_set(&pod["spec"]["topologySpreadConstraints"]) {
+        return;
+    }
     let labels = pod["metadata"]["labels"].clone();
     let merge = |term: &mut Value| {
         for (field, operator) in [("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")] {
@@ -107,7 +111,7 @@ pub(super) fn profile(annotation: &str) -> Option<Value> {
 /// Annotations about AppArmor become fields.
 fn profiles(pod: &mut Value) -> Vec<String> {
     let mut warnings = Vec::new();
-    if pod["spec"]["os"]["name"] == "windows" {
+    if !has_profiles(&pod["metadata"]["annotations"]) || pod["spec"]["os"]["name"] == "windows" {
         return warnings;
     }
     let annotations = pod["metadata"]["annotations"].clone();

@@ -9,7 +9,7 @@ use super::{Pod, before, containers, files};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 use crate::validate::meta::invalid_each;
-use crate::validate::tree::{int, is_set, items, text};
+use crate::validate::tree::{int, is_set, items, map, text};
 use crate::validate::volume::{Check, ONE, block, disk, driver, path as paths, share};
 use crate::validate::{amounts, name, pvc};
 
@@ -131,11 +131,11 @@ fn source(pod: &Pod<'_>, volume: &Value, owner: &str, path: &Path<'_>, errors: &
         errors.push(Error::forbidden(&path.child("emptyDir.sizeLimit"), detail));
     }
     let name = text(&volume["name"]);
-    for (field, twice, shown, check) in SOURCES {
-        let source = &volume[field];
-        if !is_set(source) {
+    let members: Vec<_> = map(volume).filter(|it| is_set(it.1)).collect();
+    for &(field, twice, shown, check) in &SOURCES {
+        let Some((_, source)) = members.iter().find(|it| it.0 == field) else {
             continue;
-        }
+        };
         if has_one {
             errors.push(Error::forbidden(&path.child(twice), ONE));
         } else if field == "projected" {
