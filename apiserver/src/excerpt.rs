@@ -18,7 +18,6 @@ mod tests;
 use std::collections::BTreeMap;
 
 pub(crate) use api::outline::Outline;
-use serde_json::value::RawValue;
 
 pub(crate) use self::json::join as join_json;
 pub(crate) use self::protobuf::join as join_protobuf;
@@ -29,7 +28,8 @@ pub(crate) use self::split::split;
 pub(crate) enum Omitted<'a> {
     #[default]
     Nothing,
-    All(&'a RawValue),
+    /// Its JSON.
+    All(&'a str),
     Members(BTreeMap<&'a str, Omitted<'a>>),
     /// All items of the joined list. Those that are not wholly omitted are the excerpt's, in their order.
     Items(Vec<Item<'a>>),
@@ -57,7 +57,7 @@ impl<'a> Omitted<'a> {
     /// Returns the text of a value that is wholly omitted.
     pub(crate) fn text(&self) -> Option<&'a str> {
         match self {
-            Self::All(raw) => Some(raw.get()),
+            Self::All(text) => Some(text),
             _ => None,
         }
     }

@@ -8,7 +8,8 @@ use super::{Item, Omitted};
 
 /// Returns the JSON of the whole value, or `None` if `omitted` does not fit the tree.
 pub(crate) fn join(shown: &Value, omitted: &Omitted<'_>) -> Option<Vec<u8>> {
-    let mut out = Vec::with_capacity(16 << 10);
+    // Most pods fit, and the allocator takes a slower path for anything larger.
+    let mut out = Vec::with_capacity(14 << 10);
     write(Some(shown), omitted, &mut out)?;
     Some(out)
 }
@@ -16,9 +17,9 @@ pub(crate) fn join(shown: &Value, omitted: &Omitted<'_>) -> Option<Vec<u8>> {
 fn write(shown: Option<&Value>, omitted: &Omitted<'_>, out: &mut Vec<u8>) -> Option<()> {
     match omitted {
         Omitted::Nothing => serde_json::to_writer(out, shown?).ok(),
-        Omitted::All(raw) => {
+        Omitted::All(text) => {
             let is_untouched = shown.is_none_or(|it| it.as_object().is_some_and(Map::is_empty));
-            is_untouched.then(|| out.extend_from_slice(raw.get().as_bytes()))
+            is_untouched.then(|| out.extend_from_slice(text.as_bytes()))
         }
         Omitted::Members(members) => write_object(shown?.as_object()?, members, out),
         Omitted::Items(items) => write_list(shown?.as_array()?, items, out),

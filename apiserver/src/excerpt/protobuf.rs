@@ -49,7 +49,9 @@ pub(crate) fn join(
         };
         match (omitted, member.former) {
             (Omitted::All(_), Some(former)) => out.extend_from_slice(former),
-            (Omitted::All(raw), None) => encode_member(id, field, raw.get(), &mut out)?,
+            (Omitted::All(text), None) if !matches!(field.slot.shape, Shape::Fields) => {
+                encode_member(id, field, text, &mut out)?;
+            }
             (Omitted::Items(items), _) => member.join_list(items, &mut out)?,
             _ => member.join_value(&field.slot.shape, omitted, &mut out)?,
         }

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use super::{Item, Omitted, Outline};
@@ -39,7 +40,7 @@ impl<'a> DeserializeSeed<'a> for Seed {
             }),
             Outline::Hidden => Ok(Split {
                 shown: Value::Null,
-                omitted: Omitted::All(Deserialize::deserialize(parser)?),
+                omitted: Omitted::All(<&RawValue>::deserialize(parser)?.get()),
             }),
             Outline::Emptied => Ok(Split {
                 shown: Map::new().into(),

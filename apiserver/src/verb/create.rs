@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::admit::{Admission, refresh_for_access_check};
 use super::decode::{self, Expected};
-use super::sections::{Created, SpecFields};
+use super::sections::{Created, FieldsText};
 use super::{allocation, managed_fields, owner_references, store, strategy, unenforced};
 use crate::admission::Operation;
 use crate::authz::{Attributes, Decision};
@@ -46,7 +46,7 @@ struct Source<'a> {
     original: &'a (dyn Fn() -> Result<Value> + Sync),
     labels: Labels,
     /// The part of `managedFields` that the tree lacks.
-    spec_fields: SpecFields,
+    fields: FieldsText,
 }
 
 /// Creates the object in a request body.
@@ -62,12 +62,12 @@ pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
         false => Labels::Own,
     };
     prepare_metadata(ctx, &mut object)?;
-    let spec_fields = SpecFields::track(ctx, &mut object)?;
+    let fields = FieldsText::track(ctx, &mut object)?;
     let original = &|| with_managed_fields(ctx, decode_body()?);
     let source = Source {
         original,
         labels,
-        spec_fields,
+        fields,
     };
     let created = admit_and_store(cache, ctx, object, source).await?;
     created.respond(cache, ctx)
@@ -107,7 +107,7 @@ pub async fn create_with_managed_fields(
     let source = Source {
         original,
         labels: Labels::Own,
-        spec_fields: SpecFields::default(),
+        fields: FieldsText::default(),
     };
     let created = admit_and_store(cache, ctx, object.clone(), source).await?;
     created.into_tree(ctx)
@@ -130,9 +130,7 @@ async fn admit_and_store(
         ));
     }
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
-    source
-        .spec_fields
-        .show_if_read(ctx, &admission, &mut object)?;
+    source.fields.show_if_read(ctx, &admission, &mut object)?;
     admission.mutate_new(&mut object, source.original).await?;
     let is_generated =
         object::name(&object).is_empty() && !object::text(&object, "generateName").is_empty();
@@ -232,7 +230,7 @@ async fn create_named(
             let why = "resourceVersion should not be set on objects to be created";
             return Err(Status::failure(Reason::Unknown, why));
         }
-        let fields = &source.spec_fields;
+        let fields = &source.fields;
         let creating = fields.create(cache, ctx, &relative_key, object, source.original);
         creating.await
     }

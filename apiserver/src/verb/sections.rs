@@ -16,7 +16,7 @@ use bytes::Bytes;
 use serde_json::Value;
 
 pub(super) use self::encoded::{Encoded, Version};
-pub(super) use self::managers::{Created, SpecFields};
+pub(super) use self::managers::{Created, FieldsText};
 use super::admit::Admission;
 use super::managed_fields;
 use super::store::{self, Found};

@@ -16,7 +16,7 @@ mod value;
 pub use self::configuration::merge_configuration;
 pub use self::element::{Path, PathElement, show};
 pub use self::fields::{FieldSet, FieldsError};
-pub use self::manager::create_with_encoded_spec;
+pub use self::manager::create_pod;
 pub use self::manager::{
     ApplyError, Conflict, Conflicts, Replicas, Request, SameSchema, Versions, apply, empty,
     keep_times, manager_of_agent, parent_of, scale_of, update, validate_managed_fields,

@@ -1,8 +1,7 @@
 //! The omitted parts of `managedFields`. The fields of a spec take as many bytes as the spec, and more time.
 
-use api::validate::tree::items;
+use api::validate::tree::{at_mut, items};
 use http::{Response, StatusCode};
-use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use super::encoded::{Encoded, Version};
@@ -16,7 +15,6 @@ use crate::verb::admit::Admission;
 use crate::verb::{managed_fields, store};
 
 const ENTRIES: &str = "/metadata/managedFields";
-const SPEC_FIELDS: &str = "/metadata/managedFields/0/fieldsV1/f:spec";
 /// With this many entries, field management may merge some of them.
 const CROWDED: usize = 10;
 
@@ -61,10 +59,10 @@ fn is_same_manager(one: &Value, other: &Value) -> bool {
         .all(|name| one[name] == other[name])
 }
 
-/// The JSON of `f:spec` in the only entry of a new pod, whose tree has an empty object there. Other objects
+/// The JSON of `fieldsV1` in the only entry of a new pod, whose tree has an empty object there. Other objects
 /// have all their fields in the tree.
 #[derive(Default)]
-pub(in crate::verb) struct SpecFields(Option<Box<RawValue>>);
+pub(in crate::verb) struct FieldsText(Option<String>);
 
 /// A new object, as it was stored.
 pub(in crate::verb) enum Created {
@@ -92,13 +90,17 @@ impl Created {
     }
 }
 
-impl SpecFields {
+fn first_fields(pod: &mut Value) -> Option<&mut Value> {
+    at_mut(pod, ENTRIES)?.get_mut(0)?.get_mut("fieldsV1")
+}
+
+impl FieldsText {
     /// Sets the `managedFields` of a new object, except those that it returns.
     pub(in crate::verb) fn track(ctx: &RequestContext, object: &mut Value) -> Result<Self> {
         let text = match (&*ctx.endpoint.folder, ctx.shared.has_short_paths) {
-            ("pods", true) => managed_fields::with(ctx, None, |request| {
-                api::apply::create_with_encoded_spec(request, object)
-            })?,
+            ("pods", true) => {
+                managed_fields::with(ctx, None, |request| api::apply::create_pod(request, object))?
+            }
             ("pods", false) => {
                 super::count_fallback(ctx, "disabled");
                 None
@@ -108,8 +110,7 @@ impl SpecFields {
         if text.is_none() {
             *object = managed_fields::written(ctx, None, object.take())?;
         }
-        let raw = text.map(RawValue::from_string).transpose();
-        raw.map(Self).map_err(Status::internal)
+        Ok(Self(text))
     }
 
     /// Moves the fields into the tree if anything may read them, such as a webhook.
@@ -119,10 +120,10 @@ impl SpecFields {
         admission: &Admission<'_>,
         pod: &mut Value,
     ) -> Result<()> {
-        if let Some(raw) = self.0.take_if(|_| !super::is_allowed(ctx, admission))
-            && let Some(place) = pod.pointer_mut(SPEC_FIELDS)
+        if let Some(text) = self.0.take_if(|_| !super::is_allowed(ctx, admission))
+            && let Some(place) = first_fields(pod)
         {
-            *place = api::wire::json::parse(raw.get().as_bytes()).map_err(Status::internal)?;
+            *place = api::wire::json::parse(text.as_bytes()).map_err(Status::internal)?;
         }
         Ok(())
     }
@@ -136,17 +137,17 @@ impl SpecFields {
         mut pod: Value,
         original: &(dyn Fn() -> Result<Value> + Sync),
     ) -> Result<Created> {
-        let Some(raw) = &self.0 else {
+        let Some(text) = &self.0 else {
             let creating = store::create(cache, ctx, relative_key, pod);
             return creating.await.map(Created::Whole);
         };
         // A retry has decoded the pod again, with all its fields.
-        if let Some(place) = pod.pointer_mut(SPEC_FIELDS) {
+        if let Some(place) = first_fields(&mut pod) {
             *place = Map::new().into();
         }
         let entry = Item {
             position: 0,
-            omitted: Omitted::All(raw).within("f:spec").within("fieldsV1"),
+            omitted: Omitted::All(text).within("fieldsV1"),
         };
         let omitted = Omitted::Items(vec![entry])
             .within("managedFields")

@@ -86,16 +86,8 @@ impl PathElement {
         match self {
             Self::Field(name) => ["f:", name].concat(),
             Self::Key(fields) => {
-                let mut out = String::with_capacity(64) + "k:{";
-                for (at, (name, value)) in fields.iter().enumerate() {
-                    if at > 0 {
-                        out.push(',');
-                    }
-                    quote_json(&mut out, name, false);
-                    out.push(':');
-                    write_json(&mut out, value);
-                }
-                out.push('}');
+                let mut out = String::with_capacity(64);
+                write_key_fields(&mut out, fields.iter().map(|it| (&*it.0, &it.1)));
                 out
             }
             Self::Value(value) => {
@@ -106,6 +98,23 @@ impl PathElement {
             Self::Index(index) => format!("i:{index}"),
         }
     }
+}
+
+/// Appends the `FieldsV1` key of the item with these key fields, which are in order.
+pub(super) fn write_key_fields<'a>(
+    out: &mut String,
+    fields: impl IntoIterator<Item = (&'a str, &'a Value)>,
+) {
+    out.push_str("k:{");
+    for (at, (name, value)) in fields.into_iter().enumerate() {
+        if at > 0 {
+            out.push(',');
+        }
+        quote_json(out, name, false);
+        out.push(':');
+        write_json(out, value);
+    }
+    out.push('}');
 }
 
 /// Converts numbers to floats, as Kubernetes does in managed fields.
@@ -129,7 +138,16 @@ fn write_json(out: &mut String, value: &Value) {
 /// Writes a JSON string, escaped as Kubernetes does in managed fields.
 pub(super) fn quote_json(out: &mut String, text: &str, html: bool) {
     out.push('"');
-    for c in text.chars() {
+    let may_be_escaped = |byte| matches!(byte, ..b' ' | b'"' | b'\\' | b'<' | b'>' | b'&' | 0x80..);
+    let mut rest = text;
+    loop {
+        let plain = rest.bytes().position(may_be_escaped).unwrap_or(rest.len());
+        out.push_str(&rest[..plain]);
+        let mut chars = rest[plain..].chars();
+        let Some(c) = chars.next() else {
+            break;
+        };
+        rest = chars.as_str();
         match c {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),

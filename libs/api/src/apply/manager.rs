@@ -21,7 +21,7 @@ pub use self::empty::empty;
 pub use self::owners::validate_managed_fields;
 pub use self::scale::{Replicas, parent_of, scale_of};
 pub use self::times::keep_times;
-pub use self::updating::{create_with_encoded_spec, update};
+pub use self::updating::{create_pod, update};
 pub use self::versions::{SameSchema, Versions};
 
 use std::sync::LazyLock;
@@ -57,21 +57,23 @@ pub struct Request<'a> {
 
 /// Fields that no manager owns.
 static STRIPPED: LazyLock<FieldSet> = LazyLock::new(|| {
-    FieldSet::of(&[
-        "apiVersion",
-        "kind",
-        "metadata",
-        "metadata.name",
-        "metadata.namespace",
-        "metadata.creationTimestamp",
-        "metadata.selfLink",
-        "metadata.uid",
-        "metadata.clusterName",
-        "metadata.generation",
-        "metadata.managedFields",
-        "metadata.resourceVersion",
-    ])
+    let metadata = STRIPPED_METADATA.map(|name| format!("metadata.{name}"));
+    let mut paths = vec!["apiVersion", "kind", "metadata"];
+    paths.extend(metadata.iter().map(String::as_str));
+    FieldSet::of(&paths)
 });
+
+const STRIPPED_METADATA: [&str; 9] = [
+    "name",
+    "namespace",
+    "creationTimestamp",
+    "selfLink",
+    "uid",
+    "clusterName",
+    "generation",
+    "managedFields",
+    "resourceVersion",
+];
 
 #[cfg(test)]
 mod tests;

@@ -418,3 +418,43 @@ fn a_claim_in_another_version_prevents_pruning_and_conflicts() {
         "Apply failed with 1 conflict: conflict with \"b\": .spec.minReadySeconds"
     );
 }
+
+#[test]
+fn the_text_of_a_new_pods_fields_is_that_of_an_update() {
+    let id = builtin().kind(&Gvk::new("", "v1", "Pod")).unwrap();
+    let request = Request {
+        schema: builtin(),
+        id,
+        api_version: "v1",
+        kind: "Pod",
+        subresource: "",
+        manager: "m",
+        now: FIRST,
+        reset: &FieldSet::of(&["status"]),
+        versions: &SameSchema { id, served: &[] },
+        custom: false,
+    };
+    let odd = "a\"b\\c\u{8}\n<ü\u{2028}{";
+    let containers = json!([
+        {"name": "b", "ports": [{"containerPort": 80, "protocol": "TCP"}], "args": ["x"]},
+        {"name": "a", "env": [{"name": odd, "value": "1"}, {"name": "A"}, {"name": "A!"}]},
+    ]);
+    for metadata in [
+        json!({}),
+        json!({"name": "p", "namespace": "n", "generation": 3}),
+        json!({"generateName": "p", "labels": {odd: "", "z": "z"}, "finalizers": [odd, "a"]}),
+        json!({"ownerReferences": [{"uid": "2", "name": "o"}, {"uid": "1"}], "deletionGracePeriodSeconds": 1}),
+    ] {
+        let spec =
+            json!({"containers": containers, "nodeSelector": {"a": "b"}, "securityContext": {}});
+        let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": {"phase": "Running"}});
+        crate::wire::normalize(builtin(), id, &mut pod).unwrap();
+        let mut expected = update(&request, &empty(&request), pod.clone());
+        let fields = &mut expected["metadata"]["managedFields"][0]["fieldsV1"];
+        let fields = std::mem::replace(fields, json!({}));
+        assert_eq!(create_pod(&request, &mut pod), Some(fields.to_string()));
+        assert_eq!(pod, expected);
+    }
+    let mut twins = json!({"spec": {"containers": [{"name": "a"}, {"name": "a"}]}});
+    assert_eq!(create_pod(&request, &mut twins), None);
+}

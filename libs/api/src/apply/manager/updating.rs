@@ -8,11 +8,12 @@ use super::change::Baseline;
 use super::conflict::TrackError;
 use super::owners::{ManagedFields, ManagerEntry, ManagerKey, entries, is_reset, set_entries};
 use super::versions::Versioned;
-use super::{Request, STRIPPED, cap, empty};
+use super::{Request, STRIPPED, STRIPPED_METADATA, cap, empty};
 use crate::apply::STORED_DEPTH;
 use crate::apply::fields::FieldSet;
 use crate::apply::typed::{Duplicates, SchemaNode, Typed, added};
 use crate::patch::{MAX_DEPTH, is_deep};
+use crate::unstructured::map;
 
 /// Sets the managed fields of `new` after a create, update or non-apply patch.
 ///
@@ -34,29 +35,24 @@ pub fn update(request: &Request<'_>, live: &Value, mut new: Value) -> Value {
     new
 }
 
-/// As [`update`] for the create of a canonical object, but leaves `f:spec` of the only entry empty, and returns its
-/// JSON. No part of the spec may be a reset field. If the result is `None`, the object is unchanged.
+/// As [`update`] for the create of a canonical pod, but leaves `fieldsV1` of the only entry empty, and returns its JSON.
+/// If the result is `None`, the pod is unchanged.
 #[must_use]
-pub fn create_with_encoded_spec(request: &Request<'_>, new: &mut Value) -> Option<String> {
-    if entries(new).is_some() || is_deep(new, MAX_DEPTH) {
+pub fn create_pod(request: &Request<'_>, new: &mut Value) -> Option<String> {
+    if entries(new).is_some() {
         return None;
     }
-    let empty = empty(request);
-    let zero = empty.get("spec")?;
-    let node = SchemaNode::root(request.schema, request.id).member("spec")?;
-    let encoded = added::encode(node, zero, new.get("spec")?)?;
+    let root = SchemaNode::root(request.schema, request.id);
+    let mut fields = added::Writer::new();
+    // The other members are the kind, which is stripped, and the status, which is reset.
+    let metadata = map(&new["metadata"]).filter(|it| !STRIPPED_METADATA.contains(&it.0.as_str()));
+    fields.member(root, "metadata", &Value::Null, metadata)?;
+    let zero = &empty(request)["spec"];
+    fields.member(root, "spec", zero, map(&new["spec"]))?;
 
     let mut managed = ManagedFields::default();
-    let spec = std::mem::replace(&mut new["spec"], zero.clone());
-    let tracked = track(request, &empty, new, &mut managed);
-    new["spec"] = spec;
-    tracked.ok()?;
-    assign(
-        request,
-        &mut managed,
-        request.manager,
-        FieldSet::of(&["spec"]),
-    );
+    let encoded = fields.finish()?;
+    assign(request, &mut managed, request.manager, FieldSet::new());
     managed.encode(new);
     Some(encoded)
 }

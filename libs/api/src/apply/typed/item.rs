@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::atom::ListAtom;
-use crate::apply::element::PathElement;
+use crate::apply::element::{PathElement, write_key_fields};
 use crate::schema::ListKind;
 
 /// The path element of an item of an associative list.
@@ -22,6 +22,19 @@ pub(super) fn element(list: ListAtom<'_>, item: &Value) -> Result<PathElement, S
             scalar => Ok(PathElement::Value(scalar.clone())),
         },
     }
+}
+
+/// Appends the `FieldsV1` key of an item's [`element`], without building that for the usual single key field.
+pub(super) fn write_key(list: ListAtom<'_>, item: &Value, out: &mut String) -> Option<()> {
+    if let ListKind::Map(keys) = list.kind
+        && let [name] = &keys[..]
+        && let Some(value) = item.get(&**name)
+    {
+        write_key_fields(out, [(&**name, value)]);
+    } else {
+        out.push_str(&element(list, item).ok()?.key());
+    }
+    Some(())
 }
 
 fn keyed(list: ListAtom<'_>, keys: &[Box<str>], item: &Value) -> Result<PathElement, String> {
