@@ -87,9 +87,16 @@ pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
 pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
     let encoding = encoding(ctx)?;
     items::check_body(encoding, expected.schema, bytes)?;
-    let declared = kind::declared(encoding, bytes);
-    let declared = declared.map_err(|error| kind::unrecognized(&expected.kind, error, bytes))?;
+    let read = without_defaults(encoding, bytes, expected);
     let is_custom = is_custom(ctx);
+    let declared = match &read {
+        // Otherwise the kind may be spelled in another case, or be of another type.
+        Ok(read) if encoding == Encoding::Json && !is_custom && read.problems.is_empty() => {
+            kind::of_tree(&read.value)
+        }
+        _ => kind::declared(encoding, bytes),
+    };
+    let declared = declared.map_err(|error| kind::unrecognized(&expected.kind, error, bytes))?;
     if !is_custom {
         kind::check_builtin(declared.clone(), &expected.kind, bytes)?;
     } else if declared.kind.is_empty() {
@@ -102,7 +109,7 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
     let Read {
         mut value,
         problems,
-    } = without_defaults(encoding, bytes, expected)?;
+    } = read?;
     apply_field_validation(ctx, expected, problems)?;
     if is_custom {
         kind::check_custom(&declared, &expected.kind, crate::object::name(&value))?;

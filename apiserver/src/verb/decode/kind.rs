@@ -28,6 +28,11 @@ pub(super) fn declared(encoding: Encoding, bytes: &[u8]) -> std::result::Result<
     parse(&api_version, &kind)
 }
 
+/// The kind that an object declares, if its `apiVersion` and `kind` are strings or null.
+pub(super) fn of_tree(object: &Value) -> std::result::Result<Gvk, DecodeError> {
+    parse(text(&object["apiVersion"]), text(&object["kind"]))
+}
+
 fn parse(api_version: &str, kind: &str) -> std::result::Result<Gvk, DecodeError> {
     if api_version.matches('/').count() > 1 {
         return Err(DecodeError::Value(format!(
@@ -78,7 +83,7 @@ pub(in crate::verb) fn patched_kind_error(object: &Value, expected: &Gvk) -> Opt
         .iter()
         .all(|it| it.is_string() || it.is_null())
     {
-        true => parse(text(api_version), text(kind)),
+        true => of_tree(object),
         false => declared(Encoding::Json, object.to_string().as_bytes()),
     };
     match found {
