@@ -9,7 +9,7 @@ use super::object::{Packer, Recent};
 
 /// An object is packed by the first change to the store after this time, or once newer versions take this much memory.
 const DELAY: Duration = Duration::from_secs(5);
-const MAX_MEMORY: usize = 4 << 20;
+const MAX_MEMORY: usize = 16 << 20;
 
 #[derive(Debug, Default)]
 pub(super) struct PackQueue {

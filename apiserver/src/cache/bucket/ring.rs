@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::block::{BLOCK_EVENTS, Block, Events};
 use super::reader::{Location, OpenedBlocks};
@@ -19,6 +19,8 @@ use crate::cache::Entry;
 const TAIL_BYTES_PER_READER: usize = 8 << 10;
 const MIN_TAIL_BYTES: usize = 512 << 10;
 const MAX_TAIL_BYTES: usize = 8 << 20;
+/// In a burst, readers are up to this far behind, and would decompress what has just been compressed.
+const READER_LAG: Duration = Duration::from_millis(250);
 
 /// Events by their number, which counts from the first that the resource has had.
 #[derive(Debug, Default)]
@@ -110,7 +112,11 @@ impl Ring {
         self.tail_bytes += size;
         self.memory += event.memory();
         self.tail.push_back(event);
-        let kept = (self.readers * TAIL_BYTES_PER_READER).clamp(MIN_TAIL_BYTES, MAX_TAIL_BYTES);
+        let is_unread = self.readers > 0 && at - self.tail[0].at < READER_LAG;
+        let kept = match is_unread {
+            true => MAX_TAIL_BYTES,
+            false => (self.readers * TAIL_BYTES_PER_READER).clamp(MIN_TAIL_BYTES, MAX_TAIL_BYTES),
+        };
         if self.tail_bytes <= kept || self.tail.len() < 2 * BLOCK_EVENTS {
             return;
         }

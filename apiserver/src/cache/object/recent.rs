@@ -44,10 +44,13 @@ impl PackInput {
         let resource = PACKED_RESOURCES.into_iter().find(|it| *it == resource)?;
         let owner = object["metadata"]["ownerReferences"][0]["uid"].as_str();
         let pod = Some(object).filter(|_| resource == "pods");
+        let labels = pod
+            .filter(|_| owner.is_none())
+            .map(|it| &it["metadata"]["labels"]);
         let encode = |pod| written.cloned().or_else(|| seal(pod).ok().map(Bytes::from));
         Some(Self {
             resource,
-            group: foldhash::fast::FixedState::default().hash_one(owner),
+            group: foldhash::fast::FixedState::default().hash_one((owner, labels)),
             envelope: pod.and_then(encode),
             row: pod.and_then(PodRow::new),
         })
@@ -59,7 +62,7 @@ pub(crate) struct Recent {
     pub(in crate::cache) entry: Arc<Entry>,
     /// The resource prefix.
     pub(in crate::cache) resource: &'static str,
-    /// Equal for objects that are probably alike: those of one owner.
+    /// Equal for objects that are probably alike: those of one owner, or pods with none and the same labels.
     pub(super) group: u64,
     /// Only pods have these two.
     pub(super) protobuf: Option<Vec<u8>>,

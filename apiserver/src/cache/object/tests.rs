@@ -74,6 +74,19 @@ fn packed_objects_are_small_and_read_back_unchanged() {
 }
 
 #[test]
+fn pods_without_an_owner_are_packed_against_those_with_their_labels() {
+    let mut packer = Packer::default();
+    let pack = |number: u64| {
+        let mut pod = pod(number % 5, number / 5);
+        crate::object::set(&mut pod, "ownerReferences", None);
+        packer.pack(&recent(&pod, 1))
+    };
+    for packed in &Vec::from_iter((0..50).map(pack))[10..] {
+        assert!(packed.identity().unwrap().len() < packed.size() / 10);
+    }
+}
+
+#[test]
 fn fields_that_resemble_the_key_or_an_abbreviation_are_read_back_unchanged() {
     let mut packer = Packer::default();
     for value in [
