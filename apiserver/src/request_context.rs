@@ -56,6 +56,11 @@ pub enum FieldValidation {
 }
 
 impl RequestContext {
+    /// Whether the client is one of Pintle's informers, and says that it ignores `metadata.managedFields`.
+    pub(crate) fn skips_managed_fields(&self) -> bool {
+        self.headers.contains_key("pintle-skips-managed-fields")
+    }
+
     /// Derives the context for a write that the server makes as itself while handling this request.
     #[must_use]
     pub fn loopback(&self, endpoint: Arc<ServedResource>, namespace: &str, name: &str) -> Self {

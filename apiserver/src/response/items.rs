@@ -13,9 +13,6 @@ use crate::fault::Result;
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 
-/// With this header, Pintle's informers say that they ignore `metadata.managedFields`.
-const SKIPS_MANAGED_FIELDS: &str = "pintle-skips-managed-fields";
-
 /// Builds the items of one list, one at a time.
 pub(super) struct Items {
     pub(super) endpoint: Arc<ServedResource>,
@@ -49,7 +46,7 @@ impl Items {
         Ok(Self {
             endpoint,
             shape,
-            skips_managed_fields: ctx.headers.contains_key(SKIPS_MANAGED_FIELDS),
+            skips_managed_fields: ctx.skips_managed_fields(),
         })
     }
 

@@ -32,6 +32,8 @@ pub struct Frames {
     count: IntCounter,
     /// Equal for the watches of a resource that get the same bytes. It is empty until a frame is shared.
     variant: String,
+    /// Whether objects are sent with `null` for their managed fields.
+    is_brief: bool,
 }
 
 impl Frames {
@@ -43,6 +45,11 @@ impl Frames {
             endpoint: ctx.endpoint.clone(),
             accepted: ctx.accepted,
             variant: String::new(),
+            is_brief: ctx.skips_managed_fields()
+                && ctx.accepted.encoding == Encoding::Json
+                && ctx.accepted.form == Form::Plain
+                && ctx.endpoint.custom.is_none()
+                && ctx.endpoint.shows_bytes(),
             encodings: ctx.shared.encodings.clone(),
             table: match ctx.accepted.form {
                 Form::Table(version) => {
@@ -138,6 +145,27 @@ impl Frames {
         Some(out)
     }
 
+    /// Builds a frame without managed fields, if the client ignores them. They are almost half of a pod.
+    fn brief(&self, kind: Kind, event: &Event) -> Option<Vec<u8>> {
+        if !self.is_brief {
+            return None;
+        }
+        let (before, after) = event.around_managed_fields()?;
+        let name = kind.name().as_bytes();
+        let (head, members) = (&self.endpoint.head[..], &before[1..]);
+        let parts: [&[u8]; 8] = [
+            b"{\"type\":\"",
+            name,
+            b"\",\"object\":",
+            head,
+            members,
+            b"null",
+            after,
+            b"}\n",
+        ];
+        Some(parts.concat())
+    }
+
     /// Returns an object in its protobuf envelope.
     fn sealed(&self, object: &Object, decompressor: &mut Decompressor) -> Option<Vec<u8>> {
         let endpoint = &self.endpoint;
@@ -192,13 +220,17 @@ impl Framer for Frames {
         response::check(&self.endpoint, self.accepted.form, &event.object).ok()?;
         if self.variant.is_empty() {
             self.variant = format!(
-                "{} {} {:?}",
+                "{} {} {:?} {}",
                 self.endpoint.api_version(),
                 self.endpoint.kind,
-                self.accepted
+                self.accepted,
+                self.is_brief
             );
         }
-        let encode = || self.copy(kind, &event.object);
+        let encode = || {
+            self.brief(kind, event)
+                .or_else(|| self.copy(kind, &event.object))
+        };
         let frame = event
             .frames
             .get_or_encode(&self.variant, kind.name(), encode)?;
@@ -236,6 +268,10 @@ impl Framer for Frames {
     }
 
     fn current_frame(&mut self, kind: Kind, event: &Event, bucket: &Bucket) -> Option<Bytes> {
+        if let Some(frame) = self.brief(kind, event) {
+            self.count.inc();
+            return Some(frame.into());
+        }
         let endpoint = &self.endpoint;
         // No other kind keeps its protobuf, so their watchers need not take the bucket's lock.
         if endpoint.folder != "pods" || !response::is_cached_protobuf(endpoint, self.accepted) {

@@ -115,7 +115,8 @@ pub(crate) trait Framer: Send + 'static {
         None
     }
 
-    /// Encodes an event from the protobuf that the bucket has of its object, as long as that is the current version.
+    /// Encodes an event with what it or the bucket knows of its object: where the managed fields are, or the protobuf
+    /// of the current version.
     fn current_frame(&mut self, _: Kind, _: &Event, _: &Bucket) -> Option<Bytes> {
         None
     }

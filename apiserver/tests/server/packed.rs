@@ -98,6 +98,36 @@ async fn pods_are_the_same_in_every_form() {
 }
 
 #[tokio::test]
+async fn only_watchers_that_skip_managed_fields_get_events_without_them() {
+    let environment = Environment::new();
+    let server = environment.start_pintle(&FLAGS).await.unwrap();
+    let client = &server.client;
+    let list = client.get(PODS).await.ok();
+    let version = list["metadata"]["resourceVersion"].as_str().unwrap();
+    let spec = json!({"containers": [{"name": "a", "image": "a"}]});
+    let pod = json!({"metadata": {"name": "p"}, "spec": spec});
+    let whole = client.post(PODS, &pod).await.ok();
+    let mut brief = whole.clone();
+    assert!(brief["metadata"]["managedFields"].take().is_array());
+
+    // From the 16th watcher on, frames are shared.
+    let path = format!("{PODS}?watch&resourceVersion={version}");
+    for is_brief in [true, false].repeat(12) {
+        let mut request = client.request(Method::GET, &path);
+        if is_brief {
+            request = request.header("pintle-skips-managed-fields", "true");
+        }
+        let (mut response, mut line) = (request.send().await.unwrap(), Vec::new());
+        while !line.ends_with(b"\n") {
+            line.extend(response.chunk().await.unwrap().unwrap());
+        }
+        let object = if is_brief { &brief } else { &whole };
+        let event: Value = serde_json::from_slice(&line).unwrap();
+        assert_eq!(event, json!({"type": "ADDED", "object": object}));
+    }
+}
+
+#[tokio::test]
 async fn a_watch_in_protobuf_gets_each_version_of_a_pod() {
     let environment = Environment::new();
     let server = environment.start_pintle(&FLAGS).await.unwrap();

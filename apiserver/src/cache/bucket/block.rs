@@ -1,11 +1,12 @@
 //! A block of older events in the ring. Versions of one object, and replicas of one workload, are nearly equal, so a
 //! block compresses to about a tenth.
 
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::hash::BuildHasher as _;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
 use bytes::{Buf as _, BufMut as _, Bytes};
+use lz4_flex::block::{compress_into, decompress, get_maximum_output_size};
 use parking_lot::Mutex;
 
 use super::shared_frames::SharedFrames;
@@ -36,6 +37,8 @@ struct Compressed {
     /// For each event: its kind, revision and time, and where its previous object is.
     headers: Box<[(EventKind, i64, Instant, Previous)]>,
     objects: Box<[u8]>,
+    /// Their uncompressed length.
+    objects_len: usize,
     /// The sorted hashes of the objects' keys and selectable fields.
     field_hashes: Box<[u32]>,
     /// The number of selectable fields that all of them have.
@@ -131,16 +134,19 @@ impl Block {
 
 impl Compressed {
     fn new(events: &[Arc<Event>]) -> Self {
-        let mut buffer = Vec::with_capacity(entries(events).map(|it| it.memory() + 512).sum());
+        /// Buffers of this size would get fresh pages each time. Only the reflector's task compresses.
+        static BUFFERS: Mutex<(Vec<u8>, Vec<u8>)> = Mutex::new((Vec::new(), Vec::new()));
+        let (buffer, output) = &mut *BUFFERS.lock();
+        buffer.clear();
         let mut headers = Vec::with_capacity(events.len());
         for (position, event) in events.iter().enumerate() {
             let previous = Previous::of(event, &events[..position]);
             headers.push((event.kind, event.revision, event.at, previous));
-            write_entry(&event.object, &mut buffer);
+            write_entry(&event.object, buffer);
             if previous == Previous::Written
                 && let Some(before) = &event.before
             {
-                write_entry(before, &mut buffer);
+                write_entry(before, buffer);
             }
         }
         let fields = entries(events).flat_map(|entry| entry.fields.iter().enumerate());
@@ -152,17 +158,19 @@ impl Compressed {
         );
         hashes.sort_unstable();
         hashes.dedup();
+        output.resize(get_maximum_output_size(buffer.len()).max(output.len()), 0);
+        let length = compress_into(buffer, output).expect("the output is large enough");
         Self {
             headers: headers.into(),
-            // Copied, because shrinking the larger buffer in place would keep most of its pages.
-            objects: lz4_flex::compress_prepend_size(&buffer).as_slice().into(),
+            objects: output[..length].into(),
+            objects_len: buffer.len(),
             field_hashes: hashes.as_slice().into(),
             common_fields: entries(events).map(|it| it.fields.len()).min().unwrap_or(0),
         }
     }
 
     fn decompress(&self) -> Events {
-        let buffer = lz4_flex::decompress_size_prepended(&self.objects);
+        let buffer = decompress(&self.objects, self.objects_len);
         let buffer = buffer.expect("this process has compressed it");
         let mut rest = &buffer[..];
         let mut events: Vec<Arc<Event>> = Vec::with_capacity(self.headers.len());
@@ -178,6 +186,7 @@ impl Compressed {
                 revision,
                 at,
                 fingerprints: OnceLock::new(),
+                managed_fields: OnceLock::new(),
                 frames: SharedFrames::default(),
                 object,
                 before,
@@ -211,7 +220,7 @@ fn is_same(one: &Entry, other: &Entry) -> bool {
 }
 
 fn field_hash(position: usize, value: &str) -> u32 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one((position, value)) as u32
+    foldhash::fast::FixedState::default().hash_one((position, value)) as u32
 }
 
 fn write_entry(entry: &Entry, out: &mut Vec<u8>) {

@@ -1,7 +1,10 @@
 //! A change to one cached object.
 
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
+
+use api::wire::json::span;
 
 use super::shared_frames::SharedFrames;
 use crate::cache::Entry;
@@ -31,6 +34,7 @@ pub struct Event {
     /// When the cache applied it.
     pub(super) at: Instant,
     pub(super) fingerprints: OnceLock<(u64, u64)>,
+    pub(super) managed_fields: OnceLock<Option<Range<usize>>>,
     pub(crate) frames: SharedFrames,
 }
 
@@ -46,6 +50,7 @@ impl Event {
             before,
             at: Instant::now(),
             fingerprints: OnceLock::new(),
+            managed_fields: OnceLock::new(),
             frames: SharedFrames::default(),
         }
     }
@@ -68,6 +73,7 @@ impl Event {
             object,
             before,
             fingerprints: OnceLock::new(),
+            managed_fields: OnceLock::new(),
             frames: SharedFrames::default(),
             ..*self
         }
@@ -79,6 +85,14 @@ impl Event {
         *self
             .fingerprints
             .get_or_init(|| (of(self.before.as_deref()), of(self.after())))
+    }
+
+    /// The object's JSON before and after the value of `metadata.managedFields`, which is found once for all watchers.
+    pub(crate) fn around_managed_fields(&self) -> Option<(&[u8], &[u8])> {
+        let json = self.object.bare.as_ref().ok()?;
+        let find = || span::find(json, &["metadata", "managedFields"]);
+        let value = self.managed_fields.get_or_init(find).as_ref()?;
+        Some((&json[..value.start], &json[value.end..]))
     }
 
     pub(in crate::cache) fn memory(&self) -> usize {

@@ -28,7 +28,7 @@ use crate::{Error, decode};
 
 /// The type of the events that carry resume tokens.
 const RESUME_EVENT: &str = "RESUME";
-/// Lets Pintle's API server leave `metadata.managedFields` out of a list, and break the line after each item.
+/// Lets Pintle's API server leave `metadata.managedFields` out, and break the line after each item of a list.
 const SKIPS_MANAGED_FIELDS: &str = "pintle-skips-managed-fields";
 
 /// Receives what a [`Source`] has read.
@@ -150,6 +150,14 @@ impl Source {
         Ok(None)
     }
 
+    fn with_headers(&self, mut request: http::Request<Vec<u8>>) -> http::Request<Vec<u8>> {
+        if self.managed_fields == ManagedFields::Drop {
+            let value = HeaderValue::from_static("true");
+            request.headers_mut().insert(SKIPS_MANAGED_FIELDS, value);
+        }
+        request
+    }
+
     async fn list(&mut self, continue_token: Option<String>) -> Result<String, Error> {
         let params = ListParams {
             label_selector: self.config.label_selector.clone(),
@@ -163,11 +171,7 @@ impl Source {
         } else {
             self.requests.list(&params)
         };
-        let mut request = request.map_err(kube::Error::BuildRequest)?;
-        if self.managed_fields == ManagedFields::Drop {
-            let value = HeaderValue::from_static("true");
-            request.headers_mut().insert(SKIPS_MANAGED_FIELDS, value);
-        }
+        let request = self.with_headers(request.map_err(kube::Error::BuildRequest)?);
         let text = timeout(REQUEST_TIMEOUT, self.client.list(request)).await;
         text.map_err(|_| Error::timeout(REQUEST_TIMEOUT))?
     }
@@ -189,7 +193,7 @@ impl Source {
         } else {
             self.requests.watch(&params, version)
         };
-        let mut request = request.map_err(kube::Error::BuildRequest)?;
+        let mut request = self.with_headers(request.map_err(kube::Error::BuildRequest)?);
         let mut token = self
             .resume_token
             .clone()
