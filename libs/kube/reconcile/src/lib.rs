@@ -32,6 +32,7 @@ mod mock;
 
 // Basic types, and rules on typed objects.
 mod error;
+pub mod heartbeat;
 mod key;
 mod key_map;
 pub mod labels;

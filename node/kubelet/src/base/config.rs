@@ -147,7 +147,7 @@ impl Config {
             anonymous: false,
             node_status_update_frequency: Duration::from_secs(10),
             node_status_report_frequency: Duration::from_secs(300),
-            node_lease_duration: Duration::from_secs(40),
+            node_lease_duration: reconcile::heartbeat::LEASE_DURATION,
             reserved: BTreeMap::new(),
             seccomp_default: false,
             longest_back_off: Duration::from_secs(300),

@@ -8,7 +8,7 @@ use super::spec::one_of;
 use super::{Pod, before, containers, files};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
-use crate::unstructured::{int, is_set, items, text};
+use crate::unstructured::{int, is_set, items, map, text};
 use crate::validate::meta::invalid_each;
 use crate::validate::volume::{ONE, Source, block, disk, driver, path as paths, share};
 use crate::validate::{amounts, name, pvc};
@@ -100,12 +100,12 @@ fn source(pod: &Pod<'_>, volume: &Value, owner: &str, path: &Path<'_>, errors: &
         errors.push(Error::forbidden(&path.child("emptyDir.sizeLimit"), detail));
     }
     let name = text(&volume["name"]);
+    let members: Vec<_> = map(volume).filter(|it| is_set(it.1)).collect();
     for kind in SOURCES {
         let field = kind.field;
-        let source = &volume[field];
-        if !is_set(source) {
+        let Some((_, source)) = members.iter().find(|it| it.0 == field) else {
             continue;
-        }
+        };
         if has_one {
             errors.push(kind.as_second(path));
         } else if field == "projected" {
