@@ -337,13 +337,29 @@ fn drain(mut cursor: Cursor) -> Vec<String> {
 }
 
 #[test]
+fn a_burst_is_compressed_only_once_its_watchers_have_had_time_to_read_it() {
+    let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
+    let object = json!({"metadata": {}, "data": {"a": "b".repeat(8000)}});
+    let entry = Arc::new(Entry::new("n/a", 1, Ok(object), &shape));
+    let (mut ring, start) = (ring::Ring::default(), std::time::Instant::now());
+    ring.readers = 1;
+    let mut push = |at| {
+        let event = Event::put(entry.clone(), Some(entry.clone()));
+        ring.push(Arc::new(Event { at, ..event }), |_| false);
+        ring.compressed_bytes()
+    };
+    assert!((0..200).all(|_| push(start) == 0));
+    assert!(push(start + std::time::Duration::from_secs(1)) > 0);
+}
+
+#[test]
 fn old_events_are_compressed_and_read_back_unchanged() {
     use rand::{Rng as _, SeedableRng as _};
 
     let mut random = rand::rngs::StdRng::seed_from_u64(1);
     let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
     let bucket = filled();
-    let (mut live, mut seen) = (bucket.follow(10).unwrap(), Vec::new());
+    let mut seen = Vec::new();
     for revision in 11..700 {
         let name = format!("p{}", random.random_range(0..40));
         let object = json!({
@@ -355,7 +371,8 @@ fn old_events_are_compressed_and_read_back_unchanged() {
             _ if random.random_ratio(1, 5) => bucket.remove(&name, revision),
             _ => bucket.put(Entry::new(&name, revision, Ok(object), &shape)),
         }
-        seen.extend(live.take(1).unwrap());
+        // A lasting cursor would delay the compression.
+        seen.extend(bucket.follow(revision - 1).unwrap().take(1).unwrap());
     }
     let state = bucket.state.lock();
     assert!((1..state.ring.bytes() / 10).contains(&state.ring.compressed_bytes()));
