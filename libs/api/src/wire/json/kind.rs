@@ -28,6 +28,16 @@ pub fn kind(bytes: &[u8]) -> Result<(String, String), DecodeError> {
     }
 }
 
+/// Compares as Go's decoder does, for which the Kelvin sign and the long s are cases of `k` and `s`.
+fn folds_to(key: &str, lower_case: &str) -> bool {
+    let folded = key.chars().map(|letter| match letter {
+        '\u{212a}' => 'k',
+        '\u{17f}' => 's',
+        other => other.to_ascii_lowercase(),
+    });
+    folded.eq(lower_case.chars())
+}
+
 struct Finder<'a> {
     scan: Scanner<'a>,
     found: [String; 2],
@@ -58,9 +68,9 @@ impl Finder<'_> {
 
     fn field(&mut self) -> Result<(), SyntaxError> {
         let key = self.scan.key()?;
-        let (at, target) = if key.eq_ignore_ascii_case("apiVersion") {
+        let (at, target) = if folds_to(&key, "apiversion") {
             (0, "struct field .apiVersion of type string")
-        } else if key.eq_ignore_ascii_case("kind") {
+        } else if folds_to(&key, "kind") {
             (1, "struct field .kind of type string")
         } else {
             return self.scan.skip();

@@ -298,6 +298,8 @@ fn the_kind_is_found_without_regard_to_case() {
     let pair = |a: &str, b: &str| Ok((a.to_owned(), b.to_owned()));
     assert_eq!(found(r#"{"Kind":"a","APIVERSION":"b"}"#), pair("b", "a"));
     assert_eq!(found(r#"{"kind":"a","kind":"b","x":[{}]}"#), pair("", "b"));
+    let folded = "{\"\u{212a}ind\":\"a\",\"apiVer\u{17f}ion\":\"b\"}";
+    assert_eq!(found(folded), pair("b", "a"));
     assert_eq!(found(r#"{"kind":null}"#), pair("", ""));
     let wrapped = "couldn't get version/kind; json parse error: ";
     assert_eq!(
