@@ -43,7 +43,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, MAX_BATCH_BYTES, Snapshot};
-pub(crate) use bucket::{FieldValue, has_prefix};
+pub(crate) use bucket::{FieldValue, Run, Runs, has_prefix};
 pub(crate) use consistent::{Consistent, Wait};
 pub(crate) use delta::Decompressor;
 pub use entry::{Entry, set_revision};

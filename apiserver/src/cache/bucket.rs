@@ -10,6 +10,7 @@ mod key_watch;
 mod reader;
 mod ring;
 mod routes;
+mod runs;
 mod shared_frames;
 mod snapshot;
 mod unpacked;
@@ -29,6 +30,7 @@ use index::FieldIndex;
 use ring::Ring;
 pub(crate) use routes::FieldValue;
 use routes::Routes;
+pub(crate) use runs::{Run, Runs};
 use shared_frames::SharedFrames;
 use snapshot::Objects;
 pub use snapshot::Snapshot;
@@ -59,6 +61,7 @@ pub struct Bucket {
     unpacked: Unpacked,
     pub(super) backfill: super::backfill::Slot,
     pub(crate) digests: digests::Digests,
+    pub(crate) runs: runs::SharedRuns,
 }
 
 #[derive(Debug, Default)]

@@ -1,6 +1,7 @@
 //! Recently used protobuf encodings of cached objects, so that lists and watchers encode an object version once.
 
 use std::collections::HashMap;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -23,7 +24,7 @@ pub(crate) enum Framing {
 }
 
 /// The key is the sum of the addresses of the objects' JSON.
-type Generation = HashMap<(usize, Framing), Encoded>;
+type Generation = HashMap<(usize, Framing), Arc<Encoded>>;
 
 #[derive(Debug)]
 struct Encoded {
@@ -36,6 +37,16 @@ impl Encoded {
     fn is_of(&self, sources: &[&Bytes]) -> bool {
         let own = self.sources.iter().map(|it| it.as_ptr());
         own.eq(sources.iter().map(|it| it.as_ptr()))
+    }
+}
+
+/// Leads to an encoding without a look at its objects, for as long as [`Encodings`] keeps it.
+#[derive(Debug, Default)]
+pub(crate) struct Shortcut(Mutex<Weak<Encoded>>);
+
+impl Shortcut {
+    pub(crate) fn get(&self) -> Option<Bytes> {
+        Some(self.0.lock().upgrade()?.bytes.clone())
     }
 }
 
@@ -61,6 +72,24 @@ impl Encodings {
         framing: Framing,
         encode: impl FnOnce() -> Result<Vec<u8>, E>,
     ) -> Result<Bytes, E> {
+        self.get_or_encode_for(None, resource_prefix, sources, framing, encode)
+    }
+
+    /// As [`Encodings::get_or_encode`], and points `shortcut` to the encoding.
+    pub(crate) fn get_or_encode_for<E>(
+        &self,
+        shortcut: Option<&Shortcut>,
+        resource_prefix: &str,
+        sources: &[&Bytes],
+        framing: Framing,
+        encode: impl FnOnce() -> Result<Vec<u8>, E>,
+    ) -> Result<Bytes, E> {
+        let bytes_of = |encoded: &Arc<Encoded>| {
+            if let Some(shortcut) = shortcut {
+                *shortcut.0.lock() = Arc::downgrade(encoded);
+            }
+            encoded.bytes.clone()
+        };
         // An Event from the store has its own address in each request, so no other would find it.
         if sources.is_empty() || resource_prefix == EVENTS {
             return encode().map(Bytes::from);
@@ -70,18 +99,18 @@ impl Encodings {
         let old = {
             let mut state = self.0.lock();
             if let Some(encoded) = state.new.get(&key).filter(|it| it.is_of(sources)) {
-                return Ok(encoded.bytes.clone());
+                return Ok(bytes_of(encoded));
             }
             state.old.remove(&key).filter(|it| it.is_of(sources))
         };
         let encoded = match old {
             Some(encoded) => encoded,
-            None => Encoded {
+            None => Arc::new(Encoded {
                 bytes: encode()?.into_boxed_slice().into(),
                 sources: sources.iter().copied().cloned().collect(),
-            },
+            }),
         };
-        let bytes = encoded.bytes.clone();
+        let bytes = bytes_of(&encoded);
         let mut state = self.0.lock();
         let age = state.since.get_or_insert_with(Instant::now).elapsed();
         if state.bytes > GENERATION_BYTES || age > GENERATION_AGE {

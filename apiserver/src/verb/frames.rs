@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::watch::{Content, Framer, Kind};
 use crate::cache::encodings::{Encodings, Framing};
-use crate::cache::{Bucket, Decompressor, Entry, Event, Object};
+use crate::cache::{Bucket, Decompressor, Entry, Event, Object, Run};
 use crate::chain::media::{Accepted, Encoding, Form};
 use crate::fault::Result;
 use crate::registry::ServedResource;
@@ -177,6 +177,31 @@ impl Frames {
         seal(&response::tree(endpoint, &object.entry(decompressor)).ok()?).ok()
     }
 
+    /// Encodes the initial events of a run, unless another watcher has.
+    fn protobuf_frames(&self, run: &Run) -> Option<Bytes> {
+        let objects = &run.objects;
+        let encode = || {
+            let (mut frames, mut decompressor) = (Vec::new(), Decompressor::default());
+            for object in objects {
+                let sealed = self.sealed(object, &mut decompressor).ok_or(())?;
+                frames.extend_from_slice(&envelope::watch_frame(Kind::Added.name(), &sealed));
+            }
+            Ok::<_, ()>(frames)
+        };
+        // Pods keep their protobuf, and are so many that they would push everything else out.
+        let sources = match objects.iter().any(|it| it.protobuf_len().is_some()) {
+            true => Vec::new(),
+            false => objects
+                .iter()
+                .map(Object::identity)
+                .collect::<Option<_>>()?,
+        };
+        let (folder, framing) = (&self.endpoint.folder, Framing::InitialEvents);
+        self.encodings
+            .get_or_encode_for(Some(&run.frames), folder, &sources, framing, encode)
+            .ok()
+    }
+
     fn encode(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
         let accepted = self.accepted;
         if let Content::Object(entry) = content
@@ -238,32 +263,12 @@ impl Framer for Frames {
         Some(frame)
     }
 
-    fn initial_frames(&mut self, objects: &[Object]) -> Option<Bytes> {
-        let endpoint = &self.endpoint;
-        if !response::is_cached_protobuf(endpoint, self.accepted) {
+    fn initial_frames(&mut self, run: &Run) -> Option<Bytes> {
+        if !response::is_cached_protobuf(&self.endpoint, self.accepted) {
             return None;
         }
-        let encode = || {
-            let (mut frames, mut decompressor) = (Vec::new(), Decompressor::default());
-            for object in objects {
-                let sealed = self.sealed(object, &mut decompressor).ok_or(())?;
-                frames.extend_from_slice(&envelope::watch_frame(Kind::Added.name(), &sealed));
-            }
-            Ok::<_, ()>(frames)
-        };
-        // Pods keep their protobuf, and are so many that they would push everything else out.
-        let sources = match objects.iter().any(|it| it.protobuf_len().is_some()) {
-            true => Vec::new(),
-            false => objects
-                .iter()
-                .map(Object::identity)
-                .collect::<Option<_>>()?,
-        };
-        let frames = self
-            .encodings
-            .get_or_encode(&endpoint.folder, &sources, Framing::InitialEvents, encode)
-            .ok()?;
-        self.count.inc_by(objects.len() as u64);
+        let frames = run.frames.get().or_else(|| self.protobuf_frames(run))?;
+        self.count.inc_by(run.objects.len() as u64);
         Some(frames)
     }
 

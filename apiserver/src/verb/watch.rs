@@ -9,7 +9,6 @@ mod outbox;
 mod pacing;
 mod resume;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +26,9 @@ use super::convert::{self, EventConverter};
 use super::freshness;
 use super::list::{Selector, first_limit, later_pages, read_page, reserve};
 use super::options::{ListOptions, Version};
-use crate::cache::{Bucket, Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object};
+use crate::cache::{
+    Bucket, Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object, Run, Runs,
+};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
@@ -111,7 +112,7 @@ pub(crate) trait Framer: Send + 'static {
 
     /// Returns the initial events of consecutive objects, which watchers share. After `None`, [`Framer::frame`] is
     /// called for each instead.
-    fn initial_frames(&mut self, _objects: &[Object]) -> Option<Bytes> {
+    fn initial_frames(&mut self, _: &Run) -> Option<Bytes> {
         None
     }
 
@@ -135,8 +136,10 @@ struct Watch<F> {
     resumable: Option<Resumable>,
     pacer: Pacer,
     outbox: Outbox,
-    /// Initial objects that have not been sent yet.
-    initial: VecDeque<Object>,
+    /// The initial objects, until all have been sent.
+    initial: Option<Arc<Runs>>,
+    /// How many of their runs have been sent.
+    sent_runs: usize,
     /// Their share of the list memory budget.
     held: Option<Held>,
     /// The initial objects that are still in the store.
@@ -173,7 +176,7 @@ pub(crate) async fn watch<F: Framer>(
         (None, _) => false,
     };
     let has_initial_end = options.initial == Some(true) && options.bookmarks;
-    let mut initial = VecDeque::new();
+    let mut initial = None;
     let mut initial_end = None;
     let mut held = None;
     let mut unread = None;
@@ -199,7 +202,7 @@ pub(crate) async fn watch<F: Framer>(
         if !page.next.is_empty() {
             unread = Some(later_pages(cache, ctx, &selector, &page));
         }
-        initial.extend(page.items);
+        initial = Some(Arc::new(Runs::from_iter(page.items)));
         held = page.held;
         direct = Direct::after(cache, ctx, &selector, revision);
         initial_end = has_initial_end.then_some(revision);
@@ -207,17 +210,19 @@ pub(crate) async fn watch<F: Framer>(
     } else if wants_initial {
         let (snapshot, prefix) = selector.candidates(cache, ctx);
         let all = snapshot.range(&prefix, "");
-        if let Some(converter) = convert::converter(ctx) {
+        let runs: Arc<Runs> = if let Some(converter) = convert::converter(ctx) {
             let all = all.filter_map(Object::as_plain).cloned().collect();
             let matching = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
-            initial.extend(Box::pin(matching).await?.into_iter().map(Object::Plain));
+            let matching = Box::pin(matching).await?;
+            Arc::new(matching.into_iter().map(Object::Plain).collect())
+        } else if selector.is_everything() {
+            bucket.runs.of(&snapshot, &prefix)
         } else {
-            let is_everything = selector.is_everything();
-            let matching = all.filter(|it| is_everything || selector.matches_object(it));
-            initial.extend(matching.cloned());
-        }
-        initial.shrink_to_fit();
-        held = Some(reserve(ctx, initial.len())?);
+            let matching = all.filter(|it| selector.matches_object(it));
+            Arc::new(matching.cloned().collect())
+        };
+        held = Some(reserve(ctx, runs.object_count())?);
+        initial = Some(runs);
         initial_end = has_initial_end.then_some(snapshot.revision);
         bucket.follow_on(&snapshot)
     } else {
@@ -245,7 +250,7 @@ pub(crate) async fn watch<F: Framer>(
     let definition = Definition::of(ctx);
     if definition.is_retired() {
         // The objects and the cursor may already be those of the next definition.
-        initial.clear();
+        initial = None;
         initial_end = None;
         resumable = None;
         too_old = Some(Expired {
@@ -280,6 +285,7 @@ pub(crate) async fn watch<F: Framer>(
         pacer,
         outbox: Outbox::default(),
         initial,
+        sent_runs: 0,
         held,
         unread,
         initial_end,
@@ -308,13 +314,13 @@ impl<F: Framer> Watch<F> {
             if self.is_over {
                 return None;
             }
-            if self.initial.is_empty() && self.unread.is_some() {
+            if self.initial.is_none() && self.unread.is_some() {
                 if let Err(fault) = self.read_initial().await {
                     return Some(self.fail(&fault));
                 }
                 continue;
             }
-            if !self.initial.is_empty() || self.initial_end.is_some() {
+            if self.initial.is_some() || self.initial_end.is_some() {
                 self.queue_initial();
                 continue;
             }
@@ -366,7 +372,8 @@ impl<F: Framer> Watch<F> {
             return Ok(());
         };
         if let Some(page) = unread.next().await.transpose()? {
-            self.initial.extend(page.items);
+            self.initial = Some(Arc::new(Runs::from_iter(page.items)));
+            self.sent_runs = 0;
             self.held = page.held;
             self.unread = Some(unread);
         }

@@ -1,13 +1,13 @@
 //! Turns a watch's next objects or events into frames.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::{Content, Framer, Kind, Watch};
-use crate::cache::{Decompressor, Event, EventKind, Expired, MAX_BATCH_BYTES, Object};
+use crate::cache::{Decompressor, Event, EventKind, Expired, MAX_BATCH_BYTES, Run};
 use crate::fault::{Result, Status};
 
 /// The most events in one batch.
@@ -16,29 +16,19 @@ const BATCH: usize = 64;
 const COALESCED_BATCHES: usize = 8;
 /// An event keeps its frames once it has had this many receivers. For fewer, that would only cost memory.
 const SHARED_FROM: u32 = 16;
-/// A run of initial events ends at this many bytes of JSON, or on average after this many objects.
-const RUN_BYTES: usize = 128 << 10;
-const RUN_OBJECTS: i64 = 128;
 
 impl<F: Framer> Watch<F> {
     /// Queues the next of the objects that the watch begins with.
     pub(super) fn queue_initial(&mut self) {
-        let count = run_length(&self.initial);
-        let run: Vec<_> = self.initial.drain(..count).collect();
-        if let Some(frames) = self.framer.initial_frames(&run) {
-            self.outbox.push(frames);
-        } else {
-            let mut decompressor = Decompressor::default();
-            for object in run {
-                let entry = object.entry(&mut decompressor);
-                let content = Content::Object(&entry);
-                self.outbox.push(self.framer.frame(Kind::Added, &content));
-            }
+        let runs = self.initial.take().unwrap_or_default();
+        if let Some(run) = runs.get(self.sent_runs) {
+            self.queue_run(run);
+            self.sent_runs += 1;
         }
-        if !self.initial.is_empty() {
+        if runs.get(self.sent_runs).is_some() {
+            self.initial = Some(runs);
             return;
         }
-        self.initial.shrink_to_fit();
         drop(self.held.take());
         if self.unread.is_none()
             && let Some(revision) = self.initial_end.take()
@@ -49,6 +39,18 @@ impl<F: Framer> Watch<F> {
             };
             self.outbox
                 .push(self.framer.frame(Kind::Bookmark, &content));
+        }
+    }
+
+    fn queue_run(&mut self, run: &Run) {
+        if let Some(frames) = self.framer.initial_frames(run) {
+            return self.outbox.push(frames);
+        }
+        let mut decompressor = Decompressor::default();
+        for object in &run.objects {
+            let entry = object.entry(&mut decompressor);
+            let content = Content::Object(&entry);
+            self.outbox.push(self.framer.frame(Kind::Added, &content));
         }
     }
 
@@ -150,15 +152,4 @@ impl<F: Framer> Watch<F> {
         }
         self.framer.frame(kind, &Content::Object(&event.object))
     }
-}
-
-/// The number of objects whose initial events are encoded together. Their revisions decide where a run ends, so
-/// watchers that begin before and after a change still share all runs but those around it.
-fn run_length(objects: &VecDeque<Object>) -> usize {
-    let mut bytes = 0;
-    let last = objects.iter().position(|object| {
-        bytes += object.size();
-        bytes >= RUN_BYTES || object.revision() % RUN_OBJECTS == 0
-    });
-    last.map_or(objects.len(), |last| last + 1)
 }
