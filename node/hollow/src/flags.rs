@@ -1,5 +1,6 @@
 //! The flags of `pintle hollow-nodes`.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use clap::Parser;
@@ -40,6 +41,9 @@ pub(crate) struct Flags {
     /// Prefix of the node names
     #[arg(long, default_value = "hollow")]
     pub(crate) name_prefix: String,
+    /// Address of the first node; the others count up from it
+    #[arg(long, default_value = "10.0.0.1")]
+    pub(crate) node_ip: Ipv4Addr,
     /// CPU capacity of each node, as a quantity
     #[arg(long, default_value = "8")]
     pub(crate) cpu: String,

@@ -224,7 +224,7 @@ impl Fleet {
             Action::Nothing => {}
             Action::Start(start) => {
                 let own = pod::address(self.started_pods.fetch_add(1, Ordering::Relaxed));
-                let status = start.status(node::address(number), own);
+                let status = start.status(node::address(&self.flags, number), own);
                 writes::patch_status(client, &pods, &key.name, &status).await?;
             }
             Action::Delete { uid } => {

@@ -8,17 +8,14 @@ use serde_json::{Value, json};
 
 use crate::flags::Flags;
 
-/// The first node's IP.
-const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
-
 /// The name of a node.
 pub(crate) fn name(flags: &Flags, number: u32) -> String {
     format!("{}-{number}", flags.name_prefix)
 }
 
 /// The address of a node.
-pub(crate) fn address(number: u32) -> Ipv4Addr {
-    Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + number)
+pub(crate) fn address(flags: &Flags, number: u32) -> Ipv4Addr {
+    Ipv4Addr::from_bits(flags.node_ip.to_bits().wrapping_add(number))
 }
 
 /// A node as it registers.
@@ -51,7 +48,7 @@ pub(crate) fn node(flags: &Flags, number: u32) -> Value {
             "capacity": resources,
             "allocatable": resources,
             "addresses": [
-                {"type": "InternalIP", "address": address(number)},
+                {"type": "InternalIP", "address": address(flags, number)},
                 {"type": "Hostname", "address": name},
             ],
             "conditions": conditions(),
