@@ -255,9 +255,7 @@ impl Worker {
             return Next::Again;
         }
         self.shared.qos.update(&self.shared.settings, pod);
-        let now = Timestamp::now();
-        let deadline = self.deadline(pod);
-        if deadline.is_some_and(|deadline| deadline <= now) {
+        if self.deadline(pod).is_some_and(|it| it <= Timestamp::now()) {
             let message = "Pod was active on the node longer than the specified deadline";
             self.ended = Some(Failure::new("DeadlineExceeded", message));
             let events = &self.shared.events;
@@ -278,6 +276,8 @@ impl Worker {
                 .failures
                 .warn("link the logs of the pod", pod.full_name(), error);
         }
+        // Not before the observation: an exit in between would lie in the future, and be followed by no backoff.
+        let now = Timestamp::now();
         let Plan {
             steps,
             wake,

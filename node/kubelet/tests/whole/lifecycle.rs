@@ -264,3 +264,17 @@ async fn a_container_that_may_not_restart_does_not_run_again_after_its_start_tim
     assert_eq!(pod["status"]["phase"], "Failed");
     assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_container_that_exits_while_it_is_inspected_backs_off() {
+    let cluster = Cluster::start().await;
+    cluster.runtime.fail_containers_when_inspected();
+    let spec = json!({"containers": [{"name": "a", "image": "nginx:1"}]});
+    cluster.create(&spec).await;
+    let waits = |pod: &Value| {
+        let state = &pod["status"]["containerStatuses"][0]["state"];
+        state["waiting"]["reason"] == "CrashLoopBackOff"
+    };
+    let pod = cluster.until(POD, waits).await;
+    assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 1);
+}

@@ -31,6 +31,8 @@ struct State {
     sandbox_requests: usize,
     /// Whether the next `StartContainer` times out, and its container starts without being reported as running.
     next_start_times_out: bool,
+    /// Whether a container fails just before its status is read.
+    fails_when_inspected: bool,
     /// The results of execs, by command. Others succeed.
     results: BTreeMap<String, Result<i32, Status>>,
     /// The commands of execs, and `stop <name>` for each request to stop a container.
@@ -97,6 +99,10 @@ impl Runtime {
 
     pub(crate) fn time_out_next_start(&self) {
         self.state.lock().unwrap().next_start_times_out = true;
+    }
+
+    pub(crate) fn fail_containers_when_inspected(&self) {
+        self.state.lock().unwrap().fails_when_inspected = true;
     }
 
     /// The number of `RunPodSandbox` calls.
@@ -430,6 +436,9 @@ impl RuntimeService for Runtime {
         request: Request<cri::ContainerStatusRequest>,
     ) -> RpcResult<cri::ContainerStatusResponse> {
         let id = request.into_inner().container_id;
+        if self.state.lock().unwrap().fails_when_inspected {
+            self.end(&id, 1);
+        }
         let state = self.state.lock().unwrap();
         let container = state.containers.get(&id);
         let container = container.ok_or_else(|| Status::not_found(id))?;
