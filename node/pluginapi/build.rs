@@ -17,7 +17,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let derive = "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]";
         builder = builder.type_attribute(message, derive);
     }
-    let files = ["csi.proto", "deviceplugin.proto", "dra.proto", "podresources.proto", "registration.proto"];
+    let files = [
+        "csi.proto",
+        "deviceplugin.proto",
+        "dra.proto",
+        "podresources.proto",
+        "registration.proto",
+    ];
     builder.compile_fds(protox::compile(files, ["proto"])?)?;
     Ok(())
 }

@@ -210,7 +210,11 @@ fn start() -> Result<bool, osutil::systemd::Error> {
     started
 }
 
-fn roll_back(before: &[File], was_installed: bool, was_running: bool) -> Result<(), osutil::systemd::Error> {
+fn roll_back(
+    before: &[File],
+    was_installed: bool,
+    was_running: bool,
+) -> Result<(), osutil::systemd::Error> {
     // These fail if the units were never loaded.
     let _ = systemctl::run(&["stop", MAIN]);
     if !was_installed {

@@ -13,8 +13,7 @@ const NEEDING_MORE: &str = "addons credentials kubelet pintle pki proxy runtime 
 const TOOLS: &str =
     "apidiff clusterdiff decisions failover fuzz harness hollow load login nodeload sim xtask";
 /// `--lib` would build a test binary for these too.
-const WITHOUT_UNIT_TESTS: &str =
-    "allocator ipc nftables pluginapi proto serving";
+const WITHOUT_UNIT_TESTS: &str = "allocator ipc nftables pluginapi proto serving";
 
 /// Runs the unit tests, then puts, gets and watches through `etcd-client` while members are killed.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {

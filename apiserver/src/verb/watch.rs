@@ -9,7 +9,6 @@ mod outbox;
 mod pacing;
 mod resume;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +27,9 @@ use super::freshness;
 use super::list::{first_limit, later_pages, read_page, reserve};
 use super::options::{ListOptions, Version};
 use super::selector::Selector;
-use crate::cache::{Bucket, Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object};
+use crate::cache::{
+    Bucket, Cache, Cursor, Entry, Event, EventKind, Expired, FieldValue, Object, Run, Runs,
+};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
@@ -112,7 +113,7 @@ pub(crate) trait Framer: Send + 'static {
 
     /// Returns the initial events of consecutive objects, which watchers share. After `None`, [`Framer::frame`] is
     /// called for each instead.
-    fn initial_frames(&mut self, _objects: &[Object]) -> Option<Bytes> {
+    fn initial_frames(&mut self, _: &Run) -> Option<Bytes> {
         None
     }
 
@@ -136,8 +137,10 @@ struct Watch<F> {
     resumable: Option<Resumable>,
     pacer: Pacer,
     outbox: Outbox,
-    /// Initial objects that have not been sent yet.
-    initial: VecDeque<Object>,
+    /// The initial objects, until all have been sent.
+    initial: Option<Arc<Runs>>,
+    /// How many of their runs have been sent.
+    sent_runs: usize,
     /// Their share of the list memory budget.
     held: Option<Held>,
     /// The initial objects that are still in the store.
@@ -158,7 +161,7 @@ struct Watch<F> {
 struct Start {
     direct: Option<Box<Direct>>,
     resumable: Option<Resumable>,
-    initial: VecDeque<Object>,
+    initial: Option<Arc<Runs>>,
     held: Option<Held>,
     unread: Option<Pages>,
     initial_end: Option<i64>,
@@ -182,7 +185,7 @@ pub(crate) async fn watch<F: Framer>(
     let definition = Definition::of(ctx);
     if definition.is_retired() {
         // The objects and the cursor may already be those of the next definition.
-        start.initial.clear();
+        start.initial = None;
         start.initial_end = None;
         start.resumable = None;
         start.too_old = Some(Expired {
@@ -217,6 +220,7 @@ pub(crate) async fn watch<F: Framer>(
         pacer,
         outbox: Outbox::default(),
         initial: start.initial,
+        sent_runs: 0,
         held: start.held,
         unread: start.unread,
         initial_end: start.initial_end,
@@ -270,7 +274,7 @@ async fn begin(
         if !page.next.is_empty() {
             start.unread = Some(later_pages(cache, ctx, selector, &page));
         }
-        start.initial.extend(page.items);
+        start.initial = Some(Arc::new(Runs::from_iter(page.items)));
         start.held = page.held;
         start.direct = Direct::after(cache, ctx, selector, revision);
         start.initial_end = has_initial_end.then_some(revision);
@@ -278,19 +282,19 @@ async fn begin(
     } else if wants_initial {
         let (snapshot, prefix) = selector.candidates(cache, ctx);
         let all = snapshot.range(&prefix, "");
-        if let Some(converter) = convert::converter(ctx) {
+        let runs: Arc<Runs> = if let Some(converter) = convert::converter(ctx) {
             let all = all.filter_map(Object::as_plain).cloned().collect();
             let matching = convert::matching(cache, ctx, converter, selector, all, usize::MAX);
-            start
-                .initial
-                .extend(Box::pin(matching).await?.into_iter().map(Object::Plain));
+            let matching = Box::pin(matching).await?;
+            Arc::new(matching.into_iter().map(Object::Plain).collect())
+        } else if selector.is_everything() {
+            bucket.runs.of(&snapshot, &prefix)
         } else {
-            let is_everything = selector.is_everything();
-            let matching = all.filter(|it| is_everything || selector.matches_object(it));
-            start.initial.extend(matching.cloned());
-        }
-        start.initial.shrink_to_fit();
-        start.held = Some(reserve(ctx, start.initial.len())?);
+            let matching = all.filter(|it| selector.matches_object(it));
+            Arc::new(matching.cloned().collect())
+        };
+        start.held = Some(reserve(ctx, runs.object_count())?);
+        start.initial = Some(runs);
         start.initial_end = has_initial_end.then_some(snapshot.revision);
         bucket.follow_on(&snapshot)
     } else {
@@ -328,13 +332,13 @@ impl<F: Framer> Watch<F> {
             if self.is_over {
                 return None;
             }
-            if self.initial.is_empty() && self.unread.is_some() {
+            if self.initial.is_none() && self.unread.is_some() {
                 if let Err(fault) = self.read_initial().await {
                     return Some(self.fail(&fault));
                 }
                 continue;
             }
-            if !self.initial.is_empty() || self.initial_end.is_some() {
+            if self.initial.is_some() || self.initial_end.is_some() {
                 self.queue_initial();
                 continue;
             }
@@ -386,7 +390,8 @@ impl<F: Framer> Watch<F> {
             return Ok(());
         };
         if let Some(page) = unread.next().await.transpose()? {
-            self.initial.extend(page.items);
+            self.initial = Some(Arc::new(Runs::from_iter(page.items)));
+            self.sent_runs = 0;
             self.held = page.held;
             self.unread = Some(unread);
         }

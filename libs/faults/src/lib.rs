@@ -11,7 +11,8 @@ mod token_bucket;
 
 pub use backoff::Backoff;
 pub use containment::{
-    Panic, Unit, as_error, blocking, catch, catch_async, detached, fatal, fatal_async, install_hook, is_contained, restart,
+    Panic, Unit, as_error, blocking, catch, catch_async, detached, fatal, fatal_async,
+    install_hook, is_contained, restart,
 };
 pub use log::FailureLog;
 pub use token_bucket::TokenBucket;

@@ -7,10 +7,10 @@ use std::os::unix::net;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
+use ipc::Channel;
 use serde::de::DeserializeOwned;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Mutex, oneshot};
-use ipc::Channel;
 
 use crate::directory::Directory;
 use crate::log::LogWriter;

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use ipc::Channel;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 use tokio::net::UnixStream;
 use tokio::sync::{Mutex, Notify};
 use tokio_util::sync::CancellationToken;
-use ipc::Channel;
 
 use crate::log;
 use crate::message::{Command, Hello, Report};

@@ -10,10 +10,10 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use faults::{Backoff, FailureLog};
+use ipc::Channel;
 use rustix::process::Pid;
 use serde::Serialize;
 use tokio::time::Instant;
-use ipc::Channel;
 
 use crate::directory::Directory;
 use crate::link::Link;

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use apiserver::aggregate::{self, Inner};
 use apiserver::server::Server;
+use controllers::usage::{Query, Usage};
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use kube::{Api, ResourceExt as _};
 use reconcile::FailureLog;
 use reconcile::informer::wait_for;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
-use controllers::usage::{Query, Usage};
 
 use crate::running::rbac;
 

@@ -30,7 +30,9 @@ fn file_with(text: &str) -> (tempfile::TempDir, UserKubeconfig) {
 }
 
 fn content(file: &UserKubeconfig) -> Value {
-    gocompat::yaml::read(&fs::read(file.path()).unwrap()).unwrap().value
+    gocompat::yaml::read(&fs::read(file.path()).unwrap())
+        .unwrap()
+        .value
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Protocol detection: distinguishes HTTP/2 from HTTP/1 by a connection's first bytes, which are kept for the next
 //! reader.
 
-use h2_authority::PREFACE;
 use bytes::BytesMut;
+use h2_authority::PREFACE;
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _};

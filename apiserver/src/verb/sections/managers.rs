@@ -99,9 +99,9 @@ impl FieldsText {
     /// Sets the `managedFields` of a new object, except those that it returns.
     pub(in crate::verb) fn track(ctx: &RequestContext, object: &mut Value) -> Result<Self> {
         let text = match (ctx.endpoint.built_in, ctx.shared.has_short_paths) {
-            (Some(BuiltIn::Pod), true) => managed_fields::with(ctx, None, |request| {
-                api::apply::create_pod(request, object)
-            })?,
+            (Some(BuiltIn::Pod), true) => {
+                managed_fields::with(ctx, None, |request| api::apply::create_pod(request, object))?
+            }
             (Some(BuiltIn::Pod), false) => {
                 super::count_fallback(ctx, "disabled");
                 None

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use faults::Unit;
 use faults::Backoff;
+use faults::Unit;
 use kube::Client;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

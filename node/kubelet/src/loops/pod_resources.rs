@@ -8,6 +8,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use h2_authority::Lenient;
+use hyper::server::conn::http2;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::service::TowerToHyperService;
+use k8s_openapi::api::core::v1::Pod;
 use pluginapi::device::KUBELET_SOCKET;
 use pluginapi::pod_resources::pod_resources_lister_server::{
     PodResourcesLister, PodResourcesListerServer,
@@ -16,10 +20,6 @@ use pluginapi::pod_resources::{
     AllocatableResponse, ContainerResources, Empty, GetRequest, GetResponse, ListResponse,
     PodResources,
 };
-use hyper::server::conn::http2;
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use hyper_util::service::TowerToHyperService;
-use k8s_openapi::api::core::v1::Pod;
 use tokio::net::UnixListener;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};

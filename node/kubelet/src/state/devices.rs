@@ -25,9 +25,9 @@ mod tests;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use pluginapi::pod_resources::ContainerDevices;
 use k8s_openapi::api::core::v1::{Node, PodStatus};
 use parking_lot::Mutex;
+use pluginapi::pod_resources::ContainerDevices;
 use tokio::sync::watch;
 
 use crate::base::resources::List;

@@ -25,10 +25,10 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
-use pluginapi::pod_resources::{self, ClaimResource, DynamicResource};
 use k8s_openapi::api::core::v1::{Pod, PodStatus, ResourceStatus};
 use kube::Client;
 use parking_lot::Mutex;
+use pluginapi::pod_resources::{self, ClaimResource, DynamicResource};
 use proto::cri::CdiDevice;
 use reconcile::FailureLog;
 use serde::{Deserialize, Serialize};

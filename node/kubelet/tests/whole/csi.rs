@@ -5,10 +5,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use harness::wait_until;
 use pluginapi::csi::node_service_capability::rpc::Type;
 use pluginapi::csi::volume_capability::access_mode::Mode;
 use pluginapi::csi::volume_capability::{AccessType, MountVolume};
-use harness::wait_until;
 use reconcile::call;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

@@ -6,15 +6,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use pluginapi::registration::registration_server::{Registration, RegistrationServer};
-use pluginapi::registration::{
-    InfoRequest, PluginInfo, RegistrationStatus, RegistrationStatusResponse,
-};
+use harness::DEADLINE;
 use pluginapi::csi::node_server::{Node, NodeServer};
 use pluginapi::csi::node_service_capability::{Rpc, rpc::Type};
 use pluginapi::csi::volume_capability::AccessType;
 use pluginapi::csi::{self as csi, NodePublishVolumeRequest, NodeStageVolumeRequest};
-use harness::DEADLINE;
+use pluginapi::registration::registration_server::{Registration, RegistrationServer};
+use pluginapi::registration::{
+    InfoRequest, PluginInfo, RegistrationStatus, RegistrationStatusResponse,
+};
 use tokio::net::UnixListener;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::{Request, Response, Status};

@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
+use harness::DEADLINE;
 use pluginapi::device::device_plugin_server::{DevicePlugin, DevicePluginServer};
 use pluginapi::device::registration_client::RegistrationClient;
 use pluginapi::device::*;
-use harness::DEADLINE;
 use tokio::net::UnixListener;
 use tokio::sync::watch;
 use tokio_stream::wrappers::{UnixListenerStream, WatchStream};

@@ -361,11 +361,15 @@ impl Archive {
     }
 }
 
-fn docker_manifest(value: &gocompat::json::Value<'_>) -> Result<DockerManifest, gocompat::json::Error> {
+fn docker_manifest(
+    value: &gocompat::json::Value<'_>,
+) -> Result<DockerManifest, gocompat::json::Error> {
     let fields = value.object()?;
     Ok(DockerManifest {
         config: fields.field("Config").string()?,
-        repo_tags: fields.field("RepoTags").list(gocompat::json::Value::string)?,
+        repo_tags: fields
+            .field("RepoTags")
+            .list(gocompat::json::Value::string)?,
         layers: fields.field("Layers").list(gocompat::json::Value::string)?,
     })
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use store::config;
 use osutil::systemd::files::{self, File};
 use osutil::systemd::systemctl;
+use store::config;
 
 use crate::service::error::Error;
 use crate::service::settings::{self, Settings};

@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use store::config::Config;
 use osutil::systemd::{files, syntax};
+use store::config::Config;
 
 use crate::service::error::Error;
 

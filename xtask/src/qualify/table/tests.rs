@@ -96,10 +96,7 @@ fn every_shard_is_a_valid_command_and_declares_root() {
         let words = ["xtask"].into_iter().chain(arguments(job.shard).split(' '));
         let needs_root = match Task::try_parse_from(words) {
             Ok(Task::Test { suite }) => suite.needs_root(),
-            Ok(task) => matches!(
-                task,
-                Task::Conformance(_) | Task::Guest(_) | Task::Upgrade
-            ),
+            Ok(task) => matches!(task, Task::Conformance(_) | Task::Guest(_) | Task::Upgrade),
             Err(error) => {
                 invalid += &format!("{}: {error}", job.id());
                 continue;

@@ -46,7 +46,8 @@ fn strictly(
 ///
 /// Malformed YAML.
 pub fn to_json(bytes: &[u8]) -> Result<(Vec<u8>, Vec<String>), DecodeError> {
-    let document = gocompat::yaml::read(bytes).map_err(|error| DecodeError::Yaml(error.to_string()))?;
+    let document =
+        gocompat::yaml::read(bytes).map_err(|error| DecodeError::Yaml(error.to_string()))?;
     let json = serde_json::to_vec(&document.value)
         .map_err(|error| DecodeError::Yaml(format!("yaml: {error}")))?;
     Ok((json, document.duplicates))

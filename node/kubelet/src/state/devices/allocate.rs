@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pluginapi::device::ContainerPreferredAllocationRequest;
 use k8s_openapi::api::core::v1::Pod;
+use pluginapi::device::ContainerPreferredAllocationRequest;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 

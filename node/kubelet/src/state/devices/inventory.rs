@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pluginapi::device::ContainerAllocateResponse;
 use k8s_openapi::api::core::v1::{ResourceHealth, ResourceStatus};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use pluginapi::device::ContainerAllocateResponse;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;

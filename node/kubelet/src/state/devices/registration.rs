@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use h2_authority::Lenient;
-use pluginapi::device::registration_server::{Registration, RegistrationServer};
-use pluginapi::device::{Empty, KUBELET_SOCKET, RegisterRequest, VERSION};
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::service::TowerToHyperService;
+use pluginapi::device::registration_server::{Registration, RegistrationServer};
+use pluginapi::device::{Empty, KUBELET_SOCKET, RegisterRequest, VERSION};
 use tokio::net::UnixListener;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};

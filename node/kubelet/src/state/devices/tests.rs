@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use pluginapi::device::{ContainerAllocateResponse, Device, ListAndWatchResponse, RegisterRequest};
 use k8s_openapi::api::core::v1::Pod;
+use pluginapi::device::{ContainerAllocateResponse, Device, ListAndWatchResponse, RegisterRequest};
 use serde_json::json;
 use tokio::sync::Notify;
 

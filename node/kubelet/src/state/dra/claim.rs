@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use pluginapi::dra::{self, Device};
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim};
+use pluginapi::dra::{self, Device};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

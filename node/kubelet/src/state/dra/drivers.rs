@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pluginapi::dra::Device;
 use k8s_openapi::api::core::v1::ResourceHealth;
 use kube::Client;
 use parking_lot::Mutex;
+use pluginapi::dra::Device;
 use reconcile::{FailureLog, call};
 use serde_json::json;
 use tokio::sync::Notify;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use pluginapi::dra::{Device, HealthReport, HealthStatus};
 use k8s_openapi::api::core::v1::ResourceHealth;
+use pluginapi::dra::{Device, HealthReport, HealthStatus};
 use tokio::time::Instant;
 
 const DEFAULT_TIMEOUT_SECONDS: u32 = 30;

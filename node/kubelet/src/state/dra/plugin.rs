@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use pluginapi::registration::PluginInfo;
+use http::uri::PathAndQuery;
+use parking_lot::Mutex;
 use pluginapi::dra::{
     Claim, ClaimsRequest, Device, HealthReport, PrepareResponse, UnprepareResponse,
 };
-use http::uri::PathAndQuery;
-use parking_lot::Mutex;
+use pluginapi::registration::PluginInfo;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::client::Grpc;

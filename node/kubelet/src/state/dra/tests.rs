@@ -1,12 +1,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use pluginapi::registration::PluginInfo;
 use pluginapi::dra::dra_plugin_server::{DraPlugin, DraPluginServer};
 use pluginapi::dra::{
     ClaimsRequest, Device, DeviceHealth, HealthReport, HealthStatus, PrepareResponse,
     PrepareResult, UnprepareResponse, UnprepareResult,
 };
+use pluginapi::registration::PluginInfo;
 use serde_json::json;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::{Request, Response, Status};

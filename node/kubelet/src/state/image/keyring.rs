@@ -12,7 +12,6 @@ use gocompat::json::{Document, Value};
 use k8s_openapi::api::core::v1::Secret;
 use proto::cri::AuthConfig;
 
-
 const CONFIG_KEY: &str = ".dockerconfigjson";
 /// The older format: the content of `auths` alone.
 const LEGACY_KEY: &str = ".dockercfg";

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use pluginapi::csi::node_service_capability::rpc::Type as Capability;
-use pluginapi::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSIDriverSpec};
 use kube::Api;
+use pluginapi::csi::node_service_capability::rpc::Type as Capability;
+use pluginapi::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
 use reconcile::Backoff;
 use reconcile::decode::Lenient;
 use reconcile::events::EventType;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use pluginapi::csi::VolumeCapability;
-use pluginapi::csi::node_service_capability::rpc::Type as Capability;
-use pluginapi::csi::volume_capability::access_mode::Mode;
-use pluginapi::csi::volume_capability::{AccessMode, AccessType, BlockVolume, MountVolume};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, Secret, SecretReference};
 use k8s_openapi::api::storage::v1::CSIDriverSpec;
 use kube::{Api, Client};
+use pluginapi::csi::VolumeCapability;
+use pluginapi::csi::node_service_capability::rpc::Type as Capability;
+use pluginapi::csi::volume_capability::access_mode::Mode;
+use pluginapi::csi::volume_capability::{AccessMode, AccessType, BlockVolume, MountVolume};
 use reconcile::decode::Lenient;
 use serde_json::json;
 

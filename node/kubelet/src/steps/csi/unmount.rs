@@ -6,10 +6,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use pluginapi::csi::{NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest};
 use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use pluginapi::csi::{NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest};
 
 use crate::host::plugin_socket;
 use crate::host::{cgroup, pod_dir};

@@ -231,6 +231,8 @@ fn tags_and_nodes_are_counted_while_they_are_read() {
     );
     gocompat::yaml::check_aliases(tagged.as_bytes()).unwrap_err();
     let long = format!("[{}]", "a,".repeat(500_000));
-    let refusal = gocompat::yaml::read(long.as_bytes()).unwrap_err().to_string();
+    let refusal = gocompat::yaml::read(long.as_bytes())
+        .unwrap_err()
+        .to_string();
     assert!(refusal.contains("more than 500000"), "{refusal}");
 }
