@@ -164,7 +164,7 @@ fn a_cluster_of_the_last_release_grows_to_three_servers() {
     let mut one = network.machine("one", 0);
     let archive = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/tests/fixtures/565fbf1/golden-cluster.tar.xz"
+        "/tests/support/fixtures/565fbf1/golden-cluster.tar.xz"
     );
     assert!(
         one.command("tar")

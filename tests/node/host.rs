@@ -36,7 +36,7 @@ fn run(test: &str, text: &str) {
         ("PINTLE", pintle.to_str().unwrap()),
         (
             "FIXTURES",
-            concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures"),
+            concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/fixtures"),
         ),
     ];
     let result = script::run(text, dir, &environment, "");

@@ -9,9 +9,9 @@ groups:
   code: [., ':!*.md', ':!docs', ':!benches/results', ':!tests/qualify']
   pages: [README.md, docs/start, docs/applications/programs.md, docs/store/programs.md, docs/store/clients.md, docs/reference/flags.md, docs/applications/extending.md, docs/store/etcd-flags.md, docs/operate/security.md, docs/operate/site.md, docs/reference/unenforced.md, docs/reference/site-fields.md, docs/containerd/*.conflist, docs/examples]
   tasks: [xtask/src/command.rs, xtask/src/conda.rs, xtask/src/partition.rs, xtask/src/peers*, xtask/src/process.rs, xtask/src/suite.rs, xtask/src/test_target.rs]
-  harness: [tests/harness, tests/fixtures, tests/peers/go.*, tests/peers/kube, docs/containerd/*.conflist, ':!*.md']
-  cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/peers/kube]
-  conformance: [xtask/src/conformance*, tests/peers/e2e]
+  harness: [tests/support/harness, tests/support/fixtures, tests/support/peers/go.*, tests/support/peers/kube, docs/containerd/*.conflist, ':!*.md']
+  cluster: [xtask/src/images*, xtask/src/isolation.rs, xtask/src/local_cluster.rs, xtask/src/netns.rs, tests/support/peers/kube]
+  conformance: [xtask/src/conformance*, tests/support/peers/e2e]
   clusterdiff: [tests/clusterdiff, ':!tests/clusterdiff/*.md']
   drills: [tests/drills, tests/operate/cluster/laptop*, tests/operate/problems/reported.rs, README.md, docs/start, exercises, docs/examples]
   kube: [tests/kube, docs/applications/extending.md, docs/reference/unenforced.md]
@@ -196,7 +196,7 @@ suites:
   - name: conformance-gateway
     needs: [root, go]
     setup: package
-    sources: [tasks, cluster, conformance, tests/peers/gateway]
+    sources: [tasks, cluster, conformance, tests/support/peers/gateway]
     shards:
       - {minutes: 3, run: cargo xtask conformance --suite gateway}
 
@@ -210,14 +210,14 @@ suites:
   - name: upgrade
     needs: [root, go]
     setup: package
-    sources: [tasks, harness, drills, tests/e2e, xtask/src/upgrade.rs, xtask/src/releases.rs]
+    sources: [tasks, harness, drills, tests/replication, xtask/src/upgrade.rs, xtask/src/releases.rs]
     shards:
       - {minutes: 6, run: cargo xtask upgrade}
 
   - name: drills
     needs: [root, go]
     setup: package
-    sources: [tasks, harness, drills, tests/peers/kube-apiserver, xtask/src/images*]
+    sources: [tasks, harness, drills, tests/support/peers/kube-apiserver, xtask/src/images*]
     shards:
       - {name: servers, minutes: 8, run: 'cargo xtask test drills backup:: certificates:: failover:: import:: keys:: problems:: servers:: systemd:: upgrade::'}
       - {name: networks, minutes: 11, run: 'cargo xtask test drills coredns:: doctor:: network:: networks::'}
@@ -286,7 +286,7 @@ suites:
   - name: apidiff
     needs: [go]
     setup: package
-    sources: [tasks, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/peers/kube-apiserver]
+    sources: [tasks, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/support/peers/kube-apiserver]
     shards:
       - {name: default, minutes: 5, run: cargo xtask test apidiff --seeds=10}
       - {name: no-short-paths, minutes: 2, run: PINTLE_TEST_SHORT_PATHS=false cargo xtask test apidiff --seeds=3}
@@ -295,7 +295,7 @@ suites:
   - name: self-checks
     needs: [root, go]
     setup: debug-assertions
-    sources: [tasks, cluster, conformance, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/peers/kube-apiserver]
+    sources: [tasks, cluster, conformance, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/support/peers/kube-apiserver]
     shards:
       - {name: conformance, minutes: 9, run: 'cargo xtask conformance --focus "sig-(api-machinery|apps|node)" --skip "\[(Serial|Disruptive|Slow)\]"'}
       - {name: apidiff, minutes: 3, run: cargo xtask test apidiff --seeds=3}
@@ -303,7 +303,7 @@ suites:
   - name: apiextensions
     needs: [root, go]
     setup: package
-    sources: &operators [tasks, xtask/src/operators*, xtask/src/isolation.rs, xtask/src/conformance/report.rs, tests/peers/operators]
+    sources: &operators [tasks, xtask/src/operators*, xtask/src/isolation.rs, xtask/src/conformance/report.rs, tests/support/peers/operators]
     shards:
       - {minutes: 5, run: cargo xtask test apiextensions}
 
@@ -343,7 +343,7 @@ suites:
   - name: critest
     needs: [root, go]
     setup: package
-    sources: [tasks, cluster, xtask/src/critest*, tests/peers/critest]
+    sources: [tasks, cluster, xtask/src/critest*, tests/support/peers/critest]
     shards:
       - {minutes: 5, run: cargo xtask test critest}
 
@@ -357,14 +357,14 @@ suites:
   - name: csi
     needs: [root, go]
     setup: package
-    sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/peers/csi]
+    sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/support/peers/csi]
     shards:
       - {minutes: 3, run: cargo xtask test csi}
 
   - name: device-plugin
     needs: [root, go]
     setup: package
-    sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/peers/e2e]
+    sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/support/peers/e2e]
     shards:
       - {minutes: 2, run: cargo xtask test device-plugin}
 
@@ -401,15 +401,15 @@ suites:
   - name: seeded-store
     needs: [root, go]
     setup: package
-    sources: [tasks, harness, tests/compat, tests/crash, tests/e2e]
+    sources: [tasks, harness, tests/compat, tests/crash, tests/replication]
     shards:
       - {name: compat, minutes: 3, run: PINTLE_COMPAT_SEEDS=10 PINTLE_COMPAT_REQUESTS=5000 cargo xtask test seeded compat random}
       - {name: crash, minutes: 3, run: 'PINTLE_CRASH_ROUNDS=150 cargo xtask test seeded crash rounds::'}
-      - {name: chaos, minutes: 4, run: PINTLE_CHAOS_SECONDS=180 cargo xtask test seeded e2e three_members_survive}
-      - {name: damage, minutes: 12, run: PINTLE_DAMAGE_SEEDS=200 cargo xtask test seeded e2e random_damage}
-      - {name: rolling, minutes: 2, run: PINTLE_ROLLING_ROUNDS=5 cargo xtask test seeded e2e no_request_fails}
-      - {name: rejoin, minutes: 2, run: 'PINTLE_REJOIN_WRITES=300000 cargo xtask test seeded e2e rejoin::'}
-      - {name: point-in-time, minutes: 1, run: 'PINTLE_DRILL_WRITES=30000 cargo xtask test seeded e2e point_in_time::'}
+      - {name: chaos, minutes: 4, run: PINTLE_CHAOS_SECONDS=180 cargo xtask test seeded replication three_members_survive}
+      - {name: damage, minutes: 12, run: PINTLE_DAMAGE_SEEDS=200 cargo xtask test seeded replication random_damage}
+      - {name: rolling, minutes: 2, run: PINTLE_ROLLING_ROUNDS=5 cargo xtask test seeded replication no_request_fails}
+      - {name: rejoin, minutes: 2, run: 'PINTLE_REJOIN_WRITES=300000 cargo xtask test seeded replication rejoin::'}
+      - {name: point-in-time, minutes: 1, run: 'PINTLE_DRILL_WRITES=30000 cargo xtask test seeded replication point_in_time::'}
 
   - name: migration
     needs: [go, micromamba]
@@ -419,7 +419,7 @@ suites:
       - minutes: 4
         run: >-
           micromamba create -q -y -p "$PWD/target/peers/kubernetes" --override-channels -c conda-forge kubernetes-server=1.34 &&
-          PINTLE_KUBE_APISERVER="$PWD/target/peers/kubernetes/bin/kube-apiserver" cargo xtask test seeded e2e migration::long
+          PINTLE_KUBE_APISERVER="$PWD/target/peers/kubernetes/bin/kube-apiserver" cargo xtask test seeded replication migration::long
 
   - name: seeded-apiserver
     needs: [go]

@@ -163,7 +163,7 @@ fn masked(transcript: &str, endpoint: &str) -> String {
 
 #[test]
 fn the_data_directory_of_565fbf1_opens_whole() {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/565fbf1");
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/fixtures/565fbf1");
     let dir = tempfile::tempdir().unwrap();
     let mut tar = Command::new("tar");
     tar.args(["--no-same-owner", "-xJf"])

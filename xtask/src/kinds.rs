@@ -29,7 +29,7 @@ struct Module {
 
 /// Generates the files.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
-    let peer = workspace.join("tests/peers/gateway");
+    let peer = workspace.join("tests/support/peers/gateway");
     let downloaded = go(
         &peer,
         &["mod", "download", "-json", "sigs.k8s.io/gateway-api"],

@@ -37,7 +37,7 @@ pub(crate) const CONTROLLER_RUNTIME: Suite = Suite {
 };
 
 /// The Go module that pins both suites.
-const SOURCE: &str = "tests/peers/operators";
+const SOURCE: &str = "tests/support/peers/operators";
 /// Its copy, with copies of the suites' modules below it.
 const STAGE: &str = "target/peers/operators";
 

@@ -1,8 +1,8 @@
 //! `cargo xtask peers`: installs the real programs that tests compare ours with.
 //!
 //! - etcd, etcdctl and etcdutl of the release that Pintle follows, built from the Go module in
-//!   `tests/peers` into `target/peers/bin`;
-//! - kubectl of the Kubernetes version whose API is served, from the Go module in `tests/peers/kube`;
+//!   `tests/support/peers` into `target/peers/bin`;
+//! - kubectl of the Kubernetes version whose API is served, from the Go module in `tests/support/peers/kube`;
 //! - [Debian's packages](debian), and [Go](go) if the machine's is missing or too old.
 //!
 //! A build is stamped with its module's `go.mod` and `go.sum`, so a second run does nothing.
@@ -26,12 +26,12 @@ const BINARIES: [(&str, &str); 3] = [
     ("go.etcd.io/etcd/etcdutl/v3", "etcdutl"),
 ];
 
-/// Likewise for Kubernetes. kubectl's module has no main package, so `tests/peers` supplies one.
+/// Likewise for Kubernetes. kubectl's module has no main package, so `tests/support/peers` supplies one.
 const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 
 /// The Go modules of the clients that the long tests use.
 const CLIENTS: [&str; 3] = [
-    "tests/e2e/chaos",
+    "tests/replication/chaos",
     "tests/interop/go/patches",
     "tests/kube/go",
 ];
@@ -87,7 +87,7 @@ const NO_GO: &str = "failed to start `go`: run `cargo xtask peers`";
 
 /// Builds the real API server, which takes several minutes.
 pub(crate) fn api_server(workspace: &Path) -> anyhow::Result<()> {
-    let module = workspace.join("tests/peers/kube-apiserver");
+    let module = workspace.join("tests/support/peers/kube-apiserver");
     let flags = [UNMEASURED[0], VERSION_LDFLAGS];
     build(
         &module,
@@ -100,7 +100,7 @@ pub(crate) fn api_server(workspace: &Path) -> anyhow::Result<()> {
 /// Builds the e2e suite, which takes about 15 minutes of CPU time, and returns the directory of its programs.
 pub(crate) fn e2e(workspace: &Path) -> anyhow::Result<PathBuf> {
     let (module, out) = (
-        workspace.join("tests/peers/e2e"),
+        workspace.join("tests/support/peers/e2e"),
         workspace.join("target/peers"),
     );
     // The tags choose Go's own resolver and user database, as in the real images, which are built without cgo.
@@ -114,7 +114,7 @@ pub(crate) fn versioned_kubectl(workspace: &Path) -> anyhow::Result<PathBuf> {
     let out = workspace.join("target/peers/versioned");
     let flags = [UNMEASURED[0], VERSION_LDFLAGS];
     build(
-        &workspace.join("tests/peers/kube"),
+        &workspace.join("tests/support/peers/kube"),
         &out,
         &KUBERNETES,
         &flags,
@@ -131,7 +131,7 @@ pub(crate) fn csi_test_driver(workspace: &Path) -> anyhow::Result<PathBuf> {
     ];
     let out = workspace.join("target/peers");
     build(
-        &workspace.join("tests/peers/csi"),
+        &workspace.join("tests/support/peers/csi"),
         &out,
         &binaries,
         &UNMEASURED,
@@ -145,7 +145,7 @@ pub(crate) fn sample_device_plugin(workspace: &Path) -> anyhow::Result<PathBuf> 
     let out = workspace.join("target/peers/device-plugin");
     let name = "sample-device-plugin";
     let package = format!("k8s.io/kubernetes/test/images/{name}");
-    let module = workspace.join("tests/peers/e2e");
+    let module = workspace.join("tests/support/peers/e2e");
     build(&module, &out, &[(&package, name)], &UNMEASURED)?;
     Ok(out.join("bin").join(name))
 }
@@ -161,7 +161,7 @@ pub(crate) fn gateway(workspace: &Path) -> anyhow::Result<PathBuf> {
     ];
     let out = workspace.join("target/peers");
     build(
-        &workspace.join("tests/peers/gateway"),
+        &workspace.join("tests/support/peers/gateway"),
         &out,
         &programs,
         &UNMEASURED,
@@ -198,7 +198,7 @@ pub(crate) fn test_binary(
 /// Builds the CRI validation suite, and returns its path.
 pub(crate) fn critest(workspace: &Path) -> anyhow::Result<PathBuf> {
     let (module, out) = (
-        workspace.join("tests/peers/critest"),
+        workspace.join("tests/support/peers/critest"),
         workspace.join("target/peers"),
     );
     let program = ("sigs.k8s.io/cri-tools/cmd/critest", "critest.test");
@@ -223,7 +223,7 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
 /// Builds the peers that are Go modules.
 pub(crate) fn build_programs(workspace: &Path) -> anyhow::Result<()> {
     let (modules, out) = (
-        workspace.join("tests/peers"),
+        workspace.join("tests/support/peers"),
         workspace.join("target/peers"),
     );
     go::provide(workspace)?;

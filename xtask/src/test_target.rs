@@ -7,7 +7,7 @@ use crate::{cargo, peers, run_visibly, test_binaries};
 
 /// Test targets, and the Go programs that their tests build.
 const GO_PROGRAMS: [(&str, &str); 10] = [
-    ("e2e", "tests/e2e/chaos"),
+    ("replication", "tests/replication/chaos"),
     ("inflate", "tests/kube/go"),
     ("interop", "tests/apiserver"),
     ("interop", "tests/interop/go/v35"),

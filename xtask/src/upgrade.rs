@@ -15,7 +15,7 @@ const NO_RESTARTS: &str = "--skip=restart";
 
 /// Test targets, each with a filter for its tests.
 const TESTS: &[(&str, &str)] = &[
-    ("e2e", "rolling::upgrade"),
+    ("replication", "rolling::upgrade"),
     ("drills", "upgrade::three_servers_with_pods"),
     ("drills", "a_node_of_the_last_release_has_dns"),
     (

@@ -1,6 +1,6 @@
 //! Differential tests of PodSecurity, LimitRanger and ResourceQuota against verdicts of Kubernetes 1.37.2.
 //!
-//! The fixture has one case per line; `tests/fixtures/record` writes it.
+//! The fixture has one case per line; `tests/support/fixtures/record` writes it.
 
 use api::quota::Evaluator;
 use api::resource_list;

@@ -61,7 +61,7 @@ async fn leases_locks_and_watches_survive_faults() {
         ttl: TTL,
         recovery: TIMEOUT,
         settle: TIMEOUT,
-        logs: harness::target_dir().unwrap().join("e2e/table-logs"),
+        logs: harness::target_dir().unwrap().join("replication/table-logs"),
     };
     let mut rows = table::schedule(SEED);
     rows.retain(|row| SAMPLE.contains(&(row.fault, row.target)));

@@ -59,7 +59,7 @@ pub(crate) enum Call {
 
 #[test]
 fn every_method_is_generated_unless_it_cannot_be_compared() {
-    /// These wait, or change the cluster, or their responses differ between servers. tests/e2e/methods.rs checks who may
+    /// These wait, or change the cluster, or their responses differ between servers. tests/replication/methods.rs checks who may
     /// call them.
     const NOT_COMPARED: &str = "Campaign Check Downgrade Hash MemberAdd MemberRemove MemberUpdate Observe Proclaim Resign Snapshot";
 

@@ -18,7 +18,7 @@ const METADATA: &str = "target/gate/metadata.json";
 
 /// Tests with several store members, whose elections and leases suffer if the CPU is busy.
 const ELECTIONS: &str = "
-  binary_id(pintle::e2e) | binary_id(interop::failover) | binary_id(failover::table)
+  binary_id(pintle::replication) | binary_id(interop::failover) | binary_id(failover::table)
   | (binary_id(pintle::etcdctl) & test(/^(cluster|failover)::/))
   | (binary_id(pintle::kube) & test(/^kills::a_store_that_loses/))
   | (binary_id(pintle::operate) & test(/^(chaos|servers)::/))
@@ -39,9 +39,9 @@ const LONG: &str = "
   | (binary_id(xtask::bin/xtask) & test(/^package::.*::(both_packages|the_deb_excludes|the_tarballs)/))
   | (binary_id(pintle::compat) & test(/^(auth::(administration|both)|certificates::|limit_cases|oversized_cases|v2::(random|users))/))
   | (binary_id(pintle::crash) & test(/^(faults::(other_etcd|signals|slow_watch)::|images::a_flipped)/))
-  | (binary_id(pintle::e2e) & test(/^(chaos|degraded|migration|mixin|point_in_time|rejoin|v2)::/))
-  | (binary_id(pintle::e2e) & test(/^(auth::every|corrupt::the_|damage::random|membership::etcdctl|proxy::watches|secure::client)/))
-  | (binary_id(pintle::e2e) & test(/^(regress::issue(13766|15220|15271|17529|20221)|rolling::(no_request|upgrade::members_of_this))/))
+  | (binary_id(pintle::replication) & test(/^(chaos|degraded|migration|mixin|point_in_time|rejoin|v2)::/))
+  | (binary_id(pintle::replication) & test(/^(auth::every|corrupt::the_|damage::random|membership::etcdctl|proxy::watches|secure::client)/))
+  | (binary_id(pintle::replication) & test(/^(regress::issue(13766|15220|15271|17529|20221)|rolling::(no_request|upgrade::members_of_this))/))
   | (binary_id(pintle::etcdctl) & test(/^((failover|v2|v2_cluster)::|users_and_roles|etcdctl_(downgrades|manages_users|works_with))/))
   | (binary_id(pintle::kube) & test(/^(down|endpoints|envtest|fuzz|go|kubelet|nesting|python|races|resume|versions)::/))
   | (binary_id(pintle::kube) & test(/^(hostile::(bombs|frames|lists|slow|watches)::|kills::a_(killed|server_that|store_that))/))

@@ -66,7 +66,7 @@ impl Job {
             let directory = peers::directory(workspace)?;
             job.copy(&directory.join("kubectl"))?;
             job.copy(&directory.join("etcdctl"))?;
-            job.copy(&workspace.join("tests/fixtures"))?;
+            job.copy(&workspace.join("tests/support/fixtures"))?;
             job.copy(&workspace.join("try"))?;
             let directory = quote(&directory.to_string_lossy());
             job.script += &format!("export PINTLE_PEERS_DIR={directory}\n");

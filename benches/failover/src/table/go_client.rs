@@ -1,4 +1,4 @@
-//! The load of etcd's Go client: builds and drives the program in `tests/e2e/chaos/table`.
+//! The load of etcd's Go client: builds and drives the program in `tests/replication/chaos/table`.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -23,9 +23,9 @@ const RESPONSE_LIMIT: Duration = Duration::from_secs(120);
 /// # Errors
 /// If Go is missing or the build fails.
 pub fn build_go_client() -> anyhow::Result<PathBuf> {
-    let program = harness::target_dir()?.join("e2e/table");
+    let program = harness::target_dir()?.join("replication/table");
     let mut go = std::process::Command::new(harness::tool("go", "install Go 1.26 or newer")?);
-    go.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/e2e/chaos"))
+    go.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/replication/chaos"))
         .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
         .arg(&program)
         .arg("./table");

@@ -1,4 +1,4 @@
-//! The publisher with replicas, in simulated time. `tests/feedsim` adds the subscription, the mirrors and the roles.
+//! The publisher with replicas, in simulated time. `tests/support/feedsim` adds the subscription, the mirrors and the roles.
 
 mod fallback;
 mod format;
