@@ -19,7 +19,7 @@ mod leaderless;
 mod lease;
 mod leases;
 mod lock;
-mod long;
+mod long_response;
 mod maintenance;
 mod membership;
 mod memory_budget;
@@ -222,7 +222,7 @@ macro_rules! wrapped {
             .max_decoding_message_size($member.limits.message_bytes_max())
             .max_encoding_message_size(usize::MAX);
         tonic::service::interceptor::InterceptedService::new(
-            audited::Audited(long::LongResponses(server), $member.clone()),
+            audited::Audited(long_response::LongResponses(server), $member.clone()),
             metadata::Check::new($member.clone(), $learners),
         )
     }};

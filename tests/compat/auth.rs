@@ -65,41 +65,45 @@ impl Side {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn both_servers_grant_the_same_permissions() {
-    let servers = Servers::find().unwrap();
-    let plan = Plan::from_env().unwrap();
-    let (mut rejected, mut denied) = (0, 0);
-    let calls = plan.requests * plan.seeds.len();
-    for seed in plan.seeds {
-        let mut ours = Side::start(&servers.a).await;
-        let mut real = Side::start(&servers.b).await;
-        let mut generator = Generator::new(seed);
-        let mut history = Vec::new();
-        for _ in 0..plan.requests {
-            let (by, call) = generator.next();
-            let responses = tokio::join!(ours.send(&by, &call), real.send(&by, &call));
-            generator.learn(&call, &responses.1);
-            rejected += usize::from(responses.1.starts_with("Err"));
-            denied += usize::from(responses.1.contains("PermissionDenied"));
-            history.push(format!("{by:?}: {call:?}\n    {}", responses.1));
-            if responses.0 != responses.1 {
-                let mut report = format!("seed {seed}, call {}:\n", history.len());
-                for line in &history[history.len().saturating_sub(SHOWN_MAX)..] {
-                    writeln!(report, "{line}").unwrap();
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn both_servers_grant_the_same_permissions() {
+        let servers = Servers::find().unwrap();
+        let plan = Plan::from_env().unwrap();
+        let (mut rejected, mut denied) = (0, 0);
+        let calls = plan.requests * plan.seeds.len();
+        for seed in plan.seeds {
+            let mut ours = Side::start(&servers.a).await;
+            let mut real = Side::start(&servers.b).await;
+            let mut generator = Generator::new(seed);
+            let mut history = Vec::new();
+            for _ in 0..plan.requests {
+                let (by, call) = generator.next();
+                let responses = tokio::join!(ours.send(&by, &call), real.send(&by, &call));
+                generator.learn(&call, &responses.1);
+                rejected += usize::from(responses.1.starts_with("Err"));
+                denied += usize::from(responses.1.contains("PermissionDenied"));
+                history.push(format!("{by:?}: {call:?}\n    {}", responses.1));
+                if responses.0 != responses.1 {
+                    let mut report = format!("seed {seed}, call {}:\n", history.len());
+                    for line in &history[history.len().saturating_sub(SHOWN_MAX)..] {
+                        writeln!(report, "{line}").unwrap();
+                    }
+                    panic!(
+                        "{report}--- etcd:\n{}\n--- under test:\n{}",
+                        responses.1, responses.0
+                    );
                 }
-                panic!(
-                    "{report}--- etcd:\n{}\n--- under test:\n{}",
-                    responses.1, responses.0
-                );
             }
         }
+        // The test is meaningless if all calls are allowed, or all denied.
+        let share = rejected * 100 / calls;
+        assert!((10..80).contains(&share), "{share} % refused");
+        assert!(
+            denied > calls / 200,
+            "{denied} of {calls} calls were denied"
+        );
     }
-    // The test is meaningless if all calls are allowed, or all denied.
-    let share = rejected * 100 / calls;
-    assert!((10..80).contains(&share), "{share} % refused");
-    assert!(
-        denied > calls / 200,
-        "{denied} of {calls} calls were denied"
-    );
 }

@@ -157,29 +157,33 @@ async fn is_trusted(server: &tls::Settings, client: &tls::Settings) -> bool {
         .is_ok()
 }
 
-#[tokio::test]
-async fn the_same_forms_of_certificates_and_keys_are_accepted() {
-    let dir = tempfile::tempdir().unwrap();
-    let (dir, servers) = (dir.path(), Servers::find().unwrap());
-    let verdicts = make_all(dir);
-    let (_ours, our_port) = start(servers.a, dir, "nopublic");
-    let (_theirs, their_port) = start(servers.b, dir, "mislabelled");
-    let mut wrong = Vec::new();
-    for (name, verdict) in verdicts {
-        for version in [tls::Version::Tls12, tls::Version::Tls13] {
-            let form = settings(dir, name, version);
-            let found = [
-                is_served(their_port, &form).await,
-                is_served(our_port, &form).await,
-                is_trusted(&form, &settings(dir, "plain", version)).await,
-            ];
-            if found != [verdict != "none", verdict != "none", verdict == "both"] {
-                wrong.push(format!("{name}, {version:?}: {found:?}"));
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_same_forms_of_certificates_and_keys_are_accepted() {
+        let dir = tempfile::tempdir().unwrap();
+        let (dir, servers) = (dir.path(), Servers::find().unwrap());
+        let verdicts = make_all(dir);
+        let (_ours, our_port) = start(servers.a, dir, "nopublic");
+        let (_theirs, their_port) = start(servers.b, dir, "mislabelled");
+        let mut wrong = Vec::new();
+        for (name, verdict) in verdicts {
+            for version in [tls::Version::Tls12, tls::Version::Tls13] {
+                let form = settings(dir, name, version);
+                let found = [
+                    is_served(their_port, &form).await,
+                    is_served(our_port, &form).await,
+                    is_trusted(&form, &settings(dir, "plain", version)).await,
+                ];
+                if found != [verdict != "none", verdict != "none", verdict == "both"] {
+                    wrong.push(format!("{name}, {version:?}: {found:?}"));
+                }
             }
         }
+        assert!(
+            wrong.is_empty(),
+            "by etcd, our server, our client: {wrong:#?}"
+        );
     }
-    assert!(
-        wrong.is_empty(),
-        "by etcd, our server, our client: {wrong:#?}"
-    );
 }

@@ -86,16 +86,6 @@ async fn maintenance_cases() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn limit_cases() {
-    check(directed::limits()).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn oversized_cases() {
-    check(directed::oversized()).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lock_and_election_cases() {
     check(directed::locks()).await;
 }
@@ -103,4 +93,18 @@ async fn lock_and_election_cases() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transport_cases() {
     check(directed::wire()).await;
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn limit_cases() {
+        check(directed::limits()).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn oversized_cases() {
+        check(directed::oversized()).await;
+    }
 }

@@ -419,11 +419,6 @@ fn key_requests_get_the_same_responses() {
     Both::start().compare(KEYS.lines());
 }
 
-#[test]
-fn users_have_the_same_permissions() {
-    Both::start().compare(AUTH.lines());
-}
-
 /// A random request for one of a few keys.
 fn random(random: &mut StdRng) -> String {
     const PARTS: [&str; 5] = ["a", "b", "a-", "_h", "c"];
@@ -463,28 +458,6 @@ fn random(random: &mut StdRng) -> String {
         3 => format!("GET {path}?quorum=true&sorted=true"),
         _ if method == "GET" => format!("GET {path}?sorted=true"),
         _ => format!("PUT {path} {}", [form, out].concat().join("&")),
-    }
-}
-
-#[test]
-fn random_requests_get_the_same_responses() {
-    for seed in 0..SEEDS {
-        let mut rng = StdRng::seed_from_u64(seed);
-        let lines: Vec<String> = (0..REQUESTS).map(|_| random(&mut rng)).collect();
-        let both = Both::start();
-        both.compare(lines.iter().map(String::as_str));
-        // Compare the remaining event history and the statistics.
-        let (_, headers, _) = round_trip(&both.ours, "GET /v2/keys");
-        let last: u64 = headers["x-etcd-index"].parse().unwrap();
-        let watches = (1..=last).map(|index| {
-            let key = ["", "/a", "/a/b", "/b", "/_h"][usize::try_from(index % 5).unwrap()];
-            let key = if index == last { "" } else { key };
-            format!("GET /v2/keys{key}?wait=true&recursive=true&waitIndex={index}")
-        });
-        let watches: Vec<String> = watches.collect();
-        for line in watches.iter().filter(|line| has_happened(&both, line)) {
-            assert_eq!(both.differ(line), None, "seed {seed}");
-        }
     }
 }
 
@@ -563,4 +536,35 @@ fn watches_get_the_same_events() {
         .iter()
         .all(|server| is_gone(server))));
     assert_eq!(both.differ("GET /v2/keys/ttl"), None);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn users_have_the_same_permissions() {
+        Both::start().compare(AUTH.lines());
+    }
+
+    #[test]
+    fn random_requests_get_the_same_responses() {
+        for seed in 0..SEEDS {
+            let mut rng = StdRng::seed_from_u64(seed);
+            let lines: Vec<String> = (0..REQUESTS).map(|_| random(&mut rng)).collect();
+            let both = Both::start();
+            both.compare(lines.iter().map(String::as_str));
+            // Compare the remaining event history and the statistics.
+            let (_, headers, _) = round_trip(&both.ours, "GET /v2/keys");
+            let last: u64 = headers["x-etcd-index"].parse().unwrap();
+            let watches = (1..=last).map(|index| {
+                let key = ["", "/a", "/a/b", "/b", "/_h"][usize::try_from(index % 5).unwrap()];
+                let key = if index == last { "" } else { key };
+                format!("GET /v2/keys{key}?wait=true&recursive=true&waitIndex={index}")
+            });
+            let watches: Vec<String> = watches.collect();
+            for line in watches.iter().filter(|line| has_happened(&both, line)) {
+                assert_eq!(both.differ(line), None, "seed {seed}");
+            }
+        }
+    }
 }

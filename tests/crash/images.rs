@@ -196,79 +196,6 @@ async fn a_truncated_segment_is_refused() {
     }
 }
 
-/// A flipped bit is either detected and its offset reported, or it is harmless and all data is intact.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_flipped_bit_in_the_wal_is_detected() {
-    let base = Base::make(60, 1_500, &[]).await;
-    let end = written(&base.log());
-    let mut random = StdRng::seed_from_u64(SEED);
-    let log = File::open(base.log()).unwrap();
-    let mut refused = 0;
-    let picked = boundaries(end);
-    for boundary in &picked {
-        let at = boundary - SECTOR + random.random_range(0..SECTOR);
-        let mut byte = [0];
-        log.read_exact_at(&mut byte, at).unwrap();
-        let image = base.copy();
-        write(&image, at, &[byte[0] ^ 1 << random.random_range(0..8)]);
-        match outcome(image.path()).await {
-            Outcome::Refused(line) => {
-                let named = line.contains(FIRST_SEGMENT) && line.contains("damaged at offset ");
-                assert!(named, "a flip at {at}: {line}");
-                refused += 1;
-            }
-            Outcome::Serves(pairs) => assert!(pairs == base.pairs, "a flip at {at}"),
-            Outcome::Unreadable(text) => panic!("a flip at {at}: {text}"),
-        }
-    }
-    assert!(
-        refused * 2 > picked.len(),
-        "{refused} of {} flips were noticed",
-        picked.len()
-    );
-}
-
-/// With a flipped bit in the checkpoint, the start fails or all data is intact. A damaged value may surface only on
-/// read, as an error and never as wrong data.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_flipped_bit_in_the_checkpoint_is_never_wrong_data() {
-    let base = Base::make(150, 9_000, &["--snapshot-count=25"]).await;
-    let mut random = StdRng::seed_from_u64(SEED);
-    let root = base.dir.path().join("data/member");
-    let files = files_below(&root.join("sled"));
-    assert!(!files.is_empty());
-    let used: Vec<Vec<usize>> = files
-        .iter()
-        .map(|(_, bytes)| (0..bytes.len()).filter(|at| bytes[*at] != 0).collect())
-        .collect();
-    let mut refused = 0;
-    for number in 0..3 * IMAGES as usize {
-        let (file, bytes) = &files[number % files.len()];
-        let used = &used[number % files.len()];
-        let at = used[random.random_range(0..used.len())];
-        let mut damaged = bytes.clone();
-        damaged[at] ^= 1 << random.random_range(0..8);
-        let image = base.copy();
-        let name = file.strip_prefix(base.dir.path()).unwrap();
-        fs::write(image.path().join(name), damaged).unwrap();
-        match outcome(image.path()).await {
-            Outcome::Serves(pairs) => {
-                assert!(pairs == base.pairs, "a flip at {at} of {}", name.display());
-            }
-            Outcome::Refused(line) => {
-                assert!(
-                    line.contains("checkpoint"),
-                    "a flip at {at} of {}: {line}",
-                    name.display()
-                );
-                refused += 1;
-            }
-            Outcome::Unreadable(_) => refused += 1,
-        }
-    }
-    assert!(refused > 0, "no flip was noticed");
-}
-
 /// A deleted checkpoint is rebuilt from the WAL, provided that the WAL is complete.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_checkpoint_is_rebuilt_from_a_complete_wal() {
@@ -304,4 +231,81 @@ fn files_below(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     }
     files.sort_unstable();
     files
+}
+
+mod long {
+    use super::*;
+
+    /// A flipped bit is either detected and its offset reported, or it is harmless and all data is intact.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_flipped_bit_in_the_wal_is_detected() {
+        let base = Base::make(60, 1_500, &[]).await;
+        let end = written(&base.log());
+        let mut random = StdRng::seed_from_u64(SEED);
+        let log = File::open(base.log()).unwrap();
+        let mut refused = 0;
+        let picked = boundaries(end);
+        for boundary in &picked {
+            let at = boundary - SECTOR + random.random_range(0..SECTOR);
+            let mut byte = [0];
+            log.read_exact_at(&mut byte, at).unwrap();
+            let image = base.copy();
+            write(&image, at, &[byte[0] ^ 1 << random.random_range(0..8)]);
+            match outcome(image.path()).await {
+                Outcome::Refused(line) => {
+                    let named = line.contains(FIRST_SEGMENT) && line.contains("damaged at offset ");
+                    assert!(named, "a flip at {at}: {line}");
+                    refused += 1;
+                }
+                Outcome::Serves(pairs) => assert!(pairs == base.pairs, "a flip at {at}"),
+                Outcome::Unreadable(text) => panic!("a flip at {at}: {text}"),
+            }
+        }
+        assert!(
+            refused * 2 > picked.len(),
+            "{refused} of {} flips were noticed",
+            picked.len()
+        );
+    }
+
+    /// With a flipped bit in the checkpoint, the start fails or all data is intact. A damaged value may surface only on
+    /// read, as an error and never as wrong data.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_flipped_bit_in_the_checkpoint_is_never_wrong_data() {
+        let base = Base::make(150, 9_000, &["--snapshot-count=25"]).await;
+        let mut random = StdRng::seed_from_u64(SEED);
+        let root = base.dir.path().join("data/member");
+        let files = files_below(&root.join("sled"));
+        assert!(!files.is_empty());
+        let used: Vec<Vec<usize>> = files
+            .iter()
+            .map(|(_, bytes)| (0..bytes.len()).filter(|at| bytes[*at] != 0).collect())
+            .collect();
+        let mut refused = 0;
+        for number in 0..3 * IMAGES as usize {
+            let (file, bytes) = &files[number % files.len()];
+            let used = &used[number % files.len()];
+            let at = used[random.random_range(0..used.len())];
+            let mut damaged = bytes.clone();
+            damaged[at] ^= 1 << random.random_range(0..8);
+            let image = base.copy();
+            let name = file.strip_prefix(base.dir.path()).unwrap();
+            fs::write(image.path().join(name), damaged).unwrap();
+            match outcome(image.path()).await {
+                Outcome::Serves(pairs) => {
+                    assert!(pairs == base.pairs, "a flip at {at} of {}", name.display());
+                }
+                Outcome::Refused(line) => {
+                    assert!(
+                        line.contains("checkpoint"),
+                        "a flip at {at} of {}: {line}",
+                        name.display()
+                    );
+                    refused += 1;
+                }
+                Outcome::Unreadable(_) => refused += 1,
+            }
+        }
+        assert!(refused > 0, "no flip was noticed");
+    }
 }

@@ -108,26 +108,6 @@ impl Fixture {
     }
 }
 
-#[test]
-fn long_running_commands_outlive_killed_members() {
-    outlive(Fault::Killed);
-}
-
-#[test]
-fn long_running_commands_outlive_stopping_members() {
-    outlive(Fault::Stopped);
-}
-
-#[test]
-fn long_running_commands_outlive_hung_members() {
-    outlive(Fault::Hung);
-}
-
-#[test]
-fn long_running_commands_outlive_isolated_members() {
-    outlive(Fault::Isolated);
-}
-
 /// Inflicts the fault on each member in turn, so that it hits every command whichever member that has chosen.
 fn outlive(fault: Fault) {
     let mut fixture = Fixture::start(3, matches!(fault, Fault::Isolated));
@@ -199,85 +179,6 @@ fn outlive(fault: Fault) {
     assert_eq!(observer.succeeds(), leader.stdout() + &candidate.stdout());
 }
 
-#[test]
-fn writes_avoid_a_member_that_is_cut_off_and_are_sent_once() {
-    let fixture = Fixture::start(3, true);
-    let follower = fixture.follower();
-    let first = fixture.cluster.endpoint(follower);
-    let endpoints = format!("{first},{first},{}", fixture.endpoints);
-    // It still receives from the leader, so only a round trip shows that it cannot serve.
-    fixture.cluster.links().cut_outbound(follower);
-    for _ in 0..4 {
-        fixture.spawn_at(&endpoints, "put k v", &[]).succeeds();
-    }
-    fixture.cluster.links().isolate(follower);
-    for _ in 0..4 {
-        fixture.spawn_at(&endpoints, "put k v", &[]).succeeds();
-    }
-    fixture.cluster.links().heal(Held::Delivered);
-    fixture.until("get k -w fields", |out| out.contains("\"Version\" : 8\n"));
-}
-
-#[test]
-fn a_lock_is_released_although_its_member_was_down_when_the_job_ended() {
-    let mut fixture = Fixture::start(1, false);
-    let mut holder = fixture.spawn_job("lock job --ttl=600", &format!("{JOB}; echo ended"));
-    holder.awaits(|out| out == "started\n");
-    fixture.cluster.kill(0);
-    holder.touch("done");
-    holder.awaits(|out| out.ends_with("ended\n"));
-    fixture.cluster.launch(&[0]).unwrap();
-    holder.succeeds();
-    fixture.await_queue("job", 0);
-}
-
-#[test]
-fn a_revoked_lease_ends_holder_waiter_and_leader() {
-    let fixture = Fixture::start(1, false);
-    // No renewal is due during the test, so only a watch can notice the loss.
-    let holder = fixture.spawn_job("lock job --ttl=600", STUBBORN_JOB);
-    holder.awaits(|out| out.ends_with('\n'));
-    let mut waiter = fixture.spawn("lock job --ttl=600");
-    fixture.await_queue("job", 2);
-    let revoke_newest = |name: &str| {
-        let line = format!("get {name}/ --prefix --keys-only --sort-by=CREATE");
-        let keys = fixture.spawn(&line).succeeds();
-        let lease = keys.trim().rsplit('/').next().unwrap();
-        fixture.spawn(&format!("lease revoke {lease}")).succeeds();
-    };
-    revoke_newest("job");
-    assert_lost(&mut waiter, "revoked");
-    revoke_newest("job");
-    assert_job_ended(holder, "revoked");
-
-    let mut leader = fixture.spawn("elect chief alpha");
-    leader.awaits(|out| out.ends_with("alpha\n"));
-    revoke_newest("chief");
-    assert_lost(&mut leader, "revoked");
-}
-
-#[test]
-fn a_job_is_ended_when_no_member_responds_for_a_ttl() {
-    let mut fixture = Fixture::start(1, false);
-    let holder = fixture.spawn_job("lock job --ttl=4", STUBBORN_JOB);
-    holder.awaits(|out| out.ends_with('\n'));
-    fixture.cluster.pause(0).unwrap();
-    assert_job_ended(holder, "no member renewed it");
-}
-
-#[test]
-fn a_waiter_keeps_its_position_when_its_lease_outlives_an_outage() {
-    let mut fixture = Fixture::start(1, false);
-    let holder = fixture.spawn_job("lock job --ttl=6", STUBBORN_JOB);
-    holder.awaits(|out| out.ends_with('\n'));
-    let mut waiter = fixture.spawn_job("lock job --ttl=4", "exit 7");
-    fixture.await_queue("job", 2);
-    fixture.cluster.kill(0);
-    assert_job_ended(holder, "no member renewed it");
-    fixture.cluster.launch(&[0]).unwrap();
-    assert_eq!(waiter.exit_code(), 7);
-}
-
 #[track_caller]
 fn assert_lost(etcdctl: &mut Etcdctl, cause: &str) {
     assert_eq!(etcdctl.exit_code(), 1);
@@ -292,4 +193,107 @@ fn assert_job_ended(mut holder: Etcdctl, cause: &str) {
     // A zombie has no working directory.
     let cwd = format!("/proc/{}/cwd", holder.stdout().trim());
     wait_until(|| !Path::new(&cwd).exists());
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn long_running_commands_outlive_killed_members() {
+        outlive(Fault::Killed);
+    }
+
+    #[test]
+    fn long_running_commands_outlive_stopping_members() {
+        outlive(Fault::Stopped);
+    }
+
+    #[test]
+    fn long_running_commands_outlive_hung_members() {
+        outlive(Fault::Hung);
+    }
+
+    #[test]
+    fn long_running_commands_outlive_isolated_members() {
+        outlive(Fault::Isolated);
+    }
+
+    #[test]
+    fn writes_avoid_a_member_that_is_cut_off_and_are_sent_once() {
+        let fixture = Fixture::start(3, true);
+        let follower = fixture.follower();
+        let first = fixture.cluster.endpoint(follower);
+        let endpoints = format!("{first},{first},{}", fixture.endpoints);
+        // It still receives from the leader, so only a round trip shows that it cannot serve.
+        fixture.cluster.links().cut_outbound(follower);
+        for _ in 0..4 {
+            fixture.spawn_at(&endpoints, "put k v", &[]).succeeds();
+        }
+        fixture.cluster.links().isolate(follower);
+        for _ in 0..4 {
+            fixture.spawn_at(&endpoints, "put k v", &[]).succeeds();
+        }
+        fixture.cluster.links().heal(Held::Delivered);
+        fixture.until("get k -w fields", |out| out.contains("\"Version\" : 8\n"));
+    }
+
+    #[test]
+    fn a_lock_is_released_although_its_member_was_down_when_the_job_ended() {
+        let mut fixture = Fixture::start(1, false);
+        let mut holder = fixture.spawn_job("lock job --ttl=600", &format!("{JOB}; echo ended"));
+        holder.awaits(|out| out == "started\n");
+        fixture.cluster.kill(0);
+        holder.touch("done");
+        holder.awaits(|out| out.ends_with("ended\n"));
+        fixture.cluster.launch(&[0]).unwrap();
+        holder.succeeds();
+        fixture.await_queue("job", 0);
+    }
+
+    #[test]
+    fn a_revoked_lease_ends_holder_waiter_and_leader() {
+        let fixture = Fixture::start(1, false);
+        // No renewal is due during the test, so only a watch can notice the loss.
+        let holder = fixture.spawn_job("lock job --ttl=600", STUBBORN_JOB);
+        holder.awaits(|out| out.ends_with('\n'));
+        let mut waiter = fixture.spawn("lock job --ttl=600");
+        fixture.await_queue("job", 2);
+        let revoke_newest = |name: &str| {
+            let line = format!("get {name}/ --prefix --keys-only --sort-by=CREATE");
+            let keys = fixture.spawn(&line).succeeds();
+            let lease = keys.trim().rsplit('/').next().unwrap();
+            fixture.spawn(&format!("lease revoke {lease}")).succeeds();
+        };
+        revoke_newest("job");
+        assert_lost(&mut waiter, "revoked");
+        revoke_newest("job");
+        assert_job_ended(holder, "revoked");
+
+        let mut leader = fixture.spawn("elect chief alpha");
+        leader.awaits(|out| out.ends_with("alpha\n"));
+        revoke_newest("chief");
+        assert_lost(&mut leader, "revoked");
+    }
+
+    #[test]
+    fn a_job_is_ended_when_no_member_responds_for_a_ttl() {
+        let mut fixture = Fixture::start(1, false);
+        let holder = fixture.spawn_job("lock job --ttl=4", STUBBORN_JOB);
+        holder.awaits(|out| out.ends_with('\n'));
+        fixture.cluster.pause(0).unwrap();
+        assert_job_ended(holder, "no member renewed it");
+    }
+
+    #[test]
+    fn a_waiter_keeps_its_position_when_its_lease_outlives_an_outage() {
+        let mut fixture = Fixture::start(1, false);
+        let holder = fixture.spawn_job("lock job --ttl=6", STUBBORN_JOB);
+        holder.awaits(|out| out.ends_with('\n'));
+        let mut waiter = fixture.spawn_job("lock job --ttl=4", "exit 7");
+        fixture.await_queue("job", 2);
+        fixture.cluster.kill(0);
+        assert_job_ended(holder, "no member renewed it");
+        fixture.cluster.launch(&[0]).unwrap();
+        assert_eq!(waiter.exit_code(), 7);
+    }
 }

@@ -55,31 +55,6 @@ fn the_cluster_is_downgraded_as_etcdctl_does() {
     compare(include_str!("downgrade.txt"), 30);
 }
 
-#[test]
-fn users_and_roles_are_managed_as_etcdctl_does() {
-    compare(include_str!("users.txt"), 200);
-}
-
-#[test]
-fn etcdctl_manages_users_and_roles_of_our_server_too() {
-    compare_at(Side::real_at_ours(), true, include_str!("users.txt"), 200);
-}
-
-#[test]
-fn etcdctl_downgrades_a_cluster_of_our_server_too() {
-    compare_at(
-        Side::real_at_ours(),
-        true,
-        include_str!("downgrade.txt"),
-        30,
-    );
-}
-
-#[test]
-fn etcdctl_works_with_our_server_too() {
-    compare_at(Side::real_at_ours(), true, include_str!("cases.txt"), 150);
-}
-
 /// Runs a script with both clients. Fewer lines than `lines_min` would mean that it was not read.
 fn compare(script: &str, lines_min: usize) {
     compare_at(Side::ours(), false, script, lines_min);
@@ -135,5 +110,34 @@ fn describe(report: &mut String, case: &Case, ours: &Outcome, real: &Outcome) {
         if ours.stderr != real.stderr {
             writeln!(report, "[stderr] {}", outcome.stderr).unwrap();
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn users_and_roles_are_managed_as_etcdctl_does() {
+        compare(include_str!("users.txt"), 200);
+    }
+
+    #[test]
+    fn etcdctl_manages_users_and_roles_of_our_server_too() {
+        compare_at(Side::real_at_ours(), true, include_str!("users.txt"), 200);
+    }
+
+    #[test]
+    fn etcdctl_downgrades_a_cluster_of_our_server_too() {
+        compare_at(
+            Side::real_at_ours(),
+            true,
+            include_str!("downgrade.txt"),
+            30,
+        );
+    }
+
+    #[test]
+    fn etcdctl_works_with_our_server_too() {
+        compare_at(Side::real_at_ours(), true, include_str!("cases.txt"), 150);
     }
 }

@@ -89,17 +89,6 @@ fn seconds_left(text: &str) -> String {
     })
 }
 
-#[test]
-fn every_v2_command_line_matches_etcdctl() {
-    compare(ours(), real(), &|outcome| outcome);
-}
-
-#[test]
-fn the_v2_etcdctl_works_with_our_server_too() {
-    let at_ours = Side::v2(real_client(), harness::binary("etcd").unwrap());
-    compare(at_ours, real(), &without_indexes);
-}
-
 /// Masks indexes, which differ because etcd keeps its members in the same tree.
 fn without_indexes(outcome: Outcome) -> Outcome {
     let mut text = String::from_utf8_lossy(&outcome.stdout).into_owned();
@@ -181,48 +170,6 @@ fn entries(help: &[u8]) -> BTreeSet<String> {
     entries
 }
 
-#[test]
-fn v2_help_names_the_same_commands_and_flags() {
-    let (mut ours, mut real) = (ours(), real());
-    let groups = [
-        "",
-        "member",
-        "user",
-        "role",
-        "auth",
-        "backup",
-        "cluster-health",
-        "mk",
-        "mkdir",
-        "rm",
-        "get",
-        "ls",
-        "set",
-        "setdir",
-        "update",
-        "updatedir",
-        "watch",
-        "exec-watch",
-        "role grant",
-        "role revoke",
-        "user grant",
-        "user revoke",
-    ];
-    for command in groups {
-        let help_case = case(&format!("! {command} --help"));
-        let (left, right) = (ours.run_unmasked(&help_case), real.run_unmasked(&help_case));
-        assert_eq!((left.0, right.0), (0, 0), "{command}");
-        let (mut left, mut right) = (entries(&left.1), entries(&right.1));
-        // etcdctl does not list the help flag and command everywhere.
-        for list in [&mut left, &mut right] {
-            for name in ["--help", "-h", "help", "h"] {
-                list.remove(name);
-            }
-        }
-        assert_eq!(left, right, "{command}");
-    }
-}
-
 fn printed(live: &Live, text: &str) -> bool {
     String::from_utf8_lossy(&live.seen.bytes()).contains(text)
 }
@@ -231,83 +178,140 @@ fn set(side: &mut Side, line: &str) {
     assert_eq!(side.run_unmasked(&case(line)).0, 0, "{line}");
 }
 
-#[test]
-fn v2_watches_print_later_changes_as_etcdctl_does() {
-    let (mut ours, mut real) = (ours(), real());
-    let mut watchers = Vec::new();
-    for format in FORMATS {
-        for flags in ["-f k", "-f -r /", "--after-index 1 --forever --recursive d"] {
-            let case = case(&format!("-o {format} watch {flags}"));
-            watchers.push((case.shown.clone(), ours.spawn(&case), real.spawn(&case)));
+mod long {
+    use super::*;
+
+    #[test]
+    fn every_v2_command_line_matches_etcdctl() {
+        compare(ours(), real(), &|outcome| outcome);
+    }
+
+    #[test]
+    fn the_v2_etcdctl_works_with_our_server_too() {
+        let at_ours = Side::v2(real_client(), harness::binary("etcd").unwrap());
+        compare(at_ours, real(), &without_indexes);
+    }
+
+    #[test]
+    fn v2_help_names_the_same_commands_and_flags() {
+        let (mut ours, mut real) = (ours(), real());
+        let groups = [
+            "",
+            "member",
+            "user",
+            "role",
+            "auth",
+            "backup",
+            "cluster-health",
+            "mk",
+            "mkdir",
+            "rm",
+            "get",
+            "ls",
+            "set",
+            "setdir",
+            "update",
+            "updatedir",
+            "watch",
+            "exec-watch",
+            "role grant",
+            "role revoke",
+            "user grant",
+            "user revoke",
+        ];
+        for command in groups {
+            let help_case = case(&format!("! {command} --help"));
+            let (left, right) = (ours.run_unmasked(&help_case), real.run_unmasked(&help_case));
+            assert_eq!((left.0, right.0), (0, 0), "{command}");
+            let (mut left, mut right) = (entries(&left.1), entries(&right.1));
+            // etcdctl does not list the help flag and command everywhere.
+            for list in [&mut left, &mut right] {
+                for name in ["--help", "-h", "help", "h"] {
+                    list.remove(name);
+                }
+            }
+            assert_eq!(left, right, "{command}");
         }
     }
-    for side in [&mut ours, &mut real] {
-        // A watch without an index sees only changes after the server has registered it.
-        let metric = format!("etcd_debugging_store_watchers {}", watchers.len());
-        let counted = eventually(DEADLINE, || {
-            let page = harness::get(&side.server.endpoint(), "/metrics");
-            page.is_ok_and(|(_, body)| body.contains(&metric))
-        });
-        assert!(counted, "the server does not count {}", watchers.len());
-    }
-    for line in [
-        "set k one",
-        "mkdir d",
-        "set d/x two",
-        "rm d/x",
-        "update k END",
-        "set d/y END",
-    ] {
+
+    #[test]
+    fn v2_watches_print_later_changes_as_etcdctl_does() {
+        let (mut ours, mut real) = (ours(), real());
+        let mut watchers = Vec::new();
+        for format in FORMATS {
+            for flags in ["-f k", "-f -r /", "--after-index 1 --forever --recursive d"] {
+                let case = case(&format!("-o {format} watch {flags}"));
+                watchers.push((case.shown.clone(), ours.spawn(&case), real.spawn(&case)));
+            }
+        }
         for side in [&mut ours, &mut real] {
-            set(side, line);
+            // A watch without an index sees only changes after the server has registered it.
+            let metric = format!("etcd_debugging_store_watchers {}", watchers.len());
+            let counted = eventually(DEADLINE, || {
+                let page = harness::get(&side.server.endpoint(), "/metrics");
+                page.is_ok_and(|(_, body)| body.contains(&metric))
+            });
+            assert!(counted, "the server does not count {}", watchers.len());
         }
-        // Each watch is reissued after each change, and must not miss one in between.
+        for line in [
+            "set k one",
+            "mkdir d",
+            "set d/x two",
+            "rm d/x",
+            "update k END",
+            "set d/y END",
+        ] {
+            for side in [&mut ours, &mut real] {
+                set(side, line);
+            }
+            // Each watch is reissued after each change, and must not miss one in between.
+        }
+        for (shown, left, right) in &watchers {
+            let both = eventually(DEADLINE, || {
+                let ended = printed(left, "END") && printed(right, "END");
+                ended && left.seen.bytes() == right.seen.bytes()
+            });
+            let (left, right) = (left.seen.bytes(), right.seen.bytes());
+            assert!(
+                both,
+                "{shown}\nours:\n{}\netcdctl:\n{}",
+                String::from_utf8_lossy(&left),
+                String::from_utf8_lossy(&right)
+            );
+        }
     }
-    for (shown, left, right) in &watchers {
-        let both = eventually(DEADLINE, || {
-            let ended = printed(left, "END") && printed(right, "END");
-            ended && left.seen.bytes() == right.seen.bytes()
-        });
+
+    #[test]
+    fn programs_are_run_for_changes_as_etcdctl_does() {
+        let (mut ours, mut real) = (ours(), real());
+        let show = "'echo $0 $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_MODIFIED_INDEX=$ETCD_WATCH_VALUE=$ETCDCTL_API'";
+        for side in [&mut ours, &mut real] {
+            set(side, "set d/x 1");
+        }
+        let start = |side: &Side, flags: &str| {
+            let line = format!("exec-watch {flags} d -- sh -c {show} ran");
+            side.spawn(&case(&line))
+        };
+        let flags = "--after-index 1 -r";
+        let (left, right) = (start(&ours, flags), start(&real, flags));
+        for (line, text) in [
+            ("", "=1="),
+            ("set d/x two", "=two="),
+            ("update d/x three", "=three="),
+            ("mkdir d/y", ""),
+            ("rm d/x", "delete"),
+        ] {
+            for (side, live) in [(&mut ours, &left), (&mut real, &right)] {
+                if !line.is_empty() {
+                    set(side, line);
+                }
+                assert!(eventually(DEADLINE, || printed(live, text)), "{line}");
+            }
+        }
         let (left, right) = (left.seen.bytes(), right.seen.bytes());
-        assert!(
-            both,
-            "{shown}\nours:\n{}\netcdctl:\n{}",
+        assert_eq!(
             String::from_utf8_lossy(&left),
             String::from_utf8_lossy(&right)
         );
     }
-}
-
-#[test]
-fn programs_are_run_for_changes_as_etcdctl_does() {
-    let (mut ours, mut real) = (ours(), real());
-    let show = "'echo $0 $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_MODIFIED_INDEX=$ETCD_WATCH_VALUE=$ETCDCTL_API'";
-    for side in [&mut ours, &mut real] {
-        set(side, "set d/x 1");
-    }
-    let start = |side: &Side, flags: &str| {
-        let line = format!("exec-watch {flags} d -- sh -c {show} ran");
-        side.spawn(&case(&line))
-    };
-    let flags = "--after-index 1 -r";
-    let (left, right) = (start(&ours, flags), start(&real, flags));
-    for (line, text) in [
-        ("", "=1="),
-        ("set d/x two", "=two="),
-        ("update d/x three", "=three="),
-        ("mkdir d/y", ""),
-        ("rm d/x", "delete"),
-    ] {
-        for (side, live) in [(&mut ours, &left), (&mut real, &right)] {
-            if !line.is_empty() {
-                set(side, line);
-            }
-            assert!(eventually(DEADLINE, || printed(live, text)), "{line}");
-        }
-    }
-    let (left, right) = (left.seen.bytes(), right.seen.bytes());
-    assert_eq!(
-        String::from_utf8_lossy(&left),
-        String::from_utf8_lossy(&right)
-    );
 }

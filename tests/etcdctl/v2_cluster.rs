@@ -86,46 +86,50 @@ impl Pair {
     }
 }
 
-#[test]
-fn member_loss_and_removal_match_etcdctl() {
-    let mut pairs = [Client::Ours, real_client()].map(Pair::start);
-    let compare = |pairs: &[Pair; 2], line: &str| {
-        let [ours, real] = [0, 1].map(|at| pairs[at].output(line));
-        assert_eq!(ours, real, "{line}");
-        ours
-    };
-    compare(&pairs, "set a 1");
-    compare(&pairs, "get a");
-    let (code, health, _) = compare(&pairs, "cluster-health");
-    assert_eq!((code, health.matches("is healthy").count()), (0, 3));
-    for pair in &mut pairs {
-        pair.servers[1].kill();
-        let is_alone = || {
-            let page = harness::get(&pair.servers[0].endpoint(), "/health");
-            page.is_ok_and(|(code, _)| code == 503)
+mod long {
+    use super::*;
+
+    #[test]
+    fn member_loss_and_removal_match_etcdctl() {
+        let mut pairs = [Client::Ours, real_client()].map(Pair::start);
+        let compare = |pairs: &[Pair; 2], line: &str| {
+            let [ours, real] = [0, 1].map(|at| pairs[at].output(line));
+            assert_eq!(ours, real, "{line}");
+            ours
         };
-        wait_until(is_alone);
+        compare(&pairs, "set a 1");
+        compare(&pairs, "get a");
+        let (code, health, _) = compare(&pairs, "cluster-health");
+        assert_eq!((code, health.matches("is healthy").count()), (0, 3));
+        for pair in &mut pairs {
+            pair.servers[1].kill();
+            let is_alone = || {
+                let page = harness::get(&pair.servers[0].endpoint(), "/health");
+                page.is_ok_and(|(code, _)| code == 503)
+            };
+            wait_until(is_alone);
+        }
+        let (code, health, _) = compare(&pairs, "cluster-health");
+        assert_eq!(code, 5, "{health}");
+        assert!(health.contains("are all unreachable"), "{health}");
+        compare(&pairs, "--no-sync get a");
+        compare(&pairs, "--no-sync --total-timeout 300ms get -q a");
+        compare(&pairs, "--no-sync --timeout 300ms set a 1");
+        compare(&pairs, "--no-sync --timeout 300ms mk a 1");
+        for pair in &mut pairs {
+            pair.servers[1].restart().unwrap();
+            // The leader rejects a removal until its peer has been connected long enough.
+            let mut removed = (1, String::new(), String::new());
+            let is_done = || {
+                removed = pair.output("member remove <member 1>");
+                removed.0 == 0
+            };
+            assert!(eventually(DEADLINE, is_done), "{removed:?}");
+            assert_eq!(removed.1, "Removed member <member 1> from cluster");
+        }
+        compare(&pairs, "member remove <member 1>");
+        compare(&pairs, "member list");
+        compare(&pairs, "member update <member 0> http://127.0.0.1:1");
+        compare(&pairs, "member list");
     }
-    let (code, health, _) = compare(&pairs, "cluster-health");
-    assert_eq!(code, 5, "{health}");
-    assert!(health.contains("are all unreachable"), "{health}");
-    compare(&pairs, "--no-sync get a");
-    compare(&pairs, "--no-sync --total-timeout 300ms get -q a");
-    compare(&pairs, "--no-sync --timeout 300ms set a 1");
-    compare(&pairs, "--no-sync --timeout 300ms mk a 1");
-    for pair in &mut pairs {
-        pair.servers[1].restart().unwrap();
-        // The leader rejects a removal until its peer has been connected long enough.
-        let mut removed = (1, String::new(), String::new());
-        let is_done = || {
-            removed = pair.output("member remove <member 1>");
-            removed.0 == 0
-        };
-        assert!(eventually(DEADLINE, is_done), "{removed:?}");
-        assert_eq!(removed.1, "Removed member <member 1> from cluster");
-    }
-    compare(&pairs, "member remove <member 1>");
-    compare(&pairs, "member list");
-    compare(&pairs, "member update <member 0> http://127.0.0.1:1");
-    compare(&pairs, "member list");
 }

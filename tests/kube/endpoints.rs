@@ -70,146 +70,150 @@ fn expect(via: &Api, ips: &[&str], port_of: &Api) {
     assert!(is_so, "{}\n{wanted}\n{}", published(&admin), via.log());
 }
 
-#[test]
-fn a_restarted_sole_server_replaces_its_address_and_repairs_the_objects() {
-    let store = store();
-    let first = start(&store, "192.0.2.1", &[MASTER_COUNT]);
-    expect(&first, &["192.0.2.1"], &first);
-    assert_eq!(first.admin().send("DELETE", CLUSTER_IP, &[], b"").code, 200);
-    // SIGKILL.
-    drop(first);
+mod long {
+    use super::*;
 
-    let api = start(&store, "192.0.2.2", &[MASTER_COUNT]);
-    expect(&api, &["192.0.2.2"], &api);
-    let admin = api.admin();
-    let is_allocated = eventually(DEADLINE, || admin.get(CLUSTER_IP).code == 200);
-    assert!(is_allocated, "the repair of ClusterIPs has not run");
+    #[test]
+    fn a_restarted_sole_server_replaces_its_address_and_repairs_the_objects() {
+        let store = store();
+        let first = start(&store, "192.0.2.1", &[MASTER_COUNT]);
+        expect(&first, &["192.0.2.1"], &first);
+        assert_eq!(first.admin().send("DELETE", CLUSTER_IP, &[], b"").code, 200);
+        // SIGKILL.
+        drop(first);
 
-    for path in [SERVICE, ENDPOINTS, SLICE] {
-        assert_eq!(admin.send("DELETE", path, &[], b"").code, 200, "{path}");
+        let api = start(&store, "192.0.2.2", &[MASTER_COUNT]);
+        expect(&api, &["192.0.2.2"], &api);
+        let admin = api.admin();
+        let is_allocated = eventually(DEADLINE, || admin.get(CLUSTER_IP).code == 200);
+        assert!(is_allocated, "the repair of ClusterIPs has not run");
+
+        for path in [SERVICE, ENDPOINTS, SLICE] {
+            assert_eq!(admin.send("DELETE", path, &[], b"").code, 200, "{path}");
+        }
+        expect(&api, &["192.0.2.2"], &api);
+        let ports = json!([{"name": "other", "port": 1}]);
+        let subsets = json!([{"addresses": [{"ip": "192.0.2.9"}], "ports": ports}]);
+        for (path, patch) in [
+            (
+                SERVICE,
+                json!({"spec": {"selector": {"a": "b"}, "ports": ports}}),
+            ),
+            (ENDPOINTS, json!({"subsets": subsets})),
+            (SLICE, json!({"endpoints": [], "ports": ports})),
+        ] {
+            assert_eq!(admin.json("PATCH", path, &patch).code, 200, "{path}");
+        }
+        expect(&api, &["192.0.2.2"], &api);
+
+        // What a crash between the deletion of the Service and the release of its ClusterIP leaves.
+        etcdctl(
+            &store,
+            &["del", "/registry/services/specs/default/kubernetes"],
+        );
+        expect(&api, &["192.0.2.2"], &api);
     }
-    expect(&api, &["192.0.2.2"], &api);
-    let ports = json!([{"name": "other", "port": 1}]);
-    let subsets = json!([{"addresses": [{"ip": "192.0.2.9"}], "ports": ports}]);
-    for (path, patch) in [
-        (
-            SERVICE,
-            json!({"spec": {"selector": {"a": "b"}, "ports": ports}}),
-        ),
-        (ENDPOINTS, json!({"subsets": subsets})),
-        (SLICE, json!({"endpoints": [], "ports": ports})),
-    ] {
-        assert_eq!(admin.json("PATCH", path, &patch).code, 200, "{path}");
-    }
-    expect(&api, &["192.0.2.2"], &api);
 
-    // What a crash between the deletion of the Service and the release of its ClusterIP leaves.
-    etcdctl(
-        &store,
-        &["del", "/registry/services/specs/default/kubernetes"],
-    );
-    expect(&api, &["192.0.2.2"], &api);
-}
+    #[test]
+    fn servers_agree_by_leases_and_write_nothing_when_idle() {
+        let store = store();
+        let lease_of = |ip: &str| {
+            let found = etcdctl(&store, &["get", &format!("/registry/masterleases/{ip}")]);
+            format!("{:x}", found["kvs"][0]["lease"].as_i64().unwrap())
+        };
+        let first = start(&store, "192.0.2.1", &[]);
+        expect(&first, &["192.0.2.1"], &first);
+        let mut second = start(&store, "192.0.2.2", &[]);
+        let both = ["192.0.2.1", "192.0.2.2"];
+        expect(&first, &both, &second);
 
-#[test]
-fn servers_agree_by_leases_and_write_nothing_when_idle() {
-    let store = store();
-    let lease_of = |ip: &str| {
-        let found = etcdctl(&store, &["get", &format!("/registry/masterleases/{ip}")]);
-        format!("{:x}", found["kvs"][0]["lease"].as_i64().unwrap())
-    };
-    let first = start(&store, "192.0.2.1", &[]);
-    expect(&first, &["192.0.2.1"], &first);
-    let mut second = start(&store, "192.0.2.2", &[]);
-    let both = ["192.0.2.1", "192.0.2.2"];
-    expect(&first, &both, &second);
+        let written = |key: &str| {
+            etcdctl(&store, &["get", key])["kvs"][0]["mod_revision"]
+                .as_i64()
+                .unwrap()
+        };
+        let announced = written("/registry/masterleases/192.0.2.2");
+        assert!(announced < written("/registry/services/specs/default/kubernetes"));
 
-    let written = |key: &str| {
-        etcdctl(&store, &["get", key])["kvs"][0]["mod_revision"]
-            .as_i64()
-            .unwrap()
-    };
-    let announced = written("/registry/masterleases/192.0.2.2");
-    assert!(announced < written("/registry/services/specs/default/kubernetes"));
-
-    // A renewal shows as a remaining time that rises.
-    let lease = lease_of("192.0.2.1");
-    let revision = || etcdctl(&store, &["get", "none"])["header"]["revision"].clone();
-    let before = revision();
-    let mut least = i64::MAX;
-    wait_until(|| {
-        let ttl = etcdctl(&store, &["lease", "timetolive", &lease])["ttl"].as_i64();
-        least = least.min(ttl.unwrap());
-        ttl > Some(least)
-    });
-    let newest = [
-        "get",
-        "--prefix",
-        "",
-        "--keys-only",
-        "--sort-by=MODIFY",
-        "--order=DESCEND",
-        "--limit=3",
-    ];
-    assert_eq!(revision(), before, "{}", etcdctl(&store, &newest));
-
-    // A live server whose lease was lost takes a new one.
-    etcdctl(&store, &["lease", "revoke", &lease]);
-    let keys = || etcdctl(&store, &["get", "--prefix", "/registry/masterleases/"]);
-    wait_until(|| keys()["count"] == 2);
-    expect(&second, &both, &first);
-
-    // A dead server is removed when its lease expires; revoking it saves the wait.
-    drop(first);
-    etcdctl(&store, &["lease", "revoke", &lease_of("192.0.2.1")]);
-    expect(&second, &["192.0.2.2"], &second);
-
-    // The last server gives up its lease, and leaves the Endpoints.
-    second.signal(Signal::TERM);
-    wait_until(|| !second.is_running());
-    assert_eq!(keys()["kvs"], Value::Null);
-    let passive = start(&store, "192.0.2.3", &["--endpoint-reconciler-type=none"]);
-    let subsets = &passive.admin().get(ENDPOINTS).value()["subsets"];
-    assert_eq!(subsets[0]["addresses"], json!([{"ip": "192.0.2.2"}]));
-}
-
-#[test]
-fn a_server_that_stops_withdraws_its_address() {
-    let store = store();
-    let flags = [MASTER_COUNT, "--apiserver-count=2"];
-    let first = start(&store, "192.0.2.1", &flags);
-    expect(&first, &["192.0.2.1"], &first);
-    let mut second = start(&store, "192.0.2.2", &flags);
-    expect(&first, &["192.0.2.1", "192.0.2.2"], &second);
-    second.signal(Signal::TERM);
-    wait_until(|| !second.is_running());
-    expect(&first, &["192.0.2.1"], &first);
-}
-
-#[test]
-fn a_reconciler_that_keeps_failing_warns() {
-    let store = store();
-    let api = start(&store, "192.0.2.1", &[]);
-    expect(&api, &["192.0.2.1"], &api);
-    let admin = api.admin();
-    let other = json!({"spec": {"parentRef": {"resource": "services", "namespace": "a", "name": "b"}}, "metadata": {"name": "10.0.0.1"}});
-    assert_eq!(admin.send("DELETE", CLUSTER_IP, &[], b"").code, 200);
-    admin.make("/apis/networking.k8s.io/v1/ipaddresses", &other);
-    etcdctl(
-        &store,
-        &["del", "/registry/services/specs/default/kubernetes"],
-    );
-    let is_warning = |line: &str| {
-        let parts = [
-            "WARN",
-            "failed to reconcile the kubernetes Service",
-            "already allocated",
+        // A renewal shows as a remaining time that rises.
+        let lease = lease_of("192.0.2.1");
+        let revision = || etcdctl(&store, &["get", "none"])["header"]["revision"].clone();
+        let before = revision();
+        let mut least = i64::MAX;
+        wait_until(|| {
+            let ttl = etcdctl(&store, &["lease", "timetolive", &lease])["ttl"].as_i64();
+            least = least.min(ttl.unwrap());
+            ttl > Some(least)
+        });
+        let newest = [
+            "get",
+            "--prefix",
+            "",
+            "--keys-only",
+            "--sort-by=MODIFY",
+            "--order=DESCEND",
+            "--limit=3",
         ];
-        parts.iter().all(|part| line.contains(part))
-    };
-    assert!(
-        eventually(DEADLINE, || api.log().lines().any(is_warning)),
-        "{}",
-        api.log()
-    );
+        assert_eq!(revision(), before, "{}", etcdctl(&store, &newest));
+
+        // A live server whose lease was lost takes a new one.
+        etcdctl(&store, &["lease", "revoke", &lease]);
+        let keys = || etcdctl(&store, &["get", "--prefix", "/registry/masterleases/"]);
+        wait_until(|| keys()["count"] == 2);
+        expect(&second, &both, &first);
+
+        // A dead server is removed when its lease expires; revoking it saves the wait.
+        drop(first);
+        etcdctl(&store, &["lease", "revoke", &lease_of("192.0.2.1")]);
+        expect(&second, &["192.0.2.2"], &second);
+
+        // The last server gives up its lease, and leaves the Endpoints.
+        second.signal(Signal::TERM);
+        wait_until(|| !second.is_running());
+        assert_eq!(keys()["kvs"], Value::Null);
+        let passive = start(&store, "192.0.2.3", &["--endpoint-reconciler-type=none"]);
+        let subsets = &passive.admin().get(ENDPOINTS).value()["subsets"];
+        assert_eq!(subsets[0]["addresses"], json!([{"ip": "192.0.2.2"}]));
+    }
+
+    #[test]
+    fn a_server_that_stops_withdraws_its_address() {
+        let store = store();
+        let flags = [MASTER_COUNT, "--apiserver-count=2"];
+        let first = start(&store, "192.0.2.1", &flags);
+        expect(&first, &["192.0.2.1"], &first);
+        let mut second = start(&store, "192.0.2.2", &flags);
+        expect(&first, &["192.0.2.1", "192.0.2.2"], &second);
+        second.signal(Signal::TERM);
+        wait_until(|| !second.is_running());
+        expect(&first, &["192.0.2.1"], &first);
+    }
+
+    #[test]
+    fn a_reconciler_that_keeps_failing_warns() {
+        let store = store();
+        let api = start(&store, "192.0.2.1", &[]);
+        expect(&api, &["192.0.2.1"], &api);
+        let admin = api.admin();
+        let other = json!({"spec": {"parentRef": {"resource": "services", "namespace": "a", "name": "b"}}, "metadata": {"name": "10.0.0.1"}});
+        assert_eq!(admin.send("DELETE", CLUSTER_IP, &[], b"").code, 200);
+        admin.make("/apis/networking.k8s.io/v1/ipaddresses", &other);
+        etcdctl(
+            &store,
+            &["del", "/registry/services/specs/default/kubernetes"],
+        );
+        let is_warning = |line: &str| {
+            let parts = [
+                "WARN",
+                "failed to reconcile the kubernetes Service",
+                "already allocated",
+            ];
+            parts.iter().all(|part| line.contains(part))
+        };
+        assert!(
+            eventually(DEADLINE, || api.log().lines().any(is_warning)),
+            "{}",
+            api.log()
+        );
+    }
 }

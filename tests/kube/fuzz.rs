@@ -44,85 +44,6 @@ struct Results {
     invalid: Vec<String>,
 }
 
-#[test]
-fn mutated_requests_break_nothing() {
-    let from_env = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let duration = from_env("PINTLE_FUZZ_SECONDS").map_or(DEFAULT_DURATION, Duration::from_secs);
-    let seed: u64 = from_env("PINTLE_FUZZ_SEED").unwrap_or(1);
-    let mut cluster = Cluster::start_with(&Options {
-        flags: vec!["--enable-admission-plugins=NodeRestriction".to_owned()],
-        ..Options::default()
-    });
-    let admin = cluster.admin();
-    for namespace in ["fuzz", "other"] {
-        let path = "/api/v1/namespaces";
-        admin.make(path, &json!({"metadata": {"name": namespace}}));
-        let accounts = format!("{path}/{namespace}/serviceaccounts");
-        admin.make(&accounts, &json!({"metadata": {"name": "default"}}));
-    }
-    let definition: Value = serde_json::from_str(resources::CRD).unwrap();
-    admin.make(
-        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
-        &definition,
-    );
-    let is_served = || admin.get("/apis/example.com/v1/things").code == 200;
-    wait_until(is_served);
-    let resources = Resources::of(&admin);
-    let anonymous = cluster.client(None);
-    let before = cluster.memory();
-    let (end, mut most) = (Instant::now() + duration, before);
-    let seen: Vec<Results> = std::thread::scope(|scope| {
-        let clients: Vec<_> = (0..CLIENTS)
-            .map(|number| {
-                let (both, resources) = ([admin.clone(), anonymous.clone()], &resources);
-                scope.spawn(move || {
-                    let random = StdRng::seed_from_u64(seed.wrapping_add(number));
-                    Worker::new(both, resources, random).until(end)
-                })
-            })
-            .collect();
-        while clients.iter().any(|client| !client.is_finished()) {
-            most = most.max(cluster.memory());
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        clients
-            .into_iter()
-            .map(|client| client.join().unwrap())
-            .collect()
-    });
-    let mut codes: BTreeMap<u16, u64> = BTreeMap::new();
-    let mut invalid = Vec::new();
-    for seen in seen {
-        for (code, count) in seen.codes {
-            *codes.entry(code).or_default() += count;
-        }
-        invalid.extend(seen.invalid);
-    }
-    let all: u64 = codes.values().sum();
-    let mib = |bytes: u64| bytes / (1024 * 1024);
-    println!(
-        "seed {seed}: {all} requests, {codes:?}; resident: {} MiB before, {} at most, {} after",
-        mib(before),
-        mib(most),
-        mib(cluster.memory())
-    );
-    let log = cluster.log();
-    let panics: Vec<&str> = log
-        .lines()
-        .filter(|line| line.contains("panicked"))
-        .collect();
-    assert!(panics.is_empty(), "seed {seed}: {panics:#?}");
-    assert!(
-        invalid.is_empty(),
-        "seed {seed}, {} invalid responses:\n{}",
-        invalid.len(),
-        invalid[..invalid.len().min(20)].join("\n\n")
-    );
-    assert!(cluster.api.is_running(), "seed {seed}: {log}");
-    assert!(most < before + GROWTH_MAX, "seed {seed}: {} MiB", mib(most));
-    assert_healthy(&admin);
-}
-
 /// Checks that the server still works.
 fn assert_healthy(admin: &Client) {
     admin.make(
@@ -282,5 +203,89 @@ impl<'a> Worker<'a> {
                 self.send(&request);
             }
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn mutated_requests_break_nothing() {
+        let from_env = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
+        let duration =
+            from_env("PINTLE_FUZZ_SECONDS").map_or(DEFAULT_DURATION, Duration::from_secs);
+        let seed: u64 = from_env("PINTLE_FUZZ_SEED").unwrap_or(1);
+        let mut cluster = Cluster::start_with(&Options {
+            flags: vec!["--enable-admission-plugins=NodeRestriction".to_owned()],
+            ..Options::default()
+        });
+        let admin = cluster.admin();
+        for namespace in ["fuzz", "other"] {
+            let path = "/api/v1/namespaces";
+            admin.make(path, &json!({"metadata": {"name": namespace}}));
+            let accounts = format!("{path}/{namespace}/serviceaccounts");
+            admin.make(&accounts, &json!({"metadata": {"name": "default"}}));
+        }
+        let definition: Value = serde_json::from_str(resources::CRD).unwrap();
+        admin.make(
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+            &definition,
+        );
+        let is_served = || admin.get("/apis/example.com/v1/things").code == 200;
+        wait_until(is_served);
+        let resources = Resources::of(&admin);
+        let anonymous = cluster.client(None);
+        let before = cluster.memory();
+        let (end, mut most) = (Instant::now() + duration, before);
+        let seen: Vec<Results> = std::thread::scope(|scope| {
+            let clients: Vec<_> = (0..CLIENTS)
+                .map(|number| {
+                    let (both, resources) = ([admin.clone(), anonymous.clone()], &resources);
+                    scope.spawn(move || {
+                        let random = StdRng::seed_from_u64(seed.wrapping_add(number));
+                        Worker::new(both, resources, random).until(end)
+                    })
+                })
+                .collect();
+            while clients.iter().any(|client| !client.is_finished()) {
+                most = most.max(cluster.memory());
+                std::thread::sleep(Duration::from_millis(50));
+            }
+            clients
+                .into_iter()
+                .map(|client| client.join().unwrap())
+                .collect()
+        });
+        let mut codes: BTreeMap<u16, u64> = BTreeMap::new();
+        let mut invalid = Vec::new();
+        for seen in seen {
+            for (code, count) in seen.codes {
+                *codes.entry(code).or_default() += count;
+            }
+            invalid.extend(seen.invalid);
+        }
+        let all: u64 = codes.values().sum();
+        let mib = |bytes: u64| bytes / (1024 * 1024);
+        println!(
+            "seed {seed}: {all} requests, {codes:?}; resident: {} MiB before, {} at most, {} after",
+            mib(before),
+            mib(most),
+            mib(cluster.memory())
+        );
+        let log = cluster.log();
+        let panics: Vec<&str> = log
+            .lines()
+            .filter(|line| line.contains("panicked"))
+            .collect();
+        assert!(panics.is_empty(), "seed {seed}: {panics:#?}");
+        assert!(
+            invalid.is_empty(),
+            "seed {seed}, {} invalid responses:\n{}",
+            invalid.len(),
+            invalid[..invalid.len().min(20)].join("\n\n")
+        );
+        assert!(cluster.api.is_running(), "seed {seed}: {log}");
+        assert!(most < before + GROWTH_MAX, "seed {seed}: {} MiB", mib(most));
+        assert_healthy(&admin);
     }
 }

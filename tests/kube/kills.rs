@@ -116,43 +116,6 @@ impl Writers {
     }
 }
 
-#[test]
-fn a_killed_server_has_every_acknowledged_write() {
-    let mut up = ControlPlane::start(&[]);
-    let kubeconfig = up.kubeconfig();
-    let mut writers = Writers::start(&[&kubeconfig]);
-    for _ in 0..kills() {
-        writers.await_more(WRITES_PER_KILL);
-        up.process().kill();
-        up.restart();
-    }
-    writers.end();
-}
-
-#[test]
-fn a_store_that_loses_its_leaders_loses_no_write() {
-    let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
-    let mut store = harness::Cluster::start(options).unwrap();
-    let servers: Vec<String> = (0..3).map(|member| store.client_url(member)).collect();
-    let certificates = tempfile::tempdir().unwrap();
-    let options = Options {
-        certificates: Some(certificates.path().to_owned()),
-        ..Options::default()
-    };
-    let apis = [(); 2].map(|()| Api::start(&servers.join(","), &options));
-    apis.iter().for_each(Api::await_ready);
-    let kubeconfigs = apis.each_ref().map(|api| api.kubeconfig());
-    let mut writers = Writers::start(&kubeconfigs.each_ref().map(|path| path.as_path()));
-    for _ in 0..kills() {
-        writers.await_more(WRITES_PER_KILL / 2);
-        let leader = leader(&store);
-        store.kill(leader);
-        writers.await_more(WRITES_PER_KILL / 2);
-        store.launch(&[leader]).unwrap();
-    }
-    writers.end();
-}
-
 /// The index of the leader.
 fn leader(store: &harness::Cluster) -> usize {
     let leads = |member: usize| {
@@ -233,44 +196,6 @@ fn the_server_survives_a_store_outage() {
     assert_eq!(names, ["after", "before"]);
 }
 
-/// A server that was paused while the store advanced and compacted relists, and its clients converge.
-#[test]
-fn a_server_that_missed_history_lists_again() {
-    let mut store = harness::Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
-    let certificates = tempfile::tempdir().unwrap();
-    let options = Options {
-        certificates: Some(certificates.path().to_owned()),
-        ..Options::default()
-    };
-    let [served, mut paused] = [(); 2].map(|()| Api::start(&store.client_url(), &options));
-    served.await_ready();
-    paused.await_ready();
-    let mut writers = Writers::start_beside(&[&served.kubeconfig()], &paused.kubeconfig());
-    writers.await_more(WRITES_PER_KILL);
-    for _ in 0..2 {
-        paused.signal(Signal::STOP);
-        writers.await_more(WRITES_PER_KILL);
-        // Its watch of the store has ended, and its resume revision is compacted.
-        store.kill();
-        store.restart().unwrap();
-        writers.await_more(WRITES_PER_KILL);
-        let list = served.admin().get("/api/v1/namespaces").value();
-        let revision = list["metadata"]["resourceVersion"].as_str().unwrap();
-        let mut compact = Command::new(harness::binary("etcdctl").unwrap());
-        compact.args(["--endpoints", &store.client_url(), "compact", revision]);
-        let output = harness::output(&mut compact, DEADLINE).unwrap();
-        assert!(output.status.success(), "{output:?}");
-        paused.signal(Signal::CONT);
-        // If it were paused again before its list is complete, one list would close both gaps.
-        let compacted: u64 = revision.parse().unwrap();
-        wait_until(|| cached_revision(&paused) >= compacted);
-        writers.await_more(WRITES_PER_KILL);
-    }
-    writers.end();
-    let received = paused.log();
-    assert_eq!(received.matches("relisting").count(), 2, "{received}");
-}
-
 /// The revision of a server's watch cache.
 fn cached_revision(api: &Api) -> u64 {
     let path = "/api/v1/namespaces?resourceVersion=0";
@@ -287,4 +212,83 @@ fn admin_of(up: &ControlPlane) -> Client {
         key: read("admin.key"),
     };
     Client::new(&up.address(), &read("ca.crt"), Some(&identity))
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_killed_server_has_every_acknowledged_write() {
+        let mut up = ControlPlane::start(&[]);
+        let kubeconfig = up.kubeconfig();
+        let mut writers = Writers::start(&[&kubeconfig]);
+        for _ in 0..kills() {
+            writers.await_more(WRITES_PER_KILL);
+            up.process().kill();
+            up.restart();
+        }
+        writers.end();
+    }
+
+    #[test]
+    fn a_store_that_loses_its_leaders_loses_no_write() {
+        let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
+        let mut store = harness::Cluster::start(options).unwrap();
+        let servers: Vec<String> = (0..3).map(|member| store.client_url(member)).collect();
+        let certificates = tempfile::tempdir().unwrap();
+        let options = Options {
+            certificates: Some(certificates.path().to_owned()),
+            ..Options::default()
+        };
+        let apis = [(); 2].map(|()| Api::start(&servers.join(","), &options));
+        apis.iter().for_each(Api::await_ready);
+        let kubeconfigs = apis.each_ref().map(|api| api.kubeconfig());
+        let mut writers = Writers::start(&kubeconfigs.each_ref().map(|path| path.as_path()));
+        for _ in 0..kills() {
+            writers.await_more(WRITES_PER_KILL / 2);
+            let leader = leader(&store);
+            store.kill(leader);
+            writers.await_more(WRITES_PER_KILL / 2);
+            store.launch(&[leader]).unwrap();
+        }
+        writers.end();
+    }
+
+    /// A server that was paused while the store advanced and compacted relists, and its clients converge.
+    #[test]
+    fn a_server_that_missed_history_lists_again() {
+        let mut store = harness::Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
+        let certificates = tempfile::tempdir().unwrap();
+        let options = Options {
+            certificates: Some(certificates.path().to_owned()),
+            ..Options::default()
+        };
+        let [served, mut paused] = [(); 2].map(|()| Api::start(&store.client_url(), &options));
+        served.await_ready();
+        paused.await_ready();
+        let mut writers = Writers::start_beside(&[&served.kubeconfig()], &paused.kubeconfig());
+        writers.await_more(WRITES_PER_KILL);
+        for _ in 0..2 {
+            paused.signal(Signal::STOP);
+            writers.await_more(WRITES_PER_KILL);
+            // Its watch of the store has ended, and its resume revision is compacted.
+            store.kill();
+            store.restart().unwrap();
+            writers.await_more(WRITES_PER_KILL);
+            let list = served.admin().get("/api/v1/namespaces").value();
+            let revision = list["metadata"]["resourceVersion"].as_str().unwrap();
+            let mut compact = Command::new(harness::binary("etcdctl").unwrap());
+            compact.args(["--endpoints", &store.client_url(), "compact", revision]);
+            let output = harness::output(&mut compact, DEADLINE).unwrap();
+            assert!(output.status.success(), "{output:?}");
+            paused.signal(Signal::CONT);
+            // If it were paused again before its list is complete, one list would close both gaps.
+            let compacted: u64 = revision.parse().unwrap();
+            wait_until(|| cached_revision(&paused) >= compacted);
+            writers.await_more(WRITES_PER_KILL);
+        }
+        writers.end();
+        let received = paused.log();
+        assert_eq!(received.matches("relisting").count(), 2, "{received}");
+    }
 }

@@ -11,43 +11,11 @@ pub(crate) fn own() -> PathBuf {
     harness::peers::kubectl().unwrap()
 }
 
-#[test]
-fn the_scripts_pass_with_every_kubectl_version() {
-    let mut versions = harness::peers::kubectls().unwrap();
-    // The gate runs the current version; `cargo xtask test kubectl` runs all.
-    if std::env::var_os("PINTLE_EVERY_KUBECTL").is_none() {
-        versions.truncate(1);
-    }
-    let failed: Vec<String> = std::thread::scope(|scope| {
-        // Two at a time are as many as a small machine can run.
-        let (left, right) = versions.split_at(versions.len() / 2);
-        let runs = [left, right].map(|versions| {
-            scope.spawn(|| {
-                versions
-                    .iter()
-                    .filter_map(|kubectl| run_scripts(kubectl, &Cluster::start()))
-                    .collect::<Vec<_>>()
-            })
-        });
-        runs.into_iter()
-            .flat_map(|run| run.join().unwrap())
-            .collect()
-    });
-    assert!(failed.is_empty(), "{}", failed.join("\n"));
-}
-
 /// The scripts, each with its minimum number of commands.
 const SCRIPTS: [(&str, usize); 2] = [
     (include_str!("kubectl.txt"), 120),
     (include_str!("custom.txt"), 30),
 ];
-
-#[test]
-fn the_scripts_pass_on_a_real_etcd() {
-    let etcd = harness::peers::etcd().unwrap();
-    let cluster = Cluster::start_on(etcd, &Options::default());
-    assert_eq!(run_scripts(&own(), &cluster), None);
-}
 
 /// Runs the scripts and returns the failures, if any.
 fn run_scripts(kubectl: &Path, cluster: &Cluster) -> Option<String> {
@@ -81,4 +49,40 @@ fn run_scripts(kubectl: &Path, cluster: &Cluster) -> Option<String> {
         }
     }
     (!failures.is_empty()).then(|| format!("{}:\n{failures}", kubectl.display()))
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_scripts_pass_with_every_kubectl_version() {
+        let mut versions = harness::peers::kubectls().unwrap();
+        // The gate runs the current version; `cargo xtask test kubectl` runs all.
+        if std::env::var_os("PINTLE_EVERY_KUBECTL").is_none() {
+            versions.truncate(1);
+        }
+        let failed: Vec<String> = std::thread::scope(|scope| {
+            // Two at a time are as many as a small machine can run.
+            let (left, right) = versions.split_at(versions.len() / 2);
+            let runs = [left, right].map(|versions| {
+                scope.spawn(|| {
+                    versions
+                        .iter()
+                        .filter_map(|kubectl| run_scripts(kubectl, &Cluster::start()))
+                        .collect::<Vec<_>>()
+                })
+            });
+            runs.into_iter()
+                .flat_map(|run| run.join().unwrap())
+                .collect()
+        });
+        assert!(failed.is_empty(), "{}", failed.join("\n"));
+    }
+
+    #[test]
+    fn the_scripts_pass_on_a_real_etcd() {
+        let etcd = harness::peers::etcd().unwrap();
+        let cluster = Cluster::start_on(etcd, &Options::default());
+        assert_eq!(run_scripts(&own(), &cluster), None);
+    }
 }

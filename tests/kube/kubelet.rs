@@ -152,225 +152,228 @@ fn start() -> (Cluster, Requests, SocketAddr, tempfile::TempDir) {
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
-#[test]
-fn logs_are_proxied_to_the_kubelet() {
-    let (cluster, requests, _, _dir) = start();
-    assert_eq!(
-        cluster.kubectl(&["logs", "two", "-c", "a", "--tail=5"]),
-        "hello"
-    );
-    let last_request = requests.lock().last().unwrap().clone();
-    assert!(
-        last_request.starts_with("GET /containerLogs/default/two/a?tailLines=5 "),
-        "{last_request}"
-    );
-    let admin = cluster.admin();
-    for (path, code, message) in [
-        (
-            "two/log",
-            400,
-            "a container name must be specified for pod two, choose one of: [a b]",
-        ),
-        (
-            "two/log?container=x",
-            400,
-            "container x is not valid for pod two",
-        ),
-        ("one/log", 400, "not running"),
-        ("none/log", 404, "pods \"none\" not found"),
-        (
-            "lost/exec?command=x&stdout=1",
-            400,
-            "pod lost does not have a host assigned",
-        ),
-        (
-            "one/exec?command=x&stdout=1",
-            400,
-            "Upgrade request required",
-        ),
-    ] {
-        let reply = admin.get(&format!("{PODS}/{path}"));
-        let status: Value = serde_json::from_slice(&reply.body).unwrap();
-        assert_eq!(reply.code, code, "{path}: {status}");
-        assert_eq!(status["message"], message, "{path}");
-    }
-    let plain = admin.send(
-        "GET",
-        &format!("{PODS}/lost/log"),
-        &["Accept: text/plain"],
-        b"",
-    );
-    assert_eq!((plain.code, plain.body.len()), (204, 0));
-}
+mod long {
+    use super::*;
 
-#[test]
-fn streams_go_both_ways() {
-    let (cluster, requests, _, _dir) = start();
-    let admin = cluster.admin();
-    let path = format!("{PODS}/one/exec?command=cat&stdin=true&stdout=true");
-    let upgrade = [
-        "Connection: Upgrade",
-        "Upgrade: SPDY/3.1",
-        "X-Stream-Protocol-Version: v4.channel.k8s.io",
-    ];
-    let mut wire = admin.connect().unwrap();
-    wire.write(&admin.request("POST", &path, &upgrade, b""))
-        .unwrap();
-    let head = wire.head().unwrap();
-    assert_eq!(head.code, 101);
-    let protocol = head
-        .headers
-        .iter()
-        .find(|(name, _)| name == "x-stream-protocol-version");
-    assert_eq!(protocol.unwrap().1, "v4.channel.k8s.io");
-    for text in ["first", "second"] {
-        wire.write(text.as_bytes()).unwrap();
+    #[test]
+    fn logs_are_proxied_to_the_kubelet() {
+        let (cluster, requests, _, _dir) = start();
         assert_eq!(
-            wire.take(text.len()).unwrap(),
-            text.to_uppercase().as_bytes()
+            cluster.kubectl(&["logs", "two", "-c", "a", "--tail=5"]),
+            "hello"
+        );
+        let last_request = requests.lock().last().unwrap().clone();
+        assert!(
+            last_request.starts_with("GET /containerLogs/default/two/a?tailLines=5 "),
+            "{last_request}"
+        );
+        let admin = cluster.admin();
+        for (path, code, message) in [
+            (
+                "two/log",
+                400,
+                "a container name must be specified for pod two, choose one of: [a b]",
+            ),
+            (
+                "two/log?container=x",
+                400,
+                "container x is not valid for pod two",
+            ),
+            ("one/log", 400, "not running"),
+            ("none/log", 404, "pods \"none\" not found"),
+            (
+                "lost/exec?command=x&stdout=1",
+                400,
+                "pod lost does not have a host assigned",
+            ),
+            (
+                "one/exec?command=x&stdout=1",
+                400,
+                "Upgrade request required",
+            ),
+        ] {
+            let reply = admin.get(&format!("{PODS}/{path}"));
+            let status: Value = serde_json::from_slice(&reply.body).unwrap();
+            assert_eq!(reply.code, code, "{path}: {status}");
+            assert_eq!(status["message"], message, "{path}");
+        }
+        let plain = admin.send(
+            "GET",
+            &format!("{PODS}/lost/log"),
+            &["Accept: text/plain"],
+            b"",
+        );
+        assert_eq!((plain.code, plain.body.len()), (204, 0));
+    }
+
+    #[test]
+    fn streams_go_both_ways() {
+        let (cluster, requests, _, _dir) = start();
+        let admin = cluster.admin();
+        let path = format!("{PODS}/one/exec?command=cat&stdin=true&stdout=true");
+        let upgrade = [
+            "Connection: Upgrade",
+            "Upgrade: SPDY/3.1",
+            "X-Stream-Protocol-Version: v4.channel.k8s.io",
+        ];
+        let mut wire = admin.connect().unwrap();
+        wire.write(&admin.request("POST", &path, &upgrade, b""))
+            .unwrap();
+        let head = wire.head().unwrap();
+        assert_eq!(head.code, 101);
+        let protocol = head
+            .headers
+            .iter()
+            .find(|(name, _)| name == "x-stream-protocol-version");
+        assert_eq!(protocol.unwrap().1, "v4.channel.k8s.io");
+        for text in ["first", "second"] {
+            wire.write(text.as_bytes()).unwrap();
+            assert_eq!(
+                wire.take(text.len()).unwrap(),
+                text.to_uppercase().as_bytes()
+            );
+        }
+        let last_request = requests.lock().last().unwrap().clone();
+        assert!(
+            last_request.starts_with("POST /exec/default/one/a?command=cat&input=1&output=1 "),
+            "{last_request}"
+        );
+        let mut wire = admin.connect().unwrap();
+        let path = format!("{PODS}/one/portforward");
+        wire.write(&admin.request("POST", &path, &upgrade, b""))
+            .unwrap();
+        assert_eq!(wire.head().unwrap().code, 101);
+        assert!(
+            requests
+                .lock()
+                .last()
+                .unwrap()
+                .starts_with("POST /portForward/default/one ")
         );
     }
-    let last_request = requests.lock().last().unwrap().clone();
-    assert!(
-        last_request.starts_with("POST /exec/default/one/a?command=cat&input=1&output=1 "),
-        "{last_request}"
-    );
-    let mut wire = admin.connect().unwrap();
-    let path = format!("{PODS}/one/portforward");
-    wire.write(&admin.request("POST", &path, &upgrade, b""))
-        .unwrap();
-    assert_eq!(wire.head().unwrap().code, 101);
-    assert!(
-        requests
-            .lock()
-            .last()
-            .unwrap()
-            .starts_with("POST /portForward/default/one ")
-    );
-}
 
-#[test]
-fn a_read_only_user_cannot_open_streams() {
-    let (cluster, requests, _, _dir) = start();
-    let roles = "/apis/rbac.authorization.k8s.io/v1";
-    let rule = json!({"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["get"]});
-    let admin = cluster.admin();
-    admin.make(
-        &format!("{roles}/clusterroles"),
-        &json!({"metadata": {"name": "reader"}, "rules": [rule]}),
-    );
-    let role =
-        json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "reader"});
-    let user = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": "eve"});
-    admin.make(
-        &format!("{roles}/clusterrolebindings"),
-        &json!({"metadata": {"name": "reader"}, "roleRef": role, "subjects": [user]}),
-    );
-    let upgrade = [
-        "Connection: Upgrade",
-        "Upgrade: websocket",
-        "Impersonate-User: eve",
-    ];
-    let before = requests.lock().len();
-    let path = format!("{PODS}/one/exec?command=x&stdout=1");
-    // Until the binding takes effect, `get` is denied too.
-    let may_only_get = || {
-        let denied = admin.send("GET", &path, &upgrade, b"");
-        assert_eq!(denied.code, 403, "{}", denied.text());
-        denied.text().contains("cannot create resource")
-    };
-    wait_until(may_only_get);
-    assert_eq!(requests.lock().len(), before);
-}
+    #[test]
+    fn a_read_only_user_cannot_open_streams() {
+        let (cluster, requests, _, _dir) = start();
+        let roles = "/apis/rbac.authorization.k8s.io/v1";
+        let rule = json!({"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["get"]});
+        let admin = cluster.admin();
+        admin.make(
+            &format!("{roles}/clusterroles"),
+            &json!({"metadata": {"name": "reader"}, "rules": [rule]}),
+        );
+        let role = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "reader"});
+        let user = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": "eve"});
+        admin.make(
+            &format!("{roles}/clusterrolebindings"),
+            &json!({"metadata": {"name": "reader"}, "roleRef": role, "subjects": [user]}),
+        );
+        let upgrade = [
+            "Connection: Upgrade",
+            "Upgrade: websocket",
+            "Impersonate-User: eve",
+        ];
+        let before = requests.lock().len();
+        let path = format!("{PODS}/one/exec?command=x&stdout=1");
+        // Until the binding takes effect, `get` is denied too.
+        let may_only_get = || {
+            let denied = admin.send("GET", &path, &upgrade, b"");
+            assert_eq!(denied.code, 403, "{}", denied.text());
+            denied.text().contains("cannot create resource")
+        };
+        wait_until(may_only_get);
+        assert_eq!(requests.lock().len(), before);
+    }
 
-#[test]
-fn node_proxy() {
-    let (cluster, requests, address, _dir) = start();
-    let admin = cluster.admin();
-    let node = "/api/v1/nodes/n/proxy";
-    let reply = admin.send(
-        "GET",
-        &format!("{node}/a/b/?x=y"),
-        &["Authorization: Bearer no"],
-        b"",
-    );
-    assert_eq!(reply.code, 200);
-    let last_request = requests.lock().last().unwrap().to_lowercase();
-    assert!(!last_request.contains("authorization"), "{last_request}");
-    let reply = admin.get(&format!("{node}/a/b/?x=y"));
-    assert_eq!((reply.code, reply.text()), (200, "/a/b/?x=y".to_owned()));
-    let last_request = requests.lock().last().unwrap().to_lowercase();
-    assert!(
-        last_request.contains(&format!("x-forwarded-uri: {node}/a/b/")),
-        "{last_request}"
-    );
-    let named = format!("/api/v1/nodes/https:n:{}/proxy/x", address.port());
-    assert_eq!(admin.get(&named).text(), "/x");
-    let large = vec![b'x'; 5 * 1024 * 1024];
-    assert_eq!(
-        admin
-            .send("POST", &format!("{node}/in"), &[], &large)
-            .text(),
-        "/in"
-    );
-    let moved = admin.get(&format!("{node}/moved"));
-    let location = |reply: &crate::wire::Reply| {
-        let mut headers = reply.headers.iter();
-        headers
-            .find(|(name, _)| name == "location")
-            .unwrap()
-            .1
-            .clone()
-    };
-    assert_eq!(
-        (moved.code, location(&moved)),
-        (302, format!("{node}/logs/?a=b"))
-    );
-    let moved = admin.get(&format!("{node}?q=1"));
-    assert_eq!(
-        (moved.code, location(&moved)),
-        (301, format!("{node}/?q=1"))
-    );
-    let reply = admin.get(&format!("{PODS}/lost/proxy/"));
-    let status: Value = serde_json::from_slice(&reply.body).unwrap();
-    assert_eq!(
-        (reply.code, status["message"].as_str()),
-        (400, Some("address not allowed"))
-    );
-}
+    #[test]
+    fn node_proxy() {
+        let (cluster, requests, address, _dir) = start();
+        let admin = cluster.admin();
+        let node = "/api/v1/nodes/n/proxy";
+        let reply = admin.send(
+            "GET",
+            &format!("{node}/a/b/?x=y"),
+            &["Authorization: Bearer no"],
+            b"",
+        );
+        assert_eq!(reply.code, 200);
+        let last_request = requests.lock().last().unwrap().to_lowercase();
+        assert!(!last_request.contains("authorization"), "{last_request}");
+        let reply = admin.get(&format!("{node}/a/b/?x=y"));
+        assert_eq!((reply.code, reply.text()), (200, "/a/b/?x=y".to_owned()));
+        let last_request = requests.lock().last().unwrap().to_lowercase();
+        assert!(
+            last_request.contains(&format!("x-forwarded-uri: {node}/a/b/")),
+            "{last_request}"
+        );
+        let named = format!("/api/v1/nodes/https:n:{}/proxy/x", address.port());
+        assert_eq!(admin.get(&named).text(), "/x");
+        let large = vec![b'x'; 5 * 1024 * 1024];
+        assert_eq!(
+            admin
+                .send("POST", &format!("{node}/in"), &[], &large)
+                .text(),
+            "/in"
+        );
+        let moved = admin.get(&format!("{node}/moved"));
+        let location = |reply: &crate::wire::Reply| {
+            let mut headers = reply.headers.iter();
+            headers
+                .find(|(name, _)| name == "location")
+                .unwrap()
+                .1
+                .clone()
+        };
+        assert_eq!(
+            (moved.code, location(&moved)),
+            (302, format!("{node}/logs/?a=b"))
+        );
+        let moved = admin.get(&format!("{node}?q=1"));
+        assert_eq!(
+            (moved.code, location(&moved)),
+            (301, format!("{node}/?q=1"))
+        );
+        let reply = admin.get(&format!("{PODS}/lost/proxy/"));
+        let status: Value = serde_json::from_slice(&reply.body).unwrap();
+        assert_eq!(
+            (reply.code, status["message"].as_str()),
+            (400, Some("address not allowed"))
+        );
+    }
 
-#[test]
-fn the_service_proxy_reaches_only_the_services_pods() {
-    let (cluster, _, address, _dir) = start();
-    let admin = cluster.admin();
-    let services = "/api/v1/namespaces/default/services";
-    let endpoints = "/api/v1/namespaces/default/endpoints";
-    let port = json!({"name": "web", "port": 80});
-    admin.make(
+    #[test]
+    fn the_service_proxy_reaches_only_the_services_pods() {
+        let (cluster, _, address, _dir) = start();
+        let admin = cluster.admin();
+        let services = "/api/v1/namespaces/default/services";
+        let endpoints = "/api/v1/namespaces/default/endpoints";
+        let port = json!({"name": "web", "port": 80});
+        admin.make(
         services,
         &json!({"metadata": {"name": "s"}, "spec": {"ports": [port], "clusterIP": "None", "clusterIPs": ["None"]}}),
     );
-    let response = |path: &str| {
-        let reply = admin.get(&format!("{services}/{path}"));
-        let status: Value = serde_json::from_slice(&reply.body).unwrap();
-        (
-            reply.code,
-            status["message"].as_str().unwrap_or_default().to_owned(),
-        )
-    };
-    let (code, message) = response("s:81/proxy/");
-    assert_eq!(
-        (code, &*message),
-        (503, "no service port 81 found for service \"s\"")
-    );
-    let subset = json!({"addresses": [{"ip": "10.9.9.9"}], "ports": [{"name": "web", "port": address.port()}]});
-    admin.make(
-        endpoints,
-        &json!({"metadata": {"name": "s"}, "subsets": [subset]}),
-    );
-    let (code, message) = response("https:s:web/proxy/");
-    assert_eq!(
-        (code, &*message),
-        (503, "no endpoints available for service \"https:s:web\"")
-    );
+        let response = |path: &str| {
+            let reply = admin.get(&format!("{services}/{path}"));
+            let status: Value = serde_json::from_slice(&reply.body).unwrap();
+            (
+                reply.code,
+                status["message"].as_str().unwrap_or_default().to_owned(),
+            )
+        };
+        let (code, message) = response("s:81/proxy/");
+        assert_eq!(
+            (code, &*message),
+            (503, "no service port 81 found for service \"s\"")
+        );
+        let subset = json!({"addresses": [{"ip": "10.9.9.9"}], "ports": [{"name": "web", "port": address.port()}]});
+        admin.make(
+            endpoints,
+            &json!({"metadata": {"name": "s"}, "subsets": [subset]}),
+        );
+        let (code, message) = response("https:s:web/proxy/");
+        assert_eq!(
+            (code, &*message),
+            (503, "no endpoints available for service \"https:s:web\"")
+        );
+    }
 }

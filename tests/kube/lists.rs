@@ -134,37 +134,41 @@ fn a_table_of_storage_classes_marks_one_default() {
     assert_eq!(names, ["a (default)", "b"]);
 }
 
-#[test]
-fn unread_lists_hold_a_fraction_of_their_size() {
-    const SIZE: usize = 16 * 1024 * 1024;
-    const READERS: usize = 8;
-    let cluster = Cluster::start();
-    let admin = cluster.admin();
-    fill(&cluster, 256, SIZE / 256);
-    let past = pinned(&admin);
-    let mut unread: Vec<Wire> = Vec::new();
-    // Protobuf is last: it may keep 48 MiB in all, and so the later readers get a list that is encoded twice.
-    for (path, media) in [
-        (MAPS, format!("{JSON}{TABLE}")),
-        (MAPS, format!("{JSON}{METADATA}")),
-        (&past, JSON.to_owned()),
-        (MAPS, PROTOBUF.to_owned()),
-    ] {
-        let client = admin.with(format!("Accept: {media}"));
-        let before = cluster.memory();
-        for _ in 0..READERS {
-            let mut wire = client.connect().unwrap();
-            wire.write(&client.request("GET", path, &[], b"")).unwrap();
-            assert_eq!(wire.head().unwrap().code, 200);
-            unread.push(wire);
+mod long {
+    use super::*;
+
+    #[test]
+    fn unread_lists_hold_a_fraction_of_their_size() {
+        const SIZE: usize = 16 * 1024 * 1024;
+        const READERS: usize = 8;
+        let cluster = Cluster::start();
+        let admin = cluster.admin();
+        fill(&cluster, 256, SIZE / 256);
+        let past = pinned(&admin);
+        let mut unread: Vec<Wire> = Vec::new();
+        // Protobuf is last: it may keep 48 MiB in all, and so the later readers get a list that is encoded twice.
+        for (path, media) in [
+            (MAPS, format!("{JSON}{TABLE}")),
+            (MAPS, format!("{JSON}{METADATA}")),
+            (&past, JSON.to_owned()),
+            (MAPS, PROTOBUF.to_owned()),
+        ] {
+            let client = admin.with(format!("Accept: {media}"));
+            let before = cluster.memory();
+            for _ in 0..READERS {
+                let mut wire = client.connect().unwrap();
+                wire.write(&client.request("GET", path, &[], b"")).unwrap();
+                assert_eq!(wire.head().unwrap().code, 200);
+                unread.push(wire);
+            }
+            let grown = cluster.memory().saturating_sub(before);
+            assert!(
+                grown < (READERS * SIZE * 3 / 4) as u64,
+                "{media}: {} MiB",
+                grown >> 20
+            );
         }
-        let grown = cluster.memory().saturating_sub(before);
-        assert!(
-            grown < (READERS * SIZE * 3 / 4) as u64,
-            "{media}: {} MiB",
-            grown >> 20
-        );
+        let list = envelope::read(builtin(), &get(&admin, MAPS, PROTOBUF).body).unwrap();
+        assert!(list["items"] == admin.get(MAPS).value()["items"]);
     }
-    let list = envelope::read(builtin(), &get(&admin, MAPS, PROTOBUF).body).unwrap();
-    assert!(list["items"] == admin.get(MAPS).value()["items"]);
 }

@@ -112,139 +112,143 @@ fn use_up(admin: &Client, collection: &str, name: &str, field: &str, encodings: 
     assert_eq!(admin.get(&path).code, 404);
 }
 
-#[test]
-fn the_deepest_object_works_and_a_deeper_one_is_refused() {
-    let cluster = Cluster::start();
-    let admin = cluster.admin();
-    define(&admin, &anything());
-    let path = format!("{NOTES}/n");
-    let applied = format!("{path}?fieldManager=test");
-    let write = |how: &str, note: Value| match how {
-        JSON | YAML => send(&admin, "POST", NOTES, how, &note),
-        "application/apply-patch+yaml" => send(&admin, "PATCH", &applied, how, &note),
-        _ => {
-            send(&admin, "POST", NOTES, JSON, &self::note("n", 2));
-            let replace = json!([{"op": "replace", "path": "/spec", "value": note["spec"]}]);
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_deepest_object_works_and_a_deeper_one_is_refused() {
+        let cluster = Cluster::start();
+        let admin = cluster.admin();
+        define(&admin, &anything());
+        let path = format!("{NOTES}/n");
+        let applied = format!("{path}?fieldManager=test");
+        let write = |how: &str, note: Value| match how {
+            JSON | YAML => send(&admin, "POST", NOTES, how, &note),
+            "application/apply-patch+yaml" => send(&admin, "PATCH", &applied, how, &note),
+            _ => {
+                send(&admin, "POST", NOTES, JSON, &self::note("n", 2));
+                let replace = json!([{"op": "replace", "path": "/spec", "value": note["spec"]}]);
+                send(
+                    &admin,
+                    "PATCH",
+                    &path,
+                    how,
+                    if how == MERGE { &note } else { &replace },
+                )
+            }
+        };
+        for how in [
+            JSON,
+            YAML,
+            "application/apply-patch+yaml",
+            MERGE,
+            "application/json-patch+json",
+        ] {
+            let refused = write(how, note("n", MAX_NESTING + 1));
+            assert!(
+                matches!(refused.code, 400 | 422),
+                "{how}: {:.400}",
+                refused.text()
+            );
+            succeeds(&write(how, note("n", MAX_NESTING)));
+            let whole = read(&admin, &path, JSON);
+            assert!(whole["spec"] == nested(MAX_NESTING - 1), "{how}");
+            // With its managed fields, which are deeper than the limit.
+            succeeds(&send(&admin, "PATCH", &path, MERGE, &whole));
+            use_up(&admin, NOTES, "n", "spec", &[JSON, YAML]);
+        }
+        let revision = |levels: usize| {
+            json!({"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": {"name": "r"}, "revision": 1,
+            "data": nested(levels - 1)})
+        };
+        assert_eq!(
             send(
                 &admin,
-                "PATCH",
-                &path,
-                how,
-                if how == MERGE { &note } else { &replace },
+                "POST",
+                REVISIONS,
+                PROTOBUF,
+                &revision(MAX_NESTING + 1)
             )
-        }
-    };
-    for how in [
-        JSON,
-        YAML,
-        "application/apply-patch+yaml",
-        MERGE,
-        "application/json-patch+json",
-    ] {
-        let refused = write(how, note("n", MAX_NESTING + 1));
-        assert!(
-            matches!(refused.code, 400 | 422),
-            "{how}: {:.400}",
-            refused.text()
+            .code,
+            400
         );
-        succeeds(&write(how, note("n", MAX_NESTING)));
-        let whole = read(&admin, &path, JSON);
-        assert!(whole["spec"] == nested(MAX_NESTING - 1), "{how}");
-        // With its managed fields, which are deeper than the limit.
-        succeeds(&send(&admin, "PATCH", &path, MERGE, &whole));
-        use_up(&admin, NOTES, "n", "spec", &[JSON, YAML]);
-    }
-    let revision = |levels: usize| {
-        json!({"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": {"name": "r"}, "revision": 1,
-            "data": nested(levels - 1)})
-    };
-    assert_eq!(
-        send(
+        succeeds(&send(
             &admin,
             "POST",
             REVISIONS,
             PROTOBUF,
-            &revision(MAX_NESTING + 1)
-        )
-        .code,
-        400
-    );
-    succeeds(&send(
-        &admin,
-        "POST",
-        REVISIONS,
-        PROTOBUF,
-        &revision(MAX_NESTING),
-    ));
-    use_up(&admin, REVISIONS, "r", "data", &[JSON, YAML, PROTOBUF]);
-}
-
-#[test]
-fn an_object_that_was_stored_deeper_can_be_used_and_deleted() {
-    let cluster = Cluster::start();
-    let admin = cluster.admin();
-    define(&admin, &anything());
-    // A list adds two levels, and the test reads it within the same limit.
-    let mut stored = note("n", STORED_NESTING - 2);
-    stored["metadata"]["uid"] = "1".into();
-    put(
-        &cluster.store,
-        [(
-            "/registry/example.com/notes/n".to_owned(),
-            stored.to_string().into(),
-        )],
-    );
-    use_up(&admin, NOTES, "n", "spec", &[JSON, YAML]);
-}
-
-#[test]
-fn the_deepest_schemas_are_served() {
-    let cluster = Cluster::start();
-    let admin = cluster.admin();
-    // The schema begins six levels down in a CRD, and that of `spec` two further.
-    let allowed_depth = MAX_NESTING - 8;
-    let leaf = || (json!({"type": "integer"}), json!(1));
-    let lists = (0..allowed_depth).fold(leaf(), |(schema, value), _| {
-        (
-            Value::from_iter([("type", "array".into()), ("items", schema)]),
-            Value::Array(vec![value]),
-        )
-    });
-    let objects = (0..allowed_depth / 2).fold(leaf(), |(schema, value), _| {
-        let properties = Value::from_iter([("a", schema)]);
-        (
-            Value::from_iter([("type", "object".into()), ("properties", properties)]),
-            Value::from_iter([("a", value)]),
-        )
-    });
-    let path = format!("{CRDS}/notes.example.com");
-    for (schema, value) in [lists, objects] {
-        define(
-            &admin,
-            &json!({"type": "object", "properties": {"spec": schema}}),
-        );
-        for media in [JSON, YAML, PROTOBUF] {
-            let mut crd = read(&admin, &path, media);
-            crd["metadata"]["annotations"] = json!({"media": media});
-            succeeds(&send(&admin, "PUT", &path, media, &crd));
-        }
-        succeeds(&admin.get("/openapi/v3/apis/example.com/v1"));
-        succeeds(
-            &admin
-                .with("Accept: application/com.github.proto-openapi.spec.v2@v1.0+protobuf")
-                .get("/openapi/v2"),
-        );
-        let mut object = note("n", 2);
-        object["spec"] = value;
-        succeeds(&send(
-            &admin,
-            "PATCH",
-            &format!("{NOTES}/n?fieldManager=test"),
-            "application/apply-patch+yaml",
-            &object,
+            &revision(MAX_NESTING),
         ));
+        use_up(&admin, REVISIONS, "r", "data", &[JSON, YAML, PROTOBUF]);
+    }
+
+    #[test]
+    fn an_object_that_was_stored_deeper_can_be_used_and_deleted() {
+        let cluster = Cluster::start();
+        let admin = cluster.admin();
+        define(&admin, &anything());
+        // A list adds two levels, and the test reads it within the same limit.
+        let mut stored = note("n", STORED_NESTING - 2);
+        stored["metadata"]["uid"] = "1".into();
+        put(
+            &cluster.store,
+            [(
+                "/registry/example.com/notes/n".to_owned(),
+                stored.to_string().into(),
+            )],
+        );
         use_up(&admin, NOTES, "n", "spec", &[JSON, YAML]);
-        succeeds(&admin.send("DELETE", &path, &[], b""));
-        wait_until(|| admin.get(&path).code == 404 && admin.get(NOTES).code == 404);
+    }
+
+    #[test]
+    fn the_deepest_schemas_are_served() {
+        let cluster = Cluster::start();
+        let admin = cluster.admin();
+        // The schema begins six levels down in a CRD, and that of `spec` two further.
+        let allowed_depth = MAX_NESTING - 8;
+        let leaf = || (json!({"type": "integer"}), json!(1));
+        let lists = (0..allowed_depth).fold(leaf(), |(schema, value), _| {
+            (
+                Value::from_iter([("type", "array".into()), ("items", schema)]),
+                Value::Array(vec![value]),
+            )
+        });
+        let objects = (0..allowed_depth / 2).fold(leaf(), |(schema, value), _| {
+            let properties = Value::from_iter([("a", schema)]);
+            (
+                Value::from_iter([("type", "object".into()), ("properties", properties)]),
+                Value::from_iter([("a", value)]),
+            )
+        });
+        let path = format!("{CRDS}/notes.example.com");
+        for (schema, value) in [lists, objects] {
+            define(
+                &admin,
+                &json!({"type": "object", "properties": {"spec": schema}}),
+            );
+            for media in [JSON, YAML, PROTOBUF] {
+                let mut crd = read(&admin, &path, media);
+                crd["metadata"]["annotations"] = json!({"media": media});
+                succeeds(&send(&admin, "PUT", &path, media, &crd));
+            }
+            succeeds(&admin.get("/openapi/v3/apis/example.com/v1"));
+            succeeds(
+                &admin
+                    .with("Accept: application/com.github.proto-openapi.spec.v2@v1.0+protobuf")
+                    .get("/openapi/v2"),
+            );
+            let mut object = note("n", 2);
+            object["spec"] = value;
+            succeeds(&send(
+                &admin,
+                "PATCH",
+                &format!("{NOTES}/n?fieldManager=test"),
+                "application/apply-patch+yaml",
+                &object,
+            ));
+            use_up(&admin, NOTES, "n", "spec", &[JSON, YAML]);
+            succeeds(&admin.send("DELETE", &path, &[], b""));
+            wait_until(|| admin.get(&path).code == 404 && admin.get(NOTES).code == 404);
+        }
     }
 }

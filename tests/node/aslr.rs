@@ -16,13 +16,17 @@ fn text_address(pid: u32) -> String {
     line.split('-').next().unwrap().to_owned()
 }
 
-#[test]
-fn the_servers_code_moves_between_starts() {
-    if !netns::isolate("aslr::the_servers_code_moves_between_starts").unwrap() {
-        return;
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_servers_code_moves_between_starts() {
+        if !netns::isolate("aslr::the_servers_code_moves_between_starts").unwrap() {
+            return;
+        }
+        let mut up = Up::start(&[]);
+        let first = text_address(up.pid());
+        up.restart();
+        assert_ne!(text_address(up.pid()), first);
     }
-    let mut up = Up::start(&[]);
-    let first = text_address(up.pid());
-    up.restart();
-    assert_ne!(text_address(up.pid()), first);
 }

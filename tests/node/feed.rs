@@ -33,9 +33,14 @@ $ kubectl replace --raw /api/v1/namespaces/default -f projected.json
 *projected*
 ! 1"#;
 
-#[test]
-fn the_feed_needs_the_permission_to_watch_each_of_its_kinds() {
-    if netns::isolate("feed::the_feed_needs_the_permission_to_watch_each_of_its_kinds").unwrap() {
-        Up::start(&[]).run(SCRIPT);
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_feed_needs_the_permission_to_watch_each_of_its_kinds() {
+        if netns::isolate("feed::the_feed_needs_the_permission_to_watch_each_of_its_kinds").unwrap()
+        {
+            Up::start(&[]).run(SCRIPT);
+        }
     }
 }

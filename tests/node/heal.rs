@@ -4,36 +4,40 @@ use harness::netns;
 
 use crate::up::Up;
 
-#[test]
-fn killed_containers_and_a_killed_pintle_recover() {
-    if !netns::isolate("heal::killed_containers_and_a_killed_pintle_recover").unwrap() {
-        return;
-    }
-    let mut up = Up::start(&[]);
-    up.run(include_str!("killed.txt"));
-    // During a rollout: running pods survive and are adopted.
-    up.run(include_str!("rollout.txt"));
-    up.restart();
-    up.run(include_str!("restarted.txt"));
-}
+mod long {
+    use super::*;
 
-#[test]
-fn pods_of_a_lost_node_are_replaced() {
-    if !netns::isolate("heal::pods_of_a_lost_node_are_replaced").unwrap() {
-        return;
+    #[test]
+    fn killed_containers_and_a_killed_pintle_recover() {
+        if !netns::isolate("heal::killed_containers_and_a_killed_pintle_recover").unwrap() {
+            return;
+        }
+        let mut up = Up::start(&[]);
+        up.run(include_str!("killed.txt"));
+        // During a rollout: running pods survive and are adopted.
+        up.run(include_str!("rollout.txt"));
+        up.restart();
+        up.run(include_str!("restarted.txt"));
     }
-    // Leases are renewed every three seconds, so that a slow node does not count as lost.
-    let config = tempfile::NamedTempFile::new().unwrap();
-    let text = "{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, nodeLeaseDurationSeconds: 12}";
-    std::fs::write(&config, text).unwrap();
-    let kubelet = format!("--kubelet-arg=config={}", config.path().display());
-    let up = Up::start(&[
-        &kubelet,
-        "--node-monitor-grace-period=14s",
-        "--default-toleration-seconds=2",
-    ]);
-    let node = up.join("two");
-    up.run(include_str!("nodes.txt"));
-    drop(node);
-    up.run(include_str!("lost.txt"));
+
+    #[test]
+    fn pods_of_a_lost_node_are_replaced() {
+        if !netns::isolate("heal::pods_of_a_lost_node_are_replaced").unwrap() {
+            return;
+        }
+        // Leases are renewed every three seconds, so that a slow node does not count as lost.
+        let config = tempfile::NamedTempFile::new().unwrap();
+        let text = "{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, nodeLeaseDurationSeconds: 12}";
+        std::fs::write(&config, text).unwrap();
+        let kubelet = format!("--kubelet-arg=config={}", config.path().display());
+        let up = Up::start(&[
+            &kubelet,
+            "--node-monitor-grace-period=14s",
+            "--default-toleration-seconds=2",
+        ]);
+        let node = up.join("two");
+        up.run(include_str!("nodes.txt"));
+        drop(node);
+        up.run(include_str!("lost.txt"));
+    }
 }

@@ -51,65 +51,9 @@ fn run(test: &str, text: &str) {
 }
 
 #[test]
-fn down_removes_only_what_the_cluster_owns() {
-    let text = include_str!("host/ownership.txt");
-    run("down_removes_only_what_the_cluster_owns", text);
-}
-
-#[test]
 fn the_network_is_safe_by_default() {
     let text = include_str!("host/network.txt");
     run("the_network_is_safe_by_default", text);
-}
-
-#[test]
-fn the_command_line_leads_to_the_running_cluster() {
-    let text = include_str!("host/command-line.txt");
-    run("the_command_line_leads_to_the_running_cluster", text);
-}
-
-#[test]
-fn a_hung_mount_stalls_only_the_pods_that_wait_for_it() {
-    let text = include_str!("host/hung-mount.txt");
-    run("a_hung_mount_stalls_only_the_pods_that_wait_for_it", text);
-}
-
-#[test]
-fn pods_work_behind_a_default_deny_firewall() {
-    let text = include_str!("host/firewall.txt");
-    run("pods_work_behind_a_default_deny_firewall", text);
-}
-
-#[test]
-fn the_cluster_follows_the_address_of_its_machine() {
-    let text = include_str!("host/address.txt");
-    run("the_cluster_follows_the_address_of_its_machine", text);
-}
-
-#[test]
-fn pods_work_on_an_awkward_machine() {
-    let text = include_str!("host/awkward.txt");
-    run("pods_work_on_an_awkward_machine", text);
-}
-
-#[test]
-fn an_ordinary_user_runs_pods() {
-    let text = include_str!("host/rootless.txt");
-    run("an_ordinary_user_runs_pods", text);
-}
-
-#[test]
-fn the_server_is_process_1_of_a_container() {
-    let text = include_str!("host/container.txt");
-    run("the_server_is_process_1_of_a_container", text);
-}
-
-/// On a data directory in the first release's layout: with a runtime record but no node ID.
-#[test]
-fn a_restart_adopts_running_pods() {
-    let start = "$ mkdir data && printf embedded > data/pintle.runtime && host up data";
-    let text = start.to_owned() + include_str!("host/upgrade.txt");
-    run("a_restart_adopts_running_pods", &text);
 }
 
 #[test]
@@ -127,32 +71,92 @@ fn a_released_node_opens_with_its_volume_image_and_secret() {
     );
 }
 
-#[test]
-fn charts_find_the_node_as_they_expect_it() {
-    let text = include_str!("host/charts.txt");
-    run("charts_find_the_node_as_they_expect_it", text);
-}
+mod long {
+    use super::*;
 
-#[test]
-fn the_built_in_network_gives_way() {
-    let text = include_str!("host/replacements.txt");
-    run("the_built_in_network_gives_way", text);
-}
-
-#[test]
-fn the_file_system_of_a_local_device_grows() {
-    let text = include_str!("host/device.txt");
-    run("the_file_system_of_a_local_device_grows", text);
-}
-
-/// The second script needs the kernel's NFS server, which the guest has.
-#[test]
-fn pods_use_nfs_volumes() {
-    let mut text = include_str!("host/nfs.txt").to_owned();
-    if netns::script("test -x /usr/sbin/rpc.nfsd && modprobe -a nfsd nfsv4").is_ok() {
-        text += include_str!("host/nfs-server.txt");
-    } else if netns::is_isolated() {
-        harness::skipped("the kernel's NFS server is not available");
+    #[test]
+    fn down_removes_only_what_the_cluster_owns() {
+        let text = include_str!("host/ownership.txt");
+        run("down_removes_only_what_the_cluster_owns", text);
     }
-    run("pods_use_nfs_volumes", &text);
+
+    #[test]
+    fn the_command_line_leads_to_the_running_cluster() {
+        let text = include_str!("host/command-line.txt");
+        run("the_command_line_leads_to_the_running_cluster", text);
+    }
+
+    #[test]
+    fn a_hung_mount_stalls_only_the_pods_that_wait_for_it() {
+        let text = include_str!("host/hung-mount.txt");
+        run("a_hung_mount_stalls_only_the_pods_that_wait_for_it", text);
+    }
+
+    #[test]
+    fn pods_work_behind_a_default_deny_firewall() {
+        let text = include_str!("host/firewall.txt");
+        run("pods_work_behind_a_default_deny_firewall", text);
+    }
+
+    #[test]
+    fn the_cluster_follows_the_address_of_its_machine() {
+        let text = include_str!("host/address.txt");
+        run("the_cluster_follows_the_address_of_its_machine", text);
+    }
+
+    #[test]
+    fn pods_work_on_an_awkward_machine() {
+        let text = include_str!("host/awkward.txt");
+        run("pods_work_on_an_awkward_machine", text);
+    }
+
+    #[test]
+    fn an_ordinary_user_runs_pods() {
+        let text = include_str!("host/rootless.txt");
+        run("an_ordinary_user_runs_pods", text);
+    }
+
+    #[test]
+    fn the_server_is_process_1_of_a_container() {
+        let text = include_str!("host/container.txt");
+        run("the_server_is_process_1_of_a_container", text);
+    }
+
+    /// On a data directory in the first release's layout: with a runtime record but no node ID.
+    #[test]
+    fn a_restart_adopts_running_pods() {
+        let start = "$ mkdir data && printf embedded > data/pintle.runtime && host up data";
+        let text = start.to_owned() + include_str!("host/upgrade.txt");
+        run("a_restart_adopts_running_pods", &text);
+    }
+
+    #[test]
+    fn charts_find_the_node_as_they_expect_it() {
+        let text = include_str!("host/charts.txt");
+        run("charts_find_the_node_as_they_expect_it", text);
+    }
+
+    #[test]
+    fn the_built_in_network_gives_way() {
+        let text = include_str!("host/replacements.txt");
+        run("the_built_in_network_gives_way", text);
+    }
+
+    #[test]
+    fn the_file_system_of_a_local_device_grows() {
+        let text = include_str!("host/device.txt");
+        run("the_file_system_of_a_local_device_grows", text);
+    }
+
+    /// The second script needs the kernel's NFS server, which the guest has.
+    #[test]
+    fn pods_use_nfs_volumes() {
+        let mut text = include_str!("host/nfs.txt").to_owned();
+        if netns::script("test -x /usr/sbin/rpc.nfsd && modprobe -a nfsd nfsv4").is_ok() {
+            text += include_str!("host/nfs-server.txt");
+        } else if netns::is_isolated() {
+            harness::skipped("the kernel's NFS server is not available");
+        }
+        run("pods_use_nfs_volumes", &text);
+    }
 }

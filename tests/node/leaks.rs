@@ -4,16 +4,20 @@ use harness::netns;
 
 use crate::up::Up;
 
-#[test]
-fn pods_that_are_gone_leave_nothing() {
-    if !netns::isolate("leaks::pods_that_are_gone_leave_nothing").unwrap() {
-        return;
+mod long {
+    use super::*;
+
+    #[test]
+    fn pods_that_are_gone_leave_nothing() {
+        if !netns::isolate("leaks::pods_that_are_gone_leave_nothing").unwrap() {
+            return;
+        }
+        let mut up = Up::start(&[]);
+        up.run(include_str!("leaks.txt"));
+        up.kill();
+        // Killing a shim ends its pod's processes and network interfaces.
+        netns::script("kill -9 $(pgrep -f '^/proc/self/exe pintle-shim')").unwrap();
+        up.restart();
+        up.run(include_str!("vanished.txt"));
     }
-    let mut up = Up::start(&[]);
-    up.run(include_str!("leaks.txt"));
-    up.kill();
-    // Killing a shim ends its pod's processes and network interfaces.
-    netns::script("kill -9 $(pgrep -f '^/proc/self/exe pintle-shim')").unwrap();
-    up.restart();
-    up.run(include_str!("vanished.txt"));
 }

@@ -6,34 +6,6 @@ use harness::netns;
 
 use crate::up::Up;
 
-#[test]
-fn pods_run_are_reached_by_name_and_leave_nothing() {
-    if !netns::isolate("lesson::pods_run_are_reached_by_name_and_leave_nothing").unwrap() {
-        return;
-    }
-    let up = Up::start(&[]);
-    up.run(include_str!("lesson.txt"));
-    end(&up, "");
-}
-
-#[test]
-fn pods_run_on_containerd_and_survive_its_restart() {
-    if !netns::isolate("lesson::pods_run_on_containerd_and_survive_its_restart").unwrap() {
-        return;
-    }
-    let mut up = Up::start_on_containerd();
-    up.run(include_str!("lesson.txt"));
-    up.run(include_str!("steady.txt"));
-    up.containerd().kill();
-    up.run(include_str!("alone.txt"));
-    up.containerd().launch().unwrap();
-    up.run(include_str!("resumed.txt"));
-    // The bridge and the rules belong to the CNI plugins, which keep them for the next pod.
-    end(&up, "ip link delete cni0; nft delete table ip nat");
-    let left = up.containerd().ctr(&["containers", "list", "--quiet"]);
-    assert_eq!(left.unwrap(), "");
-}
-
 /// Tears down the cluster and checks for leftovers. The script `others` removes what Pintle does not own.
 fn end(up: &Up, others: &str) {
     let (data, groups) = (up.data_dir(), up.groups());
@@ -58,4 +30,36 @@ fn end(up: &Up, others: &str) {
     assert_eq!(netns::script("nft list ruleset").unwrap(), "");
     let processes = netns::script("ps -e -o args").unwrap();
     assert!(!processes.contains("shim"), "{processes}");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn pods_run_are_reached_by_name_and_leave_nothing() {
+        if !netns::isolate("lesson::pods_run_are_reached_by_name_and_leave_nothing").unwrap() {
+            return;
+        }
+        let up = Up::start(&[]);
+        up.run(include_str!("lesson.txt"));
+        end(&up, "");
+    }
+
+    #[test]
+    fn pods_run_on_containerd_and_survive_its_restart() {
+        if !netns::isolate("lesson::pods_run_on_containerd_and_survive_its_restart").unwrap() {
+            return;
+        }
+        let mut up = Up::start_on_containerd();
+        up.run(include_str!("lesson.txt"));
+        up.run(include_str!("steady.txt"));
+        up.containerd().kill();
+        up.run(include_str!("alone.txt"));
+        up.containerd().launch().unwrap();
+        up.run(include_str!("resumed.txt"));
+        // The bridge and the rules belong to the CNI plugins, which keep them for the next pod.
+        end(&up, "ip link delete cni0; nft delete table ip nat");
+        let left = up.containerd().ctr(&["containers", "list", "--quiet"]);
+        assert_eq!(left.unwrap(), "");
+    }
 }

@@ -20,38 +20,42 @@ pod/{name} condition met"
     )
 }
 
-#[test]
-fn a_joined_node_follows_pods_and_services_after_each_restart() {
-    let test = "rejoin::a_joined_node_follows_pods_and_services_after_each_restart";
-    if !netns::isolate(test).unwrap() {
-        return;
-    }
-    let mut up = Up::start(&[]);
-    let _node = up.join("two");
-    up.run(&start_pod("client"));
-    // A new server may refuse the feed until it has granted the nodes' permissions.
-    let log = up.dir().join("two.log");
-    up.run(&format!(
-        "$~ grep -q 'following the node feed' {}",
-        log.display()
-    ));
-    let length_before = std::fs::read_to_string(&log).unwrap().len();
-    for round in 0..RESTARTS {
-        if round % 2 == 0 {
-            up.terminate();
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_joined_node_follows_pods_and_services_after_each_restart() {
+        let test = "rejoin::a_joined_node_follows_pods_and_services_after_each_restart";
+        if !netns::isolate(test).unwrap() {
+            return;
         }
-        up.restart();
-        // The pod needs the kubelet's watch; its name and cluster IP need the proxy's, as the DNS server has moved.
-        let name = format!("web-{round}");
-        up.run(&start_pod(&name));
+        let mut up = Up::start(&[]);
+        let _node = up.join("two");
+        up.run(&start_pod("client"));
+        // A new server may refuse the feed until it has granted the nodes' permissions.
+        let log = up.dir().join("two.log");
         up.run(&format!(
-            "$~ kubectl exec client -- timeout 1 wget -qO- http://{name}\n{name}"
+            "$~ grep -q 'following the node feed' {}",
+            log.display()
         ));
-    }
-    up.run("$ kubectl get pod client\nNAME READY STATUS RESTARTS AGE\nclient 1/1 Running 0 *");
-    up.run("$~ kubectl get --raw /metrics | grep ^pintle_node_feed_subscribers\npintle_node_feed_subscribers 1");
-    let log = std::fs::read_to_string(&log).unwrap();
-    for restart_of_feed in ["following the node feed", "sends no node feed"] {
-        assert!(!log[length_before..].contains(restart_of_feed), "{log}");
+        let length_before = std::fs::read_to_string(&log).unwrap().len();
+        for round in 0..RESTARTS {
+            if round % 2 == 0 {
+                up.terminate();
+            }
+            up.restart();
+            // The pod needs the kubelet's watch; its name and cluster IP need the proxy's, as the DNS server has moved.
+            let name = format!("web-{round}");
+            up.run(&start_pod(&name));
+            up.run(&format!(
+                "$~ kubectl exec client -- timeout 1 wget -qO- http://{name}\n{name}"
+            ));
+        }
+        up.run("$ kubectl get pod client\nNAME READY STATUS RESTARTS AGE\nclient 1/1 Running 0 *");
+        up.run("$~ kubectl get --raw /metrics | grep ^pintle_node_feed_subscribers\npintle_node_feed_subscribers 1");
+        let log = std::fs::read_to_string(&log).unwrap();
+        for restart_of_feed in ["following the node feed", "sends no node feed"] {
+            assert!(!log[length_before..].contains(restart_of_feed), "{log}");
+        }
     }
 }

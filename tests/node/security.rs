@@ -4,13 +4,17 @@ use harness::netns;
 
 use crate::up::Up;
 
-#[test]
-fn anonymous_users_pods_and_nodes_are_confined() {
-    let test = "security::anonymous_users_pods_and_nodes_are_confined";
-    if !netns::isolate(test).unwrap() {
-        return;
+mod long {
+    use super::*;
+
+    #[test]
+    fn anonymous_users_pods_and_nodes_are_confined() {
+        let test = "security::anonymous_users_pods_and_nodes_are_confined";
+        if !netns::isolate(test).unwrap() {
+            return;
+        }
+        let up = Up::start(&[]);
+        up.run(include_str!("isolation.txt"));
+        up.run(include_str!("security.txt"));
     }
-    let up = Up::start(&[]);
-    up.run(include_str!("isolation.txt"));
-    up.run(include_str!("security.txt"));
 }

@@ -34,176 +34,183 @@ pub(super) fn set_keys(machine: &Machine, resources: &str, names: &[&str]) {
     fs::write(machine.data_dir().join("pki/encryption.yaml"), config).unwrap();
 }
 
-#[test]
-fn a_cut_off_server_neither_dates_stale_snapshots_nor_takes_over_when_recovered() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let [mut one, mut two, mut three] = ["one", "two", "three"].map(|it| network.machine(it, 0));
-    one.start(&[&["up"][..], &FLAGS].concat());
-    let join = ["join", "--token", &one.token("server"), FLAGS[0], FLAGS[1]];
-    two.start(&join);
-    three.start(&[&join[..], &["--snapshot-interval=2s"]].concat());
-    wait_until(|| one.try_pintle(&["status"]).is_ok() && !snapshots(&three).is_empty());
-    assert_eq!(snapshots(&three)[0]["confirmed"], true);
+mod long {
+    use super::*;
 
-    three.cut_off();
-    wait_until(|| {
-        one.try_kubectl("create configmap latest").is_ok()
-            || one.try_kubectl("get configmap latest").is_ok()
-    });
-    wait_until(|| three.log().contains("no majority of the servers confirms"));
-    let saved = printed(&three, &["snapshot", "save"]);
-    assert!(saved.contains("may lack writes"), "{saved}");
-    let last = snapshots(&three).pop().unwrap();
-    assert_eq!(
-        (&last["kind"], &last["confirmed"]),
-        (&"manual".into(), &false.into())
-    );
-    assert!(last["revision"].as_i64() > Some(1));
+    #[test]
+    fn a_cut_off_server_neither_dates_stale_snapshots_nor_takes_over_when_recovered() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let [mut one, mut two, mut three] =
+            ["one", "two", "three"].map(|it| network.machine(it, 0));
+        one.start(&[&["up"][..], &FLAGS].concat());
+        let join = ["join", "--token", &one.token("server"), FLAGS[0], FLAGS[1]];
+        two.start(&join);
+        three.start(&[&join[..], &["--snapshot-interval=2s"]].concat());
+        wait_until(|| one.try_pintle(&["status"]).is_ok() && !snapshots(&three).is_empty());
+        assert_eq!(snapshots(&three)[0]["confirmed"], true);
 
-    three.stop();
-    let recovered = printed(&three, &["server", "recover"]);
-    assert!(
-        recovered.contains("goes on as a second cluster"),
-        "{recovered}"
-    );
-    three.start(&[&["up"][..], &FLAGS].concat());
-    three.reconnect();
-    for server in [&one, &two] {
-        wait_until(|| server.log().contains("but a majority has not"));
+        three.cut_off();
+        wait_until(|| {
+            one.try_kubectl("create configmap latest").is_ok()
+                || one.try_kubectl("get configmap latest").is_ok()
+        });
+        wait_until(|| three.log().contains("no majority of the servers confirms"));
+        let saved = printed(&three, &["snapshot", "save"]);
+        assert!(saved.contains("may lack writes"), "{saved}");
+        let last = snapshots(&three).pop().unwrap();
+        assert_eq!(
+            (&last["kind"], &last["confirmed"]),
+            (&"manual".into(), &false.into())
+        );
+        assert!(last["revision"].as_i64() > Some(1));
+
+        three.stop();
+        let recovered = printed(&three, &["server", "recover"]);
+        assert!(
+            recovered.contains("goes on as a second cluster"),
+            "{recovered}"
+        );
+        three.start(&[&["up"][..], &FLAGS].concat());
+        three.reconnect();
+        for server in [&one, &two] {
+            wait_until(|| server.log().contains("but a majority has not"));
+        }
+        assert!(one.is_running() && two.is_running());
+        two.kubectl("create configmap afterwards");
+        one.try_pintle(&["status"]).unwrap_err();
+        three.pintle(&["snapshot", "save"]);
+        assert!(snapshots(&three).pop().unwrap()["epoch"].as_u64() > Some(0));
     }
-    assert!(one.is_running() && two.is_running());
-    two.kubectl("create configmap afterwards");
-    one.try_pintle(&["status"]).unwrap_err();
-    three.pintle(&["snapshot", "save"]);
-    assert!(snapshots(&three).pop().unwrap()["epoch"].as_u64() > Some(0));
-}
 
-#[test]
-fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let [mut one, two] = ["one", "two"].map(|it| network.machine(it, 0));
-    let up = ["up", FLAGS[0], FLAGS[1], "--disable=ingress"];
-    set_keys(&one, "secrets", &["old"]);
-    one.start(&up);
-    one.kubectl("create secret generic word --from-literal=word=old");
-    let join = [
-        "join",
-        "--token",
-        &one.token("server"),
-        FLAGS[0],
-        FLAGS[1],
-        up[3],
-    ];
-    one.pintle(&["snapshot", "save", "before"]);
-    for keys in [&["new", "old"][..], &["new"]] {
-        one.stop();
-        set_keys(&one, "secrets", keys);
+    #[test]
+    fn a_withdrawn_key_returns_neither_with_an_old_token_nor_silently_with_a_restore() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let [mut one, two] = ["one", "two"].map(|it| network.machine(it, 0));
+        let up = ["up", FLAGS[0], FLAGS[1], "--disable=ingress"];
+        set_keys(&one, "secrets", &["old"]);
         one.start(&up);
-        let secrets = one.kubectl("get secrets -A -o json");
-        fs::write(one.directory().join("secrets.json"), secrets).unwrap();
-        one.kubectl("replace --validate=false -f secrets.json");
+        one.kubectl("create secret generic word --from-literal=word=old");
+        let join = [
+            "join",
+            "--token",
+            &one.token("server"),
+            FLAGS[0],
+            FLAGS[1],
+            up[3],
+        ];
+        one.pintle(&["snapshot", "save", "before"]);
+        for keys in [&["new", "old"][..], &["new"]] {
+            one.stop();
+            set_keys(&one, "secrets", keys);
+            one.start(&up);
+            let secrets = one.kubectl("get secrets -A -o json");
+            fs::write(one.directory().join("secrets.json"), secrets).unwrap();
+            one.kubectl("replace --validate=false -f secrets.json");
+        }
+        let refusal = two.try_pintle(&join).unwrap_err();
+        assert!(
+            refusal.contains("(encryption.yaml) have changed since the token was made"),
+            "{refusal}"
+        );
+        one.kubectl("create configmap later");
+        wait_until(|| one.data_dir().join("pintle.cluster").exists());
+        one.stop();
+
+        let restore = [
+            "snapshot",
+            "restore",
+            "before",
+            "--dry-run",
+            "--keep-keys=false",
+        ];
+        let planned = printed(&one, &restore);
+        assert!(
+            planned.contains("withdrawn key for Secrets")
+                && planned.contains("nothing was changed"),
+            "{planned}"
+        );
+        let restored = printed(&one, &restore[..3]);
+        assert!(!restored.contains("withdrawn"), "{restored}");
+        assert!(
+            restored.contains(&format!(
+                "`pintle up --data-dir {} {}`",
+                one.data_dir().display(),
+                up[1..].join(" ")
+            )),
+            "{restored}"
+        );
+        one.start(&up);
+        assert_eq!(
+            one.kubectl("get secret word -o jsonpath={.data.word}"),
+            "b2xk"
+        );
+        one.try_kubectl("get configmap later").unwrap_err();
+        one.stop();
+
+        one.pintle(&["snapshot", "restore", "--undo"]);
+        one.start(&up);
+        one.kubectl("get configmap later");
+        assert_eq!(
+            one.kubectl("get secret word -o jsonpath={.data.word}"),
+            "b2xk"
+        );
     }
-    let refusal = two.try_pintle(&join).unwrap_err();
-    assert!(
-        refusal.contains("(encryption.yaml) have changed since the token was made"),
-        "{refusal}"
-    );
-    one.kubectl("create configmap later");
-    wait_until(|| one.data_dir().join("pintle.cluster").exists());
-    one.stop();
 
-    let restore = [
-        "snapshot",
-        "restore",
-        "before",
-        "--dry-run",
-        "--keep-keys=false",
-    ];
-    let planned = printed(&one, &restore);
-    assert!(
-        planned.contains("withdrawn key for Secrets") && planned.contains("nothing was changed"),
-        "{planned}"
-    );
-    let restored = printed(&one, &restore[..3]);
-    assert!(!restored.contains("withdrawn"), "{restored}");
-    assert!(
-        restored.contains(&format!(
-            "`pintle up --data-dir {} {}`",
-            one.data_dir().display(),
-            up[1..].join(" ")
-        )),
-        "{restored}"
-    );
-    one.start(&up);
-    assert_eq!(
-        one.kubectl("get secret word -o jsonpath={.data.word}"),
-        "b2xk"
-    );
-    one.try_kubectl("get configmap later").unwrap_err();
-    one.stop();
+    #[test]
+    fn neither_a_restore_nor_its_undo_revives_rotated_keys_or_revoked_tokens() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let [mut one, new] = ["one", "new"].map(|it| network.machine(it, 0));
+        let key = |machine: &Machine| fs::read(machine.data_dir().join("pki/ca.key")).unwrap();
+        let save = |machine: &Machine| {
+            let saved =
+                machine.pintle(&["snapshot", "save", network.directory().to_str().unwrap()]);
+            saved.trim().strip_prefix("saved ").unwrap().to_owned()
+        };
+        let has_seen = |machine: &Machine, id: &str| {
+            let copy = fs::read_to_string(machine.data_dir().join("pintle.cluster"));
+            copy.unwrap_or_default().contains(id)
+        };
+        let up = ["up", FLAGS[0], FLAGS[1]];
+        one.start(&up);
+        let token = one.pintle(&["token", "create"]);
+        let id = token.split('-').nth(1).unwrap();
+        wait_until(|| has_seen(&one, id));
+        let (before, withdrawn) = (save(&one), key(&one));
+        let restore = ["snapshot", "restore", &before];
+        let undo = ["snapshot", "restore", "--undo", "--keep-removals=false"];
+        one.stop();
+        one.pintle(&restore);
 
-    one.pintle(&["snapshot", "restore", "--undo"]);
-    one.start(&up);
-    one.kubectl("get configmap later");
-    assert_eq!(
-        one.kubectl("get secret word -o jsonpath={.data.word}"),
-        "b2xk"
-    );
-}
+        one.spawn(&[&up[..], &["--safe-mode"]].concat());
+        wait_until(|| one.try_pintle(&["token", "revoke", id]).is_ok() || !has_seen(&one, id));
+        wait_until(|| !has_seen(&one, id));
+        one.stop();
+        refused(&one, &undo[..3], &format!("token {id}"));
 
-#[test]
-fn neither_a_restore_nor_its_undo_revives_rotated_keys_or_revoked_tokens() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let [mut one, new] = ["one", "new"].map(|it| network.machine(it, 0));
-    let key = |machine: &Machine| fs::read(machine.data_dir().join("pki/ca.key")).unwrap();
-    let save = |machine: &Machine| {
-        let saved = machine.pintle(&["snapshot", "save", network.directory().to_str().unwrap()]);
-        saved.trim().strip_prefix("saved ").unwrap().to_owned()
-    };
-    let has_seen = |machine: &Machine, id: &str| {
-        let copy = fs::read_to_string(machine.data_dir().join("pintle.cluster"));
-        copy.unwrap_or_default().contains(id)
-    };
-    let up = ["up", FLAGS[0], FLAGS[1]];
-    one.start(&up);
-    let token = one.pintle(&["token", "create"]);
-    let id = token.split('-').nth(1).unwrap();
-    wait_until(|| has_seen(&one, id));
-    let (before, withdrawn) = (save(&one), key(&one));
-    let restore = ["snapshot", "restore", &before];
-    let undo = ["snapshot", "restore", "--undo", "--keep-removals=false"];
-    one.stop();
-    one.pintle(&restore);
+        one.start(&up);
+        one.pintle(&["keys", "rotate", "--grace=0s"]);
+        let (after, rotated) = (save(&one), key(&one));
+        one.stop();
+        refused(&one, &undo, "--keep-keys=false");
+        one.pintle(&restore);
+        assert!(key(&one) == rotated);
 
-    one.spawn(&[&up[..], &["--safe-mode"]].concat());
-    wait_until(|| one.try_pintle(&["token", "revoke", id]).is_ok() || !has_seen(&one, id));
-    wait_until(|| !has_seen(&one, id));
-    one.stop();
-    refused(&one, &undo[..3], &format!("token {id}"));
-
-    one.start(&up);
-    one.pintle(&["keys", "rotate", "--grace=0s"]);
-    let (after, rotated) = (save(&one), key(&one));
-    one.stop();
-    refused(&one, &undo, "--keep-keys=false");
-    one.pintle(&restore);
-    assert!(key(&one) == rotated);
-
-    // One has the digests of the new keys, and the other finds the later snapshot.
-    one.pintle(&["server", "reset"]);
-    refused(&one, &restore, "pintle.cluster shows");
-    refused(&new, &restore, &format!("{after} shows"));
-    assert!(!new.data_dir().exists());
-    new.pintle(&[&restore[..], &["--keep-keys=false"]].concat());
-    assert!(key(&new) == withdrawn);
-    for snapshot in [&after, &before] {
-        new.pintle(&["snapshot", "restore", snapshot]);
-        assert!(key(&new) == rotated);
+        // One has the digests of the new keys, and the other finds the later snapshot.
+        one.pintle(&["server", "reset"]);
+        refused(&one, &restore, "pintle.cluster shows");
+        refused(&new, &restore, &format!("{after} shows"));
+        assert!(!new.data_dir().exists());
+        new.pintle(&[&restore[..], &["--keep-keys=false"]].concat());
+        assert!(key(&new) == withdrawn);
+        for snapshot in [&after, &before] {
+            new.pintle(&["snapshot", "restore", snapshot]);
+            assert!(key(&new) == rotated);
+        }
     }
 }

@@ -131,107 +131,111 @@ fn a_node_joins_with_a_valid_token_only() {
     server.await_kubectl("get node second -o name", "node/second");
 }
 
-#[test]
-fn a_server_joins_once_and_a_node_moves_to_it() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let one = serve(&network, "one", &[]);
-    let (mut two, mut node) = (network.machine("two", 1), network.machine("node", 1));
-    let token = create(&one, &["--role=server", "--one-time"]);
-    let stored = one.kubectl("-n kube-system get secrets -o go-template={{range.items}}{{range.data}}{{.|base64decode}}{{end}}{{end}}");
-    assert!(stored.contains(id(&token)) && !stored.contains("PRIVATE KEY"));
-    // A failed join does not use up the token.
-    refused(
-        &two,
-        &token,
-        &["--no-node", "--service-cidr=10.200.0.0/16"],
-        "Service CIDR",
-    );
-    let flags = ["--no-node", "--disable=ingress"];
-    refused(&two, &token, &flags, "omit --disable=ingress");
-    one.apply("{apiVersion: v1, kind: Node, metadata: {name: taken}}");
-    let flags = ["--no-node", "--node-name=taken"];
-    refused(&two, &token, &flags, "a node named taken already exists");
-    one.kubectl("delete node taken");
+mod long {
+    use super::*;
 
-    // A join that is killed before it has reached the store founds no cluster, and the same token finishes it.
-    let rule = |verb: &str| {
-        let namespace = &two.namespace;
-        format!("ip netns exec {namespace} nft '{verb}'")
-    };
-    let block = rule(
-        "add table inet slow { chain out { type filter hook output priority 0; tcp dport 2379 drop; }; }",
-    );
-    let unblock = rule("delete table inet slow");
-    harness::netns::script(&block).unwrap();
-    two.spawn(&["join", "--no-node", "--token", &token]);
-    let certificate = two.data_dir().join("pki/admin.crt");
-    wait_until(|| certificate.exists());
-    two.kill();
-    harness::netns::script(&unblock).unwrap();
-    let error = two.try_pintle(&["up", "--no-node"]).unwrap_err();
-    assert!(error.contains("has not finished joining"), "{error}");
-    two.respawn();
-    two.wait_until_ready();
-    refused(&node, &token, &["--no-node"], "already been used by two");
-    revoke(&two, &token);
-    one.await_kubectl(
-        &format!(
-            "-n kube-system get secret,role,rolebinding pintle-join-{} --ignore-not-found",
-            id(&token)
-        ),
-        "",
-    );
+    #[test]
+    fn a_server_joins_once_and_a_node_moves_to_it() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let one = serve(&network, "one", &[]);
+        let (mut two, mut node) = (network.machine("two", 1), network.machine("node", 1));
+        let token = create(&one, &["--role=server", "--one-time"]);
+        let stored = one.kubectl("-n kube-system get secrets -o go-template={{range.items}}{{range.data}}{{.|base64decode}}{{end}}{{end}}");
+        assert!(stored.contains(id(&token)) && !stored.contains("PRIVATE KEY"));
+        // A failed join does not use up the token.
+        refused(
+            &two,
+            &token,
+            &["--no-node", "--service-cidr=10.200.0.0/16"],
+            "Service CIDR",
+        );
+        let flags = ["--no-node", "--disable=ingress"];
+        refused(&two, &token, &flags, "omit --disable=ingress");
+        one.apply("{apiVersion: v1, kind: Node, metadata: {name: taken}}");
+        let flags = ["--no-node", "--node-name=taken"];
+        refused(&two, &token, &flags, "a node named taken already exists");
+        one.kubectl("delete node taken");
 
-    let copy = network.machine("copy", 1);
-    two.signal(Signal::STOP);
-    copy_disk(&two, &copy);
-    two.signal(Signal::CONT);
-    let error = copy.try_pintle(&["join", "--no-node"]).unwrap_err();
-    assert!(error.contains("server two is already running"), "{error}");
+        // A join that is killed before it has reached the store founds no cluster, and the same token finishes it.
+        let rule = |verb: &str| {
+            let namespace = &two.namespace;
+            format!("ip netns exec {namespace} nft '{verb}'")
+        };
+        let block = rule(
+            "add table inet slow { chain out { type filter hook output priority 0; tcp dport 2379 drop; }; }",
+        );
+        let unblock = rule("delete table inet slow");
+        harness::netns::script(&block).unwrap();
+        two.spawn(&["join", "--no-node", "--token", &token]);
+        let certificate = two.data_dir().join("pki/admin.crt");
+        wait_until(|| certificate.exists());
+        two.kill();
+        harness::netns::script(&unblock).unwrap();
+        let error = two.try_pintle(&["up", "--no-node"]).unwrap_err();
+        assert!(error.contains("has not finished joining"), "{error}");
+        two.respawn();
+        two.wait_until_ready();
+        refused(&node, &token, &["--no-node"], "already been used by two");
+        revoke(&two, &token);
+        one.await_kubectl(
+            &format!(
+                "-n kube-system get secret,role,rolebinding pintle-join-{} --ignore-not-found",
+                id(&token)
+            ),
+            "",
+        );
 
-    // The node has learned of the second server, and restarts without the one that it joined by.
-    node.start(&[
-        "join",
-        "--token",
-        &create(&one, &[]),
-        "--server",
-        &one.url(),
-    ]);
-    let known = node.data_dir().join("pki/api-servers");
-    let read = || std::fs::read_to_string(&known).unwrap();
-    wait_until(|| read().contains(&two.url()));
-    two.await_kubectl("get nodes -o name", "node/node");
-    node.stop();
-    let error = node.try_pintle(&["up"]).unwrap_err();
-    assert!(error.contains("start it with `pintle join`"), "{error}");
-    two.kubectl("delete node node");
-    let block = format!(
-        "ip -n {} route add blackhole {}",
-        node.namespace, one.address
-    );
-    harness::netns::script(&block).unwrap();
-    node.respawn();
-    two.await_kubectl("get nodes -o name", "node/node");
-}
+        let copy = network.machine("copy", 1);
+        two.signal(Signal::STOP);
+        copy_disk(&two, &copy);
+        two.signal(Signal::CONT);
+        let error = copy.try_pintle(&["join", "--no-node"]).unwrap_err();
+        assert!(error.contains("server two is already running"), "{error}");
 
-#[test]
-fn machines_join_while_anonymous_requests_are_off() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let flag = "--kube-apiserver-arg=anonymous-auth=false";
-    let (server, foreign) = (
-        serve(&network, "one", &[flag]),
-        serve(&network, "other", &[]),
-    );
-    let (mut node, mut two) = (network.machine("node", 1), network.machine("two", 1));
-    let elsewhere = ["--server", &server.url()];
-    refused(&node, &create(&foreign, &[]), &elsewhere, "another cluster");
-    drop(foreign);
-    node.start(&["join", "--token", &create(&server, &[])]);
-    server.await_kubectl("get nodes -o name", "node/node");
-    let token = create(&server, &["--role=server"]);
-    two.start(&["join", "--no-node", flag, "--token", &token]);
+        // The node has learned of the second server, and restarts without the one that it joined by.
+        node.start(&[
+            "join",
+            "--token",
+            &create(&one, &[]),
+            "--server",
+            &one.url(),
+        ]);
+        let known = node.data_dir().join("pki/api-servers");
+        let read = || std::fs::read_to_string(&known).unwrap();
+        wait_until(|| read().contains(&two.url()));
+        two.await_kubectl("get nodes -o name", "node/node");
+        node.stop();
+        let error = node.try_pintle(&["up"]).unwrap_err();
+        assert!(error.contains("start it with `pintle join`"), "{error}");
+        two.kubectl("delete node node");
+        let block = format!(
+            "ip -n {} route add blackhole {}",
+            node.namespace, one.address
+        );
+        harness::netns::script(&block).unwrap();
+        node.respawn();
+        two.await_kubectl("get nodes -o name", "node/node");
+    }
+
+    #[test]
+    fn machines_join_while_anonymous_requests_are_off() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let flag = "--kube-apiserver-arg=anonymous-auth=false";
+        let (server, foreign) = (
+            serve(&network, "one", &[flag]),
+            serve(&network, "other", &[]),
+        );
+        let (mut node, mut two) = (network.machine("node", 1), network.machine("two", 1));
+        let elsewhere = ["--server", &server.url()];
+        refused(&node, &create(&foreign, &[]), &elsewhere, "another cluster");
+        drop(foreign);
+        node.start(&["join", "--token", &create(&server, &[])]);
+        server.await_kubectl("get nodes -o name", "node/node");
+        let token = create(&server, &["--role=server"]);
+        two.start(&["join", "--no-node", flag, "--token", &token]);
+    }
 }

@@ -125,60 +125,6 @@ fn join(network: &Network, server: &Machine) -> Machine {
 }
 
 #[test]
-fn joined_and_hollow_nodes_open_the_same_watches_on_one_connection() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    fs::write(network.directory().join("audit.yaml"), AUDIT_POLICY).unwrap();
-    let audit = [
-        "--kube-apiserver-arg=audit-policy-file=../audit.yaml",
-        "--kube-apiserver-arg=audit-log-path=audit.log",
-    ];
-    let server = serve(&network, "server", &audit);
-    server.apply(&format!("---{OBJECTS}"));
-    let (joined, mut hollow) = (join(&network, &server), network.machine("hollow-0", 0));
-    let flag =
-        |name: &str, file: &str| format!("--{name}={}", server.data_dir().join(file).display());
-    hollow.spawn(&[
-        "hollow-nodes",
-        "--count=1",
-        "--tokens",
-        "--events",
-        "--verify-feed=1",
-        "--feed-report=feed.json",
-        &flag("kubeconfig", "admin.kubeconfig"),
-        &flag("pki-dir", "pki"),
-    ]);
-    for node in [&joined, &hollow] {
-        run_pod(&server, node);
-        let open = || (watches(&server, node), connections(node));
-        wait_for(&node.name, open, |it| it.0 == WATCHES && it.1 == 1);
-        wait_for("a token", || issued_tokens(&server, node), |it| *it == 1);
-    }
-    let events = || [&joined, &hollow].map(|node| pod_events(&server, node));
-    wait_for("the same Events", events, |it| {
-        it[0].len() == 3 && it[0] == it[1]
-    });
-    let report = || -> Value {
-        serde_json::from_slice(&fs::read(hollow.directory().join("feed.json")).unwrap()).unwrap()
-    };
-    wait_for("a verified feed", report, |it| {
-        it["verified_batches"] != 0 && it["mismatches"] == 0 && it["reached"][0].is_object()
-    });
-
-    let as_node = "--as=system:node:joined --as-group=system:nodes";
-    let policies = "get --raw /apis/internal.pintle.io/v1/nodepolicies?watch=true&fieldSelector=metadata.name=hollow-0";
-    for user in [as_node, "--as=system:kube-proxy"] {
-        for request in ["get pods", policies] {
-            let error = server
-                .try_kubectl(&format!("{user} {request}"))
-                .unwrap_err();
-            assert!(error.contains("Forbidden"), "{error}");
-        }
-    }
-}
-
-#[test]
 fn the_roles_of_an_early_release_are_brought_up_to_date() {
     let Some(network) = Network::isolated() else {
         return;
@@ -287,29 +233,88 @@ fn an_unused_volume_of_the_release_is_created_once(server: &Machine, node: &mut 
     server.kubectl("delete pv pvc-1");
 }
 
-#[test]
-fn a_node_renews_its_lease_half_as_often_among_more_than_2500() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    // The Nodes without a machine then cause no further writes.
-    let flags = [
-        "--kube-controller-manager-arg=controllers=*,-node-lifecycle-controller",
-        "--cluster-cidr=10.128.0.0/9",
-    ];
-    let server = serve(&network, "server", &flags);
-    let _joined = join(&network, &server);
-    let duration = "get lease joined -n kube-node-lease -o jsonpath={.spec.leaseDurationSeconds}";
-    server.await_kubectl(duration, "40");
+mod long {
+    use super::*;
 
-    let node = |number| json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": format!("n{number}")}});
-    let nodes =
-        json!({"apiVersion": "v1", "kind": "List", "items": Vec::from_iter((0..2500).map(node))});
-    let file = network.directory().join("nodes.json");
-    fs::write(&file, nodes.to_string()).unwrap();
-    server.kubectl(&format!("create --validate=false -f {}", file.display()));
-    server.await_kubectl(duration, "80");
+    #[test]
+    fn joined_and_hollow_nodes_open_the_same_watches_on_one_connection() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        fs::write(network.directory().join("audit.yaml"), AUDIT_POLICY).unwrap();
+        let audit = [
+            "--kube-apiserver-arg=audit-policy-file=../audit.yaml",
+            "--kube-apiserver-arg=audit-log-path=audit.log",
+        ];
+        let server = serve(&network, "server", &audit);
+        server.apply(&format!("---{OBJECTS}"));
+        let (joined, mut hollow) = (join(&network, &server), network.machine("hollow-0", 0));
+        let flag =
+            |name: &str, file: &str| format!("--{name}={}", server.data_dir().join(file).display());
+        hollow.spawn(&[
+            "hollow-nodes",
+            "--count=1",
+            "--tokens",
+            "--events",
+            "--verify-feed=1",
+            "--feed-report=feed.json",
+            &flag("kubeconfig", "admin.kubeconfig"),
+            &flag("pki-dir", "pki"),
+        ]);
+        for node in [&joined, &hollow] {
+            run_pod(&server, node);
+            let open = || (watches(&server, node), connections(node));
+            wait_for(&node.name, open, |it| it.0 == WATCHES && it.1 == 1);
+            wait_for("a token", || issued_tokens(&server, node), |it| *it == 1);
+        }
+        let events = || [&joined, &hollow].map(|node| pod_events(&server, node));
+        wait_for("the same Events", events, |it| {
+            it[0].len() == 3 && it[0] == it[1]
+        });
+        let report = || -> Value {
+            serde_json::from_slice(&fs::read(hollow.directory().join("feed.json")).unwrap())
+                .unwrap()
+        };
+        wait_for("a verified feed", report, |it| {
+            it["verified_batches"] != 0 && it["mismatches"] == 0 && it["reached"][0].is_object()
+        });
 
-    server.kubectl("delete node n0");
-    server.await_kubectl(duration, "40");
+        let as_node = "--as=system:node:joined --as-group=system:nodes";
+        let policies = "get --raw /apis/internal.pintle.io/v1/nodepolicies?watch=true&fieldSelector=metadata.name=hollow-0";
+        for user in [as_node, "--as=system:kube-proxy"] {
+            for request in ["get pods", policies] {
+                let error = server
+                    .try_kubectl(&format!("{user} {request}"))
+                    .unwrap_err();
+                assert!(error.contains("Forbidden"), "{error}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_node_renews_its_lease_half_as_often_among_more_than_2500() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        // The Nodes without a machine then cause no further writes.
+        let flags = [
+            "--kube-controller-manager-arg=controllers=*,-node-lifecycle-controller",
+            "--cluster-cidr=10.128.0.0/9",
+        ];
+        let server = serve(&network, "server", &flags);
+        let _joined = join(&network, &server);
+        let duration =
+            "get lease joined -n kube-node-lease -o jsonpath={.spec.leaseDurationSeconds}";
+        server.await_kubectl(duration, "40");
+
+        let node = |number| json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": format!("n{number}")}});
+        let nodes = json!({"apiVersion": "v1", "kind": "List", "items": Vec::from_iter((0..2500).map(node))});
+        let file = network.directory().join("nodes.json");
+        fs::write(&file, nodes.to_string()).unwrap();
+        server.kubectl(&format!("create --validate=false -f {}", file.display()));
+        server.await_kubectl(duration, "80");
+
+        server.kubectl("delete node n0");
+        server.await_kubectl(duration, "40");
+    }
 }

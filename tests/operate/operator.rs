@@ -31,23 +31,6 @@ use plan::Plan;
 const SEED: &str = "PINTLE_OPERATOR_SEED";
 const DEFAULT_STEPS: u64 = 4;
 
-#[test]
-fn data_survives_random_commands_and_faults() {
-    let first = variable(SEED).unwrap_or(1);
-    let steps = variable("PINTLE_OPERATOR_STEPS").unwrap_or(DEFAULT_STEPS);
-    if netns::is_isolated() {
-        return run(&Plan::new(first, steps));
-    }
-    let seeds = first..first + variable("PINTLE_OPERATOR_SEEDS").unwrap_or(1);
-    let failed = Vec::from_iter(seeds.filter(|seed| !passes_isolated(*seed)));
-    let plans = failed.iter().map(|seed| Plan::new(*seed, steps));
-    let plans = Vec::from_iter(plans.map(|plan| plan.to_string())).join("\n");
-    assert!(
-        failed.is_empty(),
-        "seeds {failed:?} failed; replay one with {SEED} and PINTLE_OPERATOR_STEPS={steps}\n{plans}"
-    );
-}
-
 /// Runs one seed in namespaces of its own. It prints as it goes.
 fn passes_isolated(seed: u64) -> bool {
     let mut again = netns::reexec_test();
@@ -73,4 +56,25 @@ fn run(plan: &Plan) {
 fn variable(name: &str) -> Option<u64> {
     let parsed = std::env::var(name).ok()?.parse();
     Some(parsed.unwrap_or_else(|error| panic!("{name}: {error}")))
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn data_survives_random_commands_and_faults() {
+        let first = variable(SEED).unwrap_or(1);
+        let steps = variable("PINTLE_OPERATOR_STEPS").unwrap_or(DEFAULT_STEPS);
+        if netns::is_isolated() {
+            return run(&Plan::new(first, steps));
+        }
+        let seeds = first..first + variable("PINTLE_OPERATOR_SEEDS").unwrap_or(1);
+        let failed = Vec::from_iter(seeds.filter(|seed| !passes_isolated(*seed)));
+        let plans = failed.iter().map(|seed| Plan::new(*seed, steps));
+        let plans = Vec::from_iter(plans.map(|plan| plan.to_string())).join("\n");
+        assert!(
+            failed.is_empty(),
+            "seeds {failed:?} failed; replay one with {SEED} and PINTLE_OPERATOR_STEPS={steps}\n{plans}"
+        );
+    }
 }

@@ -30,18 +30,6 @@ fn kubeconfigs(file: &str) -> String {
     flags.map(|flag| format!("--{flag}={file}")).join(" ")
 }
 
-/// One test, because starting the API server takes longer than the rest.
-#[test]
-fn the_roles_run_with_kubeadms_settings() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let plane = Plane::start(&network);
-    the_controller_manager_and_the_scheduler_serve_health_and_metrics(&plane);
-    kube_proxy_reads_its_config_file_and_serves_health_and_metrics(&plane);
-    the_kubelet_bootstraps_and_rotates_its_client_certificate(&plane);
-}
-
 fn the_controller_manager_and_the_scheduler_serve_health_and_metrics(plane: &Plane) {
     let machine = &plane.machine;
     plane.spawn(&format!(
@@ -226,55 +214,6 @@ fn the_kubelet_bootstraps_and_rotates_its_client_certificate(plane: &Plane) {
 }
 
 #[test]
-fn up_exports_the_metrics_of_its_components_on_the_api_server() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let mut machine = network.machine("a", 0);
-    machine.start(&["up", "--no-node"]);
-    let expected = [
-        "\nworkqueue_adds_total{name=\"serviceaccount\"} ",
-        "\nscheduler_pending_pods{queue=\"active\"} ",
-    ];
-    let metrics = || machine.kubectl("get --raw /metrics");
-    let text = wait_for("the metrics", metrics, |text| {
-        expected.iter().all(|sample| text.contains(sample))
-    });
-    assert_eq!(text.matches("# TYPE process_open_fds ").count(), 1);
-}
-
-#[test]
-fn image_self_rejects_bad_input_and_writes_nothing() {
-    let directory = tempfile::tempdir().unwrap();
-    for (arguments, cause) in [
-        ("--output=image.tar --tag=Upper/Case:", "Upper/Case:"),
-        ("--output=image.tar --kubeadm", "failed to run kubeadm"),
-        (
-            "--output=missing/image.tar",
-            "failed to write the image to missing",
-        ),
-        ("--output=.", "not a regular file"),
-        ("--tag=a", "--output writes a file instead"),
-    ] {
-        let mut command = std::process::Command::new(harness::binary("pintle").unwrap());
-        command.args(["image", "self"]).args(arguments.split(' '));
-        let output = harness::output(
-            command
-                .env("PATH", directory.path())
-                .current_dir(&directory),
-            DEADLINE,
-        )
-        .unwrap();
-        let error = String::from_utf8(output.stderr).unwrap();
-        assert!(
-            !output.status.success() && error.contains(cause),
-            "{arguments}: {error}"
-        );
-        assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
-    }
-}
-
-#[test]
 fn image_self_is_named_after_the_release() {
     let directory = tempfile::tempdir().unwrap();
     let script = "\"$0\" image self --output image.tar; tar -xOf image.tar index.json";
@@ -288,4 +227,69 @@ fn image_self_is_named_after_the_release() {
         concat!("localhost/pintle:", env!("CARGO_PKG_VERSION"))
     );
     assert!(index.contains(&format!("\"{name}\"")), "{index}");
+}
+
+mod long {
+    use super::*;
+
+    /// One test, because starting the API server takes longer than the rest.
+    #[test]
+    fn the_roles_run_with_kubeadms_settings() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let plane = Plane::start(&network);
+        the_controller_manager_and_the_scheduler_serve_health_and_metrics(&plane);
+        kube_proxy_reads_its_config_file_and_serves_health_and_metrics(&plane);
+        the_kubelet_bootstraps_and_rotates_its_client_certificate(&plane);
+    }
+
+    #[test]
+    fn up_exports_the_metrics_of_its_components_on_the_api_server() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let mut machine = network.machine("a", 0);
+        machine.start(&["up", "--no-node"]);
+        let expected = [
+            "\nworkqueue_adds_total{name=\"serviceaccount\"} ",
+            "\nscheduler_pending_pods{queue=\"active\"} ",
+        ];
+        let metrics = || machine.kubectl("get --raw /metrics");
+        let text = wait_for("the metrics", metrics, |text| {
+            expected.iter().all(|sample| text.contains(sample))
+        });
+        assert_eq!(text.matches("# TYPE process_open_fds ").count(), 1);
+    }
+
+    #[test]
+    fn image_self_rejects_bad_input_and_writes_nothing() {
+        let directory = tempfile::tempdir().unwrap();
+        for (arguments, cause) in [
+            ("--output=image.tar --tag=Upper/Case:", "Upper/Case:"),
+            ("--output=image.tar --kubeadm", "failed to run kubeadm"),
+            (
+                "--output=missing/image.tar",
+                "failed to write the image to missing",
+            ),
+            ("--output=.", "not a regular file"),
+            ("--tag=a", "--output writes a file instead"),
+        ] {
+            let mut command = std::process::Command::new(harness::binary("pintle").unwrap());
+            command.args(["image", "self"]).args(arguments.split(' '));
+            let output = harness::output(
+                command
+                    .env("PATH", directory.path())
+                    .current_dir(&directory),
+                DEADLINE,
+            )
+            .unwrap();
+            let error = String::from_utf8(output.stderr).unwrap();
+            assert!(
+                !output.status.success() && error.contains(cause),
+                "{arguments}: {error}"
+            );
+            assert_eq!(fs::read_dir(&directory).unwrap().count(), 0);
+        }
+    }
 }

@@ -56,79 +56,6 @@ fn listed(machine: &Machine) -> Vec<(String, Option<u64>)> {
 }
 
 #[test]
-fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let [mut a, mut b, mut c] = ["a", "b", "c"].map(|name| network.machine(name, 0));
-    a.start(&["up", "--no-node", "--bind-address=0.0.0.0"]);
-    a.kubectl("create configmap marker");
-    let token = a.pintle(&["token", "create", "--role=server"]);
-    let join = ["join", "--no-node", "--token", token.trim()];
-    b.spawn(&join);
-    c.spawn(&join);
-    for machine in [&mut b, &mut c] {
-        machine.wait_until_ready();
-    }
-    for machine in [&a, &b, &c] {
-        let record = || fs::read_to_string(machine.data_dir().join("pintle.server")).unwrap();
-        wait_until(|| record().matches("2379\"").count() == 2);
-    }
-    for machine in [&mut a, &mut b, &mut c] {
-        machine.kill();
-    }
-
-    // Alone after a power cut, a server still reports its last log index.
-    a.respawn();
-    let mut rows = Vec::new();
-    let is_candidate = eventually(DEADLINE, || {
-        rows = listed(&a);
-        rows.len() == 3 && rows[0].0 == "candidate"
-    });
-    assert!(is_candidate && rows[0].1 > Some(100), "{rows:?}");
-
-    let addresses = (b.address, c.address);
-    b.set_address(addresses.1);
-    c.set_address(addresses.0);
-    b.respawn();
-    c.respawn();
-    for machine in [&mut a, &mut b, &mut c] {
-        machine.wait_until_ready();
-    }
-
-    // The first server returns to an older disk.
-    a.stop();
-    a.shell("cp -a pintle-data/store older");
-    a.respawn();
-    a.wait_until_ready();
-    a.kubectl("create configmap later");
-    a.stop();
-    a.shell("rm -r pintle-data/store && mv older pintle-data/store");
-    let error = a.try_pintle(&["up", "--no-node"]).unwrap_err();
-    let remedy = error.lines().last().unwrap();
-    assert!(remedy.contains("`pintle server reset"), "{error}");
-
-    // The first server loses its store. Neither a start nor a refused join touches what it has left.
-    let rows = a.data_dir().join("volumes/pvc-1/rows");
-    fs::create_dir_all(rows.parent().unwrap()).unwrap();
-    fs::write(&rows, "kept").unwrap();
-    fs::remove_dir_all(a.data_dir().join("store")).unwrap();
-    refused(
-        &a,
-        &["up", "--no-node"],
-        "`pintle server remove a` on another",
-    );
-    let server = format!("--server={}", b.url());
-    let rejoin = [&join[..], &[&server]].concat();
-    refused(&a, &rejoin, "store is missing");
-    refused(&a, &["snapshot", "restore", FIXTURE], "would split in two");
-    a.pintle(&["server", "reset"]);
-    refused(&a, &["up", "--no-node"], "has left its cluster");
-    b.await_kubectl("get configmap marker -o name", "configmap/marker");
-    assert_eq!(fs::read_to_string(rows).unwrap(), "kept");
-}
-
-#[test]
 fn a_purge_deletes_volumes_on_their_own_disk_only_on_request() {
     let Some(network) = Network::isolated() else {
         return;
@@ -181,4 +108,81 @@ fn status_reports_a_running_and_a_stopped_server() {
         report(&one)["problems"],
         json!(["pintle is not running on this machine"])
     );
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let [mut a, mut b, mut c] = ["a", "b", "c"].map(|name| network.machine(name, 0));
+        a.start(&["up", "--no-node", "--bind-address=0.0.0.0"]);
+        a.kubectl("create configmap marker");
+        let token = a.pintle(&["token", "create", "--role=server"]);
+        let join = ["join", "--no-node", "--token", token.trim()];
+        b.spawn(&join);
+        c.spawn(&join);
+        for machine in [&mut b, &mut c] {
+            machine.wait_until_ready();
+        }
+        for machine in [&a, &b, &c] {
+            let record = || fs::read_to_string(machine.data_dir().join("pintle.server")).unwrap();
+            wait_until(|| record().matches("2379\"").count() == 2);
+        }
+        for machine in [&mut a, &mut b, &mut c] {
+            machine.kill();
+        }
+
+        // Alone after a power cut, a server still reports its last log index.
+        a.respawn();
+        let mut rows = Vec::new();
+        let is_candidate = eventually(DEADLINE, || {
+            rows = listed(&a);
+            rows.len() == 3 && rows[0].0 == "candidate"
+        });
+        assert!(is_candidate && rows[0].1 > Some(100), "{rows:?}");
+
+        let addresses = (b.address, c.address);
+        b.set_address(addresses.1);
+        c.set_address(addresses.0);
+        b.respawn();
+        c.respawn();
+        for machine in [&mut a, &mut b, &mut c] {
+            machine.wait_until_ready();
+        }
+
+        // The first server returns to an older disk.
+        a.stop();
+        a.shell("cp -a pintle-data/store older");
+        a.respawn();
+        a.wait_until_ready();
+        a.kubectl("create configmap later");
+        a.stop();
+        a.shell("rm -r pintle-data/store && mv older pintle-data/store");
+        let error = a.try_pintle(&["up", "--no-node"]).unwrap_err();
+        let remedy = error.lines().last().unwrap();
+        assert!(remedy.contains("`pintle server reset"), "{error}");
+
+        // The first server loses its store. Neither a start nor a refused join touches what it has left.
+        let rows = a.data_dir().join("volumes/pvc-1/rows");
+        fs::create_dir_all(rows.parent().unwrap()).unwrap();
+        fs::write(&rows, "kept").unwrap();
+        fs::remove_dir_all(a.data_dir().join("store")).unwrap();
+        refused(
+            &a,
+            &["up", "--no-node"],
+            "`pintle server remove a` on another",
+        );
+        let server = format!("--server={}", b.url());
+        let rejoin = [&join[..], &[&server]].concat();
+        refused(&a, &rejoin, "store is missing");
+        refused(&a, &["snapshot", "restore", FIXTURE], "would split in two");
+        a.pintle(&["server", "reset"]);
+        refused(&a, &["up", "--no-node"], "has left its cluster");
+        b.await_kubectl("get configmap marker -o name", "configmap/marker");
+        assert_eq!(fs::read_to_string(rows).unwrap(), "kept");
+    }
 }

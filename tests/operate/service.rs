@@ -146,85 +146,88 @@ fn a_member_of_the_store_is_a_separate_service_on_other_ports() {
     netns::script(&format!("umount -l /etc {}", systemd.display())).unwrap();
 }
 
-#[test]
-fn pods_outlive_a_restart_and_end_gracefully_at_shutdown() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let systemd = fake_systemd(&network);
-    let socket = UnixDatagram::bind(systemd.join("notify")).unwrap();
-    socket.set_read_timeout(Some(DEADLINE)).unwrap();
-    let mut machine = network.machine("one", 0);
-    supervise(&mut machine, &systemd);
-    let config = "\u{feff}shutdown-grace-period: 20s # comment\r\nkubelet-arg: max-pods=7\r\n";
-    fs::write(machine.directory().join("config.yaml"), config).unwrap();
-    assert_eq!(failures(&machine, &[]), [""; 0]);
-    assert!(!machine.data_dir().exists());
-    machine.spawn(&["up", "--config=config.yaml"]);
-    let mut message = [0; 64];
-    let length = socket.recv(&mut message).unwrap();
-    assert_eq!(&message[..length], b"READY=1\n");
-    assert!(machine.log().contains("The node one is ready"));
-    assert_eq!(
-        machine.kubectl("get node one -o jsonpath={.status.capacity.pods}"),
-        "7"
-    );
-    assert_eq!(failures(&machine, &[]), [""; 0]);
-    let second = failures(&machine, &["--data-dir=other", "--store-port=1234"]);
-    assert_eq!(second, ["node", "ports", "ports", "ports"]);
+mod long {
+    use super::*;
 
-    machine.import_image();
-    machine.await_kubectl(
-        "get serviceaccount default -o name",
-        "serviceaccount/default",
-    );
-    let script =
-        "trap 'echo term >> /out/events; exit' TERM; echo start >> /out/events; sleep 1000 & wait";
-    let pod = serde_json::json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {
-        "volumes": [{"name": "out", "hostPath": {"path": machine.directory()}}],
-        "containers": [{
-            "name": "c", "image": IMAGE, "command": ["sh", "-c", script],
-            "volumeMounts": [{"name": "out", "mountPath": "/out"}],
-            "lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", "echo hook >> /out/events"]}}},
-        }],
-    }});
-    machine.apply(&pod.to_string());
-    let path = machine.directory().join("events");
-    let events = || {
-        fs::read_to_string(&path)
-            .unwrap_or_default()
-            .replace('\n', " ")
-    };
-    wait_until(|| events() == "start ");
-    fs::write(systemd.join("state"), "running\n").unwrap();
-    machine.stop();
-    assert_eq!(events(), "start ");
-    machine.pintle(&["service", "stop-pods"]);
-    assert_eq!(events(), "start term ");
+    #[test]
+    fn pods_outlive_a_restart_and_end_gracefully_at_shutdown() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let systemd = fake_systemd(&network);
+        let socket = UnixDatagram::bind(systemd.join("notify")).unwrap();
+        socket.set_read_timeout(Some(DEADLINE)).unwrap();
+        let mut machine = network.machine("one", 0);
+        supervise(&mut machine, &systemd);
+        let config = "\u{feff}shutdown-grace-period: 20s # comment\r\nkubelet-arg: max-pods=7\r\n";
+        fs::write(machine.directory().join("config.yaml"), config).unwrap();
+        assert_eq!(failures(&machine, &[]), [""; 0]);
+        assert!(!machine.data_dir().exists());
+        machine.spawn(&["up", "--config=config.yaml"]);
+        let mut message = [0; 64];
+        let length = socket.recv(&mut message).unwrap();
+        assert_eq!(&message[..length], b"READY=1\n");
+        assert!(machine.log().contains("The node one is ready"));
+        assert_eq!(
+            machine.kubectl("get node one -o jsonpath={.status.capacity.pods}"),
+            "7"
+        );
+        assert_eq!(failures(&machine, &[]), [""; 0]);
+        let second = failures(&machine, &["--data-dir=other", "--store-port=1234"]);
+        assert_eq!(second, ["node", "ports", "ports", "ports"]);
 
-    machine.respawn();
-    wait_until(|| events() == "start term start ");
-    fs::write(systemd.join("state"), "stopping\n").unwrap();
-    machine.stop();
-    assert_eq!(events(), "start term start hook term ");
-
-    // The pod's hostPath outlasts a purge.
-    fs::write(systemd.join("state"), "running\n").unwrap();
-    for (flags, expected) in [
-        ("--now", "start "),
-        ("", "start hook term "),
-        ("--purge", "start hook term "),
-    ] {
-        fs::remove_file(&path).unwrap();
-        machine.respawn();
+        machine.import_image();
+        machine.await_kubectl(
+            "get serviceaccount default -o name",
+            "serviceaccount/default",
+        );
+        let script = "trap 'echo term >> /out/events; exit' TERM; echo start >> /out/events; sleep 1000 & wait";
+        let pod = serde_json::json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {
+            "volumes": [{"name": "out", "hostPath": {"path": machine.directory()}}],
+            "containers": [{
+                "name": "c", "image": IMAGE, "command": ["sh", "-c", script],
+                "volumeMounts": [{"name": "out", "mountPath": "/out"}],
+                "lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", "echo hook >> /out/events"]}}},
+            }],
+        }});
+        machine.apply(&pod.to_string());
+        let path = machine.directory().join("events");
+        let events = || {
+            fs::read_to_string(&path)
+                .unwrap_or_default()
+                .replace('\n', " ")
+        };
         wait_until(|| events() == "start ");
-        let program = machine.program.display();
-        let said = machine.shell(&format!("PINTLE_STOP_NOW= '{program}' down {flags} 2>&1"));
-        assert!(machine.wait());
-        assert_eq!(events(), expected, "{said}");
-        let has_waited = said.contains("up to 30 s") && said.contains("default/a");
-        assert_eq!(has_waited, flags != "--now", "{said}");
+        fs::write(systemd.join("state"), "running\n").unwrap();
+        machine.stop();
+        assert_eq!(events(), "start ");
+        machine.pintle(&["service", "stop-pods"]);
+        assert_eq!(events(), "start term ");
+
+        machine.respawn();
+        wait_until(|| events() == "start term start ");
+        fs::write(systemd.join("state"), "stopping\n").unwrap();
+        machine.stop();
+        assert_eq!(events(), "start term start hook term ");
+
+        // The pod's hostPath outlasts a purge.
+        fs::write(systemd.join("state"), "running\n").unwrap();
+        for (flags, expected) in [
+            ("--now", "start "),
+            ("", "start hook term "),
+            ("--purge", "start hook term "),
+        ] {
+            fs::remove_file(&path).unwrap();
+            machine.respawn();
+            wait_until(|| events() == "start ");
+            let program = machine.program.display();
+            let said = machine.shell(&format!("PINTLE_STOP_NOW= '{program}' down {flags} 2>&1"));
+            assert!(machine.wait());
+            assert_eq!(events(), expected, "{said}");
+            let has_waited = said.contains("up to 30 s") && said.contains("default/a");
+            assert_eq!(has_waited, flags != "--now", "{said}");
+        }
+        drop(machine);
+        netns::script(&format!("umount -l /etc {}", systemd.display())).unwrap();
     }
-    drop(machine);
-    netns::script(&format!("umount -l /etc {}", systemd.display())).unwrap();
 }

@@ -419,7 +419,7 @@ suites:
       - minutes: 4
         run: >-
           micromamba create -q -y -p "$PWD/target/peers/kubernetes" --override-channels -c conda-forge kubernetes-server=1.34 &&
-          PINTLE_KUBE_APISERVER="$PWD/target/peers/kubernetes/bin/kube-apiserver" cargo xtask test seeded replication migration::long
+          PINTLE_KUBE_APISERVER="$PWD/target/peers/kubernetes/bin/kube-apiserver" cargo xtask test seeded replication migration::under_load
 
   - name: seeded-apiserver
     needs: [go]

@@ -45,62 +45,6 @@ fn assert_enforced(endpoint: &str) {
 }
 
 #[test]
-fn every_member_enforces_permissions() {
-    let _serial = SERIAL.blocking_lock();
-    let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
-    let mut cluster = Cluster::start(options).unwrap();
-    let first = cluster.endpoint(0);
-    for command in [
-        "user add root:secret",
-        "user grant-role root root",
-        "user add u:pw",
-        "role add r",
-        "role grant-permission r readwrite a",
-        "user grant-role u r",
-        "auth enable",
-    ] {
-        succeed(&first, "", command);
-    }
-    for member in 0..3 {
-        assert_enforced(&cluster.endpoint(member));
-    }
-    // A killed member keeps its auth state and catches up with later changes.
-    cluster.kill(2);
-    // The killed member may have been the leader.
-    let grant = || etcdctl(&first, "root:secret", "role grant-permission r readwrite c");
-    assert!(eventually(DEADLINE, || grant().0), "{}", grant().1);
-    cluster.launch(&[2]).unwrap();
-    let last = cluster.endpoint(2);
-    let put = || etcdctl(&last, "u:pw", "put c 1");
-    wait_until(|| put() == (true, "OK\n".into()));
-    assert_enforced(&last);
-
-    // A restored backup still requires authentication, both with etcd's tool and server and with ours.
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("backup").display().to_string();
-    succeed(&first, "root:secret", &format!("snapshot save {file}"));
-    let ours = harness::binary("etcdutl").unwrap();
-    let real = peers::etcdutl().unwrap();
-    let servers = [harness::binary("etcd").unwrap(), peers::etcd().unwrap()];
-    for (etcdutl, etcd) in [ours, real].into_iter().zip(servers) {
-        let data = tempfile::tempdir().unwrap();
-        let data_dir = data.path().join("data");
-        let target = data_dir.display().to_string();
-        let restored = command::capture(
-            &etcdutl,
-            &["snapshot", "restore", &file, "--data-dir", &target],
-        );
-        assert!(restored.0, "{}", restored.1);
-        let server = Server::start_with(harness::Options {
-            dir: Some(data.path().to_owned()),
-            ..harness::Options::new(etcd)
-        });
-        let server = server.unwrap();
-        assert_enforced(&server.endpoint());
-    }
-}
-
-#[test]
 fn a_lock_and_a_campaign_outlast_their_token() {
     use proto::etcdserverpb::auth_client::AuthClient;
     use proto::v3electionpb::{CampaignRequest, election_client::ElectionClient};
@@ -169,4 +113,64 @@ fn a_lock_and_a_campaign_outlast_their_token() {
     store.ok("del turn/lock/0");
     store.ok("del turn/seat/0");
     waiting.join().unwrap().unwrap();
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn every_member_enforces_permissions() {
+        let _serial = SERIAL.blocking_lock();
+        let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
+        let mut cluster = Cluster::start(options).unwrap();
+        let first = cluster.endpoint(0);
+        for command in [
+            "user add root:secret",
+            "user grant-role root root",
+            "user add u:pw",
+            "role add r",
+            "role grant-permission r readwrite a",
+            "user grant-role u r",
+            "auth enable",
+        ] {
+            succeed(&first, "", command);
+        }
+        for member in 0..3 {
+            assert_enforced(&cluster.endpoint(member));
+        }
+        // A killed member keeps its auth state and catches up with later changes.
+        cluster.kill(2);
+        // The killed member may have been the leader.
+        let grant = || etcdctl(&first, "root:secret", "role grant-permission r readwrite c");
+        assert!(eventually(DEADLINE, || grant().0), "{}", grant().1);
+        cluster.launch(&[2]).unwrap();
+        let last = cluster.endpoint(2);
+        let put = || etcdctl(&last, "u:pw", "put c 1");
+        wait_until(|| put() == (true, "OK\n".into()));
+        assert_enforced(&last);
+
+        // A restored backup still requires authentication, both with etcd's tool and server and with ours.
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("backup").display().to_string();
+        succeed(&first, "root:secret", &format!("snapshot save {file}"));
+        let ours = harness::binary("etcdutl").unwrap();
+        let real = peers::etcdutl().unwrap();
+        let servers = [harness::binary("etcd").unwrap(), peers::etcd().unwrap()];
+        for (etcdutl, etcd) in [ours, real].into_iter().zip(servers) {
+            let data = tempfile::tempdir().unwrap();
+            let data_dir = data.path().join("data");
+            let target = data_dir.display().to_string();
+            let restored = command::capture(
+                &etcdutl,
+                &["snapshot", "restore", &file, "--data-dir", &target],
+            );
+            assert!(restored.0, "{}", restored.1);
+            let server = Server::start_with(harness::Options {
+                dir: Some(data.path().to_owned()),
+                ..harness::Options::new(etcd)
+            });
+            let server = server.unwrap();
+            assert_enforced(&server.endpoint());
+        }
+    }
 }

@@ -21,36 +21,6 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(600);
 /// The longest interval between faults, in milliseconds.
 const GAP_MS: u64 = 500;
 
-#[test]
-fn the_checker_rejects_invalid_histories() {
-    program::go(&["vet", "./..."]);
-    program::go(&["test", "./..."]);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_members_survive_all_faults() {
-    let _serial = SERIAL.lock().await;
-    let seed = from_env("PINTLE_CHAOS_SEED").unwrap_or(1);
-    let seconds = from_env("PINTLE_CHAOS_SECONDS").map(Duration::from_secs);
-    println!("seed {seed}");
-    let mut random = StdRng::seed_from_u64(seed);
-    let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
-    let options = options.flags(draw_flags(&mut random));
-    println!("flags {}", options.flags.join(" "));
-    let mut cluster = Cluster::start(options).unwrap();
-    let kept = harness::target_dir().unwrap().join("replication");
-    std::fs::create_dir_all(&kept).unwrap();
-    let history = kept.join(format!("history-{seed}.json"));
-    let traffic = Traffic::start(&flags(seed, &history), &endpoints(&cluster));
-    match inject_faults(&mut cluster, traffic, &mut random, seconds).await {
-        Ok(report) => println!("seed {seed}: {report}"),
-        Err(report) => panic!(
-            "seed {seed}: {report}\nthe history is {}",
-            history.display()
-        ),
-    }
-}
-
 /// Injects faults until the time is up, and returns the verdict.
 async fn inject_faults(
     cluster: &mut Cluster,
@@ -127,4 +97,38 @@ pub(crate) fn endpoints(cluster: &Cluster) -> Vec<String> {
     (0..cluster.len())
         .map(|member| cluster.endpoint(member))
         .collect()
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_checker_rejects_invalid_histories() {
+        program::go(&["vet", "./..."]);
+        program::go(&["test", "./..."]);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn three_members_survive_all_faults() {
+        let _serial = SERIAL.lock().await;
+        let seed = from_env("PINTLE_CHAOS_SEED").unwrap_or(1);
+        let seconds = from_env("PINTLE_CHAOS_SECONDS").map(Duration::from_secs);
+        println!("seed {seed}");
+        let mut random = StdRng::seed_from_u64(seed);
+        let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
+        let options = options.flags(draw_flags(&mut random));
+        println!("flags {}", options.flags.join(" "));
+        let mut cluster = Cluster::start(options).unwrap();
+        let kept = harness::target_dir().unwrap().join("replication");
+        std::fs::create_dir_all(&kept).unwrap();
+        let history = kept.join(format!("history-{seed}.json"));
+        let traffic = Traffic::start(&flags(seed, &history), &endpoints(&cluster));
+        match inject_faults(&mut cluster, traffic, &mut random, seconds).await {
+            Ok(report) => println!("seed {seed}: {report}"),
+            Err(report) => panic!(
+                "seed {seed}: {report}\nthe history is {}",
+                history.display()
+            ),
+        }
+    }
 }

@@ -34,39 +34,6 @@ fn a_diverged_member_does_not_start() {
     succeed(&cluster, &["put", "a", "three"]);
 }
 
-#[test]
-fn the_leader_detects_a_diverged_member() {
-    let _serial = SERIAL.blocking_lock();
-    let mut cluster = with_diverged_member(&["--corrupt-check-time=1s"]);
-    // As in etcd, the leader trusts its own data, so the diverged member must not lead.
-    cluster.launch(&[0, 1]).unwrap();
-    cluster.launch(&[DIVERGED]).unwrap();
-    await_alarm(&cluster);
-    assert_writes_rejected(&cluster);
-}
-
-#[test]
-fn the_compaction_hash_check_detects_a_diverged_member() {
-    let _serial = SERIAL.blocking_lock();
-    let mut cluster = with_diverged_member(&[
-        "--feature-gates=CompactHashCheck=true",
-        "--compact-hash-check-time=1s",
-    ]);
-    // Both sound members compact first. If the leader saw only the stranger's hash and its own, there would be no
-    // majority, and the alarm would name the whole cluster.
-    cluster.launch(&[0, 1]).unwrap();
-    succeed(&cluster, &["compact", "4"]);
-    let has_compacted = |member| {
-        cluster
-            .log(member)
-            .contains("finished scheduled compaction")
-    };
-    wait_until(|| has_compacted(0) && has_compacted(1));
-    cluster.launch(&[DIVERGED]).unwrap();
-    await_alarm(&cluster);
-    assert_writes_rejected(&cluster);
-}
-
 /// Three members that are down, of which the last has another history.
 fn with_diverged_member(flags: &[&str]) -> Cluster {
     let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
@@ -188,4 +155,41 @@ fn run(cluster: &Cluster, arguments: &[&str]) -> Option<(bool, String)> {
         text += &String::from_utf8_lossy(&output.stderr);
     }
     Some((output.status.success(), text))
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_leader_detects_a_diverged_member() {
+        let _serial = SERIAL.blocking_lock();
+        let mut cluster = with_diverged_member(&["--corrupt-check-time=1s"]);
+        // As in etcd, the leader trusts its own data, so the diverged member must not lead.
+        cluster.launch(&[0, 1]).unwrap();
+        cluster.launch(&[DIVERGED]).unwrap();
+        await_alarm(&cluster);
+        assert_writes_rejected(&cluster);
+    }
+
+    #[test]
+    fn the_compaction_hash_check_detects_a_diverged_member() {
+        let _serial = SERIAL.blocking_lock();
+        let mut cluster = with_diverged_member(&[
+            "--feature-gates=CompactHashCheck=true",
+            "--compact-hash-check-time=1s",
+        ]);
+        // Both sound members compact first. If the leader saw only the stranger's hash and its own, there would be no
+        // majority, and the alarm would name the whole cluster.
+        cluster.launch(&[0, 1]).unwrap();
+        succeed(&cluster, &["compact", "4"]);
+        let has_compacted = |member| {
+            cluster
+                .log(member)
+                .contains("finished scheduled compaction")
+        };
+        wait_until(|| has_compacted(0) && has_compacted(1));
+        cluster.launch(&[DIVERGED]).unwrap();
+        await_alarm(&cluster);
+        assert_writes_rejected(&cluster);
+    }
 }

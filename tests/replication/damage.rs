@@ -19,15 +19,6 @@ const SCRUBS: &str = "--corrupt-check-time=1s";
 const FROM_PEER: &str = "repaired damaged data with a snapshot";
 const SALVAGE: &str = "etcdutl snapshot salvage";
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn random_damage_loses_nothing() {
-    let _serial = SERIAL.lock().await;
-    let first = from_env("PINTLE_DAMAGE_FIRST").unwrap_or(1);
-    for seed in first..first + from_env("PINTLE_DAMAGE_SEEDS").unwrap_or(3) {
-        damage_at_random(seed).await;
-    }
-}
-
 #[expect(clippy::print_stdout, reason = "a failure is replayed from this")]
 async fn damage_at_random(seed: u64) {
     let mut run = Run::start(3, seed, &[SCRUBS]);
@@ -217,4 +208,17 @@ async fn an_offline_defragmentation_ends_at_a_damaged_value() {
         !output.status.success() && said.contains("damaged"),
         "{said}"
     );
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn random_damage_loses_nothing() {
+        let _serial = SERIAL.lock().await;
+        let first = from_env("PINTLE_DAMAGE_FIRST").unwrap_or(1);
+        for seed in first..first + from_env("PINTLE_DAMAGE_SEEDS").unwrap_or(3) {
+            damage_at_random(seed).await;
+        }
+    }
 }

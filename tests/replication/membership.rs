@@ -11,25 +11,6 @@ use std::fmt::Write;
 use self::side::{Side, Step};
 use crate::SERIAL;
 
-#[test]
-fn etcdctl_finds_and_changes_members_as_in_etcd() {
-    let _serial = SERIAL.blocking_lock();
-    // Both wait most of the time: for elections, and until a cluster counts as healthy.
-    let (real, ours) = std::thread::scope(|scope| {
-        let real = scope.spawn(|| scenario(Side::start(harness::peers::etcd().unwrap())));
-        let ours = scenario(Side::start(harness::binary("etcd").unwrap()));
-        (real.join().unwrap(), ours)
-    });
-    let mut report = String::new();
-    for (real, ours) in real.iter().zip(&ours) {
-        if !real.is_like(ours) {
-            write!(report, "\n=== etcd:\n{real}--- under test:\n{ours}").unwrap();
-        }
-    }
-    assert_eq!(real.len(), ours.len(), "{report}");
-    assert!(report.is_empty(), "{report}");
-}
-
 /// Runs the scenario and returns each step's output.
 fn scenario(mut side: Side) -> Vec<Step> {
     inspect(&mut side);
@@ -131,4 +112,27 @@ fn replace(side: &mut Side) {
     side.run_until_done(&["--endpoints={e2}", "get", "dead"]);
     side.run_until_done(&["--endpoints={e2}", "put", "alive", "1"]);
     side.run(&["get", "", "--prefix"]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn etcdctl_finds_and_changes_members_as_in_etcd() {
+        let _serial = SERIAL.blocking_lock();
+        // Both wait most of the time: for elections, and until a cluster counts as healthy.
+        let (real, ours) = std::thread::scope(|scope| {
+            let real = scope.spawn(|| scenario(Side::start(harness::peers::etcd().unwrap())));
+            let ours = scenario(Side::start(harness::binary("etcd").unwrap()));
+            (real.join().unwrap(), ours)
+        });
+        let mut report = String::new();
+        for (real, ours) in real.iter().zip(&ours) {
+            if !real.is_like(ours) {
+                write!(report, "\n=== etcd:\n{real}--- under test:\n{ours}").unwrap();
+            }
+        }
+        assert_eq!(real.len(), ours.len(), "{report}");
+        assert!(report.is_empty(), "{report}");
+    }
 }

@@ -6,4 +6,4 @@ mod fixture;
 mod gateway;
 mod kills;
 mod leftovers;
-mod long;
+mod under_load;

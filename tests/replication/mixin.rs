@@ -84,81 +84,86 @@ fn samples(text: &str) -> Vec<(&str, &str, f64)> {
     parsed.collect()
 }
 
-#[test]
-fn every_series_of_the_mixin_is_exported() {
-    let _serial = SERIAL.blocking_lock();
-    let etcd = harness::binary("etcd").unwrap();
-    let options = ClusterOptions::new(&etcd, 3).flags(["--metrics=extensive"]);
-    let cluster = Cluster::start(options).unwrap();
-    for member in 0..3 {
-        let at = ["--endpoints", &cluster.endpoint(member)];
-        assert!(etcdctl(&[&at[..], &["put", "a", "1"]].concat()).0);
-        assert!(etcdctl(&[&at[..], &["get", "a"]].concat()).0);
-    }
-    for member in 0..3 {
-        let address = cluster.endpoint(member);
-        let find_problems = || {
-            let (_, text) = harness::get(&address, "/metrics").unwrap();
-            let samples = samples(&text);
-            let mut problems = Vec::new();
-            for (name, labels) in SERIES {
-                let has_all = |found: &str| labels.iter().all(|l| found.contains(&format!("{l}=")));
-                let mut named = samples.iter().filter(|(known, ..)| known == name);
-                if !named.any(|(_, found, _)| has_all(found)) {
-                    problems.push(format!("{name} {labels:?} is missing"));
-                }
-            }
-            for code in FAILURES {
-                let label = format!("grpc_code=\"{code}\"");
-                if !samples.iter().any(|(_, labels, _)| labels.contains(&label)) {
-                    problems.push(format!("{label} is missing"));
-                }
-            }
-            for name in MOVED {
-                let of_name = samples.iter().filter(|(known, ..)| known == name);
-                if of_name.map(|(.., value)| value).sum::<f64>() <= 0.0 {
-                    problems.push(format!("{name} did not change"));
-                }
-            }
-            problems
-        };
-        let is_whole = eventually(DEADLINE, || find_problems().is_empty());
-        assert!(is_whole, "member {member}: {:#?}", find_problems());
-    }
-}
+mod long {
+    use super::*;
 
-#[test]
-fn a_lost_quorum_moves_the_series_of_its_alerts() {
-    let _serial = SERIAL.blocking_lock();
-    let mut cluster =
-        Cluster::start(ClusterOptions::new(harness::binary("etcd").unwrap(), 2)).unwrap();
-    let address = cluster.endpoint(0);
-    let sum = |name: &str| -> f64 {
-        let (_, text) = harness::get(&address, "/metrics").unwrap();
-        samples(&text)
-            .iter()
-            .filter(|sample| sample.0 == name)
-            .map(|sample| sample.2)
-            .sum()
-    };
-    let failed = sum("etcd_server_proposals_failed_total");
-    let dropped = sum("etcd_network_peer_sent_failures_total");
-    cluster.kill(1);
-    wait_until(|| {
-        // The client gives up long before the server would.
-        assert!(
-            !etcdctl(&[
-                "--endpoints",
-                &address,
-                "--command-timeout=500ms",
-                "put",
-                "a",
-                "1"
-            ])
-            .0
-        );
-        sum("etcd_server_proposals_failed_total") > failed
-    });
-    wait_until(|| sum("etcd_server_has_leader") == 0.0);
-    wait_until(|| sum("etcd_network_peer_sent_failures_total") > dropped);
+    #[test]
+    fn every_series_of_the_mixin_is_exported() {
+        let _serial = SERIAL.blocking_lock();
+        let etcd = harness::binary("etcd").unwrap();
+        let options = ClusterOptions::new(&etcd, 3).flags(["--metrics=extensive"]);
+        let cluster = Cluster::start(options).unwrap();
+        for member in 0..3 {
+            let at = ["--endpoints", &cluster.endpoint(member)];
+            assert!(etcdctl(&[&at[..], &["put", "a", "1"]].concat()).0);
+            assert!(etcdctl(&[&at[..], &["get", "a"]].concat()).0);
+        }
+        for member in 0..3 {
+            let address = cluster.endpoint(member);
+            let find_problems = || {
+                let (_, text) = harness::get(&address, "/metrics").unwrap();
+                let samples = samples(&text);
+                let mut problems = Vec::new();
+                for (name, labels) in SERIES {
+                    let has_all =
+                        |found: &str| labels.iter().all(|l| found.contains(&format!("{l}=")));
+                    let mut named = samples.iter().filter(|(known, ..)| known == name);
+                    if !named.any(|(_, found, _)| has_all(found)) {
+                        problems.push(format!("{name} {labels:?} is missing"));
+                    }
+                }
+                for code in FAILURES {
+                    let label = format!("grpc_code=\"{code}\"");
+                    if !samples.iter().any(|(_, labels, _)| labels.contains(&label)) {
+                        problems.push(format!("{label} is missing"));
+                    }
+                }
+                for name in MOVED {
+                    let of_name = samples.iter().filter(|(known, ..)| known == name);
+                    if of_name.map(|(.., value)| value).sum::<f64>() <= 0.0 {
+                        problems.push(format!("{name} did not change"));
+                    }
+                }
+                problems
+            };
+            let is_whole = eventually(DEADLINE, || find_problems().is_empty());
+            assert!(is_whole, "member {member}: {:#?}", find_problems());
+        }
+    }
+
+    #[test]
+    fn a_lost_quorum_moves_the_series_of_its_alerts() {
+        let _serial = SERIAL.blocking_lock();
+        let mut cluster =
+            Cluster::start(ClusterOptions::new(harness::binary("etcd").unwrap(), 2)).unwrap();
+        let address = cluster.endpoint(0);
+        let sum = |name: &str| -> f64 {
+            let (_, text) = harness::get(&address, "/metrics").unwrap();
+            samples(&text)
+                .iter()
+                .filter(|sample| sample.0 == name)
+                .map(|sample| sample.2)
+                .sum()
+        };
+        let failed = sum("etcd_server_proposals_failed_total");
+        let dropped = sum("etcd_network_peer_sent_failures_total");
+        cluster.kill(1);
+        wait_until(|| {
+            // The client gives up long before the server would.
+            assert!(
+                !etcdctl(&[
+                    "--endpoints",
+                    &address,
+                    "--command-timeout=500ms",
+                    "put",
+                    "a",
+                    "1"
+                ])
+                .0
+            );
+            sum("etcd_server_proposals_failed_total") > failed
+        });
+        wait_until(|| sum("etcd_server_has_leader") == 0.0);
+        wait_until(|| sum("etcd_network_peer_sent_failures_total") > dropped);
+    }
 }

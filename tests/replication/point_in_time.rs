@@ -107,108 +107,112 @@ async fn all(endpoint: &str, revision: i64) -> (Vec<KeyValue>, i64) {
     (found.kvs, found.header.unwrap().revision)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_is_restored_to_a_revision() {
-    let _serial = SERIAL.lock().await;
-    let writes = from_env("PINTLE_DRILL_WRITES").unwrap_or(WRITES);
-    let dir = tempfile::tempdir().unwrap();
-    let path = |name: &str| dir.path().join(name).display().to_string();
-    let names = ["m0", "m1", "m2"];
-    let peers = names.map(|_| url());
-    let cluster = cluster(&names, &peers);
-    let start = |name: &str, peer: &str, archive: &str| {
-        let archive = format!("--archive-dir={}", path(archive));
-        let flags = [archive.as_str(), "--initial-cluster", &cluster];
-        Member::start(dir.path(), name, peer, &flags)
-    };
-    let pairs = names.iter().zip(&peers);
-    let members: Vec<Member> = pairs
-        .map(|(name, peer)| start(name, peer, &format!("archive-{name}")))
-        .collect();
-    for member in &members {
-        assert!(
-            member.await_log("ready to serve client requests"),
-            "{}",
-            member.log()
-        );
-    }
-    let endpoint = members[0].client.clone();
-    let (_, granted) = etcdctl(&["--endpoints", &endpoint, "lease", "grant", "100000"]);
-    let lease = granted.split(' ').nth(1).unwrap();
-    let lease = i64::from_str_radix(lease, 16).unwrap();
-    write_all(&endpoint, 0..writes / 4, lease).await;
-    // An intermediate backup, as a base for one of the restores.
-    let backup = path("backup.db");
-    assert!(etcdctl(&["--endpoints", &endpoint, "snapshot", "save", &backup]).0);
-    write_all(&endpoint, writes / 4..writes / 2, lease).await;
-    let (recorded, revision) = all(&endpoint, 0).await;
-    write_all(&endpoint, writes / 2..writes, lease).await;
-    let last = all(&endpoint, 0).await.1;
-    assert!(last > revision);
-    let compacted = etcdctl(&["--endpoints", &endpoint, "compaction", &last.to_string()]);
-    assert!(compacted.0, "{}", compacted.1);
-    for member in &members {
-        // Wait until the archive includes the last write.
-        let caught_up = eventually(DEADLINE, || {
-            let at = [
-                "--endpoints",
-                &member.client,
-                "get",
-                "a",
-                "-w",
-                "json",
-                "--consistency=s",
-            ];
-            etcdctl(&at).1.contains(&format!("\"revision\":{last}"))
-        });
-        assert!(caught_up);
-    }
-    // Kill the members without a clean shutdown.
-    drop(members);
-    let restore = |name: &str, peer: &str, base: Option<&str>, to: &str| {
-        let data = path(name);
-        // Existing data belongs to the old cluster.
-        if Path::new(&data).exists() {
-            std::fs::remove_dir_all(&data).unwrap();
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_cluster_is_restored_to_a_revision() {
+        let _serial = SERIAL.lock().await;
+        let writes = from_env("PINTLE_DRILL_WRITES").unwrap_or(WRITES);
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        let names = ["m0", "m1", "m2"];
+        let peers = names.map(|_| url());
+        let cluster = cluster(&names, &peers);
+        let start = |name: &str, peer: &str, archive: &str| {
+            let archive = format!("--archive-dir={}", path(archive));
+            let flags = [archive.as_str(), "--initial-cluster", &cluster];
+            Member::start(dir.path(), name, peer, &flags)
+        };
+        let pairs = names.iter().zip(&peers);
+        let members: Vec<Member> = pairs
+            .map(|(name, peer)| start(name, peer, &format!("archive-{name}")))
+            .collect();
+        for member in &members {
+            assert!(
+                member.await_log("ready to serve client requests"),
+                "{}",
+                member.log()
+            );
         }
-        let archive = path("archive-m1");
-        let mut what = vec!["restore"];
-        what.extend(base);
-        what.extend(["--archive-dir", &archive, to]);
-        restore(dir.path(), name, &cluster, peer, &what)
-    };
-    let to = format!("--to-revision={revision}");
-    let bases = [None, Some(backup.as_str()), None];
-    for ((name, peer), base) in names.iter().zip(&peers).zip(bases) {
-        let (success, printed) = restore(name, peer, base, &to);
-        assert!(success, "{printed}");
-    }
-    let beyond = format!("--to-revision={}", last + 1);
-    let (success, printed) = restore("beyond", &peers[0], None, &beyond);
-    assert!(
-        !success && printed.contains("the archive ends at revision"),
-        "{printed}"
-    );
-    assert!(
-        !Path::new(&path("beyond")).exists(),
-        "a failure leaves nothing"
-    );
-    let pairs = names.iter().zip(&peers);
-    let members: Vec<Member> = pairs
-        .map(|(name, peer)| start(name, peer, &format!("archive-again-{name}")))
-        .collect();
-    for member in &members {
+        let endpoint = members[0].client.clone();
+        let (_, granted) = etcdctl(&["--endpoints", &endpoint, "lease", "grant", "100000"]);
+        let lease = granted.split(' ').nth(1).unwrap();
+        let lease = i64::from_str_radix(lease, 16).unwrap();
+        write_all(&endpoint, 0..writes / 4, lease).await;
+        // An intermediate backup, as a base for one of the restores.
+        let backup = path("backup.db");
+        assert!(etcdctl(&["--endpoints", &endpoint, "snapshot", "save", &backup]).0);
+        write_all(&endpoint, writes / 4..writes / 2, lease).await;
+        let (recorded, revision) = all(&endpoint, 0).await;
+        write_all(&endpoint, writes / 2..writes, lease).await;
+        let last = all(&endpoint, 0).await.1;
+        assert!(last > revision);
+        let compacted = etcdctl(&["--endpoints", &endpoint, "compaction", &last.to_string()]);
+        assert!(compacted.0, "{}", compacted.1);
+        for member in &members {
+            // Wait until the archive includes the last write.
+            let caught_up = eventually(DEADLINE, || {
+                let at = [
+                    "--endpoints",
+                    &member.client,
+                    "get",
+                    "a",
+                    "-w",
+                    "json",
+                    "--consistency=s",
+                ];
+                etcdctl(&at).1.contains(&format!("\"revision\":{last}"))
+            });
+            assert!(caught_up);
+        }
+        // Kill the members without a clean shutdown.
+        drop(members);
+        let restore = |name: &str, peer: &str, base: Option<&str>, to: &str| {
+            let data = path(name);
+            // Existing data belongs to the old cluster.
+            if Path::new(&data).exists() {
+                std::fs::remove_dir_all(&data).unwrap();
+            }
+            let archive = path("archive-m1");
+            let mut what = vec!["restore"];
+            what.extend(base);
+            what.extend(["--archive-dir", &archive, to]);
+            restore(dir.path(), name, &cluster, peer, &what)
+        };
+        let to = format!("--to-revision={revision}");
+        let bases = [None, Some(backup.as_str()), None];
+        for ((name, peer), base) in names.iter().zip(&peers).zip(bases) {
+            let (success, printed) = restore(name, peer, base, &to);
+            assert!(success, "{printed}");
+        }
+        let beyond = format!("--to-revision={}", last + 1);
+        let (success, printed) = restore("beyond", &peers[0], None, &beyond);
         assert!(
-            member.await_log("ready to serve client requests"),
-            "{}",
-            member.log()
+            !success && printed.contains("the archive ends at revision"),
+            "{printed}"
         );
+        assert!(
+            !Path::new(&path("beyond")).exists(),
+            "a failure leaves nothing"
+        );
+        let pairs = names.iter().zip(&peers);
+        let members: Vec<Member> = pairs
+            .map(|(name, peer)| start(name, peer, &format!("archive-again-{name}")))
+            .collect();
+        for member in &members {
+            assert!(
+                member.await_log("ready to serve client requests"),
+                "{}",
+                member.log()
+            );
+        }
+        for member in &members {
+            let (found, at) = all(&member.client, 0).await;
+            assert_eq!(at, revision, "at {}", member.client);
+            assert!(found == recorded, "other keys at {}", member.client);
+        }
+        let put = ["--endpoints", &members[0].client, "put", "after", "1"];
+        assert_eq!(etcdctl(&put), (true, "OK\n".to_owned()));
     }
-    for member in &members {
-        let (found, at) = all(&member.client, 0).await;
-        assert_eq!(at, revision, "at {}", member.client);
-        assert!(found == recorded, "other keys at {}", member.client);
-    }
-    let put = ["--endpoints", &members[0].client, "put", "after", "1"];
-    assert_eq!(etcdctl(&put), (true, "OK\n".to_owned()));
 }

@@ -269,48 +269,6 @@ fn a_proxy_does_not_serve_one_users_read_to_another() {
 }
 
 #[test]
-fn watches_are_shared_and_outlive_members() {
-    let _serial = SERIAL.blocking_lock();
-    let dir = tempfile::tempdir().unwrap();
-    let etcd = harness::binary("etcd").unwrap();
-    let mut cluster = Cluster::start(ClusterOptions::new(&etcd, 3)).unwrap();
-    let endpoints: Vec<String> = (0..3).map(|member| cluster.endpoint(member)).collect();
-    let proxy = ProxyProcess::proxy(&etcd, dir.path(), &endpoints.join(","), &[]);
-    assert!(proxy.capture(&["put", "x0", "0"]).0);
-    let watch =
-        |name, arguments: &[&str]| Watcher::start(dir.path(), name, &proxy.address, arguments);
-    let plain = watch("plain", &["x", "--prefix"]);
-    let previous = watch("previous", &["x", "--prefix", "--prev-kv"]);
-    let past = watch("past", &["x", "--prefix", "--rev=1"]);
-    let mut printed = String::new();
-    let all = [&plain, &previous, &past];
-    let have_events = || {
-        proxy.capture(&["put", "x0", "0"]);
-        all.iter().all(|watcher| !watcher.capture().is_empty())
-    };
-    assert!(eventually(DEADLINE, have_events), "{}", proxy.log());
-    // One watch starts in the past, and is coalesced with the others once it has caught up.
-    let shared = || proxy.metric("etcd_grpc_proxy_watchers_coalescing_total");
-    assert!(eventually(DEADLINE, || shared() == 2), "{}", shared());
-    for round in 0..3 {
-        let put = |value: &str| proxy.capture(&["put", "x1", value, "--command-timeout=20s"]);
-        let value = round.to_string();
-        assert!(eventually(DEADLINE, || put(&value).0), "{}", proxy.log());
-        printed += &format!("PUT\nx1\n{round}\n");
-        plain.awaits(&printed);
-        past.awaits(&printed);
-        cluster.kill(round);
-        cluster.launch(&[round]).unwrap();
-    }
-    let with_previous = printed.replace("PUT\nx1\n1", "PUT\nx1\n0\nx1\n1");
-    let with_previous = with_previous.replace("PUT\nx1\n2", "PUT\nx1\n1\nx1\n2");
-    previous.awaits(&with_previous);
-    // etcdctl's watches require a leader. If the last killed member was the leader, all are reopened and coalesced
-    // again.
-    assert!(eventually(DEADLINE, || shared() == 2), "{}", shared());
-}
-
-#[test]
 fn keepalives_are_coalesced_and_proxies_discover_each_other() {
     let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
@@ -468,4 +426,50 @@ fn streams_that_require_a_leader_are_served_with_authentication() {
     let watch = ["--user=root:pw", "watch", "k", "--rev=1", "--", "false"];
     let is_served = || proxy.capture(&watch).1.starts_with("PUT\nk\nv\n");
     assert!(eventually(DEADLINE, is_served), "{}", proxy.log());
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn watches_are_shared_and_outlive_members() {
+        let _serial = SERIAL.blocking_lock();
+        let dir = tempfile::tempdir().unwrap();
+        let etcd = harness::binary("etcd").unwrap();
+        let mut cluster = Cluster::start(ClusterOptions::new(&etcd, 3)).unwrap();
+        let endpoints: Vec<String> = (0..3).map(|member| cluster.endpoint(member)).collect();
+        let proxy = ProxyProcess::proxy(&etcd, dir.path(), &endpoints.join(","), &[]);
+        assert!(proxy.capture(&["put", "x0", "0"]).0);
+        let watch =
+            |name, arguments: &[&str]| Watcher::start(dir.path(), name, &proxy.address, arguments);
+        let plain = watch("plain", &["x", "--prefix"]);
+        let previous = watch("previous", &["x", "--prefix", "--prev-kv"]);
+        let past = watch("past", &["x", "--prefix", "--rev=1"]);
+        let mut printed = String::new();
+        let all = [&plain, &previous, &past];
+        let have_events = || {
+            proxy.capture(&["put", "x0", "0"]);
+            all.iter().all(|watcher| !watcher.capture().is_empty())
+        };
+        assert!(eventually(DEADLINE, have_events), "{}", proxy.log());
+        // One watch starts in the past, and is coalesced with the others once it has caught up.
+        let shared = || proxy.metric("etcd_grpc_proxy_watchers_coalescing_total");
+        assert!(eventually(DEADLINE, || shared() == 2), "{}", shared());
+        for round in 0..3 {
+            let put = |value: &str| proxy.capture(&["put", "x1", value, "--command-timeout=20s"]);
+            let value = round.to_string();
+            assert!(eventually(DEADLINE, || put(&value).0), "{}", proxy.log());
+            printed += &format!("PUT\nx1\n{round}\n");
+            plain.awaits(&printed);
+            past.awaits(&printed);
+            cluster.kill(round);
+            cluster.launch(&[round]).unwrap();
+        }
+        let with_previous = printed.replace("PUT\nx1\n1", "PUT\nx1\n0\nx1\n1");
+        let with_previous = with_previous.replace("PUT\nx1\n2", "PUT\nx1\n1\nx1\n2");
+        previous.awaits(&with_previous);
+        // etcdctl's watches require a leader. If the last killed member was the leader, all are reopened and coalesced
+        // again.
+        assert!(eventually(DEADLINE, || shared() == 2), "{}", shared());
+    }
 }

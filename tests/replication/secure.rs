@@ -58,121 +58,6 @@ pub(crate) fn certificates(dir: &Path) {
 }
 
 #[test]
-fn client_and_server_certificates_are_verified() {
-    let dir = tempfile::tempdir().unwrap();
-    certificates(dir.path());
-    let path = |name: &str| dir.path().join(name).display().to_string();
-    let secure = format!("https://127.0.0.1:{}", harness::free_port().unwrap());
-    let socket = format!("unix://{}", path("etcd.sock"));
-    let peer = format!("http://127.0.0.1:{}", harness::free_port().unwrap());
-    let log = dir.path().join("server.log");
-    let mut command = Command::new(harness::binary("etcd").unwrap());
-    command
-        .args([
-            format!("--data-dir={}", path("data")),
-            format!("--listen-client-urls={secure},{socket}"),
-            format!("--advertise-client-urls={secure}"),
-            format!("--listen-peer-urls={peer}"),
-            format!("--initial-advertise-peer-urls={peer}"),
-            format!("--initial-cluster=default={peer}"),
-            format!("--cert-file={}", path("server.pem")),
-            format!("--key-file={}", path("server-key.pem")),
-            format!("--trusted-ca-file={}", path("ca.pem")),
-            "--client-cert-auth".to_owned(),
-        ])
-        .stderr(fs::File::create(&log).unwrap());
-    let _server = Running(command.spawn().unwrap());
-    let output_of = || fs::read_to_string(&log).unwrap();
-    let is_ready = || output_of().contains("ready to serve client requests");
-    assert!(eventually(DEADLINE, is_ready), "{}", output_of());
-    let (ca, cert, key) = (path("ca.pem"), path("client.pem"), path("client-key.pem"));
-    let known = [
-        "--endpoints",
-        &secure,
-        "--cacert",
-        &ca,
-        "--cert",
-        &cert,
-        "--key",
-        &key,
-    ];
-    assert_eq!(
-        etcdctl(&[&known[..], &["put", "a", "1"]].concat()),
-        (true, "OK\n".into())
-    );
-    assert_eq!(
-        etcdctl(&[&known[..], &["get", "a"]].concat()),
-        (true, "a\n1\n".into())
-    );
-    assert_eq!(
-        etcdctl(&["--endpoints", &socket, "get", "a"]),
-        (true, "a\n1\n".into())
-    );
-    let unknown = [
-        "--endpoints",
-        &secure,
-        "--cacert",
-        &ca,
-        "--command-timeout=1s",
-    ];
-    assert!(!etcdctl(&[&unknown[..], &["get", "a"]].concat()).0);
-    let bare = secure.trim_start_matches("https://");
-    let plain = format!("http://{bare}");
-    let own = ["--cert", &cert, "--key", &key];
-    let get = ["get", "a"];
-    let flags: [&[&str]; 11] = [
-        &[],
-        &["--cacert", &ca],
-        &own,
-        &[&own[..], &["--cacert", &ca]].concat(),
-        &[&own[..], &["--insecure-skip-tls-verify"]].concat(),
-        &["--insecure-transport=false"],
-        &["--cert", &cert],
-        &["--cert", &cert, "--key", &ca],
-        &["--cert", &key, "--key", &cert],
-        &["--cert", &key, "--key", &key],
-        &["--cacert", "/nowhere"],
-    ];
-    // Most of these fail only at their timeout.
-    for endpoint in [secure.as_str(), bare, &plain, &socket] {
-        let at = ["--endpoints", endpoint];
-        std::thread::scope(|scope| {
-            for flags in flags {
-                scope.spawn(move || same(&[&at[..], flags, &get].concat()));
-            }
-        });
-    }
-    // With auth enabled, the certificate's common name is the user.
-    for command in [
-        "user add root:secret",
-        "user grant-role root root",
-        "user add client --no-password",
-        "role add r",
-        "role grant-permission r read a",
-        "user grant-role client r",
-        "auth enable",
-    ] {
-        let words: Vec<&str> = command.split(' ').collect();
-        assert!(etcdctl(&[&known[..], &words].concat()).0, "{command}");
-    }
-    let by_name = |words: &[&str]| etcdctl(&[&known[..], words].concat()).1;
-    assert_eq!(by_name(&["get", "a"]), "a\n1\n");
-    let denied = "etcdserver: permission denied";
-    assert!(by_name(&["put", "a", "2"]).contains(denied));
-    // A password takes precedence.
-    let root = ["--user", "root:secret", "put", "a", "2"];
-    assert_eq!(by_name(&root), "OK\n");
-    let nameless = etcdctl(&["--endpoints", &socket, "get", "a"]).1;
-    assert!(
-        nameless.contains("etcdserver: user name is empty"),
-        "{nameless}"
-    );
-    let line = "tls: client didn't provide a certificate";
-    wait_until(|| output_of().contains(line));
-    assert!(output_of().contains("rejected connection on client endpoint"));
-}
-
-#[test]
 fn members_use_peer_tls() {
     let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
@@ -252,4 +137,123 @@ fn members_reach_each_other_by_unix_sockets() {
     members.push(start(2));
     let read = ["--endpoints", &clients[2], "get", "a", "--print-value-only"];
     wait_until(|| etcdctl(&read) == (true, "2\n".into()));
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn client_and_server_certificates_are_verified() {
+        let dir = tempfile::tempdir().unwrap();
+        certificates(dir.path());
+        let path = |name: &str| dir.path().join(name).display().to_string();
+        let secure = format!("https://127.0.0.1:{}", harness::free_port().unwrap());
+        let socket = format!("unix://{}", path("etcd.sock"));
+        let peer = format!("http://127.0.0.1:{}", harness::free_port().unwrap());
+        let log = dir.path().join("server.log");
+        let mut command = Command::new(harness::binary("etcd").unwrap());
+        command
+            .args([
+                format!("--data-dir={}", path("data")),
+                format!("--listen-client-urls={secure},{socket}"),
+                format!("--advertise-client-urls={secure}"),
+                format!("--listen-peer-urls={peer}"),
+                format!("--initial-advertise-peer-urls={peer}"),
+                format!("--initial-cluster=default={peer}"),
+                format!("--cert-file={}", path("server.pem")),
+                format!("--key-file={}", path("server-key.pem")),
+                format!("--trusted-ca-file={}", path("ca.pem")),
+                "--client-cert-auth".to_owned(),
+            ])
+            .stderr(fs::File::create(&log).unwrap());
+        let _server = Running(command.spawn().unwrap());
+        let output_of = || fs::read_to_string(&log).unwrap();
+        let is_ready = || output_of().contains("ready to serve client requests");
+        assert!(eventually(DEADLINE, is_ready), "{}", output_of());
+        let (ca, cert, key) = (path("ca.pem"), path("client.pem"), path("client-key.pem"));
+        let known = [
+            "--endpoints",
+            &secure,
+            "--cacert",
+            &ca,
+            "--cert",
+            &cert,
+            "--key",
+            &key,
+        ];
+        assert_eq!(
+            etcdctl(&[&known[..], &["put", "a", "1"]].concat()),
+            (true, "OK\n".into())
+        );
+        assert_eq!(
+            etcdctl(&[&known[..], &["get", "a"]].concat()),
+            (true, "a\n1\n".into())
+        );
+        assert_eq!(
+            etcdctl(&["--endpoints", &socket, "get", "a"]),
+            (true, "a\n1\n".into())
+        );
+        let unknown = [
+            "--endpoints",
+            &secure,
+            "--cacert",
+            &ca,
+            "--command-timeout=1s",
+        ];
+        assert!(!etcdctl(&[&unknown[..], &["get", "a"]].concat()).0);
+        let bare = secure.trim_start_matches("https://");
+        let plain = format!("http://{bare}");
+        let own = ["--cert", &cert, "--key", &key];
+        let get = ["get", "a"];
+        let flags: [&[&str]; 11] = [
+            &[],
+            &["--cacert", &ca],
+            &own,
+            &[&own[..], &["--cacert", &ca]].concat(),
+            &[&own[..], &["--insecure-skip-tls-verify"]].concat(),
+            &["--insecure-transport=false"],
+            &["--cert", &cert],
+            &["--cert", &cert, "--key", &ca],
+            &["--cert", &key, "--key", &cert],
+            &["--cert", &key, "--key", &key],
+            &["--cacert", "/nowhere"],
+        ];
+        // Most of these fail only at their timeout.
+        for endpoint in [secure.as_str(), bare, &plain, &socket] {
+            let at = ["--endpoints", endpoint];
+            std::thread::scope(|scope| {
+                for flags in flags {
+                    scope.spawn(move || same(&[&at[..], flags, &get].concat()));
+                }
+            });
+        }
+        // With auth enabled, the certificate's common name is the user.
+        for command in [
+            "user add root:secret",
+            "user grant-role root root",
+            "user add client --no-password",
+            "role add r",
+            "role grant-permission r read a",
+            "user grant-role client r",
+            "auth enable",
+        ] {
+            let words: Vec<&str> = command.split(' ').collect();
+            assert!(etcdctl(&[&known[..], &words].concat()).0, "{command}");
+        }
+        let by_name = |words: &[&str]| etcdctl(&[&known[..], words].concat()).1;
+        assert_eq!(by_name(&["get", "a"]), "a\n1\n");
+        let denied = "etcdserver: permission denied";
+        assert!(by_name(&["put", "a", "2"]).contains(denied));
+        // A password takes precedence.
+        let root = ["--user", "root:secret", "put", "a", "2"];
+        assert_eq!(by_name(&root), "OK\n");
+        let nameless = etcdctl(&["--endpoints", &socket, "get", "a"]).1;
+        assert!(
+            nameless.contains("etcdserver: user name is empty"),
+            "{nameless}"
+        );
+        let line = "tls: client didn't provide a certificate";
+        wait_until(|| output_of().contains(line));
+        assert!(output_of().contains("rejected connection on client endpoint"));
+    }
 }

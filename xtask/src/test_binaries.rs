@@ -21,7 +21,15 @@ pub(crate) fn programs() -> impl Iterator<Item = &'static str> {
 /// ones have `test = false`, so that a plain `cargo test` needs no root.
 pub(crate) fn tests() -> [Vec<&'static str>; 2] {
     let suites = [
-        "apps", "compat", "crash", "replication", "etcdctl", "kube", "node", "operate", "store",
+        "apps",
+        "compat",
+        "crash",
+        "replication",
+        "etcdctl",
+        "kube",
+        "node",
+        "operate",
+        "store",
     ];
     let named = suites.into_iter().flat_map(|name| ["--test", name]);
     [vec!["--tests"], named.collect()]

@@ -8,25 +8,6 @@ use crate::support::{ApiServer, Environment, until};
 const ALWAYS_ALLOW: &str = "--authorization-mode=AlwaysAllow";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_restart_reads_several_pages_of_objects_as_they_were_written() {
-    let environment = Environment::new();
-    let first = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
-    let client = &first.client;
-    let create = async |number| {
-        let lease = json!({"metadata": {"name": format!("l{number}")}});
-        client.post(LEASES, &lease).await.ok();
-    };
-    let numbers = futures::stream::iter(0..2100);
-    numbers.for_each_concurrent(16, create).await;
-    let before = client.get(LEASES).await.ok()["items"].take();
-    assert_eq!(before.as_array().unwrap().len(), 2100);
-    drop(first);
-
-    let second = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
-    assert_eq!(second.client.get(LEASES).await.ok()["items"], before);
-}
-
 #[tokio::test]
 async fn a_write_returns_what_a_read_returns() {
     let server = ApiServer::start(&[]).await;
@@ -104,5 +85,28 @@ async fn a_default_that_reads_show_applies_to_the_next_write() {
         })
         .await;
         assert_eq!(client.post(DIALS, &dial(field)).await.ok()[field], 1);
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_restart_reads_several_pages_of_objects_as_they_were_written() {
+        let environment = Environment::new();
+        let first = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
+        let client = &first.client;
+        let create = async |number| {
+            let lease = json!({"metadata": {"name": format!("l{number}")}});
+            client.post(LEASES, &lease).await.ok();
+        };
+        let numbers = futures::stream::iter(0..2100);
+        numbers.for_each_concurrent(16, create).await;
+        let before = client.get(LEASES).await.ok()["items"].take();
+        assert_eq!(before.as_array().unwrap().len(), 2100);
+        drop(first);
+
+        let second = environment.start_pintle(&[ALWAYS_ALLOW]).await.unwrap();
+        assert_eq!(second.client.get(LEASES).await.ok()["items"], before);
     }
 }

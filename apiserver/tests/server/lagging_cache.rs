@@ -118,305 +118,311 @@ async fn create(client: &Client, resource: &str, object: &Value) -> Value {
         .ok()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn reads_go_to_the_store_and_watches_continue_from_there() {
-    let (server, stall) = stalled().await;
-    let client = &server.client;
-    let secrets = format!("{NAMESPACE}/secrets");
-    let first = create(client, "secrets", &named("a")).await;
-    create(client, "secrets", &named("ab")).await;
-    assert_eq!(client.get(&format!("{secrets}/a")).await.ok(), first);
-    let list = async |query: &str| client.get(&format!("{secrets}?{query}")).await.ok();
-    let names = |list: &Value| -> Vec<Value> {
-        let items = list["items"].as_array().unwrap().iter();
-        items.map(|it| it["metadata"]["name"].clone()).collect()
-    };
-    assert_eq!(names(&list("fieldSelector=metadata.name=a").await), ["a"]);
-    let page = list("limit=1").await;
-    let token = page["metadata"]["continue"].as_str().unwrap();
-    assert_eq!(names(&list(&format!("continue={token}")).await), ["ab"]);
-    let version = page["metadata"]["resourceVersion"].as_str().unwrap();
-    assert_eq!(
-        names(&list(&format!("resourceVersion={version}")).await),
-        ["a", "ab"]
-    );
-    client.get("/readyz").await.ok();
+mod long {
+    use super::*;
 
-    let watch = client.request(Method::GET, &format!("{secrets}?watch=true"));
-    let mut watch = watch.timeout(harness::DEADLINE).send().await.unwrap();
-    client.delete(&format!("{secrets}/a")).await.ok();
-    assert_eq!(client.get(&format!("{secrets}/a")).await.code, 404);
-    drop(stall);
-    let mut events = String::new();
-    while !events.contains("DELETED") {
-        events += str::from_utf8(&watch.chunk().await.unwrap().unwrap()).unwrap();
-    }
-    assert_eq!(events.matches("ADDED").count(), 2, "{events}");
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn reads_go_to_the_store_and_watches_continue_from_there() {
+        let (server, stall) = stalled().await;
+        let client = &server.client;
+        let secrets = format!("{NAMESPACE}/secrets");
+        let first = create(client, "secrets", &named("a")).await;
+        create(client, "secrets", &named("ab")).await;
+        assert_eq!(client.get(&format!("{secrets}/a")).await.ok(), first);
+        let list = async |query: &str| client.get(&format!("{secrets}?{query}")).await.ok();
+        let names = |list: &Value| -> Vec<Value> {
+            let items = list["items"].as_array().unwrap().iter();
+            items.map(|it| it["metadata"]["name"].clone()).collect()
+        };
+        assert_eq!(names(&list("fieldSelector=metadata.name=a").await), ["a"]);
+        let page = list("limit=1").await;
+        let token = page["metadata"]["continue"].as_str().unwrap();
+        assert_eq!(names(&list(&format!("continue={token}")).await), ["ab"]);
+        let version = page["metadata"]["resourceVersion"].as_str().unwrap();
+        assert_eq!(
+            names(&list(&format!("resourceVersion={version}")).await),
+            ["a", "ab"]
+        );
+        client.get("/readyz").await.ok();
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_new_pod_gets_its_limits_its_token_and_its_budget() {
-    let (server, _stall) = stalled().await;
-    let client = &server.client;
-    create(client, "serviceaccounts", &named("default")).await;
-    let mut range = named("a");
-    range["spec"] = json!({"limits": [{"type": "Container", "default": {"cpu": "2"}}]});
-    create(client, "limitranges", &range).await;
-    let mut pod = named("a");
-    pod["spec"] = json!({"containers": [{"name": "a", "image": "a"}]});
-    let pod = create(client, "pods", &pod).await;
-    assert_eq!(
-        pod["spec"]["containers"][0]["resources"]["limits"]["cpu"],
-        "2"
-    );
-    let path = format!("{NAMESPACE}/pods/a");
-    assert_eq!(client.get(&format!("{path}/log")).await.code, 204);
-
-    let bound =
-        json!({"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": "a"}}});
-    let issued = create(client, "serviceaccounts/default/token", &bound).await;
-    let as_pod = client.with_token(issued["status"]["token"].as_str().unwrap());
-    as_pod.get("/api").await.ok();
-
-    let running = json!({"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}});
-    client
-        .patch(&format!("{path}/status"), "merge", &running)
-        .await
-        .ok();
-    let budgets = "/apis/policy/v1/namespaces/late/poddisruptionbudgets";
-    let mut budget = named("a");
-    budget["spec"] = json!({"minAvailable": 1, "selector": {}});
-    client.post(budgets, &budget).await.ok();
-    let eviction =
-        json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a"}});
-    assert_eq!(
-        client
-            .post(&format!("{path}/eviction"), &eviction)
-            .await
-            .code,
-        429
-    );
-    client.delete(&format!("{budgets}/a")).await.ok();
-    create(client, "pods/a/eviction", &eviction).await;
-
-    until("the deleted pod's token is refused", async || {
-        as_pod.get("/api").await.code == 401
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn admin_access_follows_the_current_label() {
-    let (server, _stall) = stalled().await;
-    let client = &server.client;
-    let claims = "/apis/resource.k8s.io/v1/namespaces/late/resourceclaims";
-    let request = json!({"name": "r", "exactly": {"deviceClassName": "c", "adminAccess": true}});
-    for (value, code) in [("true", 201), ("false", 422)] {
-        let label = json!({"metadata": {"labels": {"resource.kubernetes.io/admin-access": value}}});
-        client.patch(NAMESPACE, "merge", &label).await.ok();
-        let mut claim = named(value);
-        claim["spec"] = json!({"devices": {"requests": [request]}});
-        assert_eq!(client.post(claims, &claim).await.code, code);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_binding_gives_no_access_to_the_store() {
-    let (server, _stall) = stalled_after(make_bob_admin).await;
-    let bob = server.client.with_token("bob");
-    bob.get(NAMESPACE).await.ok();
-    server.client.delete(&format!("{BINDINGS}/bob")).await.ok();
-    until("bob is refused", async || {
-        bob.get(NAMESPACE).await.code != 200
-    })
-    .await;
-    for path in ["secrets", "secrets?watch=true", "pods/a/log", "pods/a/exec"] {
-        let code = bob.get(&format!("{NAMESPACE}/{path}")).await.code;
-        assert!(matches!(code, 403 | 503), "{path}: {code}");
-    }
-    let as_superuser = bob
-        .request(Method::GET, NAMESPACE)
-        .header("impersonate-user", "root")
-        .header("impersonate-group", "system:masters");
-    let code = Response::of(as_superuser).await.code;
-    assert!(matches!(code, 403 | 503), "as a superuser: {code}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_lease_is_renewed_behind_an_unrelated_change_of_rbac() {
-    let (server, _stall) = stalled_after(make_bob_admin).await;
-    let unrelated = format!("{BINDINGS}/system:basic-user");
-    server.client.delete(&unrelated).await.ok();
-    let leases = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
-    server.client.post(leases, &named("a")).await.ok();
-    let bob = server.client.with_token("bob");
-    until("the change is noticed", async || {
-        is_real() || bob.get(NAMESPACE).await.code == 503
-    })
-    .await;
-    let path = format!("{leases}/a");
-    let mut lease = bob.get(&path).await.ok();
-    lease["spec"]["holderIdentity"] = "bob".into();
-    assert_eq!(bob.put(&path, &lease).await.ok()["spec"], lease["spec"]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn writes_notice_that_a_lag_has_returned() {
-    let (server, stall) = stalled_after(make_bob_admin).await;
-    let other = server.environment.start_pintle(&[]).await.unwrap();
-    other.client.post(CONFIG_MAPS, &named("last")).await.ok();
-    stall.send_replace(false);
-    let cached = format!("{CONFIG_MAPS}/last?resourceVersion=0");
-    until("the cache has caught up", async || {
-        server.client.get(&cached).await.code == 200
-    })
-    .await;
-
-    stall.send_replace(true);
-    other.client.post(CONFIG_MAPS, &marked("b")).await.ok();
-    other.client.delete(&format!("{BINDINGS}/bob")).await.ok();
-    let bob = server.client.with_token("bob");
-    let code = bob
-        .post(&format!("{NAMESPACE}/secrets"), &named("a"))
-        .await
-        .code;
-    assert!(matches!(code, 403 | 503), "{code}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_token_ends_with_its_secret_for_requests_and_reviews() {
-    let (server, _stall) = stalled().await;
-    let client = &server.client;
-    let secrets = "/api/v1/namespaces/kube-system/secrets";
-    let is_accepted = async |id: &str| {
-        let token = format!("{id}.0123456789abcdef");
-        if id == "direct" {
-            return client.with_token(&token).get("/api").await.code != 401;
+        let watch = client.request(Method::GET, &format!("{secrets}?watch=true"));
+        let mut watch = watch.timeout(harness::DEADLINE).send().await.unwrap();
+        client.delete(&format!("{secrets}/a")).await.ok();
+        assert_eq!(client.get(&format!("{secrets}/a")).await.code, 404);
+        drop(stall);
+        let mut events = String::new();
+        while !events.contains("DELETED") {
+            events += str::from_utf8(&watch.chunk().await.unwrap().unwrap()).unwrap();
         }
-        let review = json!({"spec": {"token": token}});
-        let reviewed = client
-            .post("/apis/authentication.k8s.io/v1/tokenreviews", &review)
-            .await;
-        reviewed.ok()["status"]["authenticated"] == true
-    };
-    for id in ["direct", "review"] {
-        let name = format!("bootstrap-token-{id}");
-        let mut secret = named(&name);
-        secret["type"] = "bootstrap.kubernetes.io/token".into();
-        secret["stringData"] = json!({
-            "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true",
-        });
-        client.post(secrets, &secret).await.ok();
-        until("the token is accepted", async || is_accepted(id).await).await;
-        client.delete(&format!("{secrets}/{name}")).await.ok();
-        until("the token is refused", async || !is_accepted(id).await).await;
+        assert_eq!(events.matches("ADDED").count(), 2, "{events}");
     }
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_unsigned_token_reads_nothing_from_the_store() {
-    let (server, _stall) = stalled().await;
-    let client = &server.client;
-    // A read of this account would stall the connection, and with it the request.
-    let other = server.environment.start_pintle(&[]).await.unwrap();
-    let mut account = named("a");
-    account["metadata"]["annotations"] = json!({"a": MARKER.repeat(2)});
-    create(&other.client, "serviceaccounts", &account).await;
-    let issued = create(
-        &other.client,
-        "serviceaccounts/a/token",
-        &json!({"spec": {}}),
-    )
-    .await;
-    let token = issued["status"]["token"].as_str().unwrap();
-    let (message, _signature) = token.rsplit_once('.').unwrap();
-    let unsigned = client.with_token(&format!("{message}.AAAA"));
-    assert_eq!(unsigned.get("/api?timeout=20s").await.code, 401);
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_pod_gets_its_limits_its_token_and_its_budget() {
+        let (server, _stall) = stalled().await;
+        let client = &server.client;
+        create(client, "serviceaccounts", &named("default")).await;
+        let mut range = named("a");
+        range["spec"] = json!({"limits": [{"type": "Container", "default": {"cpu": "2"}}]});
+        create(client, "limitranges", &range).await;
+        let mut pod = named("a");
+        pod["spec"] = json!({"containers": [{"name": "a", "image": "a"}]});
+        let pod = create(client, "pods", &pod).await;
+        assert_eq!(
+            pod["spec"]["containers"][0]["resources"]["limits"]["cpu"],
+            "2"
+        );
+        let path = format!("{NAMESPACE}/pods/a");
+        assert_eq!(client.get(&format!("{path}/log")).await.code, 204);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_outdated_schema_prunes_no_newer_object() {
-    let (server, _stall) =
-        stalled_after(async |client| client.create_crd(&crd(&json!({}))).await).await;
-    let with_fuel = crd(&json!({"fuel": {"type": "string"}}));
-    server.client.patch(CRD, "merge", &with_fuel).await.ok();
-    let other = server.environment.start(&[]).await.unwrap();
-    other
-        .client
-        .post(KILNS, &kiln(&json!({"name": "a"})))
-        .await
-        .ok();
-    let path = format!("{KILNS}/a");
-    let label = json!({"metadata": {"labels": {"site": "north"}}});
-    for response in [
-        server.client.get(&path).await,
-        server.client.get(KILNS).await,
-        server.client.patch(&path, "merge", &label).await,
-        server
-            .client
-            .post(KILNS, &kiln(&json!({"name": "b"})))
-            .await,
-    ] {
-        let is_retried = response.code == 503 && response.header("retry-after") == "1";
-        assert!(is_retried || response.text.contains("wood"), "{response:?}");
-    }
-    assert_eq!(other.client.get(&path).await.ok()["fuel"], "wood");
-}
+        let bound =
+            json!({"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": "a"}}});
+        let issued = create(client, "serviceaccounts/default/token", &bound).await;
+        let as_pod = client.with_token(issued["status"]["token"].as_str().unwrap());
+        as_pod.get("/api").await.ok();
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_write_does_not_warn_of_what_only_the_cached_object_has() {
-    let services = "/api/v1/namespaces/default/services";
-    let path = format!("{services}/web");
-    let (server, _stall) = stalled_unnoticed(async |client| {
-        let mut service = named("web");
-        service["spec"] = json!({"clusterIP": "None", "externalName": "example.com"});
-        let created = client.post(services, &service).await;
-        assert_eq!(created.warnings().len(), 1);
-        client.get(&path).await.ok();
-    })
-    .await;
-    let repair = json!({"spec": {"externalName": null}});
-    server.client.patch(&path, "merge", &repair).await.ok();
-    let label = json!({"metadata": {"labels": {"a": "b"}}});
-    for path in [format!("{path}?dryRun=All"), path] {
-        let response = server.client.patch(&path, "merge", &label).await;
-        assert_eq!(response.warnings(), [""; 0], "{path}");
-        assert_eq!(response.ok()["spec"]["externalName"], Value::Null);
-    }
-}
+        let running = json!({"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}});
+        client
+            .patch(&format!("{path}/status"), "merge", &running)
+            .await
+            .ok();
+        let budgets = "/apis/policy/v1/namespaces/late/poddisruptionbudgets";
+        let mut budget = named("a");
+        budget["spec"] = json!({"minAvailable": 1, "selector": {}});
+        client.post(budgets, &budget).await.ok();
+        let eviction =
+            json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a"}});
+        assert_eq!(
+            client
+                .post(&format!("{path}/eviction"), &eviction)
+                .await
+                .code,
+            429
+        );
+        client.delete(&format!("{budgets}/a")).await.ok();
+        create(client, "pods/a/eviction", &eviction).await;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_told_to_retry_while_the_cache_is_filled() {
-    const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/a";
-    let environment = Environment::new();
-    let first = environment
-        .start_pintle(&["--authorization-mode=AlwaysAllow"])
-        .await
-        .unwrap();
-    first.client.post(CONFIG_MAPS, &marked("a")).await.ok();
-    let mut node = first.client.with_token("node");
-    drop(first);
-
-    let (etcd_flag, stall) = start_relay(&environment).await;
-    let port = harness::free_port().unwrap();
-    node.url = format!("https://127.0.0.1:{port}");
-    let port_flag = format!("--secure-port={port}");
-    let flags = [&*etcd_flag, &*port_flag, "--authorization-mode=Node"];
-    let asking = async {
-        until("the server listens", async || {
-            TcpStream::connect(("127.0.0.1", port)).await.is_ok()
+        until("the deleted pod's token is refused", async || {
+            as_pod.get("/api").await.code == 401
         })
         .await;
-        let response = node.get(LEASE).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn admin_access_follows_the_current_label() {
+        let (server, _stall) = stalled().await;
+        let client = &server.client;
+        let claims = "/apis/resource.k8s.io/v1/namespaces/late/resourceclaims";
+        let request =
+            json!({"name": "r", "exactly": {"deviceClassName": "c", "adminAccess": true}});
+        for (value, code) in [("true", 201), ("false", 422)] {
+            let label =
+                json!({"metadata": {"labels": {"resource.kubernetes.io/admin-access": value}}});
+            client.patch(NAMESPACE, "merge", &label).await.ok();
+            let mut claim = named(value);
+            claim["spec"] = json!({"devices": {"requests": [request]}});
+            assert_eq!(client.post(claims, &claim).await.code, code);
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_deleted_binding_gives_no_access_to_the_store() {
+        let (server, _stall) = stalled_after(make_bob_admin).await;
+        let bob = server.client.with_token("bob");
+        bob.get(NAMESPACE).await.ok();
+        server.client.delete(&format!("{BINDINGS}/bob")).await.ok();
+        until("bob is refused", async || {
+            bob.get(NAMESPACE).await.code != 200
+        })
+        .await;
+        for path in ["secrets", "secrets?watch=true", "pods/a/log", "pods/a/exec"] {
+            let code = bob.get(&format!("{NAMESPACE}/{path}")).await.code;
+            assert!(matches!(code, 403 | 503), "{path}: {code}");
+        }
+        let as_superuser = bob
+            .request(Method::GET, NAMESPACE)
+            .header("impersonate-user", "root")
+            .header("impersonate-group", "system:masters");
+        let code = Response::of(as_superuser).await.code;
+        assert!(matches!(code, 403 | 503), "as a superuser: {code}");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_lease_is_renewed_behind_an_unrelated_change_of_rbac() {
+        let (server, _stall) = stalled_after(make_bob_admin).await;
+        let unrelated = format!("{BINDINGS}/system:basic-user");
+        server.client.delete(&unrelated).await.ok();
+        let leases = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
+        server.client.post(leases, &named("a")).await.ok();
+        let bob = server.client.with_token("bob");
+        until("the change is noticed", async || {
+            is_real() || bob.get(NAMESPACE).await.code == 503
+        })
+        .await;
+        let path = format!("{leases}/a");
+        let mut lease = bob.get(&path).await.ok();
+        lease["spec"]["holderIdentity"] = "bob".into();
+        assert_eq!(bob.put(&path, &lease).await.ok()["spec"], lease["spec"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn writes_notice_that_a_lag_has_returned() {
+        let (server, stall) = stalled_after(make_bob_admin).await;
+        let other = server.environment.start_pintle(&[]).await.unwrap();
+        other.client.post(CONFIG_MAPS, &named("last")).await.ok();
         stall.send_replace(false);
-        response
-    };
-    let (second, early) = tokio::join!(environment.start_pintle(&flags), asking);
-    let _second = second.unwrap();
-    assert_eq!(
-        (early.code, early.message()),
-        (503, "apiserver is starting")
-    );
-    assert_eq!(early.header("retry-after"), "1");
-    assert_eq!(node.get(LEASE).await.code, 404);
+        let cached = format!("{CONFIG_MAPS}/last?resourceVersion=0");
+        until("the cache has caught up", async || {
+            server.client.get(&cached).await.code == 200
+        })
+        .await;
+
+        stall.send_replace(true);
+        other.client.post(CONFIG_MAPS, &marked("b")).await.ok();
+        other.client.delete(&format!("{BINDINGS}/bob")).await.ok();
+        let bob = server.client.with_token("bob");
+        let code = bob
+            .post(&format!("{NAMESPACE}/secrets"), &named("a"))
+            .await
+            .code;
+        assert!(matches!(code, 403 | 503), "{code}");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_token_ends_with_its_secret_for_requests_and_reviews() {
+        let (server, _stall) = stalled().await;
+        let client = &server.client;
+        let secrets = "/api/v1/namespaces/kube-system/secrets";
+        let is_accepted = async |id: &str| {
+            let token = format!("{id}.0123456789abcdef");
+            if id == "direct" {
+                return client.with_token(&token).get("/api").await.code != 401;
+            }
+            let review = json!({"spec": {"token": token}});
+            let reviewed = client
+                .post("/apis/authentication.k8s.io/v1/tokenreviews", &review)
+                .await;
+            reviewed.ok()["status"]["authenticated"] == true
+        };
+        for id in ["direct", "review"] {
+            let name = format!("bootstrap-token-{id}");
+            let mut secret = named(&name);
+            secret["type"] = "bootstrap.kubernetes.io/token".into();
+            secret["stringData"] = json!({
+                "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-authentication": "true",
+            });
+            client.post(secrets, &secret).await.ok();
+            until("the token is accepted", async || is_accepted(id).await).await;
+            client.delete(&format!("{secrets}/{name}")).await.ok();
+            until("the token is refused", async || !is_accepted(id).await).await;
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_unsigned_token_reads_nothing_from_the_store() {
+        let (server, _stall) = stalled().await;
+        let client = &server.client;
+        // A read of this account would stall the connection, and with it the request.
+        let other = server.environment.start_pintle(&[]).await.unwrap();
+        let mut account = named("a");
+        account["metadata"]["annotations"] = json!({"a": MARKER.repeat(2)});
+        create(&other.client, "serviceaccounts", &account).await;
+        let issued = create(
+            &other.client,
+            "serviceaccounts/a/token",
+            &json!({"spec": {}}),
+        )
+        .await;
+        let token = issued["status"]["token"].as_str().unwrap();
+        let (message, _signature) = token.rsplit_once('.').unwrap();
+        let unsigned = client.with_token(&format!("{message}.AAAA"));
+        assert_eq!(unsigned.get("/api?timeout=20s").await.code, 401);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_outdated_schema_prunes_no_newer_object() {
+        let (server, _stall) =
+            stalled_after(async |client| client.create_crd(&crd(&json!({}))).await).await;
+        let with_fuel = crd(&json!({"fuel": {"type": "string"}}));
+        server.client.patch(CRD, "merge", &with_fuel).await.ok();
+        let other = server.environment.start(&[]).await.unwrap();
+        other
+            .client
+            .post(KILNS, &kiln(&json!({"name": "a"})))
+            .await
+            .ok();
+        let path = format!("{KILNS}/a");
+        let label = json!({"metadata": {"labels": {"site": "north"}}});
+        for response in [
+            server.client.get(&path).await,
+            server.client.get(KILNS).await,
+            server.client.patch(&path, "merge", &label).await,
+            server
+                .client
+                .post(KILNS, &kiln(&json!({"name": "b"})))
+                .await,
+        ] {
+            let is_retried = response.code == 503 && response.header("retry-after") == "1";
+            assert!(is_retried || response.text.contains("wood"), "{response:?}");
+        }
+        assert_eq!(other.client.get(&path).await.ok()["fuel"], "wood");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_write_does_not_warn_of_what_only_the_cached_object_has() {
+        let services = "/api/v1/namespaces/default/services";
+        let path = format!("{services}/web");
+        let (server, _stall) = stalled_unnoticed(async |client| {
+            let mut service = named("web");
+            service["spec"] = json!({"clusterIP": "None", "externalName": "example.com"});
+            let created = client.post(services, &service).await;
+            assert_eq!(created.warnings().len(), 1);
+            client.get(&path).await.ok();
+        })
+        .await;
+        let repair = json!({"spec": {"externalName": null}});
+        server.client.patch(&path, "merge", &repair).await.ok();
+        let label = json!({"metadata": {"labels": {"a": "b"}}});
+        for path in [format!("{path}?dryRun=All"), path] {
+            let response = server.client.patch(&path, "merge", &label).await;
+            assert_eq!(response.warnings(), [""; 0], "{path}");
+            assert_eq!(response.ok()["spec"]["externalName"], Value::Null);
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_node_is_told_to_retry_while_the_cache_is_filled() {
+        const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/a";
+        let environment = Environment::new();
+        let first = environment
+            .start_pintle(&["--authorization-mode=AlwaysAllow"])
+            .await
+            .unwrap();
+        first.client.post(CONFIG_MAPS, &marked("a")).await.ok();
+        let mut node = first.client.with_token("node");
+        drop(first);
+
+        let (etcd_flag, stall) = start_relay(&environment).await;
+        let port = harness::free_port().unwrap();
+        node.url = format!("https://127.0.0.1:{port}");
+        let port_flag = format!("--secure-port={port}");
+        let flags = [&*etcd_flag, &*port_flag, "--authorization-mode=Node"];
+        let asking = async {
+            until("the server listens", async || {
+                TcpStream::connect(("127.0.0.1", port)).await.is_ok()
+            })
+            .await;
+            let response = node.get(LEASE).await;
+            stall.send_replace(false);
+            response
+        };
+        let (second, early) = tokio::join!(environment.start_pintle(&flags), asking);
+        let _second = second.unwrap();
+        assert_eq!(
+            (early.code, early.message()),
+            (503, "apiserver is starting")
+        );
+        assert_eq!(early.header("retry-after"), "1");
+        assert_eq!(node.get(LEASE).await.code, 404);
+    }
 }

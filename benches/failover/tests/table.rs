@@ -44,43 +44,6 @@ const LOADS: [&str; 8] = [
     "etcdctl lock",
 ];
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leases_locks_and_watches_survive_faults() {
-    let go_client = table::build_go_client().unwrap();
-    if !netns::is_isolated() {
-        return run_in_private_namespaces("leases_locks_and_watches_survive_faults");
-    }
-    let server = Server {
-        etcd: harness::binary("etcd").unwrap(),
-        etcdctl: harness::binary("etcdctl").unwrap(),
-    };
-    let settings = Settings {
-        go_client,
-        leases: 2_000,
-        pace: Duration::from_millis(250),
-        ttl: TTL,
-        recovery: TIMEOUT,
-        settle: TIMEOUT,
-        logs: harness::target_dir().unwrap().join("replication/table-logs"),
-    };
-    let mut rows = table::schedule(SEED);
-    rows.retain(|row| SAMPLE.contains(&(row.fault, row.target)));
-    let secure = |row| Row {
-        secure: true,
-        hold: HOLD,
-        ..row
-    };
-    let rows: Vec<Row> = rows.into_iter().map(secure).collect();
-
-    let network = Network::new(table::HOSTS).unwrap();
-    let outcomes = table::run(&network, &server, &settings, &rows).await;
-
-    assert_eq!(outcomes.len(), SAMPLE.len());
-    let violations: Vec<String> = outcomes.iter().flat_map(violations).collect();
-    let (text, logs) = (violations.join("\n"), settings.logs.display());
-    assert!(violations.is_empty(), "{text}\nlogs are in {logs}");
-}
-
 fn violations(outcome: &Outcome) -> Vec<String> {
     let Outcome {
         row, measurements, ..
@@ -119,4 +82,47 @@ fn run_in_private_namespaces(test: &str) {
         output.status.success() && stdout.contains(" 1 passed"),
         "{stdout}{stderr}"
     );
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn leases_locks_and_watches_survive_faults() {
+        let go_client = table::build_go_client().unwrap();
+        if !netns::is_isolated() {
+            return run_in_private_namespaces("leases_locks_and_watches_survive_faults");
+        }
+        let server = Server {
+            etcd: harness::binary("etcd").unwrap(),
+            etcdctl: harness::binary("etcdctl").unwrap(),
+        };
+        let settings = Settings {
+            go_client,
+            leases: 2_000,
+            pace: Duration::from_millis(250),
+            ttl: TTL,
+            recovery: TIMEOUT,
+            settle: TIMEOUT,
+            logs: harness::target_dir()
+                .unwrap()
+                .join("replication/table-logs"),
+        };
+        let mut rows = table::schedule(SEED);
+        rows.retain(|row| SAMPLE.contains(&(row.fault, row.target)));
+        let secure = |row| Row {
+            secure: true,
+            hold: HOLD,
+            ..row
+        };
+        let rows: Vec<Row> = rows.into_iter().map(secure).collect();
+
+        let network = Network::new(table::HOSTS).unwrap();
+        let outcomes = table::run(&network, &server, &settings, &rows).await;
+
+        assert_eq!(outcomes.len(), SAMPLE.len());
+        let violations: Vec<String> = outcomes.iter().flat_map(violations).collect();
+        let (text, logs) = (violations.join("\n"), settings.logs.display());
+        assert!(violations.is_empty(), "{text}\nlogs are in {logs}");
+    }
 }

@@ -88,38 +88,6 @@ async fn has_event(client: &Client, name: &str, reason: &str, note: &str) {
     assert!(reported.await, "{name} {reason} {note}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pods_are_bound_or_marked_unschedulable() {
-    let (cluster, client) = start().await;
-    call::create(&client, PODS, &pod("first", "7", json!({})))
-        .await
-        .unwrap();
-    let path = |name: &str| format!("{PODS}/{name}");
-    let waiting = wait_for(&client, &path("first"), |pod| {
-        !condition(pod, "PodScheduled").is_null()
-    })
-    .await;
-    let reported = condition(&waiting, "PodScheduled");
-    assert_eq!(reported["reason"], "Unschedulable");
-    assert_eq!(reported["message"], "no nodes available to schedule pods");
-    // Once a node registers, the pod is bound, runs and gets an IP.
-    let _nodes = hollow_nodes(&cluster, 1);
-    untaint_nodes(&client, 1).await;
-    let running = wait_for(&client, &path("first"), |pod| {
-        pod["status"]["phase"] == "Running"
-    })
-    .await;
-    assert_eq!(running["spec"]["nodeName"], "hollow-0");
-    assert_eq!(condition(&running, "PodScheduled")["status"], "True");
-    assert!(!call::text(&running, "/status/podIP").is_empty());
-    let note = "Successfully assigned default/first to hollow-0";
-    has_event(&client, "first", "Scheduled", note).await;
-    volumes(&client).await;
-    unschedulable_pod(&client).await;
-    preemption(&client).await;
-    gates(&client).await;
-}
-
 /// A PV is reserved for a PVC, and a node that a provisioner gives back is selected again.
 async fn volumes(client: &Client) {
     const CLAIMS: &str = "/api/v1/namespaces/default/persistentvolumeclaims";
@@ -235,47 +203,83 @@ async fn preemption(client: &Client) {
     assert!(gone.unwrap_err().is_not_found());
 }
 
-/// 300 identical pods on 100 identical nodes. Each pod is large enough to change the scores, so every node gets three.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_pods_are_spread_evenly() {
-    let (cluster, client) = start().await;
-    let _nodes = hollow_nodes(&cluster, 100);
-    untaint_nodes(&client, 100).await;
-    // Once the scheduler uses the node that was untainted last, it knows of all.
-    let last = call::list(&client, "/api/v1/nodes")
-        .await
-        .unwrap()
-        .pop()
-        .unwrap();
-    let pinned = json!({"nodeSelector": {"kubernetes.io/hostname": last["metadata"]["name"]}});
-    call::create(&client, PODS, &pod("p0", "700m", pinned))
-        .await
-        .unwrap();
-    wait_for(&client, &format!("{PODS}/p0"), |pod| {
-        pod["spec"]["nodeName"].is_string()
-    })
-    .await;
-    let creating = (1..300).map(|at| {
-        let client = &client;
-        async move {
-            let pod = pod(&format!("p{at}"), "700m", json!({}));
-            call::create(client, PODS, &pod).await.unwrap();
-        }
-    });
-    // A request that queues for too long is retried, and would then find its own pod.
-    futures::stream::iter(creating)
-        .for_each_concurrent(32, |it| it)
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn pods_are_bound_or_marked_unschedulable() {
+        let (cluster, client) = start().await;
+        call::create(&client, PODS, &pod("first", "7", json!({})))
+            .await
+            .unwrap();
+        let path = |name: &str| format!("{PODS}/{name}");
+        let waiting = wait_for(&client, &path("first"), |pod| {
+            !condition(pod, "PodScheduled").is_null()
+        })
         .await;
-    for at in 0..300 {
-        let path = format!("{PODS}/p{at}");
-        wait_for(&client, &path, |pod| pod["status"]["phase"] == "Running").await;
+        let reported = condition(&waiting, "PodScheduled");
+        assert_eq!(reported["reason"], "Unschedulable");
+        assert_eq!(reported["message"], "no nodes available to schedule pods");
+        // Once a node registers, the pod is bound, runs and gets an IP.
+        let _nodes = hollow_nodes(&cluster, 1);
+        untaint_nodes(&client, 1).await;
+        let running = wait_for(&client, &path("first"), |pod| {
+            pod["status"]["phase"] == "Running"
+        })
+        .await;
+        assert_eq!(running["spec"]["nodeName"], "hollow-0");
+        assert_eq!(condition(&running, "PodScheduled")["status"], "True");
+        assert!(!call::text(&running, "/status/podIP").is_empty());
+        let note = "Successfully assigned default/first to hollow-0";
+        has_event(&client, "first", "Scheduled", note).await;
+        volumes(&client).await;
+        unschedulable_pod(&client).await;
+        preemption(&client).await;
+        gates(&client).await;
     }
-    let mut counts = std::collections::BTreeMap::new();
-    for pod in call::list(&client, PODS).await.unwrap() {
-        *counts
-            .entry(call::text(&pod, "/spec/nodeName").to_owned())
-            .or_insert(0) += 1;
+
+    /// 300 identical pods on 100 identical nodes. Each pod is large enough to change the scores, so every node gets three.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn many_pods_are_spread_evenly() {
+        let (cluster, client) = start().await;
+        let _nodes = hollow_nodes(&cluster, 100);
+        untaint_nodes(&client, 100).await;
+        // Once the scheduler uses the node that was untainted last, it knows of all.
+        let last = call::list(&client, "/api/v1/nodes")
+            .await
+            .unwrap()
+            .pop()
+            .unwrap();
+        let pinned = json!({"nodeSelector": {"kubernetes.io/hostname": last["metadata"]["name"]}});
+        call::create(&client, PODS, &pod("p0", "700m", pinned))
+            .await
+            .unwrap();
+        wait_for(&client, &format!("{PODS}/p0"), |pod| {
+            pod["spec"]["nodeName"].is_string()
+        })
+        .await;
+        let creating = (1..300).map(|at| {
+            let client = &client;
+            async move {
+                let pod = pod(&format!("p{at}"), "700m", json!({}));
+                call::create(client, PODS, &pod).await.unwrap();
+            }
+        });
+        // A request that queues for too long is retried, and would then find its own pod.
+        futures::stream::iter(creating)
+            .for_each_concurrent(32, |it| it)
+            .await;
+        for at in 0..300 {
+            let path = format!("{PODS}/p{at}");
+            wait_for(&client, &path, |pod| pod["status"]["phase"] == "Running").await;
+        }
+        let mut counts = std::collections::BTreeMap::new();
+        for pod in call::list(&client, PODS).await.unwrap() {
+            *counts
+                .entry(call::text(&pod, "/spec/nodeName").to_owned())
+                .or_insert(0) += 1;
+        }
+        assert_eq!(counts.len(), 100);
+        assert!(counts.values().all(|count| *count == 3), "{counts:?}");
     }
-    assert_eq!(counts.len(), 100);
-    assert!(counts.values().all(|count| *count == 3), "{counts:?}");
 }

@@ -11,39 +11,6 @@ use std::process::Command;
 
 use harness::{Containerd, Kubernetes, Process, netns, script};
 
-#[test]
-fn a_pod_runs_logs_and_is_deleted() {
-    if !netns::isolate("a_pod_runs_logs_and_is_deleted").unwrap() {
-        return;
-    }
-    netns::private_node_paths().unwrap();
-    let kubernetes = Kubernetes::start().unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let directory = directory.path();
-    let containerd = Containerd::start(&directory.join("containerd")).unwrap();
-    let image = harness::image::write(directory, "docker.io/library/busybox:latest").unwrap();
-    containerd.import(&image).unwrap();
-    let mut kubelet = kubelet(directory, &kubernetes.kubeconfig(), &containerd.endpoint());
-    let kubectl = harness::peers::kubectl().unwrap();
-    let environment = [
-        ("KUBECONFIG", kubernetes.kubeconfig().display().to_string()),
-        ("KUBECTL", kubectl.display().to_string()),
-        ("FOLDER", directory.display().to_string()),
-    ];
-    let environment = environment
-        .each_ref()
-        .map(|(name, value)| (*name, &**value));
-    let result = script::run(include_str!("containers.txt"), directory, &environment, "");
-    kubelet.kill();
-    let cgroup_root = format!(
-        "/sys/fs/cgroup -depth -type d -path '*{}*'",
-        cgroup_root(directory)
-    );
-    let removed = netns::script(&format!("find {cgroup_root} -exec rmdir {{}} +"));
-    result.unwrap_or_else(|mismatch| panic!("{mismatch}"));
-    removed.unwrap();
-}
-
 /// The kubelet's `cgroupRoot`.
 fn cgroup_root(directory: &Path) -> String {
     format!("/kubelet-test{}", directory.file_name().unwrap().display())
@@ -71,4 +38,41 @@ fn kubelet(directory: &Path, kubeconfig: &Path, endpoint: &str) -> Process {
         .arg(flag("config", &config))
         .arg(format!("--container-runtime-endpoint={endpoint}"));
     Process::start(&mut command, directory.join("kubelet.log"))
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_pod_runs_logs_and_is_deleted() {
+        if !netns::isolate("a_pod_runs_logs_and_is_deleted").unwrap() {
+            return;
+        }
+        netns::private_node_paths().unwrap();
+        let kubernetes = Kubernetes::start().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let directory = directory.path();
+        let containerd = Containerd::start(&directory.join("containerd")).unwrap();
+        let image = harness::image::write(directory, "docker.io/library/busybox:latest").unwrap();
+        containerd.import(&image).unwrap();
+        let mut kubelet = kubelet(directory, &kubernetes.kubeconfig(), &containerd.endpoint());
+        let kubectl = harness::peers::kubectl().unwrap();
+        let environment = [
+            ("KUBECONFIG", kubernetes.kubeconfig().display().to_string()),
+            ("KUBECTL", kubectl.display().to_string()),
+            ("FOLDER", directory.display().to_string()),
+        ];
+        let environment = environment
+            .each_ref()
+            .map(|(name, value)| (*name, &**value));
+        let result = script::run(include_str!("containers.txt"), directory, &environment, "");
+        kubelet.kill();
+        let cgroup_root = format!(
+            "/sys/fs/cgroup -depth -type d -path '*{}*'",
+            cgroup_root(directory)
+        );
+        let removed = netns::script(&format!("find {cgroup_root} -exec rmdir {{}} +"));
+        result.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+        removed.unwrap();
+    }
 }

@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 use super::credentials::Credentials;
 use super::memory_budget::MemoryPermit;
 use super::range::{self, RangeRead};
-use super::{Member, audited, check, long, mismatched, read_txn};
+use super::{Member, audited, check, long_response, mismatched, read_txn};
 use crate::apply::{Reply, cost, execute_readonly, is_readonly, is_serializable, permit};
 use crate::auth::Caller;
 use crate::command::Command;
@@ -57,7 +57,7 @@ impl pb::kv_server::Kv for Service {
         let requests = &self.0.metrics.requests;
         requests.observe("Range", outcome.is_ok(), began);
         let (response, held) = outcome?;
-        Ok(long::respond(response, held))
+        Ok(long_response::respond(response, held))
     }
 
     type RangeStreamStream = ReceiverStream<Result<pb::RangeStreamResponse, Status>>;
@@ -129,7 +129,7 @@ impl pb::kv_server::Kv for Service {
         match self.0.propose(&by, command).await? {
             Reply::DeleteRange(mut response) => {
                 response.header = self.0.complete(response.header);
-                Ok(long::respond(response, held))
+                Ok(long_response::respond(response, held))
             }
             other => mismatched(&other),
         }
@@ -141,7 +141,7 @@ impl pb::kv_server::Kv for Service {
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let by = self.0.credentials(&request);
         let (response, held) = self.0.txn(by, request.into_inner()).await?;
-        Ok(long::respond(response, held))
+        Ok(long_response::respond(response, held))
     }
 
     async fn compact(

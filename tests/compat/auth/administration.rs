@@ -27,28 +27,6 @@ struct Run {
     transcript: Vec<String>,
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn administrative_changes_affect_open_streams_alike() {
-    let servers = Servers::find().unwrap();
-    let ours = transcript(&servers.a).await;
-    let real = transcript(&servers.b).await;
-    let differing = ours.iter().zip(&real).filter(|(ours, real)| ours != real);
-    let shown: Vec<_> = differing.take(10).collect();
-    assert!(shown.is_empty(), "under test, and etcd: {shown:#?}");
-    assert_eq!(ours.len(), real.len());
-    for expected in [
-        "permission denied",
-        "invalid auth token",
-        "space exceeded",
-        "promote_successes 1",
-    ] {
-        assert!(
-            real.iter().any(|line| line.contains(expected)),
-            "{expected}"
-        );
-    }
-}
-
 async fn transcript(binary: &Path) -> Vec<String> {
     let flags = ["--bcrypt-cost=4", "--strict-reconfig-check=false"];
     let cluster = Cluster::start(ClusterOptions::new(binary, 1).flags(flags)).unwrap();
@@ -227,5 +205,31 @@ impl Run {
         let (_, text) = harness::get(&self.cluster.endpoint(0), "/metrics").unwrap();
         let lines = text.lines().filter(|line| line.starts_with(name));
         self.transcript.push(lines.collect::<Vec<_>>().join(" "));
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn administrative_changes_affect_open_streams_alike() {
+        let servers = Servers::find().unwrap();
+        let ours = transcript(&servers.a).await;
+        let real = transcript(&servers.b).await;
+        let differing = ours.iter().zip(&real).filter(|(ours, real)| ours != real);
+        let shown: Vec<_> = differing.take(10).collect();
+        assert!(shown.is_empty(), "under test, and etcd: {shown:#?}");
+        assert_eq!(ours.len(), real.len());
+        for expected in [
+            "permission denied",
+            "invalid auth token",
+            "space exceeded",
+            "promote_successes 1",
+        ] {
+            assert!(
+                real.iter().any(|line| line.contains(expected)),
+                "{expected}"
+            );
+        }
     }
 }

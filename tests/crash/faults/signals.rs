@@ -30,42 +30,46 @@ async fn check_after_restart(server: &mut Server, model: &mut Model, load: Load)
     stats.acknowledged
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sigterm_under_load_exits_by_that_signal_and_loses_nothing() {
-    let mut server = server();
-    let mut model = Model::new();
-    for round in 0..3 {
-        let mut load = Load::start(&server.client_url(), round, u64::from(round), &model)
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn sigterm_under_load_exits_by_that_signal_and_loses_nothing() {
+        let mut server = server();
+        let mut model = Model::new();
+        for round in 0..3 {
+            let mut load = Load::start(&server.client_url(), round, u64::from(round), &model)
+                .await
+                .unwrap();
+            load.await_revisions(LOAD).await.unwrap();
+            let signaled_at = Instant::now();
+            let status = server.stop().unwrap().unwrap();
+            let took = signaled_at.elapsed();
+            assert!(took < STOP_LIMIT, "the stop took {took:?}");
+            assert_eq!(status.signal(), Some(15), "{status}");
+            let acknowledged = check_after_restart(&mut server, &mut model, load).await;
+            assert!(acknowledged > 0);
+        }
+    }
+
+    /// After SIGSTOP and SIGCONT no write is lost and no request is rejected.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_member_survives_sigstop() {
+        let mut server = server();
+        let mut model = Model::new();
+        let mut load = Load::start(&server.client_url(), 0, 6, &model)
             .await
             .unwrap();
+        let mut client = Client::connect(&server.client_url()).await.unwrap();
+        for _ in 0..2 {
+            load.await_revisions(LOAD).await.unwrap();
+            server.signal(Signal::STOP).unwrap();
+            tokio::time::sleep(PAUSE).await;
+            server.signal(Signal::CONT).unwrap();
+            super::serves_reads(&mut client).await;
+        }
         load.await_revisions(LOAD).await.unwrap();
-        let signaled_at = Instant::now();
-        let status = server.stop().unwrap().unwrap();
-        let took = signaled_at.elapsed();
-        assert!(took < STOP_LIMIT, "the stop took {took:?}");
-        assert_eq!(status.signal(), Some(15), "{status}");
-        let acknowledged = check_after_restart(&mut server, &mut model, load).await;
-        assert!(acknowledged > 0);
+        server.kill();
+        check_after_restart(&mut server, &mut model, load).await;
     }
-}
-
-/// After SIGSTOP and SIGCONT no write is lost and no request is rejected.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_survives_sigstop() {
-    let mut server = server();
-    let mut model = Model::new();
-    let mut load = Load::start(&server.client_url(), 0, 6, &model)
-        .await
-        .unwrap();
-    let mut client = Client::connect(&server.client_url()).await.unwrap();
-    for _ in 0..2 {
-        load.await_revisions(LOAD).await.unwrap();
-        server.signal(Signal::STOP).unwrap();
-        tokio::time::sleep(PAUSE).await;
-        server.signal(Signal::CONT).unwrap();
-        super::serves_reads(&mut client).await;
-    }
-    load.await_revisions(LOAD).await.unwrap();
-    server.kill();
-    check_after_restart(&mut server, &mut model, load).await;
 }

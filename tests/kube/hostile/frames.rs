@@ -58,58 +58,62 @@ fn connect(fixture: &Fixture) -> Wire {
     client.connect().unwrap()
 }
 
-#[test]
-fn rapid_reset_closes_the_connection() {
-    let fixture = Fixture::new();
-    let request = list();
-    let mut held = Vec::new();
-    for _ in 0..8 {
-        let mut wire = connect(&fixture);
-        let chunks = (0..50_000_u32).map(|number| {
-            let stream = 2 * number + 1;
-            let mut chunk = frame(HEADERS, END_HEADERS | END_STREAM, stream, &request);
-            chunk.extend(frame(RESET, 0, stream, &8_u32.to_be_bytes()));
-            chunk
-        });
-        let taken = send(&mut wire, chunks);
-        assert!(taken < 50_000, "all streams were accepted");
-        held.push(wire);
-        fixture.serves(&format!("meanwhile-{}", held.len()));
-    }
-    drop(held);
-    fixture.finish("rapid reset");
-}
+mod long {
+    use super::*;
 
-#[test]
-fn frame_floods_close_the_connection() {
-    let fixture = Fixture::new();
-    let part = vec![0x40; 16_000];
-    let mut endless = vec![frame(HEADERS, 0, 1, &part)];
-    endless.extend((0..2000).map(|_| frame(CONTINUATION, 0, 1, &part)));
-    let mut wire = connect(&fixture);
-    let taken = send(&mut wire, endless.into_iter());
-    assert!(taken < 2000, "{taken} frames of one header were accepted");
-    // The acknowledgements queue up if the client does not read them.
-    for kind in [PING, SETTINGS] {
-        let payload = if kind == PING { vec![0; 8] } else { Vec::new() };
-        let mut wire = connect(&fixture);
-        let chunks = (0..200_000).map(|_| frame(kind, 0, 0, &payload));
-        let _ = send(&mut wire, chunks);
-        fixture.serves(&format!("meanwhile-{kind}"));
+    #[test]
+    fn rapid_reset_closes_the_connection() {
+        let fixture = Fixture::new();
+        let request = list();
+        let mut held = Vec::new();
+        for _ in 0..8 {
+            let mut wire = connect(&fixture);
+            let chunks = (0..50_000_u32).map(|number| {
+                let stream = 2 * number + 1;
+                let mut chunk = frame(HEADERS, END_HEADERS | END_STREAM, stream, &request);
+                chunk.extend(frame(RESET, 0, stream, &8_u32.to_be_bytes()));
+                chunk
+            });
+            let taken = send(&mut wire, chunks);
+            assert!(taken < 50_000, "all streams were accepted");
+            held.push(wire);
+            fixture.serves(&format!("meanwhile-{}", held.len()));
+        }
+        drop(held);
+        fixture.finish("rapid reset");
     }
-    // More streams than a connection may have, each with a body that never arrives.
-    let mut wire = connect(&fixture);
-    let path = format!("{MAPS}?timeout=2s");
-    let post = block(&[
-        (":method", "POST"),
-        (":scheme", "https"),
-        (":authority", "x"),
-        (":path", path.as_str()),
-        ("content-type", "application/json"),
-    ]);
-    let chunks = (0..5000_u32).map(|number| frame(HEADERS, END_HEADERS, 2 * number + 1, &post));
-    let _ = send(&mut wire, chunks);
-    fixture.serves("streams");
-    wait_until(|| fixture.cluster.memory() < fixture.before + GROWTH_MAX);
-    fixture.finish("floods");
+
+    #[test]
+    fn frame_floods_close_the_connection() {
+        let fixture = Fixture::new();
+        let part = vec![0x40; 16_000];
+        let mut endless = vec![frame(HEADERS, 0, 1, &part)];
+        endless.extend((0..2000).map(|_| frame(CONTINUATION, 0, 1, &part)));
+        let mut wire = connect(&fixture);
+        let taken = send(&mut wire, endless.into_iter());
+        assert!(taken < 2000, "{taken} frames of one header were accepted");
+        // The acknowledgements queue up if the client does not read them.
+        for kind in [PING, SETTINGS] {
+            let payload = if kind == PING { vec![0; 8] } else { Vec::new() };
+            let mut wire = connect(&fixture);
+            let chunks = (0..200_000).map(|_| frame(kind, 0, 0, &payload));
+            let _ = send(&mut wire, chunks);
+            fixture.serves(&format!("meanwhile-{kind}"));
+        }
+        // More streams than a connection may have, each with a body that never arrives.
+        let mut wire = connect(&fixture);
+        let path = format!("{MAPS}?timeout=2s");
+        let post = block(&[
+            (":method", "POST"),
+            (":scheme", "https"),
+            (":authority", "x"),
+            (":path", path.as_str()),
+            ("content-type", "application/json"),
+        ]);
+        let chunks = (0..5000_u32).map(|number| frame(HEADERS, END_HEADERS, 2 * number + 1, &post));
+        let _ = send(&mut wire, chunks);
+        fixture.serves("streams");
+        wait_until(|| fixture.cluster.memory() < fixture.before + GROWTH_MAX);
+        fixture.finish("floods");
+    }
 }

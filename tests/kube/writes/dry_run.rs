@@ -208,49 +208,53 @@ impl Prober<'_> {
     }
 }
 
-#[test]
-fn no_dry_run_moves_the_revision() {
-    let cluster = Cluster::start_quiet();
-    let session = Session::new(&cluster);
-    let mut prober = Prober {
-        session: &session,
-        store: Store::new(&cluster),
-        random: StdRng::seed_from_u64(SEED),
-        revision: 0,
-        sent: 0,
-        rejected: Vec::new(),
-        covered: BTreeSet::new(),
-    };
-    let samples = session.populate(|sample| {
-        prober.create(sample);
-        session.json("POST", &sample.collection, &sample.object)
-    });
-    prober.record_revision();
-    for sample in &samples {
-        prober.write(sample);
-    }
+mod long {
+    use super::*;
 
-    // An update that removes the last finalizer deletes the object, and so releases what a Service holds.
-    let service = format!("{CORE}/services/sample");
-    let finalizers = |list: Value| json!({"metadata": {"finalizers": list}});
-    let held = session.json("PATCH", &service, &finalizers(json!(["example.test/hold"])));
-    assert_eq!(held.code, 200);
-    assert_eq!(session.send("DELETE", &service, JSON, b"").code, 200);
-    assert_eq!(prober.store.revision(), prober.revision + 2);
-    prober.revision += 2;
-    let (path, patch) = (service + "?dryRun=All", finalizers(Value::Null).to_string());
-    let released = prober.send("patch", "PATCH", &path, MERGE, patch.as_bytes());
-    assert_eq!(released.code, 200);
+    #[test]
+    fn no_dry_run_moves_the_revision() {
+        let cluster = Cluster::start_quiet();
+        let session = Session::new(&cluster);
+        let mut prober = Prober {
+            session: &session,
+            store: Store::new(&cluster),
+            random: StdRng::seed_from_u64(SEED),
+            revision: 0,
+            sent: 0,
+            rejected: Vec::new(),
+            covered: BTreeSet::new(),
+        };
+        let samples = session.populate(|sample| {
+            prober.create(sample);
+            session.json("POST", &sample.collection, &sample.object)
+        });
+        prober.record_revision();
+        for sample in &samples {
+            prober.write(sample);
+        }
 
-    let (sent, rejected) = (prober.sent, &prober.rejected);
-    println!("{sent} dry runs, {} rejected", rejected.len());
-    assert!(sent > 1000 && rejected.len() * 50 < sent, "{rejected:#?}");
-    assert!(prober.covered.contains("create bindings"));
-    for (subresource, verbs) in samples.iter().flat_map(|sample| &sample.verbs) {
-        for verb in verbs {
-            let what = format!("{verb} {subresource}");
-            let is_read = matches!(verb.as_str(), "get" | "list" | "watch");
-            assert!(is_read || prober.covered.contains(what.trim()), "{what}");
+        // An update that removes the last finalizer deletes the object, and so releases what a Service holds.
+        let service = format!("{CORE}/services/sample");
+        let finalizers = |list: Value| json!({"metadata": {"finalizers": list}});
+        let held = session.json("PATCH", &service, &finalizers(json!(["example.test/hold"])));
+        assert_eq!(held.code, 200);
+        assert_eq!(session.send("DELETE", &service, JSON, b"").code, 200);
+        assert_eq!(prober.store.revision(), prober.revision + 2);
+        prober.revision += 2;
+        let (path, patch) = (service + "?dryRun=All", finalizers(Value::Null).to_string());
+        let released = prober.send("patch", "PATCH", &path, MERGE, patch.as_bytes());
+        assert_eq!(released.code, 200);
+
+        let (sent, rejected) = (prober.sent, &prober.rejected);
+        println!("{sent} dry runs, {} rejected", rejected.len());
+        assert!(sent > 1000 && rejected.len() * 50 < sent, "{rejected:#?}");
+        assert!(prober.covered.contains("create bindings"));
+        for (subresource, verbs) in samples.iter().flat_map(|sample| &sample.verbs) {
+            for verb in verbs {
+                let what = format!("{verb} {subresource}");
+                let is_read = matches!(verb.as_str(), "get" | "list" | "watch");
+                assert!(is_read || prober.covered.contains(what.trim()), "{what}");
+            }
         }
     }
 }

@@ -117,211 +117,216 @@ impl Drop for Done<'_> {
     }
 }
 
-#[test]
-fn ten_restarts_and_a_replaced_binary_lose_no_request_and_no_lookup() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let mut server = shop(&network);
-    let (http, namespace) = (
-        SocketAddr::from((server.address, 80)),
-        server.namespace.clone(),
-    );
-    let (is_done, counts) = (AtomicBool::new(false), [0; 3].map(AtomicUsize::new));
-    let repeat = |count: &AtomicUsize, attempt: &mut dyn FnMut() -> Result<(), String>| {
-        let mut failures = Vec::new();
-        while !is_done.load(Relaxed) {
-            failures.extend(attempt().err());
-            count.fetch_add(1, Relaxed);
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        failures
-    };
-    let await_traffic = || {
-        for count in &counts {
-            let before = count.load(Relaxed);
-            wait_until(|| count.load(Relaxed) > before + 5);
-        }
-    };
-    // Both daemons follow the server that runs.
-    let await_change = |server: &Machine, name: &str| {
-        let ingress = json!({
-            "apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": name},
-            "spec": {"rules": [{"host": name, "http": {"paths": [{
-                "path": "/", "pathType": "Prefix", "backend": {"service": {"name": "web", "port": {"number": 80}}},
-            }]}}]},
-        });
-        apply(server, &[ingress, service(name, 80)]);
-        await_response(http, name, "/", "web");
-        let is_known = || {
-            enter(&namespace);
-            eventually(DEADLINE, || look_up(name).is_ok())
+mod long {
+    use super::*;
+
+    #[test]
+    fn ten_restarts_and_a_replaced_binary_lose_no_request_and_no_lookup() {
+        let Some(network) = Network::isolated() else {
+            return;
         };
-        assert!(std::thread::scope(|scope| scope
-            .spawn(is_known)
-            .join()
-            .unwrap()));
-    };
-    await_change(&server, "first");
-    let failures = std::thread::scope(|scope| {
-        let done = Done(&is_done);
-        let requests = scope.spawn(|| {
-            repeat(&counts[0], &mut || match fetch(http, "shop.example", "/") {
-                Ok(response) if response.ends_with("web\n") => Ok(()),
-                other => Err(format!("{other:?}")),
-            })
-        });
-        let lookups = scope.spawn(|| {
-            enter(&namespace);
-            repeat(&counts[1], &mut || look_up("web"))
-        });
-        let reused = scope.spawn(|| {
-            let mut connection = None;
-            repeat(&counts[2], &mut || {
-                fetch_again(http, &mut connection).map_err(|error| error.to_string())
-            })
-        });
-        let first = NAMES.map(processes);
-        for restart in 0..10 {
-            match restart % 2 {
-                0 => server.stop(),
-                _ => server.kill(),
+        let mut server = shop(&network);
+        let (http, namespace) = (
+            SocketAddr::from((server.address, 80)),
+            server.namespace.clone(),
+        );
+        let (is_done, counts) = (AtomicBool::new(false), [0; 3].map(AtomicUsize::new));
+        let repeat = |count: &AtomicUsize, attempt: &mut dyn FnMut() -> Result<(), String>| {
+            let mut failures = Vec::new();
+            while !is_done.load(Relaxed) {
+                failures.extend(attempt().err());
+                count.fetch_add(1, Relaxed);
+                std::thread::sleep(Duration::from_millis(10));
             }
-            await_traffic();
+            failures
+        };
+        let await_traffic = || {
+            for count in &counts {
+                let before = count.load(Relaxed);
+                wait_until(|| count.load(Relaxed) > before + 5);
+            }
+        };
+        // Both daemons follow the server that runs.
+        let await_change = |server: &Machine, name: &str| {
+            let ingress = json!({
+                "apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": name},
+                "spec": {"rules": [{"host": name, "http": {"paths": [{
+                    "path": "/", "pathType": "Prefix", "backend": {"service": {"name": "web", "port": {"number": 80}}},
+                }]}}]},
+            });
+            apply(server, &[ingress, service(name, 80)]);
+            await_response(http, name, "/", "web");
+            let is_known = || {
+                enter(&namespace);
+                eventually(DEADLINE, || look_up(name).is_ok())
+            };
+            assert!(std::thread::scope(|scope| scope
+                .spawn(is_known)
+                .join()
+                .unwrap()));
+        };
+        await_change(&server, "first");
+        let failures = std::thread::scope(|scope| {
+            let done = Done(&is_done);
+            let requests = scope.spawn(|| {
+                repeat(&counts[0], &mut || match fetch(http, "shop.example", "/") {
+                    Ok(response) if response.ends_with("web\n") => Ok(()),
+                    other => Err(format!("{other:?}")),
+                })
+            });
+            let lookups = scope.spawn(|| {
+                enter(&namespace);
+                repeat(&counts[1], &mut || look_up("web"))
+            });
+            let reused = scope.spawn(|| {
+                let mut connection = None;
+                repeat(&counts[2], &mut || {
+                    fetch_again(http, &mut connection).map_err(|error| error.to_string())
+                })
+            });
+            let first = NAMES.map(processes);
+            for restart in 0..10 {
+                match restart % 2 {
+                    0 => server.stop(),
+                    _ => server.kill(),
+                }
+                await_traffic();
+                server.start(&["up"]);
+                await_change(&server, &format!("restart-{restart}"));
+            }
+            assert_eq!(NAMES.map(processes), first, "they were not adopted");
+
+            server.stop();
+            server.program = other_binary(&server.program);
             server.start(&["up"]);
-            await_change(&server, &format!("restart-{restart}"));
+            await_change(&server, "upgraded");
+            await_successors(&first);
+            await_traffic();
+            drop(done);
+            [requests, lookups, reused].map(|client| client.join().unwrap())
+        });
+        assert!(
+            failures.iter().all(Vec::is_empty),
+            "{failures:?} of {counts:?}"
+        );
+
+        let crashed = NAMES.map(processes);
+        for pid in crashed.concat() {
+            kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
         }
-        assert_eq!(NAMES.map(processes), first, "they were not adopted");
+        await_successors(&crashed);
+        await_change(&server, "crashed");
+        assert!(server.log().contains("failed to run the daemon"));
 
-        server.stop();
-        server.program = other_binary(&server.program);
-        server.start(&["up"]);
-        await_change(&server, "upgraded");
-        await_successors(&first);
-        await_traffic();
-        drop(done);
-        [requests, lookups, reused].map(|client| client.join().unwrap())
-    });
-    assert!(
-        failures.iter().all(Vec::is_empty),
-        "{failures:?} of {counts:?}"
-    );
-
-    let crashed = NAMES.map(processes);
-    for pid in crashed.concat() {
-        kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
+        server.kill();
+        server.pintle(&["down"]);
+        assert_eq!(NAMES.map(processes), [[0; 0]; 2]);
     }
-    await_successors(&crashed);
-    await_change(&server, "crashed");
-    assert!(server.log().contains("failed to run the daemon"));
 
-    server.kill();
-    server.pintle(&["down"]);
-    assert_eq!(NAMES.map(processes), [[0; 0]; 2]);
-}
-
-#[test]
-fn the_daemons_have_no_rights_and_log_through_the_server() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let mut server = shop(&network);
-    for (name, user) in NAMES.into_iter().zip(["65520", "65521"]) {
-        let pid = processes(name)[0];
-        let entry = |name: &str| PathBuf::from(format!("/proc/{pid}/{name}"));
-        let list = |name| Vec::from_iter(fs::read_dir(entry(name)).unwrap().flatten());
-        for thread in list("task") {
-            let thread = thread.file_name().to_str().unwrap().parse().unwrap();
-            for field in ["Uid", "Gid"] {
-                assert_eq!(status(thread, field), [user; 4].join("\t"), "{name}");
+    #[test]
+    fn the_daemons_have_no_rights_and_log_through_the_server() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let mut server = shop(&network);
+        for (name, user) in NAMES.into_iter().zip(["65520", "65521"]) {
+            let pid = processes(name)[0];
+            let entry = |name: &str| PathBuf::from(format!("/proc/{pid}/{name}"));
+            let list = |name| Vec::from_iter(fs::read_dir(entry(name)).unwrap().flatten());
+            for thread in list("task") {
+                let thread = thread.file_name().to_str().unwrap().parse().unwrap();
+                for field in ["Uid", "Gid"] {
+                    assert_eq!(status(thread, field), [user; 4].join("\t"), "{name}");
+                }
+                for field in ["CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"] {
+                    assert_eq!(status(thread, field), "0".repeat(16), "{name} {field}");
+                }
+                let others = ["Groups", "NoNewPrivs", "Seccomp"].map(|it| status(thread, it));
+                assert_eq!(others, ["", "1", "2"], "{name}");
             }
-            for field in ["CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"] {
-                assert_eq!(status(thread, field), "0".repeat(16), "{name} {field}");
+            assert!(list("root").is_empty() && list("cwd").is_empty(), "{name}");
+            for descriptor in list("fd") {
+                let target = fs::read_link(descriptor.path()).unwrap_or_default();
+                let is_file = target.is_absolute() && target != Path::new("/dev/null");
+                assert!(
+                    !is_file || target.ends_with(format!("{}.stderr", &name[7..])),
+                    "{name} has {target:?}"
+                );
             }
-            let others = ["Groups", "NoNewPrivs", "Seccomp"].map(|it| status(thread, it));
-            assert_eq!(others, ["", "1", "2"], "{name}");
-        }
-        assert!(list("root").is_empty() && list("cwd").is_empty(), "{name}");
-        for descriptor in list("fd") {
-            let target = fs::read_link(descriptor.path()).unwrap_or_default();
-            let is_file = target.is_absolute() && target != Path::new("/dev/null");
+            let environment = fs::read_to_string(entry("environ")).unwrap();
             assert!(
-                !is_file || target.ends_with(format!("{}.stderr", &name[7..])),
-                "{name} has {target:?}"
+                !environment.contains("KUBECONFIG") && !environment.contains("HOME="),
+                "{environment}"
+            );
+            let cgroups = fs::read_to_string(entry("cgroup")).unwrap();
+            let unified = cgroups
+                .lines()
+                .find_map(|line| Some((line.strip_prefix("0::")?, "", "max")));
+            let legacy = cgroups.lines().find_map(|line| {
+                Some((line.split_once(":memory:")?.1, "memory", "limit_in_bytes"))
+            });
+            let (cgroup, hierarchy, file) = legacy.or(unified).unwrap();
+            let limit =
+                fs::read_to_string(format!("/sys/fs/cgroup/{hierarchy}{cgroup}/memory.{file}"));
+            let limit: u64 = limit.unwrap().trim().parse().unwrap();
+            assert!(
+                cgroup.contains("/daemons/") && limit <= 4 << 30,
+                "{cgroup}: {limit}"
             );
         }
-        let environment = fs::read_to_string(entry("environ")).unwrap();
-        assert!(
-            !environment.contains("KUBECONFIG") && !environment.contains("HOME="),
-            "{environment}"
-        );
-        let cgroups = fs::read_to_string(entry("cgroup")).unwrap();
-        let unified = cgroups
-            .lines()
-            .find_map(|line| Some((line.strip_prefix("0::")?, "", "max")));
-        let legacy = cgroups
-            .lines()
-            .find_map(|line| Some((line.split_once(":memory:")?.1, "memory", "limit_in_bytes")));
-        let (cgroup, hierarchy, file) = legacy.or(unified).unwrap();
-        let limit = fs::read_to_string(format!("/sys/fs/cgroup/{hierarchy}{cgroup}/memory.{file}"));
-        let limit: u64 = limit.unwrap().trim().parse().unwrap();
-        assert!(
-            cgroup.contains("/daemons/") && limit <= 4 << 30,
-            "{cgroup}: {limit}"
-        );
+
+        // Another log level takes other processes.
+        let (first, http) = (NAMES.map(processes), (server.address, 80).into());
+        server.stop();
+        server.start(&["up", "--log-level=debug"]);
+        await_successors(&first);
+        server.stop();
+        let mut client = TcpStream::connect::<SocketAddr>(http).unwrap();
+        client.write_all(b"\x01 not HTTP\r\n\r\n").unwrap();
+        _ = client.read_to_end(&mut Vec::new());
+        server.start(&["up", "--log-level=debug", "--disable=ingress"]);
+        let line = "DEBUG gateway::proxy: failed to serve connection";
+        wait_until(|| server.log().contains(line));
+        wait_until(|| processes(NAMES[1]).is_empty());
+        assert!(fetch(http, "shop.example", "/").is_err());
     }
 
-    // Another log level takes other processes.
-    let (first, http) = (NAMES.map(processes), (server.address, 80).into());
-    server.stop();
-    server.start(&["up", "--log-level=debug"]);
-    await_successors(&first);
-    server.stop();
-    let mut client = TcpStream::connect::<SocketAddr>(http).unwrap();
-    client.write_all(b"\x01 not HTTP\r\n\r\n").unwrap();
-    _ = client.read_to_end(&mut Vec::new());
-    server.start(&["up", "--log-level=debug", "--disable=ingress"]);
-    let line = "DEBUG gateway::proxy: failed to serve connection";
-    wait_until(|| server.log().contains(line));
-    wait_until(|| processes(NAMES[1]).is_empty());
-    assert!(fetch(http, "shop.example", "/").is_err());
-}
+    #[test]
+    fn a_port_keeps_its_owner_while_nothing_runs() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let mut server = shop(&network);
+        let mut balancers = [service("other", 80), service("tunnel", 4789)];
+        for balancer in &mut balancers {
+            balancer["spec"]["type"] = "LoadBalancer".into();
+        }
+        balancers[1]["spec"]["ports"][0]["protocol"] = "UDP".into();
+        apply(&server, &balancers);
+        await_event(
+            &server,
+            "Port UDP/4789 is unavailable on node server: reserved for VXLAN",
+        );
+        await_event(
+            &server,
+            "Port TCP/80 is unavailable on node server: Address already in use by the built-in gateway",
+        );
+        let address = "get service other -o jsonpath={.status.loadBalancer.ingress[*].ip}";
+        let reboot = |server: &mut Machine| {
+            crate::power::cut(server).unwrap();
+            server.start(&["up"]);
+        };
+        reboot(&mut server);
+        await_response((server.address, 80).into(), "shop.example", "/", "web");
+        assert_eq!(server.kubectl(address), "");
 
-#[test]
-fn a_port_keeps_its_owner_while_nothing_runs() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let mut server = shop(&network);
-    let mut balancers = [service("other", 80), service("tunnel", 4789)];
-    for balancer in &mut balancers {
-        balancer["spec"]["type"] = "LoadBalancer".into();
+        server.kubectl("delete ingress web");
+        server.await_kubectl(address, &server.address.to_string());
+        reboot(&mut server);
+        server.kubectl("create ingress web --rule=shop.example/*=web:80");
+        await_event(
+            &server,
+            "Address already in use by LoadBalancer Service default/other",
+        );
     }
-    balancers[1]["spec"]["ports"][0]["protocol"] = "UDP".into();
-    apply(&server, &balancers);
-    await_event(
-        &server,
-        "Port UDP/4789 is unavailable on node server: reserved for VXLAN",
-    );
-    await_event(
-        &server,
-        "Port TCP/80 is unavailable on node server: Address already in use by the built-in gateway",
-    );
-    let address = "get service other -o jsonpath={.status.loadBalancer.ingress[*].ip}";
-    let reboot = |server: &mut Machine| {
-        crate::power::cut(server).unwrap();
-        server.start(&["up"]);
-    };
-    reboot(&mut server);
-    await_response((server.address, 80).into(), "shop.example", "/", "web");
-    assert_eq!(server.kubectl(address), "");
-
-    server.kubectl("delete ingress web");
-    server.await_kubectl(address, &server.address.to_string());
-    reboot(&mut server);
-    server.kubectl("create ingress web --rule=shop.example/*=web:80");
-    await_event(
-        &server,
-        "Address already in use by LoadBalancer Service default/other",
-    );
 }

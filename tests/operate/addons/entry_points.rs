@@ -75,78 +75,83 @@ fn check_loss_of_the_pool(server: &Machine) {
     assert!(at_node.unwrap().contains(" 404 "));
 }
 
-#[test]
-fn gateways_share_the_node_until_a_pool_gives_each_an_address() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let mut server = network.machine("server", 0);
-    server.start(&["up"]);
-    server.await_kubectl(
-        "get gatewayclass -o jsonpath={.items[*].metadata.name}",
-        "pintle",
-    );
-    add_gateway(&server, "inner", &json!([]));
-    await_through(&server, "pintle-gateway", "http://inner/", "302");
-    add_gateway(&server, "outer", &json!([]));
-    await_event(&server, "which Gateway/default/inner has on the servers'");
-    await_through(&server, "pintle-gateway", "http://outer/", "404");
-    let owners = r"get service -n kube-system pintle-gateway -o jsonpath={.metadata.annotations.pintle\.io/port-owners}";
-    let both = ["Gateway/default/inner", "Gateway/default/outer"];
-    server.await_kubectl(owners, &json!({"80": both}).to_string());
-    server.kubectl(&format!(
-        "create configmap -n kube-system pintle-gateway --from-literal=sharedAddress={}",
-        both.join(",")
-    ));
-    await_through(&server, "pintle-gateway", "http://outer/", "302");
-    await_through(&server, "pintle-gateway", "http://inner/", "302");
+mod long {
+    use super::*;
 
-    // An invalid pool is undone, and the Gateways stay on the shared entry point.
-    server.kubectl("create configmap -n kube-system pintle-addresses --from-literal=pool=typo");
-    server.await_kubectl(
-        "get configmap -n kube-system pintle-addresses -o jsonpath={.data.pool}",
-        "",
-    );
-    check_tls_route(&server, "v1alpha2");
-    // Like the standard channel of Gateway API 1.5.
-    server.kubectl(r#"patch crd tlsroutes.gateway.networking.k8s.io --type=json -p [{"op":"replace","path":"/spec/versions/0/served","value":false}]"#);
-    check_tls_route(&server, "v1");
+    #[test]
+    fn gateways_share_the_node_until_a_pool_gives_each_an_address() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let mut server = network.machine("server", 0);
+        server.start(&["up"]);
+        server.await_kubectl(
+            "get gatewayclass -o jsonpath={.items[*].metadata.name}",
+            "pintle",
+        );
+        add_gateway(&server, "inner", &json!([]));
+        await_through(&server, "pintle-gateway", "http://inner/", "302");
+        add_gateway(&server, "outer", &json!([]));
+        await_event(&server, "which Gateway/default/inner has on the servers'");
+        await_through(&server, "pintle-gateway", "http://outer/", "404");
+        let owners = r"get service -n kube-system pintle-gateway -o jsonpath={.metadata.annotations.pintle\.io/port-owners}";
+        let both = ["Gateway/default/inner", "Gateway/default/outer"];
+        server.await_kubectl(owners, &json!({"80": both}).to_string());
+        server.kubectl(&format!(
+            "create configmap -n kube-system pintle-gateway --from-literal=sharedAddress={}",
+            both.join(",")
+        ));
+        await_through(&server, "pintle-gateway", "http://outer/", "302");
+        await_through(&server, "pintle-gateway", "http://inner/", "302");
 
-    server.kubectl(&format!(
-        "create service clusterip -n kube-system {OUTER_SERVICE} --tcp=7"
-    ));
-    add_gateway(&server, "inner", &json!([{"value": "10.99.0.201"}]));
-    server.stop();
-    server.start(&["up", POOL]);
-    await_programmed(&server, "inner", "Programmed:10.99.0.201");
-    await_event(&server, "until the foreign Service");
-    let ports =
-        format!("get service -n kube-system {OUTER_SERVICE} -o jsonpath={{.spec.ports[*].port}}");
-    assert_eq!(server.kubectl(&ports), "7");
-    server.kubectl(&format!("delete service -n kube-system {OUTER_SERVICE}"));
-    await_programmed(&server, "outer", "Programmed:10.99.0.200");
-    add_gateway(&server, "late", &json!([]));
-    await_programmed(&server, "late", "AddressNotAssigned:");
+        // An invalid pool is undone, and the Gateways stay on the shared entry point.
+        server.kubectl("create configmap -n kube-system pintle-addresses --from-literal=pool=typo");
+        server.await_kubectl(
+            "get configmap -n kube-system pintle-addresses -o jsonpath={.data.pool}",
+            "",
+        );
+        check_tls_route(&server, "v1alpha2");
+        // Like the standard channel of Gateway API 1.5.
+        server.kubectl(r#"patch crd tlsroutes.gateway.networking.k8s.io --type=json -p [{"op":"replace","path":"/spec/versions/0/served","value":false}]"#);
+        check_tls_route(&server, "v1");
 
-    let [outer, inner] = [200, 201].map(|it| SocketAddr::from(([10, 99, 0, it], 80)));
-    await_response(inner, "inner", "/", " 302 ");
-    await_response(outer, "outer", "/", " 302 ");
-    await_through(&server, INNER_SERVICE, "http://inner/", "302");
-    for host in ["inner", "late"] {
-        assert!(fetch(outer, host, "/").unwrap().contains(" 404 "));
-        let at_node = fetch((server.address, 80).into(), host, "/");
-        assert!(at_node.unwrap().contains(" 404 "));
-    }
+        server.kubectl(&format!(
+            "create service clusterip -n kube-system {OUTER_SERVICE} --tcp=7"
+        ));
+        add_gateway(&server, "inner", &json!([{"value": "10.99.0.201"}]));
+        server.stop();
+        server.start(&["up", POOL]);
+        await_programmed(&server, "inner", "Programmed:10.99.0.201");
+        await_event(&server, "until the foreign Service");
+        let ports = format!(
+            "get service -n kube-system {OUTER_SERVICE} -o jsonpath={{.spec.ports[*].port}}"
+        );
+        assert_eq!(server.kubectl(&ports), "7");
+        server.kubectl(&format!("delete service -n kube-system {OUTER_SERVICE}"));
+        await_programmed(&server, "outer", "Programmed:10.99.0.200");
+        add_gateway(&server, "late", &json!([]));
+        await_programmed(&server, "late", "AddressNotAssigned:");
 
-    server.await_kubectl(
+        let [outer, inner] = [200, 201].map(|it| SocketAddr::from(([10, 99, 0, it], 80)));
+        await_response(inner, "inner", "/", " 302 ");
+        await_response(outer, "outer", "/", " 302 ");
+        await_through(&server, INNER_SERVICE, "http://inner/", "302");
+        for host in ["inner", "late"] {
+            assert!(fetch(outer, host, "/").unwrap().contains(" 404 "));
+            let at_node = fetch((server.address, 80).into(), host, "/");
+            assert!(at_node.unwrap().contains(" 404 "));
+        }
+
+        server.await_kubectl(
         r"get configmap -n kube-system pintle-addresses -o jsonpath={.metadata.annotations.pintle\.io/last-gateways}",
         &json!({"10.99.0.200": OUTER_SERVICE, "10.99.0.201": INNER_SERVICE}).to_string(),
     );
-    server.kubectl("delete gateway inner");
-    await_response(inner, "late", "/", " 302 ");
-    let slices = format!(
-        "get endpointslices -n kube-system -l kubernetes.io/service-name={INNER_SERVICE} -o name"
-    );
-    server.await_kubectl(&slices, "");
-    check_loss_of_the_pool(&server);
+        server.kubectl("delete gateway inner");
+        await_response(inner, "late", "/", " 302 ");
+        let slices = format!(
+            "get endpointslices -n kube-system -l kubernetes.io/service-name={INNER_SERVICE} -o name"
+        );
+        server.await_kubectl(&slices, "");
+        check_loss_of_the_pool(&server);
+    }
 }

@@ -52,101 +52,6 @@ fn exactly(value: u32) -> RangeInclusive<f64> {
     value.into()..=value.into()
 }
 
-#[test]
-fn every_component_has_its_metrics_and_logs_json() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let (mut server, mut node) = (network.machine("server", 0), network.machine("node", 0));
-    server.start(&[
-        "up",
-        "--log-format=json",
-        "--log-level=info",
-        "--disable=gateway-api",
-    ]);
-    let token = server.pintle(&["token", "create"]);
-    node.start(&[
-        "join",
-        "--log-format=json",
-        "--log-level=debug",
-        "--token",
-        token.trim(),
-    ]);
-    node.import_image();
-    let mut busy = pod(
-        "busy",
-        "node",
-        "head -c 4194304 /dev/zero > /dev/shm/file; while :; do :; done",
-    );
-    let container = &mut busy["spec"]["containers"][0];
-    container["resources"] = json!({"limits": {"cpu": "50m", "memory": "32Mi"}});
-    container["readinessProbe"] = json!({"exec": {"command": ["true"]}, "timeoutSeconds": 30});
-    apply(
-        &server,
-        &[service("busy", 80), busy, pod("idle", "node", "sleep 9999")],
-    );
-    await_pods(&server);
-    let is_resolved = || {
-        server
-            .try_kubectl("exec idle -- nslookup -type=a busy.default.svc.cluster.local")
-            .is_ok()
-    };
-    wait_until(is_resolved);
-    server
-        .try_kubectl("exec idle -- nslookup -type=srv none.default.svc.cluster.local")
-        .unwrap_err();
-
-    check_containers(&server);
-    check_control_plane(&server);
-    check_node(&server);
-    check_access(&server, &node);
-    server.kubectl("delete pod busy");
-    await_values(
-        &server,
-        KUBELET,
-        &[("volume_manager_total_volumes projected actual", exactly(1))],
-    );
-    wait_until(|| {
-        !server
-            .kubectl(&format!("get --raw {KUBELET}/probes"))
-            .contains("busy")
-    });
-    for machine in [&mut node, &mut server] {
-        machine.stop();
-        // The log also has stdout, whose greeting stays text.
-        let log = machine.log();
-        let (json, text): (Vec<_>, Vec<_>) = log.lines().partition(|it| it.starts_with('{'));
-        assert!(
-            !json.is_empty() && !text.iter().any(|it| it.starts_with("20")),
-            "{text:?}"
-        );
-        json.into_iter().for_each(check_log_line);
-    }
-}
-
-#[test]
-fn the_single_roles_log_json_up_to_their_last_error() {
-    for role in [
-        "kube-apiserver --profiling=true --vmodule=a=1 --etcd-servers=http://127.0.0.1:1 --client-ca-file=/dev/null/none",
-        "kube-controller-manager --vmodule=a=1 --secure-port=0 --kubeconfig=/dev/null/none",
-        "kube-scheduler --secure-port=0 --config=/dev/null/none",
-        "kube-proxy --vmodule=a=1 --config=/dev/null/none",
-        "kubelet --config=/dev/null/none",
-    ] {
-        let run = |flag: &str| {
-            let mut command = std::process::Command::new(harness::binary("pintle").unwrap());
-            harness::machines::result(
-                harness::output(command.args(role.split(' ')).arg(flag), DEADLINE).unwrap(),
-            )
-            .unwrap_err()
-        };
-        let log = run("--logging-format=json");
-        log.lines().for_each(check_log_line);
-        assert!(log.contains(r#""msg":"command failed","err":"#), "{log}");
-        assert!(run("--logging-format=xml").contains("text, json"));
-    }
-}
-
 fn check_log_line(line: &str) {
     let object: Value = serde_json::from_str(line).unwrap_or_default();
     assert!(object["ts"].is_f64() && object["msg"].is_string(), "{line}");
@@ -242,4 +147,103 @@ fn check_access(server: &Machine, node: &Machine) {
         .try_kubectl("get --raw /api/v1/nodes/server/proxy/metrics?component=etcd")
         .unwrap_err();
     assert!(error.contains("NotFound"), "{error}");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn every_component_has_its_metrics_and_logs_json() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let (mut server, mut node) = (network.machine("server", 0), network.machine("node", 0));
+        server.start(&[
+            "up",
+            "--log-format=json",
+            "--log-level=info",
+            "--disable=gateway-api",
+        ]);
+        let token = server.pintle(&["token", "create"]);
+        node.start(&[
+            "join",
+            "--log-format=json",
+            "--log-level=debug",
+            "--token",
+            token.trim(),
+        ]);
+        node.import_image();
+        let mut busy = pod(
+            "busy",
+            "node",
+            "head -c 4194304 /dev/zero > /dev/shm/file; while :; do :; done",
+        );
+        let container = &mut busy["spec"]["containers"][0];
+        container["resources"] = json!({"limits": {"cpu": "50m", "memory": "32Mi"}});
+        container["readinessProbe"] = json!({"exec": {"command": ["true"]}, "timeoutSeconds": 30});
+        apply(
+            &server,
+            &[service("busy", 80), busy, pod("idle", "node", "sleep 9999")],
+        );
+        await_pods(&server);
+        let is_resolved = || {
+            server
+                .try_kubectl("exec idle -- nslookup -type=a busy.default.svc.cluster.local")
+                .is_ok()
+        };
+        wait_until(is_resolved);
+        server
+            .try_kubectl("exec idle -- nslookup -type=srv none.default.svc.cluster.local")
+            .unwrap_err();
+
+        check_containers(&server);
+        check_control_plane(&server);
+        check_node(&server);
+        check_access(&server, &node);
+        server.kubectl("delete pod busy");
+        await_values(
+            &server,
+            KUBELET,
+            &[("volume_manager_total_volumes projected actual", exactly(1))],
+        );
+        wait_until(|| {
+            !server
+                .kubectl(&format!("get --raw {KUBELET}/probes"))
+                .contains("busy")
+        });
+        for machine in [&mut node, &mut server] {
+            machine.stop();
+            // The log also has stdout, whose greeting stays text.
+            let log = machine.log();
+            let (json, text): (Vec<_>, Vec<_>) = log.lines().partition(|it| it.starts_with('{'));
+            assert!(
+                !json.is_empty() && !text.iter().any(|it| it.starts_with("20")),
+                "{text:?}"
+            );
+            json.into_iter().for_each(check_log_line);
+        }
+    }
+
+    #[test]
+    fn the_single_roles_log_json_up_to_their_last_error() {
+        for role in [
+            "kube-apiserver --profiling=true --vmodule=a=1 --etcd-servers=http://127.0.0.1:1 --client-ca-file=/dev/null/none",
+            "kube-controller-manager --vmodule=a=1 --secure-port=0 --kubeconfig=/dev/null/none",
+            "kube-scheduler --secure-port=0 --config=/dev/null/none",
+            "kube-proxy --vmodule=a=1 --config=/dev/null/none",
+            "kubelet --config=/dev/null/none",
+        ] {
+            let run = |flag: &str| {
+                let mut command = std::process::Command::new(harness::binary("pintle").unwrap());
+                harness::machines::result(
+                    harness::output(command.args(role.split(' ')).arg(flag), DEADLINE).unwrap(),
+                )
+                .unwrap_err()
+            };
+            let log = run("--logging-format=json");
+            log.lines().for_each(check_log_line);
+            assert!(log.contains(r#""msg":"command failed","err":"#), "{log}");
+            assert!(run("--logging-format=xml").contains("text, json"));
+        }
+    }
 }

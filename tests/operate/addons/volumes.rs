@@ -73,50 +73,6 @@ fn await_status(machine: &Machine, volume: &str, status: &str) -> String {
     found.unwrap()["name"].as_str().unwrap().to_owned()
 }
 
-#[test]
-fn volumes_keep_their_data_through_restarts_a_missing_disk_a_move_and_deletion() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let server = server(&network);
-    let mut node = join(&network, &server);
-    let mut ephemeral = user("scratch", "server");
-    ephemeral["spec"]["volumes"] =
-        json!([{"name": "data", "ephemeral": {"volumeClaimTemplate": {"spec": claim("1Mi")}}}]);
-    let class = json!({
-        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "limited"},
-        "provisioner": "pintle.io/local", "parameters": {"type": "image"},
-        "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
-    });
-    let claims = [limited_claim("32Mi"), named_claim("files", claim("16Mi"))];
-    let pods = [user("db", "node"), files_pod("node"), ephemeral];
-    apply(&server, &[&[class][..], &claims, &pods].concat());
-    await_pods(&server);
-    assert_eq!(server.kubectl("exec db -- ls -A /data"), "");
-    server.kubectl("exec db -- cp /etc/hostname /data/rows");
-    server.kubectl("exec files -- cp /etc/hostname /data/key");
-    server.kubectl("exec files -- chmod 600 /data/key");
-
-    only_an_image_holds_its_limit(&server, &mut node);
-    an_image_grows_and_a_missing_volume_is_not_replaced(&server, &mut node);
-    a_volume_moves_to_the_server(&server, &node);
-    a_deleted_volume_is_restored(&server, &node);
-
-    let mut shared = claim("1Mi");
-    shared["accessModes"] = json!(["ReadWriteMany"]);
-    apply(
-        &server,
-        &[
-            named_claim("shared", shared),
-            user("shared", "node"),
-            named_claim("huge", claim("7Ei")),
-            user("huge", "node"),
-        ],
-    );
-    await_event(&server, "does not support ReadWriteMany");
-    await_event(&server, "larger than the disk of node node");
-}
-
 fn fill(server: &Machine, pod: &str) -> Result<String, String> {
     server.try_kubectl(&format!(
         "exec {pod} -- dd if=/dev/zero of=/data/fill bs=1M count=40"
@@ -288,32 +244,80 @@ fn a_deleted_volume_is_restored(server: &Machine, node: &Machine) {
     );
 }
 
-#[test]
-fn a_cluster_from_before_the_addons_keeps_binding_claims_without_a_class() {
-    let Some(network) = Network::isolated() else {
-        return;
-    };
-    let mut server = network.machine("server", 0);
-    server.start(&[
-        "up",
-        "--no-node",
-        "--disable=gateway-api,ingress,local-storage",
-    ]);
-    server.stop();
-    std::fs::remove_file(server.data_dir().join("pki/addons")).unwrap();
-    server.start(&["up", "--no-node", "--enable=local-storage"]);
-    assert_eq!(
-        server.kubectl("get storageclass,ingressclass,crd -o name"),
-        "storageclass.storage.k8s.io/local\n"
-    );
-    let volume = json!({
-        "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "own"},
-        "spec": {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/srv"}},
-    });
-    apply(&server, &[volume, named_claim("old", claim("1Mi"))]);
-    server.await_kubectl("get pvc old -o jsonpath={.spec.volumeName}", "own");
-    server.await_kubectl(
-        "-n kube-system get configmap pintle-addons -o jsonpath={.data.network-policy}",
-        "enabled",
-    );
+mod long {
+    use super::*;
+
+    #[test]
+    fn volumes_keep_their_data_through_restarts_a_missing_disk_a_move_and_deletion() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let server = server(&network);
+        let mut node = join(&network, &server);
+        let mut ephemeral = user("scratch", "server");
+        ephemeral["spec"]["volumes"] =
+            json!([{"name": "data", "ephemeral": {"volumeClaimTemplate": {"spec": claim("1Mi")}}}]);
+        let class = json!({
+            "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "limited"},
+            "provisioner": "pintle.io/local", "parameters": {"type": "image"},
+            "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
+        });
+        let claims = [limited_claim("32Mi"), named_claim("files", claim("16Mi"))];
+        let pods = [user("db", "node"), files_pod("node"), ephemeral];
+        apply(&server, &[&[class][..], &claims, &pods].concat());
+        await_pods(&server);
+        assert_eq!(server.kubectl("exec db -- ls -A /data"), "");
+        server.kubectl("exec db -- cp /etc/hostname /data/rows");
+        server.kubectl("exec files -- cp /etc/hostname /data/key");
+        server.kubectl("exec files -- chmod 600 /data/key");
+
+        only_an_image_holds_its_limit(&server, &mut node);
+        an_image_grows_and_a_missing_volume_is_not_replaced(&server, &mut node);
+        a_volume_moves_to_the_server(&server, &node);
+        a_deleted_volume_is_restored(&server, &node);
+
+        let mut shared = claim("1Mi");
+        shared["accessModes"] = json!(["ReadWriteMany"]);
+        apply(
+            &server,
+            &[
+                named_claim("shared", shared),
+                user("shared", "node"),
+                named_claim("huge", claim("7Ei")),
+                user("huge", "node"),
+            ],
+        );
+        await_event(&server, "does not support ReadWriteMany");
+        await_event(&server, "larger than the disk of node node");
+    }
+
+    #[test]
+    fn a_cluster_from_before_the_addons_keeps_binding_claims_without_a_class() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let mut server = network.machine("server", 0);
+        server.start(&[
+            "up",
+            "--no-node",
+            "--disable=gateway-api,ingress,local-storage",
+        ]);
+        server.stop();
+        std::fs::remove_file(server.data_dir().join("pki/addons")).unwrap();
+        server.start(&["up", "--no-node", "--enable=local-storage"]);
+        assert_eq!(
+            server.kubectl("get storageclass,ingressclass,crd -o name"),
+            "storageclass.storage.k8s.io/local\n"
+        );
+        let volume = json!({
+            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "own"},
+            "spec": {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/srv"}},
+        });
+        apply(&server, &[volume, named_claim("old", claim("1Mi"))]);
+        server.await_kubectl("get pvc old -o jsonpath={.spec.volumeName}", "own");
+        server.await_kubectl(
+            "-n kube-system get configmap pintle-addons -o jsonpath={.data.network-policy}",
+            "enabled",
+        );
+    }
 }

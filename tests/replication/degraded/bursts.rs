@@ -91,91 +91,97 @@ impl Burst {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn renewals_on_one_stream_share_quorum_rounds() {
-    const RENEWALS: i64 = 30_000;
-    const GRANTED: i64 = 50;
-    const TTL: i64 = 240;
-    let _serial = SERIAL.lock().await;
-    let cluster = Cluster::start(options()).unwrap();
-    lead_by_first(&cluster).await;
-    let mut leases = LeaseClient::new(load::connection(&cluster.client_url(0)));
-    for id in RENEWALS - GRANTED + 1..=RENEWALS {
-        let request = pb::LeaseGrantRequest { id, ttl: TTL };
-        leases.lease_grant(request).await.unwrap();
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn renewals_on_one_stream_share_quorum_rounds() {
+        const RENEWALS: i64 = 30_000;
+        const GRANTED: i64 = 50;
+        const TTL: i64 = 240;
+        let _serial = SERIAL.lock().await;
+        let cluster = Cluster::start(options()).unwrap();
+        lead_by_first(&cluster).await;
+        let mut leases = LeaseClient::new(load::connection(&cluster.client_url(0)));
+        for id in RENEWALS - GRANTED + 1..=RENEWALS {
+            let request = pb::LeaseGrantRequest { id, ttl: TTL };
+            leases.lease_grant(request).await.unwrap();
+        }
+        // With one round per renewal, the granted leases would be reached after ten minutes.
+        cluster.links().delay(Duration::from_millis(10));
+        for member in [0, 1] {
+            let mut burst = Burst::new();
+            burst.call(1, KEEP_ALIVE);
+            (1..=RENEWALS).for_each(|id| burst.message(1, &pb::LeaseKeepAliveRequest { id }));
+            let responses: Vec<pb::LeaseKeepAliveResponse> =
+                burst.exchange(&cluster.endpoint(member), 1, RENEWALS as usize);
+            let expected =
+                (1..=RENEWALS).map(|id| (id, if id > RENEWALS - GRANTED { TTL } else { 0 }));
+            assert!(responses.iter().map(|r| (r.id, r.ttl)).eq(expected));
+        }
     }
-    // With one round per renewal, the granted leases would be reached after ten minutes.
-    cluster.links().delay(Duration::from_millis(10));
-    for member in [0, 1] {
+
+    #[test]
+    fn a_burst_of_watch_requests_keeps_its_connection() {
+        const WATCHES: i64 = 20_000;
+        let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
+        let mut burst = Burst::new();
+        burst.call(1, "/etcdserverpb.Watch/Watch");
+        let create = |watch_id| {
+            RequestUnion::CreateRequest(pb::WatchCreateRequest {
+                key: "k".into(),
+                watch_id,
+                ..Default::default()
+            })
+        };
+        let cancel = |watch_id| RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id });
+        for request in (1..=WATCHES).map(create).chain((1..=WATCHES).map(cancel)) {
+            let request_union = Some(request);
+            burst.message(1, &pb::WatchRequest { request_union });
+        }
+        let responses: Vec<pb::WatchResponse> =
+            burst.exchange(&server.endpoint(), 1, 2 * WATCHES as usize);
+        let canceled = responses.iter().filter(|response| response.canceled);
+        assert!(canceled.map(|response| response.watch_id).eq(1..=WATCHES));
+    }
+
+    #[test]
+    fn a_burst_of_canceled_calls_keeps_its_connection() {
+        const LAST: u32 = 40_001;
+        let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
+        let mut burst = Burst::new();
+        for stream in (1..LAST).step_by(2) {
+            burst.call(stream, "/etcdserverpb.KV/Range");
+            burst.frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes());
+        }
+        burst.call(LAST, KEEP_ALIVE);
+        burst.message(LAST, &pb::LeaseKeepAliveRequest { id: 7 });
+        let responses: Vec<pb::LeaseKeepAliveResponse> =
+            burst.exchange(&server.endpoint(), LAST, 1);
+        assert_eq!(responses[0].id, 7);
+    }
+
+    #[test]
+    fn a_burst_for_a_call_that_has_failed_keeps_its_connection() {
+        let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
         let mut burst = Burst::new();
         burst.call(1, KEEP_ALIVE);
-        (1..=RENEWALS).for_each(|id| burst.message(1, &pb::LeaseKeepAliveRequest { id }));
-        let responses: Vec<pb::LeaseKeepAliveResponse> =
-            burst.exchange(&cluster.endpoint(member), 1, RENEWALS as usize);
-        let expected = (1..=RENEWALS).map(|id| (id, if id > RENEWALS - GRANTED { TTL } else { 0 }));
-        assert!(responses.iter().map(|r| (r.id, r.ttl)).eq(expected));
+        // A message that does not decode.
+        burst.frame(DATA, 0, 1, &[0, 0, 0, 0, 1, 0xff]);
+        (1..=60_000).for_each(|id| burst.message(1, &pb::LeaseKeepAliveRequest { id }));
+        burst.call(3, KEEP_ALIVE);
+        burst.message(3, &pb::LeaseKeepAliveRequest { id: 7 });
+        let responses: Vec<pb::LeaseKeepAliveResponse> = burst.exchange(&server.endpoint(), 3, 1);
+        assert_eq!(responses[0].id, 7);
     }
-}
 
-#[test]
-fn a_burst_of_watch_requests_keeps_its_connection() {
-    const WATCHES: i64 = 20_000;
-    let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
-    let mut burst = Burst::new();
-    burst.call(1, "/etcdserverpb.Watch/Watch");
-    let create = |watch_id| {
-        RequestUnion::CreateRequest(pb::WatchCreateRequest {
-            key: "k".into(),
-            watch_id,
-            ..Default::default()
-        })
-    };
-    let cancel = |watch_id| RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id });
-    for request in (1..=WATCHES).map(create).chain((1..=WATCHES).map(cancel)) {
-        let request_union = Some(request);
-        burst.message(1, &pb::WatchRequest { request_union });
+    #[tokio::test]
+    async fn long_request_headers_are_accepted() {
+        let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
+        let mut leases = LeaseClient::new(load::connection(&server.client_url()));
+        let mut request = tonic::Request::new(pb::LeaseGrantRequest { id: 1, ttl: 60 });
+        let baggage = "x".repeat(100_000).parse().unwrap();
+        request.metadata_mut().insert("baggage", baggage);
+        assert_eq!(leases.lease_grant(request).await.unwrap().get_ref().id, 1);
     }
-    let responses: Vec<pb::WatchResponse> =
-        burst.exchange(&server.endpoint(), 1, 2 * WATCHES as usize);
-    let canceled = responses.iter().filter(|response| response.canceled);
-    assert!(canceled.map(|response| response.watch_id).eq(1..=WATCHES));
-}
-
-#[test]
-fn a_burst_of_canceled_calls_keeps_its_connection() {
-    const LAST: u32 = 40_001;
-    let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
-    let mut burst = Burst::new();
-    for stream in (1..LAST).step_by(2) {
-        burst.call(stream, "/etcdserverpb.KV/Range");
-        burst.frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes());
-    }
-    burst.call(LAST, KEEP_ALIVE);
-    burst.message(LAST, &pb::LeaseKeepAliveRequest { id: 7 });
-    let responses: Vec<pb::LeaseKeepAliveResponse> = burst.exchange(&server.endpoint(), LAST, 1);
-    assert_eq!(responses[0].id, 7);
-}
-
-#[test]
-fn a_burst_for_a_call_that_has_failed_keeps_its_connection() {
-    let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
-    let mut burst = Burst::new();
-    burst.call(1, KEEP_ALIVE);
-    // A message that does not decode.
-    burst.frame(DATA, 0, 1, &[0, 0, 0, 0, 1, 0xff]);
-    (1..=60_000).for_each(|id| burst.message(1, &pb::LeaseKeepAliveRequest { id }));
-    burst.call(3, KEEP_ALIVE);
-    burst.message(3, &pb::LeaseKeepAliveRequest { id: 7 });
-    let responses: Vec<pb::LeaseKeepAliveResponse> = burst.exchange(&server.endpoint(), 3, 1);
-    assert_eq!(responses[0].id, 7);
-}
-
-#[tokio::test]
-async fn long_request_headers_are_accepted() {
-    let server = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
-    let mut leases = LeaseClient::new(load::connection(&server.client_url()));
-    let mut request = tonic::Request::new(pb::LeaseGrantRequest { id: 1, ttl: 60 });
-    let baggage = "x".repeat(100_000).parse().unwrap();
-    request.metadata_mut().insert("baggage", baggage);
-    assert_eq!(leases.lease_grant(request).await.unwrap().get_ref().id, 1);
 }

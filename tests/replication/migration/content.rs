@@ -13,31 +13,6 @@ use super::gateway::Gateway;
 use crate::secure::certificates;
 use crate::stores::{Kind, Store, block_on, put, transaction};
 
-#[test]
-fn revisions_beyond_the_limits_carry_over() {
-    let mut source = Store::running(Kind::Etcd34);
-    for kind in [Kind::Pintle, Kind::Etcd] {
-        let mut target = Store::new(kind, 1, "");
-        let mut migration = Migration::ready(&source, &mut target, NO_GATEWAY);
-        write_large_revisions(&source);
-        target.refuses("put a 2", "user name is empty");
-        target.refuses("get a", "user name is empty");
-        migration.switch();
-        assert_eq!(target.content(), source.content());
-        let hash = |store: &Store| {
-            store.json("endpoint hashkv")[0]["HashKV"]["hash"]
-                .as_u64()
-                .unwrap()
-        };
-        assert_eq!(hash(&target), hash(&source));
-        source.cluster.kill(0);
-        source.launch();
-        source.refuses("put a 2", "corrupt cluster");
-        target.ok(&format!("compaction {}", target.revision()));
-        source = target;
-    }
-}
-
 fn write_large_revisions(store: &Store) {
     let nested = |requests: Vec<Request>| Request::RequestTxn(transaction(requests));
     let delete = |key: &'static str, end: &'static str| {
@@ -77,49 +52,6 @@ fn write_large_revisions(store: &Store) {
     // The two ways to change a key twice in one revision.
     store.txn([delete("x", "\0"), put("y", 1, 0)]);
     store.txn([nested(vec![put("b", 1, 0)]), nested(vec![delete("b", "")])]);
-}
-
-#[test]
-fn compacted_and_bumped_stores_are_verified() {
-    let original = Store::running(Kind::Etcd);
-    let dir = tempfile::tempdir().unwrap();
-    let backup = dir.path().join("backup");
-    original.ok(&format!("snapshot save {}", backup.display()));
-    let mut bumped = Store::new(Kind::Etcd, 1, "");
-    bumped.restore(&backup, "--bump-revision=1000 --mark-compacted");
-    for (source, last) in [
-        (bumped, "put c 1"),
-        (original, "put c 1"),
-        (Store::running(Kind::Etcd34), "get a"),
-    ] {
-        let mut target = Store::new(Kind::Pintle, 1, "");
-        let mut migration = Migration::ready(&source, &mut target, NO_GATEWAY);
-        source.ok("put b 1");
-        source.ok("del b");
-        let compacted = source.revision();
-        target.credentials = migration.login();
-        wait_until(|| target.revision() == compacted);
-        target.credentials.clear();
-        source.ok(&format!("compaction {compacted}"));
-        source.ok(last);
-        migration.switch();
-        assert_eq!(target.content(), source.content());
-        target.refuses(&format!("get a --rev={}", compacted - 1), "compacted");
-    }
-}
-
-#[test]
-fn leases_outlast_a_dead_migration_and_keep_their_remaining_ttl() {
-    let (source, target) = migrate_leases(Kind::Etcd, Kind::Pintle);
-    for id in [2, 3] {
-        assert!(target.ttl(id).0 >= source.ttl(id).0);
-    }
-}
-
-#[test]
-fn leases_outlast_a_dead_migration_at_etcd() {
-    let (_, target) = migrate_leases(Kind::Pintle, Kind::Etcd);
-    assert!(target.cluster.log(0).contains("failed to revoke lease"));
 }
 
 /// Lease 1 is short and renewed, 2 has a key, 3 has none, 4 is revoked, and 5 is granted anew with another TTL.
@@ -165,42 +97,6 @@ fn migrate_leases(from: Kind, to: Kind) -> (Store, Store) {
     (source, target)
 }
 
-#[test]
-fn users_and_roles_carry_over_with_tls() {
-    let dir = tempfile::tempdir().unwrap();
-    certificates(dir.path());
-    let mut source = with_tls(Kind::Etcd34, dir.path());
-    source.launch();
-    // `client` is the name in the certificate.
-    let setup = "user add root:secret; user grant-role root root; user add client --no-password; user grant-role client root; \
-        role add app; role grant-permission app --prefix readwrite app/; user add alice:pw; user grant-role alice app; auth enable";
-    setup.split(';').for_each(|line| drop(source.ok(line)));
-    let gateway = Gateway::start(&source);
-    for (kind, login) in [
-        (Kind::Pintle, ""),
-        (Kind::Etcd, "--user=root:secret"),
-        (Kind::Pintle, ""),
-        (Kind::Etcd34, ""),
-    ] {
-        let mut target = with_tls(kind, dir.path());
-        let mut migration = Migration::ready(
-            &source,
-            &mut target,
-            &format!("{} {login}", gateway.flags()),
-        );
-        source.ok("--user=alice:pw put app/a 1");
-        for user in ["", "--user=alice:pw", "--user=root:secret"] {
-            target.refuses(&format!("{user} put app/a 2"), "permission denied");
-        }
-        migration.switch();
-        assert_eq!(target.content(), source.content());
-        target.ok("--user=alice:pw put app/a 2");
-        target.refuses("--user=alice:pw put other 2", "permission denied");
-        gateway.assert_leads_to(&target);
-        source = target;
-    }
-}
-
 fn with_tls(kind: Kind, dir: &Path) -> Store {
     let dir = dir.display();
     let urls = format!("https://127.0.0.1:{}", free_port().unwrap());
@@ -217,62 +113,170 @@ fn with_tls(kind: Kind, dir: &Path) -> Store {
     }
 }
 
-#[test]
-fn a_simple_token_is_rejected_at_once_and_a_jwt_stays_valid() {
-    let key = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&key, "the key that signs the tokens").unwrap();
-    let jwt = format!(
-        "--auth-token=jwt,priv-key={},sign-method=HS256",
-        key.path().display()
-    );
-    for flags in ["", &jwt] {
-        let mut source = Store::new(Kind::Pintle, 1, flags);
-        source.launch();
-        // The source's Raft index must be beyond what the target reaches by itself.
-        (0..60).for_each(|_| source.txn([put("a", 1, 0)]));
-        source.ok("user add root:secret");
-        source.ok("auth enable");
-        source.credentials = "--user=root:secret".to_owned();
-        let token = block_on(async {
-            let mut client = AuthClient::connect(source.urls.clone()).await.unwrap();
-            let login = pb::AuthenticateRequest {
-                name: "root".into(),
-                password: "secret".into(),
+mod long {
+    use super::*;
+
+    #[test]
+    fn revisions_beyond_the_limits_carry_over() {
+        let mut source = Store::running(Kind::Etcd34);
+        for kind in [Kind::Pintle, Kind::Etcd] {
+            let mut target = Store::new(kind, 1, "");
+            let mut migration = Migration::ready(&source, &mut target, NO_GATEWAY);
+            write_large_revisions(&source);
+            target.refuses("put a 2", "user name is empty");
+            target.refuses("get a", "user name is empty");
+            migration.switch();
+            assert_eq!(target.content(), source.content());
+            let hash = |store: &Store| {
+                store.json("endpoint hashkv")[0]["HashKV"]["hash"]
+                    .as_u64()
+                    .unwrap()
             };
-            client.authenticate(login).await.unwrap().into_inner().token
-        });
-        let mut target = Store::new(Kind::Etcd, 1, flags);
-        Migration::ready(&source, &mut target, NO_GATEWAY).switch();
-        let line = format!("--auth-jwt-token={token} put a 2");
-        if flags.is_empty() {
-            target.refuses(&line, "invalid auth token");
-        } else {
-            target.ok(&line);
+            assert_eq!(hash(&target), hash(&source));
+            source.cluster.kill(0);
+            source.launch();
+            source.refuses("put a 2", "corrupt cluster");
+            target.ok(&format!("compaction {}", target.revision()));
+            source = target;
         }
     }
-}
 
-#[test]
-fn a_backlog_of_locks_carries_over_although_they_leave_no_key() {
-    const LOCKS: usize = 400;
-    let source = Store::running(Kind::Etcd);
-    let mut target = Store::new(Kind::Pintle, 3, "");
-    let mut migration = Migration::start(&source, &target, NO_GATEWAY);
-    let seed = migration.seed();
-    block_on(async {
-        let mut client = KvClient::connect(source.urls.clone()).await.unwrap();
-        for number in 0..LOCKS {
-            let key = format!("lock/{number}");
-            client.txn(transaction([put(&key, 1, 0)])).await.unwrap();
-            let release = pb::DeleteRangeRequest {
-                key: key.into(),
-                ..Default::default()
-            };
-            client.delete_range(release).await.unwrap();
+    #[test]
+    fn compacted_and_bumped_stores_are_verified() {
+        let original = Store::running(Kind::Etcd);
+        let dir = tempfile::tempdir().unwrap();
+        let backup = dir.path().join("backup");
+        original.ok(&format!("snapshot save {}", backup.display()));
+        let mut bumped = Store::new(Kind::Etcd, 1, "");
+        bumped.restore(&backup, "--bump-revision=1000 --mark-compacted");
+        for (source, last) in [
+            (bumped, "put c 1"),
+            (original, "put c 1"),
+            (Store::running(Kind::Etcd34), "get a"),
+        ] {
+            let mut target = Store::new(Kind::Pintle, 1, "");
+            let mut migration = Migration::ready(&source, &mut target, NO_GATEWAY);
+            source.ok("put b 1");
+            source.ok("del b");
+            let compacted = source.revision();
+            target.credentials = migration.login();
+            wait_until(|| target.revision() == compacted);
+            target.credentials.clear();
+            source.ok(&format!("compaction {compacted}"));
+            source.ok(last);
+            migration.switch();
+            assert_eq!(target.content(), source.content());
+            target.refuses(&format!("get a --rev={}", compacted - 1), "compacted");
         }
-    });
-    target.restore(&seed, "");
-    migration.await_ready();
-    migration.switch();
-    assert_eq!(target.content(), source.content());
+    }
+
+    #[test]
+    fn leases_outlast_a_dead_migration_and_keep_their_remaining_ttl() {
+        let (source, target) = migrate_leases(Kind::Etcd, Kind::Pintle);
+        for id in [2, 3] {
+            assert!(target.ttl(id).0 >= source.ttl(id).0);
+        }
+    }
+
+    #[test]
+    fn leases_outlast_a_dead_migration_at_etcd() {
+        let (_, target) = migrate_leases(Kind::Pintle, Kind::Etcd);
+        assert!(target.cluster.log(0).contains("failed to revoke lease"));
+    }
+
+    #[test]
+    fn users_and_roles_carry_over_with_tls() {
+        let dir = tempfile::tempdir().unwrap();
+        certificates(dir.path());
+        let mut source = with_tls(Kind::Etcd34, dir.path());
+        source.launch();
+        // `client` is the name in the certificate.
+        let setup = "user add root:secret; user grant-role root root; user add client --no-password; user grant-role client root; \
+        role add app; role grant-permission app --prefix readwrite app/; user add alice:pw; user grant-role alice app; auth enable";
+        setup.split(';').for_each(|line| drop(source.ok(line)));
+        let gateway = Gateway::start(&source);
+        for (kind, login) in [
+            (Kind::Pintle, ""),
+            (Kind::Etcd, "--user=root:secret"),
+            (Kind::Pintle, ""),
+            (Kind::Etcd34, ""),
+        ] {
+            let mut target = with_tls(kind, dir.path());
+            let mut migration = Migration::ready(
+                &source,
+                &mut target,
+                &format!("{} {login}", gateway.flags()),
+            );
+            source.ok("--user=alice:pw put app/a 1");
+            for user in ["", "--user=alice:pw", "--user=root:secret"] {
+                target.refuses(&format!("{user} put app/a 2"), "permission denied");
+            }
+            migration.switch();
+            assert_eq!(target.content(), source.content());
+            target.ok("--user=alice:pw put app/a 2");
+            target.refuses("--user=alice:pw put other 2", "permission denied");
+            gateway.assert_leads_to(&target);
+            source = target;
+        }
+    }
+
+    #[test]
+    fn a_simple_token_is_rejected_at_once_and_a_jwt_stays_valid() {
+        let key = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&key, "the key that signs the tokens").unwrap();
+        let jwt = format!(
+            "--auth-token=jwt,priv-key={},sign-method=HS256",
+            key.path().display()
+        );
+        for flags in ["", &jwt] {
+            let mut source = Store::new(Kind::Pintle, 1, flags);
+            source.launch();
+            // The source's Raft index must be beyond what the target reaches by itself.
+            (0..60).for_each(|_| source.txn([put("a", 1, 0)]));
+            source.ok("user add root:secret");
+            source.ok("auth enable");
+            source.credentials = "--user=root:secret".to_owned();
+            let token = block_on(async {
+                let mut client = AuthClient::connect(source.urls.clone()).await.unwrap();
+                let login = pb::AuthenticateRequest {
+                    name: "root".into(),
+                    password: "secret".into(),
+                };
+                client.authenticate(login).await.unwrap().into_inner().token
+            });
+            let mut target = Store::new(Kind::Etcd, 1, flags);
+            Migration::ready(&source, &mut target, NO_GATEWAY).switch();
+            let line = format!("--auth-jwt-token={token} put a 2");
+            if flags.is_empty() {
+                target.refuses(&line, "invalid auth token");
+            } else {
+                target.ok(&line);
+            }
+        }
+    }
+
+    #[test]
+    fn a_backlog_of_locks_carries_over_although_they_leave_no_key() {
+        const LOCKS: usize = 400;
+        let source = Store::running(Kind::Etcd);
+        let mut target = Store::new(Kind::Pintle, 3, "");
+        let mut migration = Migration::start(&source, &target, NO_GATEWAY);
+        let seed = migration.seed();
+        block_on(async {
+            let mut client = KvClient::connect(source.urls.clone()).await.unwrap();
+            for number in 0..LOCKS {
+                let key = format!("lock/{number}");
+                client.txn(transaction([put(&key, 1, 0)])).await.unwrap();
+                let release = pb::DeleteRangeRequest {
+                    key: key.into(),
+                    ..Default::default()
+                };
+                client.delete_range(release).await.unwrap();
+            }
+        });
+        target.restore(&seed, "");
+        migration.await_ready();
+        migration.switch();
+        assert_eq!(target.content(), source.content());
+    }
 }

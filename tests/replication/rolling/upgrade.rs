@@ -35,12 +35,6 @@ async fn members_of_the_last_release_are_upgraded_without_loss() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_of_this_build_are_restarted_without_loss() {
-    let this = harness::binary("etcd").unwrap();
-    println!("{}", replace_members(&this).await);
-}
-
 /// Replaces three members of `old` with this build, and returns the summary of the load.
 async fn replace_members(old: &Path) -> String {
     let _serial = SERIAL.lock().await;
@@ -208,4 +202,14 @@ fn point(link: &Path, binary: &Path) {
     let next = link.with_extension("next");
     std::os::unix::fs::symlink(binary.canonicalize().unwrap(), &next).unwrap();
     fs::rename(next, link).unwrap();
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn members_of_this_build_are_restarted_without_loss() {
+        let this = harness::binary("etcd").unwrap();
+        println!("{}", replace_members(&this).await);
+    }
 }

@@ -13,37 +13,6 @@ use store::metrics::Metrics;
 /// The number of seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 1_000;
 
-#[test]
-fn each_planted_bug_is_found() {
-    sim::quiet();
-    let wanted = std::env::var("PINTLE_SIM_PLANT").ok();
-    let is_wanted = |plant: &&Plant| {
-        let name = format!("{plant:?}");
-        match &wanted {
-            Some(wanted) => *wanted == name,
-            None => Plant::ALL.contains(plant),
-        }
-    };
-    let all = Plant::ALL.iter().chain(Plant::NOT_FOUND);
-    let plants: Vec<Plant> = all.filter(is_wanted).copied().collect();
-    let next = AtomicUsize::new(0);
-    let missed = Mutex::new(Vec::new());
-    std::thread::scope(|scope| {
-        for _ in 0..std::thread::available_parallelism().unwrap().get() {
-            scope.spawn(|| {
-                let metrics = Arc::new(Metrics::new(false).unwrap());
-                while let Some(plant) = plants.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    if !search(*plant, wanted.is_some(), &metrics) {
-                        missed.lock().unwrap().push(*plant);
-                    }
-                }
-            });
-        }
-    });
-    let missed = missed.into_inner().unwrap();
-    assert!(missed.is_empty(), "not found: {missed:?}");
-}
-
 fn search(plant: Plant, with_trace: bool, metrics: &Arc<Metrics>) -> bool {
     let found = (1..=SEEDS_MAX)
         .find_map(|seed| Some((seed, sim::run(seed, Some(plant), false, metrics).err()?)));
@@ -56,4 +25,39 @@ fn search(plant: Plant, with_trace: bool, metrics: &Arc<Metrics>) -> bool {
         println!("{}\n{}", again.notes.join("\n"), again.text);
     }
     true
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn each_planted_bug_is_found() {
+        sim::quiet();
+        let wanted = std::env::var("PINTLE_SIM_PLANT").ok();
+        let is_wanted = |plant: &&Plant| {
+            let name = format!("{plant:?}");
+            match &wanted {
+                Some(wanted) => *wanted == name,
+                None => Plant::ALL.contains(plant),
+            }
+        };
+        let all = Plant::ALL.iter().chain(Plant::NOT_FOUND);
+        let plants: Vec<Plant> = all.filter(is_wanted).copied().collect();
+        let next = AtomicUsize::new(0);
+        let missed = Mutex::new(Vec::new());
+        std::thread::scope(|scope| {
+            for _ in 0..std::thread::available_parallelism().unwrap().get() {
+                scope.spawn(|| {
+                    let metrics = Arc::new(Metrics::new(false).unwrap());
+                    while let Some(plant) = plants.get(next.fetch_add(1, Ordering::Relaxed)) {
+                        if !search(*plant, wanted.is_some(), &metrics) {
+                            missed.lock().unwrap().push(*plant);
+                        }
+                    }
+                });
+            }
+        });
+        let missed = missed.into_inner().unwrap();
+        assert!(missed.is_empty(), "not found: {missed:?}");
+    }
 }

@@ -77,16 +77,6 @@ fn work(first: u64, seeds: u64, next: &AtomicU64, failed: &AtomicBool) -> Sums {
     }
 }
 
-#[test]
-fn a_seed_replays_exactly() {
-    sim::quiet();
-    let metrics = Arc::new(Metrics::new(false).unwrap());
-    for seed in 1..=SEEDS_TWICE {
-        let run = |trace| sim::run(seed, None, trace, &metrics).map_err(|v| v.text);
-        assert_eq!(run(false), run(true), "seed {seed}");
-    }
-}
-
 fn describe(seed: u64, violation: &Violation, lines_max: usize) -> String {
     let from = violation.notes.len().saturating_sub(lines_max);
     format!(
@@ -165,6 +155,20 @@ impl Sums {
             received: self.received + other.received,
             expired: self.expired + other.expired,
             seconds: self.seconds + other.seconds,
+        }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_seed_replays_exactly() {
+        sim::quiet();
+        let metrics = Arc::new(Metrics::new(false).unwrap());
+        for seed in 1..=SEEDS_TWICE {
+            let run = |trace| sim::run(seed, None, trace, &metrics).map_err(|v| v.text);
+            assert_eq!(run(false), run(true), "seed {seed}");
         }
     }
 }

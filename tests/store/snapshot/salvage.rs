@@ -175,51 +175,6 @@ fn unsuitable_directories_are_refused() {
     }
 }
 
-/// `PINTLE_SALVAGE_SEEDS` sets the number of seeds.
-#[test]
-fn seeded_damage_in_any_file_is_reported() {
-    let seeds = std::env::var("PINTLE_SALVAGE_SEEDS").map_or(4, |seeds| seeds.parse().unwrap());
-    let dead = Dead::new(
-        true,
-        |client| write_randomly(client, 1, 120),
-        |client| write_randomly(client, 2, 60),
-    );
-    let all: Vec<_> = files(&dead.data())
-        .into_keys()
-        .filter(|path| path.is_file())
-        .collect();
-    for seed in 0..seeds {
-        let mut rng = StdRng::seed_from_u64(seed);
-        let path = match ["sled/db", "sled/extents", WAL].get(seed as usize % 4) {
-            Some(name) => dead.file(name),
-            None => all.choose(&mut rng).unwrap().clone(),
-        };
-        let size = path.metadata().unwrap().len();
-        let content = written(&path);
-        println!(
-            "seed {seed}: {}: {}",
-            path.display(),
-            damage(&path, &content, &mut rng)
-        );
-        let salvaged = dead.salvage(&["--allow-auth-off"]);
-        assert_ne!(salvaged.code, 1, "{}", salvaged.summary);
-        println!("{}", salvaged.summary);
-
-        let target = salvaged.directory.path().join("restored");
-        let restored = etcdutl(&["restore", "--skip-hash-check"], &dead.data(), &target);
-        let said = String::from_utf8_lossy(&restored.stderr);
-        assert!(
-            restored.status.success() || said.contains("snapshot salvage"),
-            "{said}"
-        );
-        assert!(!said.contains("panicked"), "{said}");
-
-        let file = File::create(&path).unwrap();
-        file.write_all_at(&content, 0).unwrap();
-        file.set_len(size).unwrap();
-    }
-}
-
 /// Damages a file, more often towards its end, where the live data is. Returns what it did.
 fn damage(path: &Path, content: &[u8], rng: &mut StdRng) -> String {
     let file = File::options().write(true).open(path).unwrap();
@@ -242,4 +197,53 @@ fn damage(path: &Path, content: &[u8], rng: &mut StdRng) -> String {
     }
     file.write_all_at(&bytes, at as u64).unwrap();
     format!("{} bytes overwritten at {at}", bytes.len())
+}
+
+mod long {
+    use super::*;
+
+    /// `PINTLE_SALVAGE_SEEDS` sets the number of seeds.
+    #[test]
+    fn seeded_damage_in_any_file_is_reported() {
+        let seeds = std::env::var("PINTLE_SALVAGE_SEEDS").map_or(4, |seeds| seeds.parse().unwrap());
+        let dead = Dead::new(
+            true,
+            |client| write_randomly(client, 1, 120),
+            |client| write_randomly(client, 2, 60),
+        );
+        let all: Vec<_> = files(&dead.data())
+            .into_keys()
+            .filter(|path| path.is_file())
+            .collect();
+        for seed in 0..seeds {
+            let mut rng = StdRng::seed_from_u64(seed);
+            let path = match ["sled/db", "sled/extents", WAL].get(seed as usize % 4) {
+                Some(name) => dead.file(name),
+                None => all.choose(&mut rng).unwrap().clone(),
+            };
+            let size = path.metadata().unwrap().len();
+            let content = written(&path);
+            println!(
+                "seed {seed}: {}: {}",
+                path.display(),
+                damage(&path, &content, &mut rng)
+            );
+            let salvaged = dead.salvage(&["--allow-auth-off"]);
+            assert_ne!(salvaged.code, 1, "{}", salvaged.summary);
+            println!("{}", salvaged.summary);
+
+            let target = salvaged.directory.path().join("restored");
+            let restored = etcdutl(&["restore", "--skip-hash-check"], &dead.data(), &target);
+            let said = String::from_utf8_lossy(&restored.stderr);
+            assert!(
+                restored.status.success() || said.contains("snapshot salvage"),
+                "{said}"
+            );
+            assert!(!said.contains("panicked"), "{said}");
+
+            let file = File::create(&path).unwrap();
+            file.write_all_at(&content, 0).unwrap();
+            file.set_len(size).unwrap();
+        }
+    }
 }

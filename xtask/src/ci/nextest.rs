@@ -20,43 +20,12 @@ const METADATA: &str = "target/gate/metadata.json";
 const ELECTIONS: &str = "
   binary_id(pintle::replication) | binary_id(interop::failover) | binary_id(failover::table)
   | (binary_id(pintle::etcdctl) & test(/^(cluster|failover)::/))
-  | (binary_id(pintle::kube) & test(/^kills::a_store_that_loses/))
+  | (binary_id(pintle::kube) & test(/^kills::.*a_store_that_loses/))
   | (binary_id(pintle::operate) & test(/^(chaos|servers)::/))
 ";
 
-/// Expensive tests of what seldom changes, or of what a cheaper test also covers. `cargo xtask qualify` runs them.
-const LONG: &str = "
-  binary_id(api::patches) | binary_id(failover::table) | binary_id(interop::failover) | binary_id(kubelet::containers)
-  | binary_id(scheduler::whole) | binary_id(sim::planted) | binary_id(xtask::qualify)
-  | (binary_id(apiserver) & test(/^cache::bucket::tests::a_cursor_before/))
-  | (binary_id(apiserver::server) & test(/^((contention|fan_out|lagging_cache)::|cache::a_restart_reads)/))
-  | (binary_id(controllers::workloads) & test(/^(roles::|workloads_are)/))
-  | (binary_id(gateway) & test(/^proxy::tests::ingress::judge::each_planted/))
-  | (binary_id(kubelet::whole) & test(/^((csi|devices|eviction)::|lifecycle::.*timed_out)/))
-  | (binary_id(sim::seeds) & test(/^a_seed_replays/))
-  | (binary_id(store) & test(/^(bolt::.*::(written_data|damage_is_an)|mvcc::packed::tests::a_large)/))
-  | (binary_id(store) & test(/(::interrupted_transfers|::a_snapshot_completes_during|::no_bit_flip)/))
-  | (binary_id(xtask::bin/xtask) & test(/^package::.*::(both_packages|the_deb_excludes|the_tarballs)/))
-  | (binary_id(pintle::compat) & test(/^(auth::(administration|both)|certificates::|limit_cases|oversized_cases|v2::(random|users))/))
-  | (binary_id(pintle::crash) & test(/^(faults::(other_etcd|signals|slow_watch)::|images::a_flipped)/))
-  | (binary_id(pintle::replication) & test(/^(chaos|degraded|migration|mixin|point_in_time|rejoin|v2)::/))
-  | (binary_id(pintle::replication) & test(/^(auth::every|corrupt::the_|damage::random|membership::etcdctl|proxy::watches|secure::client)/))
-  | (binary_id(pintle::replication) & test(/^(regress::issue(13766|15220|15271|17529|20221)|rolling::(no_request|upgrade::members_of_this))/))
-  | (binary_id(pintle::etcdctl) & test(/^((failover|v2|v2_cluster)::|users_and_roles|etcdctl_(downgrades|manages_users|works_with))/))
-  | (binary_id(pintle::kube) & test(/^(down|endpoints|envtest|fuzz|go|kubelet|nesting|python|races|resume|versions)::/))
-  | (binary_id(pintle::kube) & test(/^(hostile::(bombs|frames|lists|slow|watches)::|kills::a_(killed|server_that|store_that))/))
-  | (binary_id(pintle::kube) & test(/^(kubectl::the_scripts|lists::unread|writes::(dry_run::no_dry_run|reapply::|unenforced::))/))
-  | (binary_id(pintle::node) & test(/^((aslr|daily|feed|leaks|lesson|rejoin|runtime_class|security)::|heal::(killed|pods_of))/))
-  | (binary_id(pintle::node) & test(/^host::(a_hung|a_restart_adopts|an_ordinary|charts|down_removes|pods_(use_nfs|work))/))
-  | (binary_id(pintle::node) & test(/^host::the_(built|cluster|command|file|server_is_process)/))
-  | (binary_id(pintle::operate) & test(/^(boot|chaos|containment|flags|hardening|history|node_load|operator|problems)::/))
-  | (binary_id(pintle::operate) & test(/^((cluster::service|removal|roles|upgrade|volume_backups)::|service::pods_outlive)/))
-  | (binary_id(pintle::operate) & test(/^addons::(daemons|directories|entry_points|external_ips|load_balancer|monitoring)::/))
-  | (binary_id(pintle::operate) & test(/^addons::((network_policy|replaced|volumes)::|ingress::(an_ingress_written|no_request))/))
-  | (binary_id(pintle::operate) & test(/^(join::(a_server|machines)|keys::(a_restore_to|a_rotation_shuts|pods_and))/))
-  | (binary_id(pintle::operate) & test(/^(servers::three_servers_outlast|snapshots::(a_cluster_is_restored_to|encrypted|scheduled))/))
-  | (binary_id(pintle::store) & test(/^snapshot::(etcdutl::|migration::|salvage::seeded_damage)/))
-";
+/// Modules named `long` hold expensive tests of what seldom changes, or of what a cheaper test also covers.
+const LONG: &str = "test(/(^|::)long::/)";
 
 /// A part of the tests. Together the four combinations have each test once.
 #[derive(Clone, Copy)]

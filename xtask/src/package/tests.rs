@@ -5,30 +5,6 @@ const LOCAL: Options = Options {
     has_image: false,
 };
 
-#[test]
-fn both_packages_hold_the_binary_and_licences_and_match_their_checksums() {
-    let directory = tempfile::tempdir().unwrap();
-    let out = directory.path().join("with space");
-    // The second run replaces the first one's files.
-    for _ in 0..2 {
-        write(&crate::workspace(), &["/bin/echo".into()], &out, LOCAL).unwrap();
-    }
-    let script = "sha256sum --quiet --check SHA256SUMS
-        tar -xzf pintle-*.tar.gz && pintle-*/pintle tarball && test -f pintle-*/NOTICE
-        dpkg-deb --extract pintle_*.deb root && root/usr/bin/pintle deb
-        dpkg-deb --field pintle_*.deb Package Depends";
-    let printed = run_quietly(Command::new("sh").args(["-ec", script]).current_dir(&out)).unwrap();
-    let expected = "tarball\ndeb\nPackage: pintle\nDepends: libc6 (>= 2.";
-    assert!(printed.starts_with(expected), "{printed}");
-
-    let licenses =
-        fs::read_to_string(out.join("root/usr/share/doc/pintle").join(LICENSES)).unwrap();
-    // A linked crate, the author of the C code in another, and a crate that only runs during the build.
-    let found = ["\ntokio 1.", "Jason Evans", "\nserde_derive "].map(|it| licenses.contains(it));
-    assert_eq!(found, [true, true, false]);
-    check_sbom(&out.join("root/usr/share/doc/pintle").join(SBOM));
-}
-
 fn check_sbom(file: &Path) {
     let sbom: serde_json::Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();
     assert_eq!(sbom["metadata"]["component"]["name"], "pintle");
@@ -83,5 +59,35 @@ fn a_portable_binary_needs_only_an_old_glibc_and_loads_with_any_page_size() {
     ] {
         let error = check(&report.replace(from, to)).unwrap_err().to_string();
         assert!(error.contains(problem), "{error}");
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn both_packages_hold_the_binary_and_licences_and_match_their_checksums() {
+        let directory = tempfile::tempdir().unwrap();
+        let out = directory.path().join("with space");
+        // The second run replaces the first one's files.
+        for _ in 0..2 {
+            write(&crate::workspace(), &["/bin/echo".into()], &out, LOCAL).unwrap();
+        }
+        let script = "sha256sum --quiet --check SHA256SUMS
+        tar -xzf pintle-*.tar.gz && pintle-*/pintle tarball && test -f pintle-*/NOTICE
+        dpkg-deb --extract pintle_*.deb root && root/usr/bin/pintle deb
+        dpkg-deb --field pintle_*.deb Package Depends";
+        let printed =
+            run_quietly(Command::new("sh").args(["-ec", script]).current_dir(&out)).unwrap();
+        let expected = "tarball\ndeb\nPackage: pintle\nDepends: libc6 (>= 2.";
+        assert!(printed.starts_with(expected), "{printed}");
+
+        let licenses =
+            fs::read_to_string(out.join("root/usr/share/doc/pintle").join(LICENSES)).unwrap();
+        // A linked crate, the author of the C code in another, and a crate that only runs during the build.
+        let found =
+            ["\ntokio 1.", "Jason Evans", "\nserde_derive "].map(|it| licenses.contains(it));
+        assert_eq!(found, [true, true, false]);
+        check_sbom(&out.join("root/usr/share/doc/pintle").join(SBOM));
     }
 }

@@ -111,30 +111,6 @@ fn a_cursor_reads_every_event_once() {
 }
 
 #[test]
-fn a_cursor_before_the_ring_is_expired() {
-    let bucket = filled();
-    assert_eq!(
-        bucket.follow(9).unwrap_err(),
-        Expired {
-            asked: 9,
-            oldest: 10
-        }
-    );
-    let mut slow = bucket.follow(10).unwrap();
-    let started = Instant::now();
-    for revision in 0..=KEPT_MAX as i64 {
-        bucket.put(entry("a/x", 11 + revision));
-    }
-    let expired = slow.take(1).unwrap_err();
-    assert_eq!(expired.asked, 10);
-    // On a slow machine, further events have expired by age.
-    assert!(
-        expired.oldest == 11 || started.elapsed() > KEPT_FOR,
-        "{expired:?}"
-    );
-}
-
-#[test]
 fn large_objects_are_not_kept_for_long() {
     let bucket = filled();
     let mut slow = bucket.follow(10).unwrap();
@@ -395,5 +371,33 @@ fn old_events_are_compressed_and_read_back_unchanged() {
             cursor.narrow(field);
             assert!(drain(cursor) == wanted, "from {first}");
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_cursor_before_the_ring_is_expired() {
+        let bucket = filled();
+        assert_eq!(
+            bucket.follow(9).unwrap_err(),
+            Expired {
+                asked: 9,
+                oldest: 10
+            }
+        );
+        let mut slow = bucket.follow(10).unwrap();
+        let started = Instant::now();
+        for revision in 0..=KEPT_MAX as i64 {
+            bucket.put(entry("a/x", 11 + revision));
+        }
+        let expired = slow.take(1).unwrap_err();
+        assert_eq!(expired.asked, 10);
+        // On a slow machine, further events have expired by age.
+        assert!(
+            expired.oldest == 11 || started.elapsed() > KEPT_FOR,
+            "{expired:?}"
+        );
     }
 }

@@ -24,19 +24,6 @@ mod volumes;
 
 use cluster::Cluster;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn workloads_are_reconciled() {
-    let cluster = Cluster::start().await;
-    extremes::far_dates(&cluster).await;
-    extremes::long_deadlines(&cluster).await;
-    extremes::too_many_claim_templates(&cluster).await;
-    tokens::follow_their_accounts(&cluster).await;
-    churn::converges(&cluster).await;
-    scenarios(&cluster).await;
-    // A controller that panics is restarted, so only the log shows it.
-    assert!(!cluster.plane.as_ref().unwrap().log().contains("panicked"));
-}
-
 async fn scenarios(cluster: &Cluster) {
     sets::replicas(cluster).await;
     sets::daemon_sets(cluster).await;
@@ -54,4 +41,21 @@ async fn scenarios(cluster: &Cluster) {
     nodes::certificates(cluster).await;
     nodes::get_pod_cidrs(cluster).await;
     nodes::are_tainted_while_not_ready(cluster).await;
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn workloads_are_reconciled() {
+        let cluster = Cluster::start().await;
+        extremes::far_dates(&cluster).await;
+        extremes::long_deadlines(&cluster).await;
+        extremes::too_many_claim_templates(&cluster).await;
+        tokens::follow_their_accounts(&cluster).await;
+        churn::converges(&cluster).await;
+        scenarios(&cluster).await;
+        // A controller that panics is restarted, so only the log shows it.
+        assert!(!cluster.plane.as_ref().unwrap().log().contains("panicked"));
+    }
 }

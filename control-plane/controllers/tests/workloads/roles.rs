@@ -25,37 +25,6 @@ const NOT_RBAC: [&str; 2] = [
     "error looking up service account",
 ];
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_request_of_a_separate_role_is_forbidden() {
-    // kube-proxy writes nftables rules.
-    if !netns::isolate("roles::no_request_of_a_separate_role_is_forbidden").unwrap() {
-        return;
-    }
-    netns::machine().unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let (processes, _store) = start(directory.path()).await;
-    let cluster = Cluster::attach(directory.path().join("admin.kubeconfig")).await;
-    tokio::join!(namespace(&cluster), crate::scenarios(&cluster));
-    orphans(&cluster).await;
-    autoscaler(&cluster).await;
-
-    let forbidden = |name: &str| -> Vec<String> {
-        let log = processes[name].log();
-        let lines = log.lines().filter(|line| line.contains("forbidden"));
-        let lines = lines.filter(|line| !NOT_RBAC.iter().any(|text| line.contains(text)));
-        lines.map(str::to_owned).collect()
-    };
-    for role in ["kube-controller-manager", "kube-scheduler", "kube-proxy"] {
-        assert_eq!(forbidden(role), [""; 0], "{role}");
-    }
-    // A role under the wrong identity shows that refusals reach these logs, and become warnings.
-    let warns = async || {
-        let is_warning = |line: &String| line.contains("WARN") && line.contains("failed to");
-        forbidden("impostor").iter().any(is_warning)
-    };
-    assert!(eventually_async(DEADLINE, warns).await);
-}
-
 async fn start(data: &Path) -> (HashMap<&'static str, Process>, harness::Server) {
     let names = pki::Names {
         node: "test".to_owned(),
@@ -226,4 +195,39 @@ async fn autoscaler(cluster: &Cluster) {
     cluster.kubectl("create deployment scaled --image=i");
     cluster.kubectl("autoscale deployment scaled --min=2 --max=3");
     cluster.pods("app=scaled", |pods| pods.len() == 2).await;
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn no_request_of_a_separate_role_is_forbidden() {
+        // kube-proxy writes nftables rules.
+        if !netns::isolate("roles::no_request_of_a_separate_role_is_forbidden").unwrap() {
+            return;
+        }
+        netns::machine().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let (processes, _store) = start(directory.path()).await;
+        let cluster = Cluster::attach(directory.path().join("admin.kubeconfig")).await;
+        tokio::join!(namespace(&cluster), crate::scenarios(&cluster));
+        orphans(&cluster).await;
+        autoscaler(&cluster).await;
+
+        let forbidden = |name: &str| -> Vec<String> {
+            let log = processes[name].log();
+            let lines = log.lines().filter(|line| line.contains("forbidden"));
+            let lines = lines.filter(|line| !NOT_RBAC.iter().any(|text| line.contains(text)));
+            lines.map(str::to_owned).collect()
+        };
+        for role in ["kube-controller-manager", "kube-scheduler", "kube-proxy"] {
+            assert_eq!(forbidden(role), [""; 0], "{role}");
+        }
+        // A role under the wrong identity shows that refusals reach these logs, and become warnings.
+        let warns = async || {
+            let is_warning = |line: &String| line.contains("WARN") && line.contains("failed to");
+            forbidden("impostor").iter().any(is_warning)
+        };
+        assert!(eventually_async(DEADLINE, warns).await);
+    }
 }

@@ -242,30 +242,6 @@ async fn a_static_pod_waits_for_the_one_that_it_replaces() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_container_whose_start_timed_out_is_stopped_before_it_is_replaced() {
-    let cluster = Cluster::start().await;
-    cluster.runtime.time_out_next_start();
-    let container = json!({"name": "a", "image": "nginx:1"});
-    cluster.create(&json!({"containers": [container]})).await;
-    cluster.until(POD, runs("a", 1)).await;
-    assert_eq!(cluster.runtime.calls(), ["stop a"]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_container_that_may_not_restart_does_not_run_again_after_its_start_timed_out() {
-    let cluster = Cluster::start().await;
-    cluster.runtime.time_out_next_start();
-    let container = json!({"name": "a", "image": "nginx:1"});
-    cluster
-        .create(&json!({"restartPolicy": "Never", "containers": [container]}))
-        .await;
-    let has_left_pending = |pod: &Value| pod["status"]["phase"] != "Pending";
-    let pod = cluster.until(POD, has_left_pending).await;
-    assert_eq!(pod["status"]["phase"], "Failed");
-    assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 0);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_container_that_exits_while_it_is_inspected_backs_off() {
     let cluster = Cluster::start().await;
     cluster.runtime.fail_containers_when_inspected();
@@ -277,4 +253,32 @@ async fn a_container_that_exits_while_it_is_inspected_backs_off() {
     };
     let pod = cluster.until(POD, waits).await;
     assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 1);
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_container_whose_start_timed_out_is_stopped_before_it_is_replaced() {
+        let cluster = Cluster::start().await;
+        cluster.runtime.time_out_next_start();
+        let container = json!({"name": "a", "image": "nginx:1"});
+        cluster.create(&json!({"containers": [container]})).await;
+        cluster.until(POD, runs("a", 1)).await;
+        assert_eq!(cluster.runtime.calls(), ["stop a"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_container_that_may_not_restart_does_not_run_again_after_its_start_timed_out() {
+        let cluster = Cluster::start().await;
+        cluster.runtime.time_out_next_start();
+        let container = json!({"name": "a", "image": "nginx:1"});
+        cluster
+            .create(&json!({"restartPolicy": "Never", "containers": [container]}))
+            .await;
+        let has_left_pending = |pod: &Value| pod["status"]["phase"] != "Pending";
+        let pod = cluster.until(POD, has_left_pending).await;
+        assert_eq!(pod["status"]["phase"], "Failed");
+        assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 0);
+    }
 }

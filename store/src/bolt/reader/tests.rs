@@ -57,35 +57,6 @@ fn read_all(path: &Path) -> Result<(), Error> {
 }
 
 #[test]
-fn damage_is_an_error_and_never_a_panic_or_a_loop() {
-    let sound = sample();
-    assert!(sound.len() > 50 * PAGE_SIZE);
-    let mut random = StdRng::seed_from_u64(7);
-    let mut rejected = 0;
-    for round in 0..4000 {
-        let mut bytes = sound.clone();
-        for _ in 0..1 + round % 5 {
-            // Mostly corrupts the headers and elements at the start of a page.
-            let page = random.random_range(0..bytes.len() / PAGE_SIZE) * PAGE_SIZE;
-            let reach = if random.random_bool(0.8) {
-                80
-            } else {
-                PAGE_SIZE
-            };
-            let at = page + random.random_range(0..reach);
-            bytes[at] = random.random();
-        }
-        if read_all(&scratch(&bytes).path).is_err() {
-            rejected += 1;
-        }
-    }
-    assert!(
-        rejected > 1500,
-        "only {rejected} of 4000 damaged files refused"
-    );
-}
-
-#[test]
 fn garbage_is_not_a_database() {
     let mut random = StdRng::seed_from_u64(8);
     for length in [0, 1, 100, 8191, 8192, 100_000] {
@@ -198,4 +169,37 @@ fn elements_that_share_their_bytes_cannot_expand_a_page() {
     leaf[HEADER_BYTES + 12..][..4].copy_from_slice(&2000_u32.to_le_bytes());
     let error = read_all(&scratch(&bytes).path).unwrap_err();
     assert!(error.to_string().contains("overlap"), "{error}");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn damage_is_an_error_and_never_a_panic_or_a_loop() {
+        let sound = sample();
+        assert!(sound.len() > 50 * PAGE_SIZE);
+        let mut random = StdRng::seed_from_u64(7);
+        let mut rejected = 0;
+        for round in 0..4000 {
+            let mut bytes = sound.clone();
+            for _ in 0..1 + round % 5 {
+                // Mostly corrupts the headers and elements at the start of a page.
+                let page = random.random_range(0..bytes.len() / PAGE_SIZE) * PAGE_SIZE;
+                let reach = if random.random_bool(0.8) {
+                    80
+                } else {
+                    PAGE_SIZE
+                };
+                let at = page + random.random_range(0..reach);
+                bytes[at] = random.random();
+            }
+            if read_all(&scratch(&bytes).path).is_err() {
+                rejected += 1;
+            }
+        }
+        assert!(
+            rejected > 1500,
+            "only {rejected} of 4000 damaged files refused"
+        );
+    }
 }

@@ -51,6 +51,9 @@ fn round_trip(contents: &Contents) {
 }
 
 proptest! {
+mod long {
+use super::*;
+
     #![proptest_config(ProptestConfig::with_cases(96))]
     #[test]
     fn written_data_round_trips(
@@ -68,6 +71,7 @@ proptest! {
     ) {
         round_trip(&contents);
     }
+}
 }
 
 #[test]

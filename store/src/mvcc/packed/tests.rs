@@ -146,18 +146,6 @@ fn every_form_of_record_round_trips() {
 }
 
 #[test]
-fn a_large_transaction_round_trips() {
-    let all: Vec<Record> = (0..1000)
-        .map(|sub| match sub % 3 {
-            0 => tombstone(77, sub, &format!("key/{sub}")),
-            1 => put(77, sub, &format!("key/{sub}"), in_memory(40)),
-            _ => put(77, sub, &format!("key/{sub}"), in_log(1, 0, 5000)),
-        })
-        .collect();
-    check(&Packed::new(&all), &all);
-}
-
-#[test]
 fn absent_revisions_are_not_found() {
     let all: Vec<Record> = (0..100)
         .map(|at| put(10 + 2 * at, 3, "k", in_memory(0)))
@@ -213,4 +201,20 @@ fn packed_records_are_small() {
     assert!(bytes_per_record(random) <= 45);
     let related = |rng: &mut StdRng| format!("/registry/pods/{:012}", rng.random::<u32>());
     assert!(bytes_per_record(related) <= 35);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_large_transaction_round_trips() {
+        let all: Vec<Record> = (0..1000)
+            .map(|sub| match sub % 3 {
+                0 => tombstone(77, sub, &format!("key/{sub}")),
+                1 => put(77, sub, &format!("key/{sub}"), in_memory(40)),
+                _ => put(77, sub, &format!("key/{sub}"), in_log(1, 0, 5000)),
+            })
+            .collect();
+        check(&Packed::new(&all), &all);
+    }
 }

@@ -181,54 +181,6 @@ fn assert_same(ours: &mut Store, theirs: &mut Store, what: &str) {
     assert_eq!(hashes(&ours), hashes(&theirs), "{what}, reopened");
 }
 
-/// Three members apply random histories, compacting and checkpointing independently. The transfer is interrupted at
-/// random while writes continue, and resumes from any member.
-#[test]
-fn interrupted_transfers_end_with_the_same_store() {
-    let rounds: u64 = 200;
-    let seed: u64 = 1;
-    let mut resumed = 0;
-    for round in 0..rounds {
-        let seed = seed.wrapping_add(round);
-        let what = format!("seed {seed}");
-        let mut rng = StdRng::seed_from_u64(seed);
-        let chunk_bytes = *[1, 200, 600, 3000].choose(&mut rng).unwrap();
-        let mut members: Vec<Member> = (0..3).map(|_| Member::new(chunk_bytes, 2_000)).collect();
-        let mut history = Vec::new();
-        let backend = Arc::new(MemoryBackend::new());
-        let mut importer = PieceImporter::new(backend.clone());
-        let mut before = None;
-        let last = loop {
-            for _ in 0..rng.random_range(0..60) {
-                let newest = members.iter().map(|m| m.store.revision()).max().unwrap();
-                history.push(random_command(&mut rng, newest));
-                for member in &mut members {
-                    if rng.random_bool(0.4) {
-                        member.catch_up(&history);
-                        member.clean(&mut rng);
-                    }
-                }
-            }
-            // The leader is at least as far as every member.
-            let leader = rng.random_range(0..members.len());
-            members[leader].catch_up(&history);
-            members[leader].clean(&mut rng);
-            let budget = *[0, 1, 3, 10, 1000].choose(&mut rng).unwrap();
-            if transfer(&mut members[leader], &mut importer, &mut before, budget) {
-                break leader;
-            }
-            resumed += 1;
-        };
-        let leader = &mut members[last].store;
-        let compacted = leader.compact_revision();
-        importer
-            .finish(leader.revision(), compacted, Vec::new())
-            .unwrap();
-        assert_same(leader, &mut open(backend), &what);
-    }
-    assert!(resumed > rounds / 4, "only {resumed} were interrupted");
-}
-
 /// The key whose deletion was compacted between two views must not live on.
 #[test]
 fn a_compacted_deletion_is_not_forgotten() {
@@ -336,4 +288,57 @@ fn an_invalid_list_of_live_revisions_is_rejected() {
     importer.retain_live(&live_list(3, &[1, 3, 0])).unwrap();
     rejection(importer.retain_live(&live_list(3, &[0])));
     assert!(importer.are_live_lists_complete());
+}
+
+mod long {
+    use super::*;
+
+    /// Three members apply random histories, compacting and checkpointing independently. The transfer is interrupted at
+    /// random while writes continue, and resumes from any member.
+    #[test]
+    fn interrupted_transfers_end_with_the_same_store() {
+        let rounds: u64 = 200;
+        let seed: u64 = 1;
+        let mut resumed = 0;
+        for round in 0..rounds {
+            let seed = seed.wrapping_add(round);
+            let what = format!("seed {seed}");
+            let mut rng = StdRng::seed_from_u64(seed);
+            let chunk_bytes = *[1, 200, 600, 3000].choose(&mut rng).unwrap();
+            let mut members: Vec<Member> =
+                (0..3).map(|_| Member::new(chunk_bytes, 2_000)).collect();
+            let mut history = Vec::new();
+            let backend = Arc::new(MemoryBackend::new());
+            let mut importer = PieceImporter::new(backend.clone());
+            let mut before = None;
+            let last = loop {
+                for _ in 0..rng.random_range(0..60) {
+                    let newest = members.iter().map(|m| m.store.revision()).max().unwrap();
+                    history.push(random_command(&mut rng, newest));
+                    for member in &mut members {
+                        if rng.random_bool(0.4) {
+                            member.catch_up(&history);
+                            member.clean(&mut rng);
+                        }
+                    }
+                }
+                // The leader is at least as far as every member.
+                let leader = rng.random_range(0..members.len());
+                members[leader].catch_up(&history);
+                members[leader].clean(&mut rng);
+                let budget = *[0, 1, 3, 10, 1000].choose(&mut rng).unwrap();
+                if transfer(&mut members[leader], &mut importer, &mut before, budget) {
+                    break leader;
+                }
+                resumed += 1;
+            };
+            let leader = &mut members[last].store;
+            let compacted = leader.compact_revision();
+            importer
+                .finish(leader.revision(), compacted, Vec::new())
+                .unwrap();
+            assert_same(leader, &mut open(backend), &what);
+        }
+        assert!(resumed > rounds / 4, "only {resumed} were interrupted");
+    }
 }

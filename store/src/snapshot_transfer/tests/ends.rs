@@ -34,51 +34,6 @@ async fn until(what: &str, condition: impl Fn() -> bool) {
     assert!(condition.await, "{what}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_completes_during_writes() {
-    let seed: u64 = 1;
-    let mut rng = StdRng::seed_from_u64(seed);
-    let mut history = puts(0, 1_000);
-    for _ in 0..2_000 {
-        history.push(random_command(&mut rng, 1_000));
-    }
-    let leader = Member::new(1_000);
-    leader.catch_up(&history[..1_000]);
-    leader.checkpoint();
-    let (staging, inbox) = inbox();
-    let (out, frames_in) = mpsc::channel(FRAMES);
-    let (back, frames_back) = mpsc::channel(FRAMES);
-    let options = Options {
-        lag_entries_max: 50,
-        view_bytes_max: 20_000,
-        patience: 5,
-        ..fast()
-    };
-    let sending = send(leader.source(), greeting(), options, out, frames_back);
-    let receiving = receive(&inbox, frames_in, back);
-    let stop = AtomicBool::new(false);
-    let (sent, received) = std::thread::scope(|scope| {
-        scope.spawn(|| {
-            let mut done = 1_000;
-            while !stop.load(Ordering::Relaxed) {
-                done = (done + 20).min(history.len());
-                leader.catch_up(&history[..done]);
-                leader.checkpoint();
-                std::thread::yield_now();
-            }
-        });
-        let both = async { tokio::join!(sending, receiving) };
-        let both = tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(both));
-        stop.store(true, Ordering::Relaxed);
-        both
-    });
-    let (sent, received) = (sent.unwrap(), received.unwrap());
-    assert_eq!((sent.index, sent.term), (received.index, received.term));
-    assert!(received.index > 1_000, "{sent:?}");
-    let ours = replayed(&history, received.index as usize);
-    assert_same(ours, open(&staging, &received), &format!("seed {seed}"));
-}
-
 /// Forwards this many frames, then closes the stream at both ends.
 async fn forward(mut from: mpsc::Receiver<Bytes>, to: mpsc::Sender<Bytes>, frames: usize) {
     for _ in 0..frames {
@@ -277,4 +232,54 @@ async fn in_flight_data_is_bounded() {
         theirs.store.hash_kv(0).unwrap(),
         ours.store.hash_kv(0).unwrap()
     );
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_snapshot_completes_during_writes() {
+        let seed: u64 = 1;
+        let mut rng = StdRng::seed_from_u64(seed);
+        let mut history = puts(0, 1_000);
+        for _ in 0..2_000 {
+            history.push(random_command(&mut rng, 1_000));
+        }
+        let leader = Member::new(1_000);
+        leader.catch_up(&history[..1_000]);
+        leader.checkpoint();
+        let (staging, inbox) = inbox();
+        let (out, frames_in) = mpsc::channel(FRAMES);
+        let (back, frames_back) = mpsc::channel(FRAMES);
+        let options = Options {
+            lag_entries_max: 50,
+            view_bytes_max: 20_000,
+            patience: 5,
+            ..fast()
+        };
+        let sending = send(leader.source(), greeting(), options, out, frames_back);
+        let receiving = receive(&inbox, frames_in, back);
+        let stop = AtomicBool::new(false);
+        let (sent, received) = std::thread::scope(|scope| {
+            scope.spawn(|| {
+                let mut done = 1_000;
+                while !stop.load(Ordering::Relaxed) {
+                    done = (done + 20).min(history.len());
+                    leader.catch_up(&history[..done]);
+                    leader.checkpoint();
+                    std::thread::yield_now();
+                }
+            });
+            let both = async { tokio::join!(sending, receiving) };
+            let both =
+                tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(both));
+            stop.store(true, Ordering::Relaxed);
+            both
+        });
+        let (sent, received) = (sent.unwrap(), received.unwrap());
+        assert_eq!((sent.index, sent.term), (received.index, received.term));
+        assert!(received.index > 1_000, "{sent:?}");
+        let ours = replayed(&history, received.index as usize);
+        assert_same(ours, open(&staging, &received), &format!("seed {seed}"));
+    }
 }

@@ -142,84 +142,6 @@ fn an_empty_store_is_transferred_too() {
     assert_same(owned(leader), open(&staging, &received), "empty");
 }
 
-/// The transfer is interrupted at random, losing in-flight frames, and resumes from any member as leader. Meanwhile
-/// writes continue, members compact and checkpoint independently, and views are abandoned under write load.
-#[test]
-fn interrupted_transfers_bring_the_same_state() {
-    let seed: u64 = 1;
-    let (mut streams, mut views, mut rounds) = (0, 0, 0);
-    for round in 0..150 {
-        let seed = seed.wrapping_add(round);
-        let what = format!("seed {seed}");
-        let mut rng = StdRng::seed_from_u64(seed);
-        let length = rng.random_range(50..400);
-        let history = history(&mut rng, length);
-        let chunk_bytes = *[1, 200, 2000].choose(&mut rng).unwrap();
-        let members: Vec<Member> = (0..3).map(|_| Member::new(chunk_bytes)).collect();
-        let options = Options {
-            view_bytes_max: *[500, 3_000, 1 << 20].choose(&mut rng).unwrap(),
-            patience: 3,
-            lag_entries_max: *[0, 5, 1_000].choose(&mut rng).unwrap(),
-            rounds_max: 3,
-            ..Options::default()
-        };
-        let staging = Arc::new(MemoryStaging::new());
-        let mut incoming = Incoming::new(CLUSTER, staging.clone());
-        let mut done = rng.random_range(0..length);
-        let received = loop {
-            streams += 1;
-            // The leader is at least as far as every member, or will be soon.
-            let leader = members.choose(&mut rng).unwrap();
-            let mut stream = Stream::new(leader.source(), options.clone(), &mut incoming);
-            let mut budget = *[1, 3, 10, 40, 1000].choose(&mut rng).unwrap();
-            let finished = loop {
-                match stream
-                    .turn()
-                    .unwrap_or_else(|error| panic!("{what}: {error}"))
-                {
-                    Moved::Done(sent) => {
-                        views += sent.views;
-                        rounds += u32::from(sent.views > 1);
-                        break true;
-                    }
-                    Moved::Waits => {
-                        leader.checkpoint();
-                        leader.catch_up(&history[..done]);
-                    }
-                    Moved::Yes => {}
-                }
-                budget -= 1;
-                if budget == 0 {
-                    break false;
-                }
-                if rng.random_bool(0.5) {
-                    stream
-                        .deliver(&mut incoming)
-                        .unwrap_or_else(|error| panic!("{what}: {error}"));
-                }
-                if rng.random_bool(0.3) {
-                    done = (done + rng.random_range(0..10)).min(length);
-                    leader.catch_up(&history[..done]);
-                    leader.clean(&mut rng);
-                }
-            };
-            if finished {
-                break stream.received.unwrap();
-            }
-            if rng.random_bool(0.5) {
-                for member in &members {
-                    member.catch_up(&history[..done]);
-                    member.clean(&mut rng);
-                }
-            }
-        };
-        let ours = replayed(&history, received.index as usize);
-        assert_same(ours, open(&staging, &received), &what);
-    }
-    assert!(streams > 200, "{streams} streams");
-    assert!(views > 160 && rounds > 5, "{views} views, {rounds} rounds");
-}
-
 /// The new sender is still compacting history that the previous one had removed, and abandons its first view at once.
 /// The receiver's position is unsettled by then, which the sender must remember.
 #[test]
@@ -414,4 +336,86 @@ fn an_end_before_0_1_3_is_refused_with_the_step_to_take() {
         error.to_string(),
         "the snapshot's receiver runs Pintle 0.1.2 or older: upgrade through 0.1.3"
     );
+}
+
+mod long {
+    use super::*;
+
+    /// The transfer is interrupted at random, losing in-flight frames, and resumes from any member as leader. Meanwhile
+    /// writes continue, members compact and checkpoint independently, and views are abandoned under write load.
+    #[test]
+    fn interrupted_transfers_bring_the_same_state() {
+        let seed: u64 = 1;
+        let (mut streams, mut views, mut rounds) = (0, 0, 0);
+        for round in 0..150 {
+            let seed = seed.wrapping_add(round);
+            let what = format!("seed {seed}");
+            let mut rng = StdRng::seed_from_u64(seed);
+            let length = rng.random_range(50..400);
+            let history = history(&mut rng, length);
+            let chunk_bytes = *[1, 200, 2000].choose(&mut rng).unwrap();
+            let members: Vec<Member> = (0..3).map(|_| Member::new(chunk_bytes)).collect();
+            let options = Options {
+                view_bytes_max: *[500, 3_000, 1 << 20].choose(&mut rng).unwrap(),
+                patience: 3,
+                lag_entries_max: *[0, 5, 1_000].choose(&mut rng).unwrap(),
+                rounds_max: 3,
+                ..Options::default()
+            };
+            let staging = Arc::new(MemoryStaging::new());
+            let mut incoming = Incoming::new(CLUSTER, staging.clone());
+            let mut done = rng.random_range(0..length);
+            let received = loop {
+                streams += 1;
+                // The leader is at least as far as every member, or will be soon.
+                let leader = members.choose(&mut rng).unwrap();
+                let mut stream = Stream::new(leader.source(), options.clone(), &mut incoming);
+                let mut budget = *[1, 3, 10, 40, 1000].choose(&mut rng).unwrap();
+                let finished = loop {
+                    match stream
+                        .turn()
+                        .unwrap_or_else(|error| panic!("{what}: {error}"))
+                    {
+                        Moved::Done(sent) => {
+                            views += sent.views;
+                            rounds += u32::from(sent.views > 1);
+                            break true;
+                        }
+                        Moved::Waits => {
+                            leader.checkpoint();
+                            leader.catch_up(&history[..done]);
+                        }
+                        Moved::Yes => {}
+                    }
+                    budget -= 1;
+                    if budget == 0 {
+                        break false;
+                    }
+                    if rng.random_bool(0.5) {
+                        stream
+                            .deliver(&mut incoming)
+                            .unwrap_or_else(|error| panic!("{what}: {error}"));
+                    }
+                    if rng.random_bool(0.3) {
+                        done = (done + rng.random_range(0..10)).min(length);
+                        leader.catch_up(&history[..done]);
+                        leader.clean(&mut rng);
+                    }
+                };
+                if finished {
+                    break stream.received.unwrap();
+                }
+                if rng.random_bool(0.5) {
+                    for member in &members {
+                        member.catch_up(&history[..done]);
+                        member.clean(&mut rng);
+                    }
+                }
+            };
+            let ours = replayed(&history, received.index as usize);
+            assert_same(ours, open(&staging, &received), &what);
+        }
+        assert!(streams > 200, "{streams} streams");
+        assert!(views > 160 && rounds > 5, "{views} views, {rounds} rounds");
+    }
 }

@@ -35,30 +35,6 @@ fn sizes(disk: &MemoryDisk) -> Vec<(PathBuf, u64)> {
 }
 
 #[test]
-fn no_bit_flip_is_accepted() {
-    let (disk, _) = small_log();
-    for (path, size) in sizes(&disk) {
-        for offset in 0..size {
-            for bit in 0..8 {
-                let image = disk.fork();
-                image
-                    .corrupt(&path, offset, |byte| *byte ^= 1 << bit)
-                    .expect("corrupt");
-                // Even in a blank sector: it may have been the header of a frame.
-                let error = open(&image).err().unwrap_or_else(|| {
-                    panic!("a flip of bit {bit} of byte {offset} of {path:?} was accepted")
-                });
-                assert!(is_corrupt(&error), "{error}");
-                assert!(
-                    error.to_string().contains(path.to_str().expect("UTF-8")),
-                    "{error}"
-                );
-            }
-        }
-    }
-}
-
-#[test]
 fn a_bit_flip_in_the_last_frame_is_not_a_torn_append() {
     // One byte with one bit set reaches into the last sector: without it, the sector's body is
     // zero throughout.
@@ -242,4 +218,32 @@ fn foreign_files_are_ignored() {
         disk.create(&Path::new(DIR).join(name), 10).expect("create");
     }
     assert_eq!(open(&disk).expect("open").1, complete);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn no_bit_flip_is_accepted() {
+        let (disk, _) = small_log();
+        for (path, size) in sizes(&disk) {
+            for offset in 0..size {
+                for bit in 0..8 {
+                    let image = disk.fork();
+                    image
+                        .corrupt(&path, offset, |byte| *byte ^= 1 << bit)
+                        .expect("corrupt");
+                    // Even in a blank sector: it may have been the header of a frame.
+                    let error = open(&image).err().unwrap_or_else(|| {
+                        panic!("a flip of bit {bit} of byte {offset} of {path:?} was accepted")
+                    });
+                    assert!(is_corrupt(&error), "{error}");
+                    assert!(
+                        error.to_string().contains(path.to_str().expect("UTF-8")),
+                        "{error}"
+                    );
+                }
+            }
+        }
+    }
 }

@@ -149,31 +149,34 @@ fn join(group: &str, version: &str) -> String {
     kind.api_version()
 }
 
-#[test]
-fn sequences_of_writes_and_applies() {
-    let steps: Vec<Step> = program::cases("apply", 1000);
-    let (things, thing) = thing::thing();
-    let (loose, any) = thing::loose();
-    let mut different = Vec::new();
-    for step in &steps {
-        let result = match step.schema.as_str() {
-            "builtin" => {
-                let kind = Gvk::parse(&step.api_version, &step.kind);
-                let id = builtin().kind(&kind).expect("a built-in kind");
-                step.run(builtin(), id, false)
-            }
-            "thing" => step.run(&things, thing, true),
-            _ => step.run(&loose, any, true),
-        };
-        if let Some(what) = step.difference(&result) {
-            let Step {
-                verb,
-                manager,
-                live,
-                given,
-                ..
-            } = step;
-            different.push(format!(
+mod long {
+    use super::*;
+
+    #[test]
+    fn sequences_of_writes_and_applies() {
+        let steps: Vec<Step> = program::cases("apply", 1000);
+        let (things, thing) = thing::thing();
+        let (loose, any) = thing::loose();
+        let mut different = Vec::new();
+        for step in &steps {
+            let result = match step.schema.as_str() {
+                "builtin" => {
+                    let kind = Gvk::parse(&step.api_version, &step.kind);
+                    let id = builtin().kind(&kind).expect("a built-in kind");
+                    step.run(builtin(), id, false)
+                }
+                "thing" => step.run(&things, thing, true),
+                _ => step.run(&loose, any, true),
+            };
+            if let Some(what) = step.difference(&result) {
+                let Step {
+                    verb,
+                    manager,
+                    live,
+                    given,
+                    ..
+                } = step;
+                different.push(format!(
                 "{what} of {verb} {}/{} by {manager:?} {:?} reset {:?} force {}\n   live: {}\n  given: {given}\n   ours: {}\n expected: {} {:?}",
                 step.kind, step.subresource, step.now, step.reset, step.force,
                 live.as_ref().unwrap_or(&Value::Null),
@@ -181,7 +184,8 @@ fn sequences_of_writes_and_applies() {
                 step.object.as_ref().unwrap_or(&Value::Null),
                 step.error,
             ));
+            }
         }
+        none_differ(&different, steps.len());
     }
-    none_differ(&different, steps.len());
 }

@@ -62,21 +62,25 @@ fn compare(case: &Case) -> Result<(), String> {
     }
 }
 
-#[test]
-fn objects_of_every_kind_are_the_same_in_both_encodings() {
-    let cases: Vec<Case> = program::cases("objects", 20);
-    let kinds: BTreeSet<(&str, &str)> = cases
-        .iter()
-        .map(|case| (&*case.api_version, &*case.kind))
-        .collect();
-    assert!(kinds.len() >= 70, "only {} kinds", kinds.len());
-    let describe = |case: &Case| {
-        let reason = compare(case).err()?;
-        Some(format!(
-            "{} {}: {reason}\n{}",
-            case.api_version, case.kind, case.json
-        ))
-    };
-    let found: Vec<String> = cases.iter().filter_map(describe).collect();
-    none_differ(&found, cases.len());
+mod long {
+    use super::*;
+
+    #[test]
+    fn objects_of_every_kind_are_the_same_in_both_encodings() {
+        let cases: Vec<Case> = program::cases("objects", 20);
+        let kinds: BTreeSet<(&str, &str)> = cases
+            .iter()
+            .map(|case| (&*case.api_version, &*case.kind))
+            .collect();
+        assert!(kinds.len() >= 70, "only {} kinds", kinds.len());
+        let describe = |case: &Case| {
+            let reason = compare(case).err()?;
+            Some(format!(
+                "{} {}: {reason}\n{}",
+                case.api_version, case.kind, case.json
+            ))
+        };
+        let found: Vec<String> = cases.iter().filter_map(describe).collect();
+        none_differ(&found, cases.len());
+    }
 }

@@ -39,16 +39,20 @@ fn compare(sort: &str, apply: impl Fn(&Case) -> Result<Value, PatchError>) {
     none_differ(&differences, cases.len());
 }
 
-#[test]
-fn json_patches() {
-    compare("json", |case| {
-        json::apply(&case.document, case.patch.to_string().as_bytes())
-    });
-}
+mod long {
+    use super::*;
 
-#[test]
-fn merge_patches() {
-    compare("merge", |case| {
-        merge::apply(case.document.clone(), case.patch.clone())
-    });
+    #[test]
+    fn json_patches() {
+        compare("json", |case| {
+            json::apply(&case.document, case.patch.to_string().as_bytes())
+        });
+    }
+
+    #[test]
+    fn merge_patches() {
+        compare("merge", |case| {
+            merge::apply(case.document.clone(), case.patch.clone())
+        });
+    }
 }

@@ -37,37 +37,41 @@ impl Outcome {
     }
 }
 
-#[test]
-fn strategic_merge_patches() {
-    let cases: Vec<Case> = program::cases("strategic", 500);
-    let mut differences = Vec::new();
-    let mut other_errors = 0;
-    for case in &cases {
-        let kind = Gvk::parse(&case.api_version, &case.kind);
-        let id = builtin().kind(&kind).expect("a built-in kind");
-        let result = strategic::apply(builtin(), id, &case.original, &case.patch);
-        let result = result.map_err(|error| error.to_string());
-        if !case.outcomes.iter().any(|outcome| outcome.is(&result)) {
-            // Kubernetes reports a random one of several errors, and the recorded runs may not cover all.
-            if result.is_err() && case.outcomes.iter().all(|outcome| outcome.error.is_some()) {
-                other_errors += 1;
-                continue;
+mod long {
+    use super::*;
+
+    #[test]
+    fn strategic_merge_patches() {
+        let cases: Vec<Case> = program::cases("strategic", 500);
+        let mut differences = Vec::new();
+        let mut other_errors = 0;
+        for case in &cases {
+            let kind = Gvk::parse(&case.api_version, &case.kind);
+            let id = builtin().kind(&kind).expect("a built-in kind");
+            let result = strategic::apply(builtin(), id, &case.original, &case.patch);
+            let result = result.map_err(|error| error.to_string());
+            if !case.outcomes.iter().any(|outcome| outcome.is(&result)) {
+                // Kubernetes reports a random one of several errors, and the recorded runs may not cover all.
+                if result.is_err() && case.outcomes.iter().all(|outcome| outcome.error.is_some()) {
+                    other_errors += 1;
+                    continue;
+                }
+                let expected: Vec<_> = case
+                    .outcomes
+                    .iter()
+                    .map(|o| (&o.object, &o.error))
+                    .collect();
+                differences.push(format!(
+                    "{} {}\n  patch: {}\n   ours: {result:?}\n expected: {expected:?}",
+                    case.kind, case.original, case.patch
+                ));
             }
-            let expected: Vec<_> = case
-                .outcomes
-                .iter()
-                .map(|o| (&o.object, &o.error))
-                .collect();
-            differences.push(format!(
-                "{} {}\n  patch: {}\n   ours: {result:?}\n expected: {expected:?}",
-                case.kind, case.original, case.patch
-            ));
         }
+        none_differ(&differences, cases.len());
+        assert!(
+            other_errors * 100 <= cases.len(),
+            "{other_errors} of {} errors are others than upstream's",
+            cases.len()
+        );
     }
-    none_differ(&differences, cases.len());
-    assert!(
-        other_errors * 100 <= cases.len(),
-        "{other_errors} of {} errors are others than upstream's",
-        cases.len()
-    );
 }

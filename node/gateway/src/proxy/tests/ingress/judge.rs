@@ -55,21 +55,6 @@ async fn no_request_gets_past_a_guard_that_nginx_upholds() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-#[tokio::test]
-async fn each_planted_fault_is_found() {
-    for (right, wrong) in PLANTED_FAULTS {
-        let Some(judge) = Judge::start(|line| line.replace(right, wrong)).await else {
-            return;
-        };
-        let mut seed = 1;
-        while judge.try_request(seed).await.0 != Verdict::Leak {
-            seed += 1;
-            assert!(seed < 20_000, "{wrong} goes unnoticed");
-        }
-        println!("seed {seed} finds {wrong}");
-    }
-}
-
 impl Judge {
     /// `edit` changes each line of the gateway's rules. Returns `None` if there is no nginx.
     async fn start(edit: impl Fn(&str) -> String) -> Option<Self> {
@@ -126,4 +111,23 @@ fn seeds() -> Range<u64> {
     let number = |name, default: u64| std::env::var(name).map_or(default, |it| it.parse().unwrap());
     let first = number("PINTLE_GUARD_SEED", 1);
     first..first + number("PINTLE_GUARD_REQUESTS", 2000)
+}
+
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn each_planted_fault_is_found() {
+        for (right, wrong) in PLANTED_FAULTS {
+            let Some(judge) = Judge::start(|line| line.replace(right, wrong)).await else {
+                return;
+            };
+            let mut seed = 1;
+            while judge.try_request(seed).await.0 != Verdict::Leak {
+                seed += 1;
+                assert!(seed < 20_000, "{wrong} goes unnoticed");
+            }
+            println!("seed {seed} finds {wrong}");
+        }
+    }
 }

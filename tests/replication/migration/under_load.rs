@@ -20,108 +20,6 @@ use crate::stores::{Kind, Store, block_on};
 const FLAGS: &str = "--watch-progress-notify-interval=300ms";
 const LOCK_TTL: i64 = 10;
 
-#[test]
-fn three_members_move_to_pintle_and_back_under_load() {
-    let _serial = SERIAL.blocking_lock();
-    let mut source = Store::new(Kind::Etcd, 3, FLAGS);
-    source.launch();
-    let gateway = Gateway::start(&source);
-    let mut kubernetes = Kubernetes::start(&gateway.address);
-    let mut watch = kubernetes.watch();
-    // On a busy machine, etcd takes little more than one replayed revision for each of its commits.
-    let mut traffic = Traffic::start(&["--rate=60".to_owned()], &vec![gateway.address.clone(); 3]);
-    let mut lock = Command::new(peers::etcdctl().unwrap());
-    lock.args([
-        "--endpoints",
-        &gateway.address,
-        "lock",
-        "/foreign/lock",
-        &format!("--ttl={LOCK_TTL}"),
-    ]);
-    let mut holder = Process::start(&mut lock, gateway.path("holder"));
-    let lock_key = holder.wait_for_line(&["/foreign/lock/"]);
-    let locked = source.json(&format!("get {lock_key}"))["kvs"].take();
-    for kind in [Kind::Pintle, Kind::Etcd] {
-        let mut target = Store::new(kind, 3, FLAGS);
-        let mut migration = Migration::ready(&source, &mut target, &gateway.flags());
-        // The lock's lease runs out at the target, which must not end it.
-        migration.process.kill();
-        outlast_the_lock(&source);
-        migration.resume();
-        migration.await_ready();
-        kubernetes.create(&mut watch);
-        traffic.mark(&format!("switch to {kind:?}"));
-        thread::scope(|scope| {
-            let switch = scope.spawn(|| migration.switch());
-            let pause = block_on(longest_pause(&gateway.address, || switch.is_finished()));
-            println!(
-                "to {kind:?}: writes paused for {pause:.0?}. {}",
-                switch.join().unwrap()
-            );
-        });
-        kubernetes.create(&mut watch);
-        source.refuses("put /foreign/late 1", "corrupt cluster");
-        source = target;
-        outlast_the_lock(&source);
-        holder.assert_running();
-        assert_eq!(source.json(&format!("get {lock_key}"))["kvs"], locked);
-    }
-    assert_eq!(
-        watch.log().matches(r#""type":"ADDED""#).count(),
-        kubernetes.created
-    );
-    drop((watch, kubernetes, holder));
-    // No expiry may add a revision while the history is read.
-    source.ok("del /foreign/ --prefix");
-    let (report, holds) = traffic.end(Duration::from_secs(600));
-    println!("{report}");
-    assert!(holds);
-}
-
-#[test]
-fn each_earlier_release_moves_to_pintle_and_back() {
-    for kind in [
-        Kind::Etcd34,
-        Kind::Built("etcd-3.5"),
-        Kind::Built("etcd-3.6"),
-    ] {
-        let mut source = Store::running(kind);
-        for line in [
-            "user add root:secret",
-            "user grant-role root root",
-            "auth enable",
-        ] {
-            source.ok(line);
-        }
-        let mut lease = 0;
-        for kind in [Kind::Pintle, kind] {
-            source.credentials = "--user=root:secret".to_owned();
-            let mut target = Store::new(kind, 3, "");
-            let mut migration = Migration::start(&source, &target, NO_GATEWAY);
-            let seed = migration.seed();
-            // All of this reaches the target through the spool, from before a compaction.
-            for _ in 0..10 {
-                lease = source.json("lease grant 600")["ID"].as_i64().unwrap();
-                source.ok(&format!("put /lock held --lease={lease:x}"));
-                source.ok("del /lock");
-            }
-            source.ok(&format!("put /{kind:?} held --lease={lease:x}"));
-            source.ok(&format!("compact {}", source.revision() - 1));
-            target.restore(&seed, "");
-            migration.await_ready();
-            let warns = migration.process.log().contains("rules of etcd 3.7");
-            assert_eq!(warns, kind == Kind::Pintle);
-            let content = source.content();
-            migration.switch();
-            target.credentials = source.credentials.clone();
-            assert_eq!(target.content(), content);
-            source.refuses("put late 1", "corrupt cluster");
-            source = target;
-        }
-        assert_eq!(source.ttl(lease).1, 600);
-    }
-}
-
 /// Waits until a lease has expired that is longer than the lock's.
 fn outlast_the_lock(store: &Store) {
     store.grant(1, LOCK_TTL + 2);
@@ -237,5 +135,112 @@ impl Kubernetes {
             .env("HOME", self.dir.path())
             .args(line.split_whitespace());
         command
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn three_members_move_to_pintle_and_back_under_load() {
+        let _serial = SERIAL.blocking_lock();
+        let mut source = Store::new(Kind::Etcd, 3, FLAGS);
+        source.launch();
+        let gateway = Gateway::start(&source);
+        let mut kubernetes = Kubernetes::start(&gateway.address);
+        let mut watch = kubernetes.watch();
+        // On a busy machine, etcd takes little more than one replayed revision for each of its commits.
+        let mut traffic =
+            Traffic::start(&["--rate=60".to_owned()], &vec![gateway.address.clone(); 3]);
+        let mut lock = Command::new(peers::etcdctl().unwrap());
+        lock.args([
+            "--endpoints",
+            &gateway.address,
+            "lock",
+            "/foreign/lock",
+            &format!("--ttl={LOCK_TTL}"),
+        ]);
+        let mut holder = Process::start(&mut lock, gateway.path("holder"));
+        let lock_key = holder.wait_for_line(&["/foreign/lock/"]);
+        let locked = source.json(&format!("get {lock_key}"))["kvs"].take();
+        for kind in [Kind::Pintle, Kind::Etcd] {
+            let mut target = Store::new(kind, 3, FLAGS);
+            let mut migration = Migration::ready(&source, &mut target, &gateway.flags());
+            // The lock's lease runs out at the target, which must not end it.
+            migration.process.kill();
+            outlast_the_lock(&source);
+            migration.resume();
+            migration.await_ready();
+            kubernetes.create(&mut watch);
+            traffic.mark(&format!("switch to {kind:?}"));
+            thread::scope(|scope| {
+                let switch = scope.spawn(|| migration.switch());
+                let pause = block_on(longest_pause(&gateway.address, || switch.is_finished()));
+                println!(
+                    "to {kind:?}: writes paused for {pause:.0?}. {}",
+                    switch.join().unwrap()
+                );
+            });
+            kubernetes.create(&mut watch);
+            source.refuses("put /foreign/late 1", "corrupt cluster");
+            source = target;
+            outlast_the_lock(&source);
+            holder.assert_running();
+            assert_eq!(source.json(&format!("get {lock_key}"))["kvs"], locked);
+        }
+        assert_eq!(
+            watch.log().matches(r#""type":"ADDED""#).count(),
+            kubernetes.created
+        );
+        drop((watch, kubernetes, holder));
+        // No expiry may add a revision while the history is read.
+        source.ok("del /foreign/ --prefix");
+        let (report, holds) = traffic.end(Duration::from_secs(600));
+        println!("{report}");
+        assert!(holds);
+    }
+
+    #[test]
+    fn each_earlier_release_moves_to_pintle_and_back() {
+        for kind in [
+            Kind::Etcd34,
+            Kind::Built("etcd-3.5"),
+            Kind::Built("etcd-3.6"),
+        ] {
+            let mut source = Store::running(kind);
+            for line in [
+                "user add root:secret",
+                "user grant-role root root",
+                "auth enable",
+            ] {
+                source.ok(line);
+            }
+            let mut lease = 0;
+            for kind in [Kind::Pintle, kind] {
+                source.credentials = "--user=root:secret".to_owned();
+                let mut target = Store::new(kind, 3, "");
+                let mut migration = Migration::start(&source, &target, NO_GATEWAY);
+                let seed = migration.seed();
+                // All of this reaches the target through the spool, from before a compaction.
+                for _ in 0..10 {
+                    lease = source.json("lease grant 600")["ID"].as_i64().unwrap();
+                    source.ok(&format!("put /lock held --lease={lease:x}"));
+                    source.ok("del /lock");
+                }
+                source.ok(&format!("put /{kind:?} held --lease={lease:x}"));
+                source.ok(&format!("compact {}", source.revision() - 1));
+                target.restore(&seed, "");
+                migration.await_ready();
+                let warns = migration.process.log().contains("rules of etcd 3.7");
+                assert_eq!(warns, kind == Kind::Pintle);
+                let content = source.content();
+                migration.switch();
+                target.credentials = source.credentials.clone();
+                assert_eq!(target.content(), content);
+                source.refuses("put late 1", "corrupt cluster");
+                source = target;
+            }
+            assert_eq!(source.ttl(lease).1, 600);
+        }
     }
 }
