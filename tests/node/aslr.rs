@@ -21,7 +21,7 @@ mod long {
 
     #[test]
     fn the_servers_code_moves_between_starts() {
-        if !netns::isolate("aslr::the_servers_code_moves_between_starts").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let mut up = Up::start(&[]);

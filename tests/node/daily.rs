@@ -13,7 +13,7 @@ mod long {
 
     #[test]
     fn images_scheduling_and_streams() {
-        if !netns::isolate("daily::images_scheduling_and_streams").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let up = Up::start(&[]);

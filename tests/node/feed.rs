@@ -38,8 +38,7 @@ mod long {
 
     #[test]
     fn the_feed_needs_the_permission_to_watch_each_of_its_kinds() {
-        if netns::isolate("feed::the_feed_needs_the_permission_to_watch_each_of_its_kinds").unwrap()
-        {
+        if netns::isolate().unwrap() {
             Up::start(&[]).run(SCRIPT);
         }
     }

@@ -9,7 +9,7 @@ mod long {
 
     #[test]
     fn killed_containers_and_a_killed_pintle_recover() {
-        if !netns::isolate("heal::killed_containers_and_a_killed_pintle_recover").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let mut up = Up::start(&[]);
@@ -22,7 +22,7 @@ mod long {
 
     #[test]
     fn pods_of_a_lost_node_are_replaced() {
-        if !netns::isolate("heal::pods_of_a_lost_node_are_replaced").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         // Leases are renewed every three seconds, so that a slow node does not count as lost.

@@ -13,8 +13,8 @@ use harness::{netns, script};
 use crate::up::IMAGE;
 
 /// Runs a script on a machine of its own, and takes down every data directory that it has used.
-fn run(test: &str, text: &str) {
-    if !netns::isolate(&format!("host::{test}")).unwrap() {
+fn run(text: &str) {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::machine().unwrap();
@@ -52,23 +52,17 @@ fn run(test: &str, text: &str) {
 
 #[test]
 fn the_network_is_safe_by_default() {
-    let text = include_str!("host/network.txt");
-    run("the_network_is_safe_by_default", text);
+    run(include_str!("host/network.txt"));
 }
 
 #[test]
 fn a_released_data_directory_opens_whole() {
-    let text = include_str!("host/released.txt");
-    run("a_released_data_directory_opens_whole", text);
+    run(include_str!("host/released.txt"));
 }
 
 #[test]
 fn a_released_node_opens_with_its_volume_image_and_secret() {
-    let text = include_str!("host/released-node.txt");
-    run(
-        "a_released_node_opens_with_its_volume_image_and_secret",
-        text,
-    );
+    run(include_str!("host/released-node.txt"));
 }
 
 mod long {
@@ -76,50 +70,42 @@ mod long {
 
     #[test]
     fn down_removes_only_what_the_cluster_owns() {
-        let text = include_str!("host/ownership.txt");
-        run("down_removes_only_what_the_cluster_owns", text);
+        run(include_str!("host/ownership.txt"));
     }
 
     #[test]
     fn the_command_line_leads_to_the_running_cluster() {
-        let text = include_str!("host/command-line.txt");
-        run("the_command_line_leads_to_the_running_cluster", text);
+        run(include_str!("host/command-line.txt"));
     }
 
     #[test]
     fn a_hung_mount_stalls_only_the_pods_that_wait_for_it() {
-        let text = include_str!("host/hung-mount.txt");
-        run("a_hung_mount_stalls_only_the_pods_that_wait_for_it", text);
+        run(include_str!("host/hung-mount.txt"));
     }
 
     #[test]
     fn pods_work_behind_a_default_deny_firewall() {
-        let text = include_str!("host/firewall.txt");
-        run("pods_work_behind_a_default_deny_firewall", text);
+        run(include_str!("host/firewall.txt"));
     }
 
     #[test]
     fn the_cluster_follows_the_address_of_its_machine() {
-        let text = include_str!("host/address.txt");
-        run("the_cluster_follows_the_address_of_its_machine", text);
+        run(include_str!("host/address.txt"));
     }
 
     #[test]
     fn pods_work_on_an_awkward_machine() {
-        let text = include_str!("host/awkward.txt");
-        run("pods_work_on_an_awkward_machine", text);
+        run(include_str!("host/awkward.txt"));
     }
 
     #[test]
     fn an_ordinary_user_runs_pods() {
-        let text = include_str!("host/rootless.txt");
-        run("an_ordinary_user_runs_pods", text);
+        run(include_str!("host/rootless.txt"));
     }
 
     #[test]
     fn the_server_is_process_1_of_a_container() {
-        let text = include_str!("host/container.txt");
-        run("the_server_is_process_1_of_a_container", text);
+        run(include_str!("host/container.txt"));
     }
 
     /// On a data directory in the first release's layout: with a runtime record but no node ID.
@@ -127,25 +113,22 @@ mod long {
     fn a_restart_adopts_running_pods() {
         let start = "$ mkdir data && printf embedded > data/pintle.runtime && host up data";
         let text = start.to_owned() + include_str!("host/upgrade.txt");
-        run("a_restart_adopts_running_pods", &text);
+        run(&text);
     }
 
     #[test]
     fn charts_find_the_node_as_they_expect_it() {
-        let text = include_str!("host/charts.txt");
-        run("charts_find_the_node_as_they_expect_it", text);
+        run(include_str!("host/charts.txt"));
     }
 
     #[test]
     fn the_built_in_network_gives_way() {
-        let text = include_str!("host/replacements.txt");
-        run("the_built_in_network_gives_way", text);
+        run(include_str!("host/replacements.txt"));
     }
 
     #[test]
     fn the_file_system_of_a_local_device_grows() {
-        let text = include_str!("host/device.txt");
-        run("the_file_system_of_a_local_device_grows", text);
+        run(include_str!("host/device.txt"));
     }
 
     /// The second script needs the kernel's NFS server, which the guest has.
@@ -157,6 +140,6 @@ mod long {
         } else if netns::is_isolated() {
             harness::skipped("the kernel's NFS server is not available");
         }
-        run("pods_use_nfs_volumes", &text);
+        run(&text);
     }
 }

@@ -9,7 +9,7 @@ mod long {
 
     #[test]
     fn pods_that_are_gone_leave_nothing() {
-        if !netns::isolate("leaks::pods_that_are_gone_leave_nothing").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let mut up = Up::start(&[]);

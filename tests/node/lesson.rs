@@ -37,7 +37,7 @@ mod long {
 
     #[test]
     fn pods_run_are_reached_by_name_and_leave_nothing() {
-        if !netns::isolate("lesson::pods_run_are_reached_by_name_and_leave_nothing").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let up = Up::start(&[]);
@@ -47,7 +47,7 @@ mod long {
 
     #[test]
     fn pods_run_on_containerd_and_survive_its_restart() {
-        if !netns::isolate("lesson::pods_run_on_containerd_and_survive_its_restart").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let mut up = Up::start_on_containerd();

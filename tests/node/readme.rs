@@ -112,7 +112,7 @@ impl Drop for Terminals {
 
 #[test]
 fn the_quick_start_works() {
-    if !netns::isolate("readme::the_quick_start_works").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let [up, store, commands, down] = ["Run it", "Run a pod"].map(blocks).concat()[..] else {
@@ -137,7 +137,7 @@ fn the_quick_start_works() {
 
 #[test]
 fn the_store_runs_alone() {
-    if !netns::isolate("readme::the_store_runs_alone").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let [etcd, commands] = blocks("Run only the store")[..] else {

@@ -25,8 +25,7 @@ mod long {
 
     #[test]
     fn a_joined_node_follows_pods_and_services_after_each_restart() {
-        let test = "rejoin::a_joined_node_follows_pods_and_services_after_each_restart";
-        if !netns::isolate(test).unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let mut up = Up::start(&[]);

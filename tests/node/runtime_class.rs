@@ -9,7 +9,7 @@ mod long {
 
     #[test]
     fn a_runtime_class_selects_the_runtime() {
-        if !netns::isolate("runtime_class::a_runtime_class_selects_the_runtime").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         // Debian 12's runsc cannot start its own network stack on a recent kernel.

@@ -9,8 +9,7 @@ mod long {
 
     #[test]
     fn anonymous_users_pods_and_nodes_are_confined() {
-        let test = "security::anonymous_users_pods_and_nodes_are_confined";
-        if !netns::isolate(test).unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         let up = Up::start(&[]);

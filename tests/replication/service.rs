@@ -19,7 +19,7 @@ struct Host(TempDir);
 impl Host {
     /// Reruns the calling test in namespaces, and returns the host there.
     fn isolated() -> Option<Self> {
-        let is_inside = netns::isolate(std::thread::current().name().unwrap());
+        let is_inside = netns::isolate();
         if !is_inside.unwrap_or_else(|error| panic!("{error}")) {
             return None;
         }

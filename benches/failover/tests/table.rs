@@ -91,7 +91,7 @@ mod long {
     async fn leases_locks_and_watches_survive_faults() {
         let go_client = table::build_go_client().unwrap();
         if !netns::is_isolated() {
-            return run_in_private_namespaces("leases_locks_and_watches_survive_faults");
+            return run_in_private_namespaces("long::leases_locks_and_watches_survive_faults");
         }
         let server = Server {
             etcd: harness::binary("etcd").unwrap(),

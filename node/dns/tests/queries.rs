@@ -34,7 +34,7 @@ ip route add default via 10.244.0.2
 
 #[test]
 fn pods_find_services_by_name() {
-    if netns::isolate("pods_find_services_by_name").unwrap() {
+    if netns::isolate().unwrap() {
         netns::script(NETWORK).unwrap();
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let server = Kubernetes::start().unwrap();

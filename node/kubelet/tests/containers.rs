@@ -45,7 +45,7 @@ mod long {
 
     #[test]
     fn a_pod_runs_logs_and_is_deleted() {
-        if !netns::isolate("a_pod_runs_logs_and_is_deleted").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         netns::private_node_paths().unwrap();

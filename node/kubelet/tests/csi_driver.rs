@@ -9,7 +9,7 @@ use harness::{netns, script};
 
 #[test]
 fn pods_write_to_a_volume_of_the_test_driver() {
-    if !netns::isolate("pods_write_to_a_volume_of_the_test_driver").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::machine().unwrap();

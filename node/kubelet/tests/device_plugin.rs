@@ -8,7 +8,7 @@ use harness::{netns, script};
 
 #[test]
 fn pods_get_the_devices_of_the_sample_plugin() {
-    if !netns::isolate("pods_get_the_devices_of_the_sample_plugin").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::machine().unwrap();

@@ -94,7 +94,7 @@ fn everything(table: &Table) -> Batch {
 
 #[test]
 fn nft_lists_the_applied_ruleset() {
-    if !netns::isolate("nft_lists_the_applied_ruleset").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let table = Table::new(Family::Ip, "test");
@@ -127,7 +127,7 @@ fn nft_lists_the_applied_ruleset() {
 
 #[test]
 fn a_rejected_batch_names_its_object_and_changes_nothing() {
-    if !netns::isolate("a_rejected_batch_names_its_object_and_changes_nothing").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let table = Table::new(Family::Inet, "test");
@@ -145,7 +145,7 @@ fn a_rejected_batch_names_its_object_and_changes_nothing() {
 
 #[test]
 fn thousands_of_elements_fit_in_one_batch() {
-    if !netns::isolate("thousands_of_elements_fit_in_one_batch").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let table = Table::new(Family::Ip6, "test");
@@ -167,7 +167,7 @@ fn thousands_of_elements_fit_in_one_batch() {
 
 #[test]
 fn dnat_redirects_a_port() {
-    if !netns::isolate("dnat_redirects_a_port").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -88,7 +88,7 @@ fn handles(family: &str) -> String {
 
 #[test]
 fn a_rewritten_table_equals_a_new_one_and_keeps_its_base_chains() {
-    if !netns::isolate("a_rewritten_table_equals_a_new_one_and_keeps_its_base_chains").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     for family in ["ip", "inet", "bridge"] {
@@ -107,7 +107,7 @@ fn a_rewritten_table_equals_a_new_one_and_keeps_its_base_chains() {
 
 #[test]
 fn a_table_that_cannot_be_reused_is_replaced() {
-    if !netns::isolate("a_table_that_cannot_be_reused_is_replaced").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     apply(&filter("ip")).unwrap();
@@ -126,7 +126,7 @@ fn a_table_that_cannot_be_reused_is_replaced() {
 
 #[test]
 fn a_rewrite_keeps_dynamic_sets_and_other_tables() {
-    if !netns::isolate("a_rewrite_keeps_dynamic_sets_and_other_tables").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     nft("table ip other { chain extra { counter; }; set extra { type ipv4_addr; }; }");
@@ -140,7 +140,7 @@ fn a_rewrite_keeps_dynamic_sets_and_other_tables() {
 
 #[test]
 fn a_rejected_rewrite_names_its_object_and_changes_nothing() {
-    if !netns::isolate("a_rejected_rewrite_names_its_object_and_changes_nothing").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     apply(&filter("ip")).unwrap();
@@ -155,7 +155,7 @@ fn a_rejected_rewrite_names_its_object_and_changes_nothing() {
 
 #[test]
 fn no_packet_passes_a_filter_while_it_is_rewritten() {
-    if !netns::isolate("no_packet_passes_a_filter_while_it_is_rewritten").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();

@@ -129,8 +129,7 @@ impl Link {
 
 #[tokio::test]
 async fn a_port_is_found_by_its_name_or_by_an_address_that_one_pod_has() {
-    let name = "running::local_node::bridge_ports::a_port_is_found_by_its_name_or_by_an_address_that_one_pod_has";
-    if !harness::is_root() || !harness::netns::isolate(name).unwrap() {
+    if !harness::is_root() || !harness::netns::isolate().unwrap() {
         return;
     }
     let network = "ip link add cni0 type bridge

@@ -16,7 +16,7 @@ echo 1 > /proc/sys/net/ipv6/ip_nonlocal_bind
 
 #[test]
 fn nonlocal_bind_makes_no_address_local() {
-    if !netns::isolate("host::own_addresses::nonlocal_bind_makes_no_address_local").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(NETWORK).unwrap();

@@ -203,7 +203,7 @@ mod long {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn no_request_of_a_separate_role_is_forbidden() {
         // kube-proxy writes nftables rules.
-        if !netns::isolate("roles::no_request_of_a_separate_role_is_forbidden").unwrap() {
+        if !netns::isolate().unwrap() {
             return;
         }
         netns::machine().unwrap();

@@ -129,7 +129,7 @@ async fn the_first_owner_of_a_port_keeps_it_across_a_reboot() {
 
 #[test]
 fn the_hosts_addresses_and_listeners_are_read() {
-    if !netns::isolate("guard::tests::the_hosts_addresses_and_listeners_are_read").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script("ip link add eth0 type veth peer name eth1; ip address add 192.0.2.1 peer 192.0.2.9 dev eth0").unwrap();

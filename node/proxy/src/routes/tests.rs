@@ -104,7 +104,7 @@ fn pod_cidrs_outside_the_cluster_or_of_another_node_get_no_route() {
 
 #[test]
 fn netlink_calls_leave_the_async_threads() {
-    if !netns::isolate("routes::tests::netlink_calls_leave_the_async_threads").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     assert!(needs_blocking_thread(filter::sync(false, None, &mut None)));
@@ -113,7 +113,7 @@ fn netlink_calls_leave_the_async_threads() {
 
 #[test]
 fn the_kernel_has_our_routes_and_keeps_others() {
-    if !netns::isolate("routes::tests::the_kernel_has_our_routes_and_keeps_others").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let lines =

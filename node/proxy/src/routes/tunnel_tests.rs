@@ -33,8 +33,7 @@ done
 
 #[test]
 fn pods_on_other_subnets_are_reached_by_vxlan() {
-    if !netns::isolate("routes::tunnel_tests::pods_on_other_subnets_are_reached_by_vxlan").unwrap()
-    {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(NETWORK).unwrap();
@@ -94,7 +93,7 @@ fn pods_on_other_subnets_are_reached_by_vxlan() {
 
 #[test]
 fn either_family_carries_both() {
-    if !netns::isolate("routes::tunnel_tests::either_family_carries_both").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(NETWORK).unwrap();

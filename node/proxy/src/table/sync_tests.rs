@@ -78,7 +78,7 @@ fn assert_no_gap(write: fn(&mut State, u16)) {
 
 #[test]
 fn a_full_sync_loses_no_packet() {
-    if !netns::isolate("table::sync_tests::a_full_sync_loses_no_packet").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     assert_no_gap(|state, _| full_sync(state));
@@ -86,7 +86,7 @@ fn a_full_sync_loses_no_packet() {
 
 #[test]
 fn a_change_of_endpoints_loses_no_packet() {
-    if !netns::isolate("table::sync_tests::a_change_of_endpoints_loses_no_packet").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     assert_no_gap(|state, round| nftables::apply(&state.change(rules(6000 + round))).unwrap());
@@ -94,7 +94,7 @@ fn a_change_of_endpoints_loses_no_packet() {
 
 #[test]
 fn a_restart_keeps_session_affinity() {
-    if !netns::isolate("table::sync_tests::a_restart_keeps_session_affinity").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(OBSERVER).unwrap();

@@ -105,7 +105,7 @@ fn the_first_service_wins_a_contested_address() {
 /// Connections within one machine, whose programs are the endpoints.
 #[test]
 fn ipv6_has_the_same_rules() {
-    if !netns::isolate("table::tests::ipv6_has_the_same_rules").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let lines = "ip address add fd01::1/128 dev lo; ip address add fd01::2/128 dev lo
@@ -164,9 +164,7 @@ fn ipv6_has_the_same_rules() {
 
 #[test]
 fn a_segment_that_conntrack_has_forgotten_does_not_leave_with_a_cluster_ip() {
-    let name =
-        "table::tests::a_segment_that_conntrack_has_forgotten_does_not_leave_with_a_cluster_ip";
-    if !netns::isolate(name).unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script("ip route add 10.96.0.0/16 dev lo").unwrap();

@@ -36,8 +36,7 @@ fn forwards() -> bool {
 
 #[test]
 fn forwarding_serves_only_the_cluster_and_is_restored() {
-    if !netns::isolate("uplink::tests::forwarding_serves_only_the_cluster_and_is_restored").unwrap()
-    {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(NETWORK).unwrap();
@@ -119,7 +118,7 @@ fn forwarding_serves_only_the_cluster_and_is_restored() {
 
 #[test]
 fn ipv6_is_set_up_and_restored() {
-    if !netns::isolate("uplink::tests::ipv6_is_set_up_and_restored").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(NETWORK).unwrap();

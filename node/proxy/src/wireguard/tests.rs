@@ -47,11 +47,7 @@ impl Drop for Cleanup {
 
 #[test]
 fn pods_reach_each_other_through_a_relay_and_never_in_plain_text() {
-    if !netns::isolate(
-        "wireguard::tests::pods_reach_each_other_through_a_relay_and_never_in_plain_text",
-    )
-    .unwrap()
-    {
+    if !netns::isolate().unwrap() {
         return;
     }
     check().unwrap();

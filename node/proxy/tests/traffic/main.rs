@@ -25,7 +25,7 @@ const OUTSIDE: &str = "outside";
 
 #[test]
 fn services_lead_to_their_endpoints() {
-    if !netns::isolate("services_lead_to_their_endpoints").unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     network::make();

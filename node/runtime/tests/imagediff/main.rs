@@ -23,7 +23,7 @@ use variant::Variant;
 #[tokio::test]
 async fn images_run_as_with_containerd() {
     builders::install();
-    if !harness::netns::isolate("images_run_as_with_containerd").unwrap() {
+    if !harness::netns::isolate().unwrap() {
         return;
     }
     // buildah has a cache in /var/lib.

@@ -35,8 +35,7 @@ impl Network {
     /// Reruns the calling test in namespaces of its own, and returns the network there. In the outer process it
     /// returns `None` once that run has passed.
     pub fn isolated() -> Option<Self> {
-        let test = std::thread::current().name().unwrap().to_owned();
-        let is_inside = netns::isolate(&test).unwrap_or_else(|error| panic!("{error}"));
+        let is_inside = netns::isolate().unwrap_or_else(|error| panic!("{error}"));
         is_inside.then(Self::new)
     }
 

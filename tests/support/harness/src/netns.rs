@@ -18,15 +18,15 @@ const INSIDE: &str = "PINTLE_TEST_NETWORK";
 const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Returns true if this process has private network (loopback only), mount and PID namespaces. Otherwise it re-executes
-/// `test` in such a process and returns false, and the caller must return.
+/// the calling test in such a process and returns false, and the caller must return.
 ///
 /// # Errors
 /// [`Error::Network`] with the stdout of the isolated test, if it fails. Its stderr is that of this process.
-pub fn isolate(test: &str) -> Result<bool, Error> {
+pub fn isolate() -> Result<bool, Error> {
     if is_isolated() {
         return Ok(true);
     }
-    let output = stdout_of(reexec()?.args([test, "--exact", "--nocapture"]))?;
+    let output = stdout_of(&mut reexec_test())?;
     if output.contains("running 1 test") {
         #[allow(
             clippy::print_stdout,
@@ -37,7 +37,7 @@ pub fn isolate(test: &str) -> Result<bool, Error> {
         }
         return Ok(false);
     }
-    let output = format!("no test is named {test}");
+    let output = "the calling thread is not named after a test".to_owned();
     Err(Error::Network { output })
 }
 

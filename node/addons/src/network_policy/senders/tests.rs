@@ -36,8 +36,7 @@ fn advertisement(source: &str, target: &str) -> String {
 
 #[test]
 fn a_pod_can_send_only_as_itself() {
-    let name = "network_policy::senders::tests::a_pod_can_send_only_as_itself";
-    if !netns::isolate(name).unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     let network = "ip link add bridge0 up type bridge

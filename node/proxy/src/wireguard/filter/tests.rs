@@ -31,8 +31,7 @@ nft 'table ip seen {
 
 #[test]
 fn the_tunnels_own_packets_stay_out_of_it() {
-    let name = "wireguard::filter::tests::the_tunnels_own_packets_stay_out_of_it";
-    if !netns::isolate(name).unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(NETWORK).unwrap();
@@ -84,8 +83,7 @@ done
 
 #[test]
 fn a_proxy_keeps_its_nodes_address_and_is_answered_through_the_tunnel() {
-    let name = "wireguard::filter::tests::a_proxy_keeps_its_nodes_address_and_is_answered_through_the_tunnel";
-    if !netns::isolate(name).unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(TWO_NODES).unwrap();
@@ -100,8 +98,7 @@ fn a_proxy_keeps_its_nodes_address_and_is_answered_through_the_tunnel() {
 
 #[test]
 fn a_segment_that_conntrack_has_forgotten_is_not_sent_in_plain_text() {
-    let name = "wireguard::filter::tests::a_segment_that_conntrack_has_forgotten_is_not_sent_in_plain_text";
-    if !netns::isolate(name).unwrap() {
+    if !netns::isolate().unwrap() {
         return;
     }
     netns::script(NETWORK).unwrap();
