@@ -31,13 +31,13 @@ pub struct Attributes<'a> {
 
 /// One requirement of a field selector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FieldRequirement<'a> {
+pub(crate) struct FieldRequirement<'a> {
     /// The field, `spec.nodeName` for example.
-    pub field: &'a str,
+    pub(crate) field: &'a str,
     /// Whether the field must have the value; otherwise it must not.
-    pub is_equal: bool,
+    pub(crate) is_equal: bool,
     /// The value that the field is compared with.
-    pub value: &'a str,
+    pub(crate) value: &'a str,
 }
 
 impl<'a> FieldRequirement<'a> {
@@ -55,7 +55,12 @@ impl<'a> FieldRequirement<'a> {
 impl<'a> Attributes<'a> {
     /// Returns the attributes of a resource request without namespace or name.
     #[must_use]
-    pub fn of_resource(user: &'a User, verb: &'a str, group: &'a str, resource: &'a str) -> Self {
+    pub(crate) fn of_resource(
+        user: &'a User,
+        verb: &'a str,
+        group: &'a str,
+        resource: &'a str,
+    ) -> Self {
         Self {
             user,
             verb,
@@ -73,7 +78,7 @@ impl<'a> Attributes<'a> {
 
     /// Returns the attributes of a non-resource request.
     #[must_use]
-    pub fn of_path(user: &'a User, verb: &'a str, path: &'a str) -> Self {
+    pub(crate) fn of_path(user: &'a User, verb: &'a str, path: &'a str) -> Self {
         Self {
             version: "",
             is_resource: false,
@@ -84,7 +89,7 @@ impl<'a> Attributes<'a> {
 
     /// Returns the resource with its subresource, such as `pods/log`.
     #[must_use]
-    pub fn whole_resource(&self) -> std::borrow::Cow<'a, str> {
+    pub(crate) fn whole_resource(&self) -> std::borrow::Cow<'a, str> {
         match self.subresource {
             "" => self.resource.into(),
             part => format!("{}/{part}", self.resource).into(),

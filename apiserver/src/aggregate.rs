@@ -25,10 +25,9 @@ use tokio::sync::watch;
 
 pub use trust::Trust;
 
-pub use crate::extension_api::{
-    Aggregation, Backend, Inner, ReadHandler, ReadRequest, Remote, Route,
-};
+pub(crate) use crate::extension_api::{Aggregation, Backend, ReadHandler};
 use crate::extension_api::{GROUP, available, registration, remote};
+pub use crate::extension_api::{Inner, ReadRequest, Remote, Route};
 use crate::server::{Gvr, Server};
 
 /// The storage key prefix of APIServices.

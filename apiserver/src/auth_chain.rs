@@ -169,13 +169,13 @@ impl AuthChain {
 
     /// Authorizes a request. This blocks if an authorization webhook has to be called.
     #[must_use]
-    pub fn authorize(&self, attributes: &Attributes<'_>) -> Decision {
+    pub(crate) fn authorize(&self, attributes: &Attributes<'_>) -> Decision {
         self.authorizer.authorize(attributes)
     }
 
     /// Whether RBAC is among the authorization modes.
     #[must_use]
-    pub fn has_rbac(&self) -> bool {
+    pub(crate) fn has_rbac(&self) -> bool {
         self.authorizers.has("RBAC")
     }
 
@@ -183,7 +183,7 @@ impl AuthChain {
     ///
     /// # Errors
     /// The write would escalate the user's privileges.
-    pub fn may_grant(
+    pub(crate) fn may_grant(
         &self,
         user: &User,
         new: &Value,

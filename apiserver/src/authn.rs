@@ -26,19 +26,21 @@ mod verified;
 pub(crate) mod webhook;
 mod x509;
 
+pub use crate::user::User;
 pub(crate) use crate::user::common;
-pub use crate::user::{
+pub(crate) use crate::user::{
     ANONYMOUS, AUTHENTICATED, CREDENTIAL_ID, SERVICE_ACCOUNT_PREFIX, SERVICE_ACCOUNTS,
-    UNAUTHENTICATED, User, service_account,
+    UNAUTHENTICATED, service_account,
 };
 pub use anonymous::Anonymous;
 pub(crate) use chain::known;
-pub use chain::{Authenticated, Authenticators, Credentials, bearer, websocket_token};
-pub use error::AuthnError;
+pub(crate) use chain::{Authenticated, Authenticators, Credentials};
+pub use chain::{bearer, websocket_token};
+pub(crate) use error::AuthnError;
 pub(crate) use front_proxy::strip_identity;
-pub use front_proxy::{FrontProxy, InvalidHeader, set_identity_headers};
-pub use token_file::TokenFile;
-pub use x509::{ClientRoots, user_of};
+pub(crate) use front_proxy::{FrontProxy, InvalidHeader, set_identity_headers};
+pub(crate) use token_file::TokenFile;
+pub(crate) use x509::{ClientRoots, user_of};
 
 /// Percent-decodes the key of a user extra from a header name. An invalid encoding is kept as it is.
 pub(crate) fn extra_key(encoded: &str) -> String {

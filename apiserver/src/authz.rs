@@ -13,16 +13,16 @@ pub mod builtin;
 pub(crate) mod chain;
 pub(crate) mod config;
 mod forbidden;
-pub mod node;
+pub(crate) mod node;
 pub(crate) mod quote;
 pub mod rbac;
-pub mod review;
+pub(crate) mod review;
 mod union;
 mod webhook;
 
-pub use crate::access::{Attributes, FieldRequirement};
-pub use forbidden::{forbidden, forbidden_message};
-pub use union::Union;
+pub(crate) use crate::access::{Attributes, FieldRequirement};
+pub(crate) use forbidden::{forbidden, forbidden_message};
+pub(crate) use union::Union;
 
 /// An authorizer's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]

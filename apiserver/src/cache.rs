@@ -42,15 +42,16 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, MAX_BATCH_BYTES, Snapshot};
+pub use bucket::Cursor;
+pub(crate) use bucket::{Bucket, Event, EventKind, Expired, MAX_BATCH_BYTES, Snapshot};
 pub(crate) use bucket::{FieldValue, Run, Runs, has_prefix};
 pub(crate) use consistent::{Consistent, Wait};
 pub(crate) use delta::Decompressor;
-pub use entry::{Entry, set_revision};
-pub use fresh::NotFresh;
+pub(crate) use entry::{Entry, set_revision};
+pub(crate) use fresh::NotFresh;
 pub(crate) use object::{Object, Packer, View};
 pub use reflector::run;
-pub use shape::ObjectShape;
+pub(crate) use shape::ObjectShape;
 
 use crate::storage::{Leases, Queues, QuotaBatches, Store, StoreError};
 
@@ -162,7 +163,7 @@ impl Cache {
 
     /// Sets the shape of a resource's objects, and rebuilds those already cached. If it had a shape before, its watches
     /// end: their clients hold objects of that shape, and would write them back.
-    pub fn set_shape(&self, resource_prefix: &str, shape: ObjectShape) {
+    pub(crate) fn set_shape(&self, resource_prefix: &str, shape: ObjectShape) {
         let bucket = self.bucket(resource_prefix);
         faults::fatal(|| {
             self.shapes.set(resource_prefix, shape, |shape, is_change| {
@@ -204,7 +205,7 @@ impl Cache {
     }
 
     /// Waits until the initial list has been applied.
-    pub async fn filled(&self) {
+    pub(crate) async fn filled(&self) {
         let mut progress = self.progress();
         // The sender lives as long as this cache does.
         let _ = progress.wait_for(|revision| *revision > 0).await;

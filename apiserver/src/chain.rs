@@ -2,7 +2,7 @@
 //! limits.
 
 pub mod body;
-pub mod budget;
+pub(crate) mod budget;
 pub(crate) mod delivery;
 pub(crate) mod indent;
 pub mod info;
@@ -23,7 +23,7 @@ use crate::fault::Status;
 
 /// Joins all values of a header.
 #[must_use]
-pub fn joined(headers: &HeaderMap, name: HeaderName) -> String {
+pub(crate) fn joined(headers: &HeaderMap, name: HeaderName) -> String {
     let values = headers
         .get_all(name)
         .iter()
@@ -60,7 +60,7 @@ pub fn warning(text: &str) -> String {
 
 /// Builds the 403 status for a request that authorization denied.
 #[must_use]
-pub fn forbidden(attributes: &Attributes<'_>, reason: &str) -> Status {
+pub(crate) fn forbidden(attributes: &Attributes<'_>, reason: &str) -> Status {
     let message = forbidden_message(attributes, reason);
     Status::failure(Reason::Forbidden, message).with(Details {
         group: attributes.group.to_owned(),

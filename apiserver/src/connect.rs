@@ -26,7 +26,7 @@ use bytes::Bytes;
 use http::Response;
 use http::request::Parts;
 
-pub use dial::Kubelets;
+pub(crate) use dial::Kubelets;
 use location::Location;
 
 use crate::cache::Cache;
@@ -48,7 +48,7 @@ pub struct Request<'a> {
 
 /// Returns whether a subresource is proxied to a kubelet, pod or Service.
 #[must_use]
-pub fn is_proxied(resource: &str, subresource: &str) -> bool {
+pub(crate) fn is_proxied(resource: &str, subresource: &str) -> bool {
     matches!(
         (resource, subresource),
         ("pods", "log" | "exec" | "attach" | "portforward")
@@ -58,7 +58,7 @@ pub fn is_proxied(resource: &str, subresource: &str) -> bool {
 
 /// Returns whether a subresource requires a connection upgrade, which needs the `create` permission.
 #[must_use]
-pub fn is_stream(resource: &str, subresource: &str) -> bool {
+pub(crate) fn is_stream(resource: &str, subresource: &str) -> bool {
     resource == "pods" && matches!(subresource, "exec" | "attach" | "portforward")
 }
 
@@ -66,7 +66,7 @@ pub fn is_stream(resource: &str, subresource: &str) -> bool {
 ///
 /// # Errors
 /// There is no backend for the request, it is unreachable, or it rejects the request.
-pub async fn handle<B>(
+pub(crate) async fn handle<B>(
     cache: &Cache,
     kubelets: &Arc<Kubelets>,
     request: Request<'_>,

@@ -17,16 +17,17 @@ mod rules;
 mod scale;
 mod version;
 
-pub use crate::cache::custom_shapes::Shapes;
+pub(crate) use crate::cache::custom_shapes::Shapes;
+pub use checks::check;
+pub(crate) use checks::validate_crd;
 pub(crate) use checks::validate_object;
-pub use checks::{check, validate_crd};
 pub(crate) use conversion::Converter;
-pub use scale::{scale_of, set_scale};
-pub use version::Custom;
+pub(crate) use scale::{scale_of, set_scale};
+pub(crate) use version::Custom;
 
 /// The API group of CRDs.
-pub const GROUP: &str = "apiextensions.k8s.io";
+pub(crate) const GROUP: &str = "apiextensions.k8s.io";
 /// The resource name of CRDs.
-pub const PLURAL: &str = "customresourcedefinitions";
+pub(crate) const PLURAL: &str = "customresourcedefinitions";
 /// The storage key prefix of CRDs.
-pub const STORAGE_PREFIX: &str = "apiextensions.k8s.io/customresourcedefinitions";
+pub(crate) const STORAGE_PREFIX: &str = "apiextensions.k8s.io/customresourcedefinitions";

@@ -21,7 +21,7 @@ use crate::serve::Body;
 ///
 /// # Errors
 /// There is no such path.
-pub fn respond(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Body>> {
+pub(crate) fn respond(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Body>> {
     let path = info.path.trim_matches('/');
     let steps: Vec<&str> = path.split('/').collect();
     let accept = joined(&parts.headers, ACCEPT);
@@ -220,7 +220,7 @@ fn document_of(
 
 /// Returns the body of `/version`.
 #[must_use]
-pub fn version() -> Value {
+pub(crate) fn version() -> Value {
     json!({
         "major": MAJOR.to_string(),
         "minor": MINOR.to_string(),

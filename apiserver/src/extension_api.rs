@@ -23,7 +23,8 @@ use tokio::sync::watch;
 
 use available::Availability;
 pub(crate) use handler::respond;
-pub use inner::{Inner, ReadHandler, ReadRequest};
+pub(crate) use inner::ReadHandler;
+pub use inner::{Inner, ReadRequest};
 pub use remote::Remote;
 
 use crate::flags::Flags;
@@ -46,7 +47,7 @@ pub struct Route {
 
 /// The backend of an aggregated group version.
 #[derive(Clone, Debug)]
-pub enum Backend {
+pub(crate) enum Backend {
     /// An in-process component.
     Inner(Inner),
     /// The APIService's backend, and whether it is available.

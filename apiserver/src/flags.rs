@@ -1,7 +1,7 @@
 //! Command-line flags of `kube-apiserver`: the subset of Kubernetes' flags that this server accepts.
 
 pub(crate) mod audit;
-pub mod auth;
+pub(crate) mod auth;
 mod encryption;
 pub(crate) mod ignored;
 mod production;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgAction, Parser};
 
-pub use self::reconciler::Reconciler;
+pub(crate) use self::reconciler::Reconciler;
 
 /// The Kubernetes API server validates and stores the objects of a cluster, and serves watches of their changes.
 #[derive(Clone, Debug, Parser)]

@@ -8,7 +8,7 @@
 // The command, and what it starts beside the server.
 pub mod aggregate;
 pub mod compaction;
-pub mod controllers;
+mod controllers;
 pub mod local;
 pub mod run;
 pub mod start;
@@ -17,33 +17,33 @@ pub mod start;
 pub mod server;
 
 // The verbs, and the behaviour of each kind.
-pub mod kind;
+mod kind;
 pub mod response;
 pub mod verb;
 
 // The state of one request, and that of all.
-pub mod request_context;
+mod request_context;
 pub mod shared;
 
 // The stages of a request, the served resources, and the endpoints beside them.
 pub mod admission;
 mod audit;
-pub mod auth_chain;
-pub mod components;
+mod auth_chain;
+mod components;
 pub mod connect;
-pub mod documents;
+mod documents;
 mod extension_api;
 mod flow_control;
-pub mod issuer;
-pub mod metrics;
-pub mod registry;
+mod issuer;
+mod metrics;
+mod registry;
 
 // What those are made of: the parts of HTTP requests, authenticators, authorizers and the versions of CRDs.
 pub mod authn;
 pub mod authz;
 pub mod chain;
-pub mod custom;
-pub mod tokens;
+mod custom;
+mod tokens;
 
 // The settings, and what an embedding program supplies.
 mod feature_gates;
@@ -76,7 +76,7 @@ pub mod endpoint_socket;
 pub mod go;
 pub mod health;
 mod metric_table;
-pub mod object;
+mod object;
 mod retry;
 pub mod serve;
 mod user;

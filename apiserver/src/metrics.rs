@@ -15,15 +15,17 @@ use telemetry::health::HealthMetrics;
 use telemetry::registry::register;
 use telemetry::targets::Host;
 
-pub use crate::storage::timings::{Operation, Timings};
-pub use request::{RequestLabels, Requests, Running};
+pub use crate::storage::timings::Operation;
+pub(crate) use crate::storage::timings::Timings;
+pub use request::Running;
+pub(crate) use request::{RequestLabels, Requests};
 
 use crate::cache::Cache;
 use crate::metric_table::MetricTable;
 use crate::registry::Served;
 
 /// The content type of `/metrics`.
-pub const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
+pub(crate) const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 
 /// The buckets of the latency histograms, in seconds.
 const SECONDS: [f64; 23] = [
@@ -80,7 +82,7 @@ impl Metrics {
     ///
     /// # Errors
     /// A metric cannot be encoded.
-    pub fn gather(&self, served: &Served, cache: &Cache) -> prometheus::Result<String> {
+    pub(crate) fn gather(&self, served: &Served, cache: &Cache) -> prometheus::Result<String> {
         self.process.refresh();
         self.objects.reset();
         self.resources.reset();

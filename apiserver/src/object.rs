@@ -4,30 +4,30 @@ use serde_json::{Map, Value};
 
 /// Returns a string field of the metadata; empty if it is missing.
 #[must_use]
-pub fn metadata_str<'a>(object: &'a Value, field: &str) -> &'a str {
+pub(crate) fn metadata_str<'a>(object: &'a Value, field: &str) -> &'a str {
     object["metadata"][field].as_str().unwrap_or_default()
 }
 
 /// The object's name.
 #[must_use]
-pub fn name(object: &Value) -> &str {
+pub(crate) fn name(object: &Value) -> &str {
     metadata_str(object, "name")
 }
 
 /// The object's namespace; empty if it has none.
 #[must_use]
-pub fn namespace(object: &Value) -> &str {
+pub(crate) fn namespace(object: &Value) -> &str {
     metadata_str(object, "namespace")
 }
 
 /// Whether the object is being deleted.
 #[must_use]
-pub fn is_deleting(object: &Value) -> bool {
+pub(crate) fn is_deleting(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 
 /// Iterates over the object's finalizers.
-pub fn finalizers(object: &Value) -> impl Iterator<Item = &str> {
+pub(crate) fn finalizers(object: &Value) -> impl Iterator<Item = &str> {
     let list = object["metadata"]["finalizers"].as_array();
     list.into_iter().flatten().filter_map(Value::as_str)
 }
@@ -52,7 +52,7 @@ pub fn metadata(object: &mut Value) -> &mut Map<String, Value> {
 }
 
 /// Sets a metadata field, or removes it if `value` is `None`.
-pub fn set(object: &mut Value, field: &str, value: Option<Value>) {
+pub(crate) fn set(object: &mut Value, field: &str, value: Option<Value>) {
     let metadata = metadata(object);
     match value {
         Some(value) => {
@@ -65,7 +65,7 @@ pub fn set(object: &mut Value, field: &str, value: Option<Value>) {
 }
 
 /// Replaces the finalizers.
-pub fn set_finalizers(object: &mut Value, finalizers: Vec<String>) {
+pub(crate) fn set_finalizers(object: &mut Value, finalizers: Vec<String>) {
     let list = (!finalizers.is_empty()).then(|| finalizers.into());
     set(object, "finalizers", list);
 }
@@ -77,7 +77,7 @@ pub fn time(at: jiff::Timestamp) -> String {
 }
 
 /// Sets `apiVersion` and `kind`.
-pub fn set_kind(object: &mut Value, kind: &api::schema::Gvk) {
+pub(crate) fn set_kind(object: &mut Value, kind: &api::schema::Gvk) {
     if let Some(object) = object.as_object_mut() {
         object.insert("apiVersion".to_owned(), kind.api_version().into());
         object.insert("kind".to_owned(), (*kind.kind).into());
@@ -86,7 +86,7 @@ pub fn set_kind(object: &mut Value, kind: &api::schema::Gvk) {
 
 /// Generates a name from a prefix and five random characters. The result fits a DNS label.
 #[must_use]
-pub fn generate_name(prefix: &str) -> String {
+pub(crate) fn generate_name(prefix: &str) -> String {
     /// No vowels, so that no word is spelled.
     const ALPHABET: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
     const SUFFIX: usize = 5;

@@ -109,7 +109,7 @@ impl ServedResource {
 
     /// Creates the entry of one version of a custom resource.
     #[must_use]
-    pub fn custom(resource: Resource, custom: Custom, selectable: Arc<Selectable>) -> Self {
+    pub(crate) fn custom(resource: Resource, custom: Custom, selectable: Arc<Selectable>) -> Self {
         let kind = Gvk::new(&resource.group, &resource.version, &resource.kind);
         let (printer, wrong) = api::crd::columns(&custom.declared);
         if let Some(error) = wrong {
@@ -134,12 +134,12 @@ impl ServedResource {
 
     /// Whether cached JSON can be served without conversion.
     #[must_use]
-    pub fn shows_bytes(&self) -> bool {
+    pub(crate) fn shows_bytes(&self) -> bool {
         self.kept_as.is_none() && self.custom.as_ref().is_none_or(Custom::is_stored_form)
     }
 
     /// Converts a cached object to this version.
-    pub fn present(&self, object: &mut Value) {
+    pub(crate) fn present(&self, object: &mut Value) {
         if let Some(custom) = &self.custom {
             custom.convert(object);
         }
@@ -170,7 +170,7 @@ impl ServedResource {
 
     /// Returns how the cache indexes and normalizes this resource's objects.
     #[must_use]
-    pub fn object_shape(&self) -> ObjectShape {
+    pub(crate) fn object_shape(&self) -> ObjectShape {
         ObjectShape {
             selectable: self.selectable.clone(),
             is_custom: self.custom.is_some(),
@@ -187,7 +187,7 @@ impl ServedResource {
 
     /// The kind of a list of its objects.
     #[must_use]
-    pub fn list_kind(&self) -> String {
+    pub(crate) fn list_kind(&self) -> String {
         match &self.custom {
             Some(custom) if !custom.list_kind.is_empty() => custom.list_kind.clone(),
             _ => format!("{}List", self.kind),
@@ -212,7 +212,7 @@ impl ServedResource {
 
     /// Whether objects have a protobuf form.
     #[must_use]
-    pub fn has_protobuf(&self) -> bool {
+    pub(crate) fn has_protobuf(&self) -> bool {
         self.custom.is_none() && self.resource.type_id.is_some()
     }
 
@@ -321,7 +321,7 @@ impl Served {
     }
 
     /// Returns the storage key prefixes of all stored resources, each with one of the versions that serve it.
-    pub fn resource_prefixes(&self) -> impl Iterator<Item = (&str, &ServedResource)> {
+    pub(crate) fn resource_prefixes(&self) -> impl Iterator<Item = (&str, &ServedResource)> {
         let all = self.endpoints.values().flatten();
         let kept = all.filter(|it| it.resource.verbs.has(Verb::Get) && it.kept_as.is_none());
         let by_prefix: BTreeMap<&str, &ServedResource> =
@@ -352,7 +352,7 @@ impl Served {
 
 /// Returns the JSON prefix of objects of a kind.
 #[must_use]
-pub fn head(kind: &Gvk) -> Vec<u8> {
+pub(crate) fn head(kind: &Gvk) -> Vec<u8> {
     let api_version = kind.api_version();
     format!("{{\"kind\":{:?},\"apiVersion\":{api_version:?},", kind.kind).into_bytes()
 }

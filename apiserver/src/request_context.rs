@@ -60,7 +60,7 @@ type Delete = for<'a> fn(&'a Cache, &'a RequestContext) -> BoxFuture<'a, Result<
 
 /// How unknown and duplicate fields are handled (`fieldValidation`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FieldValidation {
+pub(crate) enum FieldValidation {
     /// Unknown fields are dropped silently.
     Ignore,
     /// Unknown fields are dropped, with a warning to the client.
@@ -77,7 +77,12 @@ impl RequestContext {
 
     /// Derives the context for a write that the server makes as itself while handling this request.
     #[must_use]
-    pub fn loopback(&self, endpoint: Arc<ServedResource>, namespace: &str, name: &str) -> Self {
+    pub(crate) fn loopback(
+        &self,
+        endpoint: Arc<ServedResource>,
+        namespace: &str,
+        name: &str,
+    ) -> Self {
         let info = Info {
             is_resource: true,
             group: endpoint.group.to_string(),
@@ -127,7 +132,7 @@ impl RequestContext {
     ///
     /// # Errors
     /// The query has a `dryRun` value other than `All`.
-    pub fn is_dry(&self) -> Result<bool> {
+    pub(crate) fn is_dry(&self) -> Result<bool> {
         if let Some(value) = self.query.all("dryRun").find(|value| *value != "All") {
             return Err(Status::bad_request(format!(
                 "dryRun: Unsupported value: {value:?}: supported values: \"All\""
@@ -149,7 +154,7 @@ impl RequestContext {
     ///
     /// # Errors
     /// The parameter has an unsupported value.
-    pub fn field_validation(&self) -> Result<FieldValidation> {
+    pub(crate) fn field_validation(&self) -> Result<FieldValidation> {
         match self.query.text("fieldValidation") {
             "" | "Warn" => Ok(FieldValidation::Warn),
             "Ignore" => Ok(FieldValidation::Ignore),
@@ -170,13 +175,13 @@ impl RequestContext {
 
     /// Builds the `NotFound` status for the addressed object.
     #[must_use]
-    pub fn not_found(&self) -> Status {
+    pub(crate) fn not_found(&self) -> Status {
         Status::not_found(&self.endpoint.group, &self.endpoint.plural, &self.info.name)
     }
 
     /// Builds the `Conflict` status for an object that was modified concurrently.
     #[must_use]
-    pub fn stale(&self) -> Status {
+    pub(crate) fn stale(&self) -> Status {
         Status::modified(&self.endpoint.group, &self.endpoint.plural, &self.info.name)
     }
 }

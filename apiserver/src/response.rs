@@ -19,8 +19,9 @@ use crate::cache::{Cache, Decompressor, Entry, Object};
 use crate::chain::budget::Held;
 use crate::chain::joined;
 use crate::chain::media::{self, Accepted, Encoding, Form};
+pub use crate::chain::reply::bytes;
 use crate::chain::reply::with;
-pub use crate::chain::reply::{MEDIA, bytes, encoded, partial, refusal};
+pub(crate) use crate::chain::reply::{MEDIA, encoded, partial, refusal};
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
@@ -59,7 +60,7 @@ pub fn stream(encoding: Encoding, body: Body) -> Response<Body> {
 ///
 /// # Errors
 /// The object cannot be represented in that form.
-pub fn object(ctx: &RequestContext, code: u16, object: &Value) -> Result<Response<Body>> {
+pub(crate) fn object(ctx: &RequestContext, code: u16, object: &Value) -> Result<Response<Body>> {
     let Accepted { encoding, form, .. } = ctx.accepted;
     Ok(match form {
         Form::Plain => encoded(code, encoding, object),
@@ -115,7 +116,7 @@ pub(crate) fn written(
 ///
 /// # Errors
 /// It cannot be decoded, or has no such form.
-pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
+pub(crate) fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
     check(&ctx.endpoint, ctx.accepted.form, entry)?;
     let is_plain = (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Json, Form::Plain);
     if is_plain && ctx.endpoint.shows_bytes() {
@@ -203,7 +204,7 @@ pub(crate) fn write_partial(
 ///
 /// # Errors
 /// It cannot be decoded.
-pub fn tree(endpoint: &ServedResource, entry: &Entry) -> Result<Value> {
+pub(crate) fn tree(endpoint: &ServedResource, entry: &Entry) -> Result<Value> {
     let mut object = entry.tree().map_err(Status::internal)?;
     endpoint.present(&mut object);
     Ok(object)
@@ -283,7 +284,7 @@ fn check_metadata_kind(ctx: &RequestContext, is_list: bool) -> Result<()> {
 ///
 /// # Errors
 /// `includeObject` has an unsupported value.
-pub fn table(
+pub(crate) fn table(
     ctx: &RequestContext,
     objects: &[Value],
     version: &str,

@@ -61,7 +61,7 @@ impl Ranges {
 
     /// Returns the CIDR of an IP family.
     #[must_use]
-    pub fn of_family(&self, family: &str) -> Option<Cidr> {
+    pub(crate) fn of_family(&self, family: &str) -> Option<Cidr> {
         self.cidrs
             .iter()
             .copied()
@@ -107,14 +107,14 @@ impl Cidr {
 
     /// Whether an address can be allocated from this CIDR.
     #[must_use]
-    pub fn is_allocatable(&self, ip: IpAddr) -> bool {
+    pub(crate) fn is_allocatable(&self, ip: IpAddr) -> bool {
         let offset = number(ip).checked_sub(number(self.0.addr()));
         self.0.contains(&ip) && offset.is_some_and(|offset| (1..=self.size()).contains(&offset))
     }
 
     /// Returns the size of the static band: the lowest addresses, which dynamic allocation uses last (KEP-3070).
     #[must_use]
-    pub fn band(&self) -> u128 {
+    pub(crate) fn band(&self) -> u128 {
         let size = self.size();
         if size < 16 {
             0

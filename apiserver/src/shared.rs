@@ -114,7 +114,7 @@ impl Shared {
 
     /// Returns the currently served resources.
     #[must_use]
-    pub fn served(&self) -> Arc<Served> {
+    pub(crate) fn served(&self) -> Arc<Served> {
         self.served.borrow().clone()
     }
 
@@ -145,7 +145,7 @@ impl Shared {
     }
 
     /// Waits until custom resources are served, too.
-    pub async fn crds_loaded(&self) {
+    pub(crate) async fn crds_loaded(&self) {
         // The sender lives as long as this does.
         let _ = self
             .served

@@ -13,17 +13,18 @@
 //! Source of the rules: Kubernetes, `pkg/serviceaccount`.
 
 mod claims;
-pub mod discovery;
+pub(crate) mod discovery;
 pub(crate) mod legacy;
 mod lookup;
 mod request;
 mod verify;
 
-pub use claims::{Bound, Claims, Named};
-pub use credentials::{PublicKey, SigningKey, TokenError};
-pub use lookup::{Lookup, Referent};
-pub use request::{Issued, Issuer, RequestError};
-pub use verify::Verifier;
+pub(crate) use claims::{Bound, Claims, Named};
+pub(crate) use credentials::{PublicKey, SigningKey, TokenError};
+pub use lookup::Lookup;
+pub(crate) use lookup::Referent;
+pub(crate) use request::{Issued, Issuer, RequestError};
+pub(crate) use verify::Verifier;
 
 #[cfg(test)]
 mod tests;

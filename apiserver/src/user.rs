@@ -1,19 +1,19 @@
 //! The authenticated user of a request, and the well-known names of users and groups.
 
 /// The user name of an unauthenticated request.
-pub const ANONYMOUS: &str = "system:anonymous";
+pub(crate) const ANONYMOUS: &str = "system:anonymous";
 /// The group of unauthenticated users.
-pub const UNAUTHENTICATED: &str = "system:unauthenticated";
+pub(crate) const UNAUTHENTICATED: &str = "system:unauthenticated";
 /// The group of all authenticated users.
-pub const AUTHENTICATED: &str = "system:authenticated";
+pub(crate) const AUTHENTICATED: &str = "system:authenticated";
 /// The superuser group.
 pub(crate) const MASTERS: &str = "system:masters";
 /// The prefix of service account user names, followed by `<namespace>:<name>`.
-pub const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
+pub(crate) const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 /// The group of all service accounts. With `:<namespace>`, the group of those in one namespace.
-pub const SERVICE_ACCOUNTS: &str = "system:serviceaccounts";
+pub(crate) const SERVICE_ACCOUNTS: &str = "system:serviceaccounts";
 /// The extra attribute that identifies the credential a user presented.
-pub const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
+pub(crate) const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
 
 /// An authenticated identity, as authorization and admission see it (Kubernetes' `user.Info`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl User {
 
 /// Splits a valid service account user name into namespace and name.
 #[must_use]
-pub fn service_account(name: &str) -> Option<(&str, &str)> {
+pub(crate) fn service_account(name: &str) -> Option<(&str, &str)> {
     let (namespace, name) = name.strip_prefix(SERVICE_ACCOUNT_PREFIX)?.split_once(':')?;
     let is_label = |label: &str| {
         let inner = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-';

@@ -6,13 +6,13 @@
 pub mod bind;
 pub(crate) mod component_status;
 pub mod create;
-pub mod delete;
-pub mod eviction;
-pub mod frames;
+pub(crate) mod delete;
+pub(crate) mod eviction;
+pub(crate) mod frames;
 pub mod get;
-pub mod list;
-pub mod review;
-pub mod scale;
+pub(crate) mod list;
+pub(crate) mod review;
+pub(crate) mod scale;
 pub mod update;
 pub mod watch;
 
@@ -24,24 +24,24 @@ mod unsafe_delete;
 pub(crate) mod write_options;
 
 // The steps of a write.
-pub mod admit;
+pub(crate) mod admit;
 pub(crate) mod allocation;
 mod baseline;
 mod disruption;
 mod sections;
-pub mod store;
-pub mod strategy;
+pub(crate) mod store;
+pub(crate) mod strategy;
 mod unenforced;
 
 // Bodies and options, and what reads and writes share.
 mod convert;
 pub(crate) mod corrupt;
 pub mod decode;
-pub mod deletion;
+pub(crate) mod deletion;
 mod freshness;
-pub mod managed_fields;
+pub(crate) mod managed_fields;
 pub mod options;
 pub(crate) mod outdated;
 mod owner_references;
 pub mod patch;
-pub mod selector;
+pub(crate) mod selector;

@@ -8,21 +8,21 @@ use std::io;
 use thiserror::Error;
 
 /// The command succeeded.
-pub const SUCCESS: u8 = 0;
+pub(crate) const SUCCESS: u8 = 0;
 /// The server rejected, or any error without a code of its own.
-pub const ERROR: u8 = 1;
+pub(crate) const ERROR: u8 = 1;
 /// No connection, or a lease that cannot be kept alive.
-pub const BAD_CONNECTION: u8 = 2;
+pub(crate) const BAD_CONNECTION: u8 = 2;
 /// A transaction or watch line on stdin that cannot be read.
-pub const INVALID_INPUT: u8 = 3;
+pub(crate) const INVALID_INPUT: u8 = 3;
 /// A known flag with a value, or an output format, that is not supported.
-pub const BAD_FEATURE: u8 = 4;
+pub(crate) const BAD_FEATURE: u8 = 4;
 /// A stream ended prematurely.
-pub const INTERRUPTED: u8 = 5;
+pub(crate) const INTERRUPTED: u8 = 5;
 /// The arguments are invalid.
-pub const BAD_ARGS: u8 = 128;
+pub(crate) const BAD_ARGS: u8 = 128;
 /// stdout was closed by its reader: what a shell reports for a death by SIGPIPE.
-pub const PIPE: u8 = 141;
+pub(crate) const PIPE: u8 = 141;
 
 /// Why a command ended early.
 #[derive(Debug, Error)]

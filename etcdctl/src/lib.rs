@@ -20,7 +20,7 @@ use std::os::unix::ffi::OsStringExt;
 
 // Utilities.
 mod env;
-pub mod exit;
+mod exit;
 mod flag;
 mod go;
 pub mod io;

@@ -64,7 +64,7 @@ impl Space {
     }
 
     /// Sets the current data size. Called before any command's result is delivered.
-    pub fn set_live(&self, bytes: u64) {
+    pub(crate) fn set_live(&self, bytes: u64) {
         self.live.store(bytes, Ordering::Release);
     }
 

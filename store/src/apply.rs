@@ -13,7 +13,7 @@ mod lease;
 pub mod machine;
 mod member;
 mod metrics;
-pub mod permit;
+pub(crate) mod permit;
 mod retry;
 mod schedule;
 mod stats;
@@ -21,11 +21,12 @@ mod suspect;
 mod txn;
 mod values;
 mod version;
-pub mod worker;
+pub(crate) mod worker;
 
-pub use checkpoint::{AlarmMeta, AuthMeta, LeaseMeta, META_KEY, Meta, MetaError};
-pub use member::leave_joint;
-pub use stats::{ApplyStats, Kind as CommandKind};
+pub(crate) use checkpoint::{AlarmMeta, AuthMeta, LeaseMeta, MetaError};
+pub use checkpoint::{META_KEY, Meta};
+pub(crate) use member::leave_joint;
+pub(crate) use stats::{ApplyStats, Kind as CommandKind};
 pub(crate) use txn::{compare_step, compared, range_response};
 pub use txn::{execute_readonly, is_readonly, is_serializable};
 
@@ -35,7 +36,8 @@ use proto::mvccpb;
 use crate::auth::Caller;
 use crate::command::Command;
 pub use crate::outcome::{Error, Outcome, Reply};
-pub use crate::state::{Alarms, Identity, Shared, State};
+pub(crate) use crate::state::Alarms;
+pub use crate::state::{Identity, Shared, State};
 
 /// A side effect of a command. Effects run in order.
 #[derive(Debug, PartialEq)]

@@ -20,7 +20,7 @@ mod writer;
 
 pub use frame::{Entry, Head};
 pub use reader::Reader;
-pub use writer::Archive;
+pub(crate) use writer::Archive;
 pub(crate) use writer::last_index;
 
 use std::io;

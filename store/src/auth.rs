@@ -23,12 +23,13 @@ mod tokens;
 mod users;
 
 pub use caller::Caller;
-pub use error::{Error, OptionsError};
-pub use jwt::Jwt;
-pub use passwords::Passwords;
+pub use error::Error;
+pub(crate) use error::OptionsError;
+pub(crate) use jwt::Jwt;
+pub(crate) use passwords::Passwords;
 pub use scheme::Scheme;
-pub use tables::Tables;
-pub use tokens::{Notice, Tokens};
+pub(crate) use tables::Tables;
+pub(crate) use tokens::{Notice, Tokens};
 pub(crate) use tokens::{assigned_at, letters, simple};
 
 /// The user, and the role, that may do everything.

@@ -26,7 +26,8 @@ mod tests;
 
 pub use self::lazy::LazyBackend;
 pub use self::memory::MemoryBackend;
-pub use self::sled::{SledBackend, await_closed, is_engine};
+pub(crate) use self::sled::is_engine;
+pub use self::sled::{SledBackend, await_closed};
 
 use std::ops::{ControlFlow, Range};
 use std::path::PathBuf;
@@ -114,7 +115,7 @@ pub enum Blob {
 }
 
 /// All bytes of a blob, for [`Backend::read_blob`].
-pub const WHOLE: Range<usize> = 0..usize::MAX;
+pub(crate) const WHOLE: Range<usize> = 0..usize::MAX;
 
 /// An ordered, crash-safe map; see the module's invariants.
 pub trait Backend: Send + Sync {

@@ -41,16 +41,18 @@ mod writer;
 
 pub use cursor::{Cursor, Entry, Value};
 pub use error::Error;
+pub(crate) use reader::BucketHandle;
 pub(crate) use reader::ReadAhead;
-pub use reader::{BucketHandle, Reader};
+pub use reader::Reader;
 pub(crate) use sequential::Sequential;
-pub use writer::{Bucket, Writer};
+pub(crate) use writer::Bucket;
+pub use writer::Writer;
 
 /// Bytes in a page of the files [`Writer`] makes: what etcd itself uses on every common machine.
-pub const PAGE_SIZE: usize = 4096;
+pub(crate) const PAGE_SIZE: usize = 4096;
 
 /// The longest key bbolt accepts, in bytes.
-pub const KEY_BYTES_MAX: usize = 32_768;
+pub(crate) const KEY_BYTES_MAX: usize = 32_768;
 
 /// The longest value bbolt accepts, in bytes.
-pub const VALUE_BYTES_MAX: usize = (1 << 31) - 2;
+pub(crate) const VALUE_BYTES_MAX: usize = (1 << 31) - 2;

@@ -11,6 +11,6 @@ pub fn unix() -> Duration {
 
 /// Unix time in nanoseconds, saturating in the year 2262.
 #[must_use]
-pub fn unix_nanos() -> i64 {
+pub(crate) fn unix_nanos() -> i64 {
     i64::try_from(unix().as_nanos()).unwrap_or(i64::MAX)
 }

@@ -18,16 +18,16 @@ const TURNS_MAX: usize = 4;
 /// Maximum pending weight that a producer processes inline; above it, the cost of waking the thread is negligible.
 const INLINE_WEIGHT_MAX: usize = 16;
 /// The [weight](Work::weight) of a task that must run on the dedicated thread.
-pub const HEAVY: usize = INLINE_WEIGHT_MAX + 1;
+pub(crate) const HEAVY: usize = INLINE_WEIGHT_MAX + 1;
 
 /// A task in a [`CombiningQueue`].
-pub trait Work {
+pub(crate) trait Work {
     /// Approximate cost, in commands; a [`HEAVY`] task is always left to the thread.
     fn weight(&self) -> usize;
 }
 
 /// Processes the tasks of a queue, on whichever thread holds the consumer lock.
-pub trait Consumer: Send {
+pub(crate) trait Consumer: Send {
     /// Processes the pending tasks. Returns false when the consumer has stopped.
     fn work(&mut self) -> bool;
 
@@ -107,13 +107,13 @@ impl<T: Work> CombiningQueue<T> {
     }
 
     /// Enqueues a task for the dedicated thread.
-    pub fn push_and_wake(&self, task: T) {
+    pub(crate) fn push_and_wake(&self, task: T) {
         self.push(task);
         self.wake();
     }
 
     /// Wakes the thread if tasks are pending.
-    pub fn wake(&self) {
+    pub(crate) fn wake(&self) {
         if !self.is_empty() {
             self.unpark();
         }
@@ -127,7 +127,7 @@ impl<T: Work> CombiningQueue<T> {
     }
 
     /// Drains a short queue on this thread, unless another holds the consumer lock; that one checks again when done.
-    pub fn run_inline(&self) {
+    pub(crate) fn run_inline(&self) {
         for _ in 0..TURNS_MAX {
             match self.pending() {
                 0 => return,

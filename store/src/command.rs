@@ -15,9 +15,10 @@ mod auth;
 mod membership;
 mod version;
 
-pub use auth::{Assign, Auth, AuthChange};
+pub use auth::Auth;
+pub(crate) use auth::{Assign, AuthChange};
 pub use membership::Membership;
-pub use version::{VersionChange, VersionStep};
+pub(crate) use version::{VersionChange, VersionStep};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use prost::Message;
@@ -29,7 +30,7 @@ use crate::v2;
 /// The encoding written by this release.
 const VERSION: u8 = 2;
 /// Bytes before the payload.
-pub const HEADER_LEN: usize = 10;
+pub(crate) const HEADER_LEN: usize = 10;
 /// The bit of the kind byte that is set if a caller follows.
 const CALLER: u8 = 0x80;
 
@@ -176,7 +177,7 @@ mod kind {
 impl Command {
     /// Returns etcd's name for the kind of an encoded command; empty if it is invalid.
     #[must_use]
-    pub fn kind_name(bytes: &[u8]) -> &'static str {
+    pub(crate) fn kind_name(bytes: &[u8]) -> &'static str {
         match bytes.get(1).map(|kind| kind & !CALLER) {
             Some(kind::PUT) => "Put",
             Some(kind::DELETE_RANGE) => "DeleteRange",
@@ -220,7 +221,7 @@ impl Command {
     }
 
     /// Encodes the command and its caller for the log.
-    pub fn encode_by(&self, caller: &Caller, id: u64) -> Bytes {
+    pub(crate) fn encode_by(&self, caller: &Caller, id: u64) -> Bytes {
         let (kind, payload) = self.parts();
         let caller_len = caller.encoded_len();
         // Only the request size bounds a user name. No user can have one this long, so the command is encoded as
@@ -251,7 +252,7 @@ impl Command {
     ///
     /// # Errors
     /// The bytes are from a newer release, or corrupt.
-    pub fn decode_by(data: &Bytes) -> Result<(u64, Caller, Self), DecodeError> {
+    pub(crate) fn decode_by(data: &Bytes) -> Result<(u64, Caller, Self), DecodeError> {
         if data.len() < HEADER_LEN {
             return Err(DecodeError::Short(data.len()));
         }

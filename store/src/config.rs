@@ -8,11 +8,11 @@
 //! Invariants: a setting has one source (setting it by both flag and variable is an error, and a file excludes both);
 //! an unimplemented setting is never accepted silently.
 
-pub mod discovery;
+pub(crate) mod discovery;
 mod environment;
 mod file;
 pub mod flags;
-pub mod gates;
+pub(crate) mod gates;
 mod help;
 mod ignored;
 mod parse;
@@ -26,18 +26,18 @@ mod validate;
 pub mod value;
 mod yaml;
 
-pub use discovery::Discovery;
-pub use gocompat::duration;
+pub(crate) use discovery::Discovery;
+pub(crate) use gocompat::duration;
 pub use gocompat::quote::quote;
-pub use help::{FLAGS as HELP_FLAGS, USAGE, full as help_text};
-pub use parse::{Parsed, parse};
+pub use help::full as help_text;
+pub(crate) use help::{FLAGS as HELP_FLAGS, USAGE};
+pub(crate) use parse::Parsed;
+pub use parse::parse;
 pub use rotation::Rotation;
-pub use schedule::Schedule;
+pub(crate) use schedule::Schedule;
 pub use security::Security;
-pub use typed::{
-    AutoCompaction, ClusterState, Config, JOURNAL, Keepalive, LogConfig, LogFormat, LogLevel,
-    Tracing,
-};
+pub(crate) use typed::{AutoCompaction, LogFormat, Tracing};
+pub use typed::{ClusterState, Config, JOURNAL, Keepalive, LogConfig, LogLevel};
 pub use url::Url;
 
 /// A reason to exit instead of starting a server. Each has its own output and exit code.

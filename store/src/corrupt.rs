@@ -11,13 +11,13 @@ use crate::mvcc::HashKv;
 
 /// A peer's HashKV response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PeerHash {
+pub(crate) struct PeerHash {
     /// The peer's revision when it responded.
-    pub revision: i64,
+    pub(crate) revision: i64,
     /// The peer's hash at the requested revision.
-    pub hash: u32,
+    pub(crate) hash: u32,
     /// The compact revision that the hash was computed with.
-    pub compact_revision: i64,
+    pub(crate) compact_revision: i64,
 }
 
 /// A peer and its response, if any.
@@ -31,7 +31,7 @@ pub struct Peer {
 
 /// The initial check: returns the peers whose hash differs from the starting member's. Hashes with different compact
 /// revisions are not comparable.
-pub fn initial(own: &HashKv, peers: &[Peer]) -> Vec<(u64, PeerHash)> {
+pub(crate) fn initial(own: &HashKv, peers: &[Peer]) -> Vec<(u64, PeerHash)> {
     let responses = peers
         .iter()
         .filter_map(|peer| Some((peer.id, peer.answer?)));
@@ -44,7 +44,7 @@ pub fn initial(own: &HashKv, peers: &[Peer]) -> Vec<(u64, PeerHash)> {
 
 /// Why a member counts as corrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub(crate) enum Fault {
     /// The leader's own hash changed when it was recomputed.
     Unsteady,
     /// The other member is ahead of the leader.
@@ -57,7 +57,12 @@ pub enum Fault {
 
 /// The leader's periodic check. Takes its own hash of the newest revision from before it queried the peers, their
 /// responses, and its hash after it has applied everything that they may have seen.
-pub fn periodic(own: u64, before: &HashKv, after: &HashKv, peers: &[Peer]) -> Vec<(u64, Fault)> {
+pub(crate) fn periodic(
+    own: u64,
+    before: &HashKv,
+    after: &HashKv,
+    peers: &[Peer],
+) -> Vec<(u64, Fault)> {
     let mut found = Vec::new();
     let is_same_data = after.hash_revision == before.hash_revision
         && after.compact_revision == before.compact_revision;
@@ -130,13 +135,13 @@ pub fn compaction(own: u64, hash: &HashKv, peers: &[Peer]) -> Verdict {
 }
 
 /// Returns a peer's response if it covers the same data.
-pub fn comparable(hash: &HashKv, peer: &Peer) -> Option<PeerHash> {
+pub(crate) fn comparable(hash: &HashKv, peer: &Peer) -> Option<PeerHash> {
     peer.answer
         .filter(|answer| answer.compact_revision == hash.compact_revision)
 }
 
 /// The hashes that were not found equal on all members yet, the newest first.
-pub fn unchecked(mut hashes: Vec<HashKv>, checked: i64) -> Vec<HashKv> {
+pub(crate) fn unchecked(mut hashes: Vec<HashKv>, checked: i64) -> Vec<HashKv> {
     hashes.retain(|hash| hash.hash_revision > checked);
     hashes.sort_unstable_by_key(|hash| std::cmp::Reverse(hash.hash_revision));
     hashes

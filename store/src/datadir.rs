@@ -173,7 +173,7 @@ impl DataDir {
 
     /// Whether a Pintle member has written its WAL for this directory.
     #[must_use]
-    pub fn is_ours(path: &Path) -> bool {
+    pub(crate) fn is_ours(path: &Path) -> bool {
         let wal = path.join("member").join("wal");
         layout::has_segments(&wal) && other_etcd::find_data(path, &wal).is_none()
     }
@@ -185,7 +185,7 @@ impl DataDir {
 
     /// Whether a member has written its WAL here before.
     #[must_use]
-    pub fn is_initialized(&self) -> bool {
+    pub(crate) fn is_initialized(&self) -> bool {
         self.initialized
     }
 
@@ -270,7 +270,7 @@ fn unusable(Conflict { path, cause }: Conflict) -> Error {
 ///
 /// # Errors
 /// The file cannot be written.
-pub fn record_wal_location(member: &Path, wal: Option<&Path>) -> io::Result<()> {
+pub(crate) fn record_wal_location(member: &Path, wal: Option<&Path>) -> io::Result<()> {
     let location = member.join(WAL_LOCATION);
     match wal.map(std::path::absolute).transpose()? {
         Some(wal) if recorded_wal(member).as_ref() == Some(&wal) => Ok(()),
@@ -292,7 +292,7 @@ fn recorded_wal(member: &Path) -> Option<PathBuf> {
 
 /// Returns a warning about the directory's permissions; `None` if they are right or it does not exist.
 #[must_use]
-pub fn loose_mode(path: &Path) -> Option<String> {
+pub(crate) fn loose_mode(path: &Path) -> Option<String> {
     let mode = fs::metadata(path).ok()?.permissions().mode() & 0o777;
     (mode != MODE).then(|| {
         format!(

@@ -19,7 +19,7 @@ mod real;
 use std::io;
 use std::path::Path;
 
-pub use aligned::AlignedBuffer;
+pub(crate) use aligned::AlignedBuffer;
 pub use real::Real;
 pub(crate) use real::{allocated_bytes, disable_copy_on_write};
 

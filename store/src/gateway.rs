@@ -45,7 +45,7 @@ struct Gateway {
 }
 
 /// Routes `/v3/` to the client port's services, which accept messages of up to `message_max` bytes.
-pub fn router(services: Routes, message_max: usize) -> Router {
+pub(crate) fn router(services: Routes, message_max: usize) -> Router {
     let gateway = Arc::new(Gateway {
         grpc: services.prepare().into_axum_router(),
         calls: OnceLock::new(),

@@ -23,7 +23,7 @@ mod response;
 pub mod v2;
 
 pub use access::Access;
-pub use peer::peer_router;
+pub(crate) use peer::peer_router;
 pub use probe::{Alarm, Probe, Unhealthy};
 
 use crate::metrics::{self, Metrics};

@@ -32,7 +32,7 @@ type Subtask = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// An executor whose futures are all polled by the future that [`InlineExecutor::run`] returns. Clones share it.
 #[derive(Clone)]
-pub struct InlineExecutor(Arc<Shared>);
+pub(crate) struct InlineExecutor(Arc<Shared>);
 
 struct Shared {
     state: Mutex<State>,
@@ -156,7 +156,7 @@ struct Slot {
 }
 
 /// The one task; see [`InlineExecutor::run`].
-pub struct Run {
+pub(crate) struct Run {
     shared: Arc<Shared>,
     slots: Vec<Slot>,
     /// The slots without a subtask.

@@ -5,9 +5,10 @@ mod deadlines;
 mod lessor;
 
 pub use deadlines::{CheckpointRef, Deadlines, DueProposal, LeaseRef, Renewal};
-pub use lessor::{Lessor, RenewError};
+pub(crate) use lessor::{Lessor, RenewError};
 
-pub use crate::state::leases::{Error, Lease, TTL_MAX, Table};
+pub use crate::state::leases::{Error, Lease};
+pub(crate) use crate::state::leases::{TTL_MAX, Table};
 
 #[cfg(test)]
 mod tests;

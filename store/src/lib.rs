@@ -10,12 +10,12 @@
 //! and restores backups, and `snapshot_transfer` sends Raft snapshots to followers.
 
 // Utilities.
-pub mod clock;
-pub mod combining_queue;
+mod clock;
+mod combining_queue;
 mod damage;
 mod disk_space;
 mod idle_timeout;
-pub mod inline_executor;
+mod inline_executor;
 mod poll_gate;
 mod receive_budget;
 pub mod threads;
@@ -23,12 +23,12 @@ mod throttle;
 pub mod version;
 
 // Configuration and telemetry.
-pub mod audit;
+mod audit;
 pub mod config;
 pub mod logging;
 pub mod metrics;
 mod slow;
-pub mod spans;
+mod spans;
 
 // Storage.
 pub mod backend;
@@ -41,20 +41,20 @@ pub mod wal;
 pub mod auth;
 pub mod cluster;
 pub mod command;
-pub mod corrupt;
+mod corrupt;
 mod outcome;
 pub mod quota;
 mod state;
 pub mod v2;
 
 // Consensus.
-pub mod propose;
+mod propose;
 pub mod raft;
 pub mod read;
-pub mod responder;
+mod responder;
 
 // The apply loop and the components that it drives.
-pub mod alarm;
+mod alarm;
 pub mod apply;
 pub mod archive;
 pub mod lease;
@@ -67,7 +67,7 @@ pub mod snapshot;
 pub mod snapshot_transfer;
 
 // Networking and APIs.
-pub mod discovery;
+mod discovery;
 pub mod gateway;
 pub mod http;
 pub mod peer;

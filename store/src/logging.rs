@@ -68,7 +68,9 @@ pub fn install(config: &LogConfig) -> Result<(), Error> {
 ///
 /// # Errors
 /// If a file cannot be opened.
-pub fn subscriber(config: &LogConfig) -> Result<impl Subscriber + Send + Sync + use<>, Error> {
+pub(crate) fn subscriber(
+    config: &LogConfig,
+) -> Result<impl Subscriber + Send + Sync + use<>, Error> {
     let lines = Lines {
         level: config.level,
         format: config.format,

@@ -26,11 +26,12 @@ mod scrub;
 mod serve;
 mod versions;
 
-pub use bootstrap::QueryPeer;
+pub(crate) use bootstrap::QueryPeer;
 pub use copy::{Copy, CopyError, data_dir_of, restore_from};
 pub use defrag::defragment;
 pub use embedded::Embedded;
-pub use open::{Opened, open};
+pub(crate) use open::Opened;
+pub use open::open;
 pub use run::Running;
 pub use serve::{serve, serve_embedded};
 

@@ -19,13 +19,16 @@ mod register;
 mod requests;
 mod server;
 
-pub use groups::{Disk, Lease, Mvcc, Network, Proxy, Watch};
-pub use grpc::{Call, Code, Grpc};
-pub use health::Health;
-pub use latency::Latency;
+pub use groups::{Disk, Lease, Mvcc, Network};
+pub(crate) use groups::{Proxy, Watch};
+pub(crate) use grpc::Grpc;
+pub use grpc::{Call, Code};
+pub(crate) use health::Health;
+pub(crate) use latency::Latency;
 pub(crate) use optional::Snapshots;
-pub use peer::{Peer, PeerMetrics, SnapshotMetrics};
-pub use requests::Requests;
+pub use peer::Peer;
+pub(crate) use peer::{PeerMetrics, SnapshotMetrics};
+pub(crate) use requests::Requests;
 pub use server::Server;
 
 use prometheus::{Registry, TextEncoder};

@@ -40,11 +40,14 @@ mod snapshot;
 mod status;
 mod stream_writer;
 
-pub use dial::{Caller, Client, DialError, Dialer};
-pub use handshake::{Rejection, brings_entries};
-pub use local::{Frames, Local};
+pub(crate) use dial::DialError;
+pub use dial::{Caller, Client, Dialer};
+pub(crate) use handshake::{Rejection, brings_entries};
+pub(crate) use local::Frames;
+pub use local::Local;
 pub use peers::{Peers, Settings};
-pub use remote_cluster::{RemoteClusterError, members};
+pub(crate) use remote_cluster::RemoteClusterError;
+pub use remote_cluster::members;
 
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use tokio::sync::{SemaphorePermit, oneshot};
 
 use self::backlog::Backlog;
-pub use self::backlog::{PROPOSAL_BYTES_MAX, PROPOSALS_MAX};
+pub(crate) use self::backlog::{PROPOSAL_BYTES_MAX, PROPOSALS_MAX};
 use self::pace::Pace;
 use crate::auth::Caller;
 use crate::command::{Command, HEADER_LEN};
@@ -65,7 +65,7 @@ impl Proposer {
     }
 
     /// Returns a nonzero request ID that is unique in this process.
-    pub fn next_id(&self) -> u64 {
+    pub(crate) fn next_id(&self) -> u64 {
         self.inner.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
@@ -82,7 +82,7 @@ impl Proposer {
     ///
     /// # Errors
     /// As [`Proposer::propose`].
-    pub async fn propose_by(
+    pub(crate) async fn propose_by(
         &self,
         caller: &Caller,
         command: impl Borrow<Command>,
@@ -98,7 +98,7 @@ impl Proposer {
     ///
     /// # Errors
     /// As [`Proposer::propose`].
-    pub async fn propose_change(
+    pub(crate) async fn propose_change(
         &self,
         command: &Command,
         changes: Vec<raft::Change>,

@@ -13,7 +13,7 @@ const LEASE_OVERHEAD: u64 = 64;
 pub const DEFAULT_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 
 /// Bytes the command may add; 0 for those that add nothing and are never rejected for space.
-pub fn cost(command: &Command) -> u64 {
+pub(crate) fn cost(command: &Command) -> u64 {
     match command {
         Command::Put(put) => cost_put(put),
         Command::Txn(txn) => cost_txn(txn),
@@ -23,7 +23,7 @@ pub fn cost(command: &Command) -> u64 {
 }
 
 /// The cost of the more expensive branch, including nested transactions.
-pub fn cost_txn(txn: &TxnRequest) -> u64 {
+pub(crate) fn cost_txn(txn: &TxnRequest) -> u64 {
     let branch = |ops: &[RequestOp]| ops.iter().map(cost_op).sum::<u64>();
     branch(&txn.success).max(branch(&txn.failure))
 }

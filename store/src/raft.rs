@@ -19,18 +19,21 @@ mod outbox;
 mod persist;
 mod thread;
 
-pub use driver::{Committed, Driver, Event, Kind, Progress, Received, Settings};
+pub(crate) use driver::Progress;
+pub use driver::{Committed, Driver, Event, Kind, Received, Settings};
 pub use engine::{GATHER, QUIET};
-pub use entry::{change_entry, read_entry};
+pub(crate) use entry::{change_entry, read_entry};
 pub use error::LostLog;
-pub use handle::Handle;
+pub(crate) use handle::Handle;
 pub use link::Link;
-pub use log::{Boot, EntrySource};
+pub use log::Boot;
+pub(crate) use log::EntrySource;
 pub(crate) use outbox::BULK_PROPOSAL_BYTES;
 pub use outbox::Outbox;
 pub use persist::{Gathered, Job, gather};
+pub use thread::Start;
+pub(crate) use thread::Started;
 pub(crate) use thread::start;
-pub use thread::{Start, Started};
 
 pub use crate::cluster::conf_change::Change;
 pub use crate::outcome::{ProposeError, ReadError};

@@ -12,7 +12,7 @@ use crate::raft::{Handle, ReadError};
 ///
 /// # Errors
 /// No quorum responded in time, or the member is stopping.
-pub async fn linearizable(raft: &Handle, timeout: Duration) -> Result<(), ReadError> {
+pub(crate) async fn linearizable(raft: &Handle, timeout: Duration) -> Result<(), ReadError> {
     if raft.link().reads_are_linearizable() {
         return Ok(());
     }

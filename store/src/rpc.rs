@@ -34,8 +34,8 @@ mod timeouts;
 mod watch;
 
 pub use credentials::CommonName;
-pub use memory_budget::{MemoryBudget, MemoryPermit};
-pub use others::Others;
+pub(crate) use memory_budget::{MemoryBudget, MemoryPermit};
+pub(crate) use others::Others;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
@@ -207,7 +207,7 @@ impl LocalKv {
 
     /// Whether the other voters with working disks are a quorum, and so can serve without this member.
     #[must_use]
-    pub fn has_healthy_quorum(&self) -> bool {
+    pub(crate) fn has_healthy_quorum(&self) -> bool {
         self.0.raft.link().has_healthy_quorum()
     }
 }
@@ -230,7 +230,7 @@ macro_rules! wrapped {
 
 impl Member {
     /// The KV service alone, which is called more often than all others together.
-    pub fn kv_service(self: &Arc<Self>) -> Direct {
+    pub(crate) fn kv_service(self: &Arc<Self>) -> Direct {
         let service = wrapped!(self, KvServer, kv::Service(self.clone()), Learners::PerCall);
         Arc::new(move |request| {
             let called = service.clone().call(request);

@@ -25,7 +25,8 @@ use tempfile::TempDir;
 
 use self::base::Base;
 use self::replay::Replay;
-pub use self::report::{Authentication, Gap, Report};
+pub(crate) use self::report::Authentication;
+pub use self::report::{Gap, Report};
 use crate::apply::{META_KEY, MetaError};
 use crate::backend::{self, LazyBackend};
 use crate::mvcc::salvage::{Found, MANIFEST_KEY};

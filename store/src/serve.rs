@@ -33,7 +33,8 @@ mod sniff;
 mod socket;
 
 pub(crate) use listen::Address;
-pub use listen::{Bound, Error, bind, bind_at, bind_metrics, bind_metrics_at, bind_peers};
+pub(crate) use listen::bind_metrics;
+pub use listen::{Bound, Error, bind, bind_at, bind_metrics_at, bind_peers};
 
 use crate::config::{Config, Keepalive};
 use crate::metrics::Metrics;

@@ -51,21 +51,24 @@ mod send;
 mod staging;
 mod view;
 
-pub mod incoming;
-pub mod outgoing;
+pub(crate) mod incoming;
+pub(crate) mod outgoing;
 
+pub use disk::DiskStaging;
 pub(crate) use disk::is_checkpoint_name;
-pub use disk::{DiskStaging, current, remove_others};
+pub(crate) use disk::{current, remove_others};
 pub use error::Error;
 pub use inbox::Inbox;
 pub use incoming::Received;
-pub use memory::MemoryStaging;
+pub(crate) use memory::MemoryStaging;
 pub use options::Options;
-pub use outgoing::{Greeting, Sent};
+pub use outgoing::Greeting;
+pub(crate) use outgoing::Sent;
 pub use receive::receive;
 pub use send::send;
-pub use staging::Staging;
-pub use view::{View, ViewSource};
+pub(crate) use staging::Staging;
+pub(crate) use view::View;
+pub use view::ViewSource;
 
 #[cfg(test)]
 mod tests;

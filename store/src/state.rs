@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 
-pub use self::alarms::Alarms;
+pub(crate) use self::alarms::Alarms;
 pub use self::identity::Identity;
 use self::leases::Table;
 use crate::auth::Tables;

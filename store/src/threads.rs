@@ -43,7 +43,7 @@ impl Threads {
     /// One thread for the peers' append streams (docs/adr/0019). It may block on the disk, since no heartbeat or client
     /// depends on it.
     #[must_use]
-    pub fn for_entries() -> Self {
+    pub(crate) fn for_entries() -> Self {
         Self::new("entries", Some(NonZeroUsize::MIN))
     }
 
@@ -84,7 +84,7 @@ impl Threads {
     }
 
     /// Whether the caller runs on this runtime.
-    pub fn is_current(&self) -> bool {
+    pub(crate) fn is_current(&self) -> bool {
         let here = Handle::try_current().ok();
         let both = self.started().zip(here);
         both.is_some_and(|(threads, here)| threads.id() == here.id())

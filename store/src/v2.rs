@@ -24,17 +24,19 @@ mod tree;
 mod watchers;
 
 pub use error::{Code, Error};
-pub use event::{Action, Event, NodeExtern};
+pub use event::Event;
+pub(crate) use event::{Action, NodeExtern};
 pub use persisted::Persisted;
-pub use request::{Method, Request};
-pub use stats::Stats;
+pub(crate) use request::Method;
+pub use request::Request;
+pub(crate) use stats::Stats;
 pub use store::Store;
 pub use watchers::Watching;
 
 /// The directory of clients' keys.
-pub const KEYS: &str = "/1";
+pub(crate) const KEYS: &str = "/1";
 /// The directory of users, roles and the flag that enables authentication.
-pub const PERMISSIONS: &str = "/2";
+pub(crate) const PERMISSIONS: &str = "/2";
 
 #[cfg(test)]
 mod tests;

@@ -10,15 +10,15 @@ pub const CLUSTER: &str = "3.7.0";
 /// The version of the storage schema, as `/version` and Status show it.
 pub const STORAGE: &str = "3.7.0";
 /// The oldest cluster this server may join.
-pub const MIN_CLUSTER: &str = "3.0.0";
+pub(crate) const MIN_CLUSTER: &str = "3.0.0";
 /// The version of Pintle itself.
-pub const PINTLE: &str = env!("CARGO_PKG_VERSION");
+pub(crate) const PINTLE: &str = env!("CARGO_PKG_VERSION");
 /// Reported in place of etcd's Go version.
-pub const TOOLCHAIN: &str = concat!("rust (Pintle ", env!("CARGO_PKG_VERSION"), ")");
+pub(crate) const TOOLCHAIN: &str = concat!("rust (Pintle ", env!("CARGO_PKG_VERSION"), ")");
 
 /// The commit this binary was built from, if the build named one in `PINTLE_GIT_SHA`.
 #[must_use]
-pub fn git_sha() -> &'static str {
+pub(crate) fn git_sha() -> &'static str {
     option_env!("PINTLE_GIT_SHA").unwrap_or("Not provided")
 }
 
@@ -30,13 +30,13 @@ pub fn major_minor(version: &str) -> &str {
 
 /// Returns the CPU architecture under its Go name.
 #[must_use]
-pub fn arch() -> &'static str {
+pub(crate) fn arch() -> &'static str {
     gocompat::runtime::arch()
 }
 
 /// The four lines `etcd --version` prints; test harnesses parse the first.
 #[must_use]
-pub fn report() -> String {
+pub(crate) fn report() -> String {
     let os = std::env::consts::OS;
     format!(
         "etcd Version: {SERVER}\nGit SHA: {}\nGo Version: {TOOLCHAIN}\nGo OS/Arch: {os}/{}\n",

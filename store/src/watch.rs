@@ -20,7 +20,8 @@ mod ranges;
 mod stream;
 
 pub use hub::Hub;
-pub use stream::{CreateError, Spec, Stream, Update};
+pub(crate) use stream::CreateError;
+pub use stream::{Spec, Stream, Update};
 
 #[cfg(test)]
 mod tests;

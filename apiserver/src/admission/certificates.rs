@@ -8,10 +8,10 @@ use x509_parser::x509::X509Name;
 
 use super::request::{PermissionCheck, Request};
 
-pub mod approval;
-pub mod attestation;
-pub mod signing;
-pub mod subject;
+pub(crate) mod approval;
+pub(crate) mod attestation;
+pub(crate) mod signing;
+pub(crate) mod subject;
 
 /// The API group.
 pub(super) const GROUP: &str = "certificates.k8s.io";
@@ -36,16 +36,16 @@ pub(super) fn may(request: &Request<'_>, verb: &str, signer: &str) -> bool {
 
 /// The subject of a certificate signing request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Subject {
+pub(crate) struct Subject {
     /// Its common name, the last one of several; empty if there is none.
-    pub common_name: String,
+    pub(crate) common_name: String,
     /// The subject's organizations (O), which become groups.
-    pub organizations: Vec<String>,
+    pub(crate) organizations: Vec<String>,
 }
 
 /// Why a CSR has no subject. The messages for invalid ASN.1 differ from Kubernetes'.
 #[derive(Debug, thiserror::Error)]
-pub enum CsrError {
+pub(crate) enum CsrError {
     /// It is not PEM, or PEM of another type.
     #[error("PEM block type must be CERTIFICATE REQUEST")]
     Pem,
@@ -58,7 +58,7 @@ pub enum CsrError {
 ///
 /// # Errors
 /// The CSR is malformed.
-pub fn subject(request: &Value) -> Result<Subject, CsrError> {
+pub(crate) fn subject(request: &Value) -> Result<Subject, CsrError> {
     use base64::Engine as _;
     let engine = base64::engine::general_purpose::STANDARD;
     let bytes = engine.decode(request.as_str().unwrap_or_default());

@@ -314,7 +314,7 @@ impl Chain {
 
     /// Sets the default `tolerationSeconds` for the not-ready and unreachable taints.
     #[must_use]
-    pub fn with_tolerations(mut self, times: tolerations::DefaultTolerationSeconds) -> Self {
+    pub(crate) fn with_tolerations(mut self, times: tolerations::DefaultTolerationSeconds) -> Self {
         for plugin in &mut self.plugins {
             if plugin.name() == tolerations::NAME {
                 *plugin = Box::new(times);
@@ -325,7 +325,7 @@ impl Chain {
 
     /// Rejects privileged containers unless they are allowed (`--allow-privileged`).
     #[must_use]
-    pub fn with_privileged(mut self, is_allowed: bool) -> Self {
+    pub(crate) fn with_privileged(mut self, is_allowed: bool) -> Self {
         if !is_allowed {
             self.plugins.insert(0, Box::new(DenyPrivileged));
         }
@@ -338,7 +338,7 @@ impl Chain {
     }
 
     /// The names that are on by default, in their order, as `--help` lists them.
-    pub fn defaults() -> impl Iterator<Item = &'static str> {
+    pub(crate) fn defaults() -> impl Iterator<Item = &'static str> {
         let on = KNOWN.iter().filter(|known| known.is_default);
         on.map(|known| known.name)
     }
@@ -353,7 +353,7 @@ impl Chain {
 
     /// Whether the ResourceQuota plugin is enabled, so that [`super::quota::charge`] must run before a write.
     #[must_use]
-    pub fn enforces_quota(&self) -> bool {
+    pub(crate) fn enforces_quota(&self) -> bool {
         self.names().any(|name| name == super::quota::NAME)
     }
 

@@ -10,11 +10,11 @@ use crate::fault::Result;
 use crate::object;
 
 /// The plugin's name.
-pub const NAME: &str = "DefaultIngressClass";
+pub(crate) const NAME: &str = "DefaultIngressClass";
 
 /// The `DefaultIngressClass` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct DefaultIngressClass;
+pub(crate) struct DefaultIngressClass;
 
 impl Plugin for DefaultIngressClass {
     fn name(&self) -> &'static str {

@@ -9,7 +9,7 @@ use super::unstructured;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
-pub const NAME: &str = "NamespaceLifecycle";
+pub(crate) const NAME: &str = "NamespaceLifecycle";
 
 /// Namespaces that cannot be deleted.
 const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
@@ -18,7 +18,7 @@ const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
 /// began terminating: Kubernetes waits 50 ms and reads from etcd on a cache miss, and reads from etcd for 30 s after it
 /// has seen a DELETE. A lookup that is consistent with the store needs neither.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct NamespaceLifecycle;
+pub(crate) struct NamespaceLifecycle;
 
 impl Plugin for NamespaceLifecycle {
     fn name(&self) -> &'static str {

@@ -14,7 +14,7 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "LimitRanger";
+pub(crate) const NAME: &str = "LimitRanger";
 
 const CLAIM: &str = "PersistentVolumeClaim";
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";
@@ -24,7 +24,7 @@ const MAX_MILLI: i64 = i64::MAX / 1000;
 /// The `LimitRanger` admission plugin. Kubernetes also reads from etcd, at most every 30 s, when its cache has no
 /// LimitRange for the namespace.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct LimitRanger;
+pub(crate) struct LimitRanger;
 
 impl Plugin for LimitRanger {
     fn name(&self) -> &'static str {

@@ -13,11 +13,11 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "NodeDeclaredFeatureValidator";
+pub(crate) const NAME: &str = "NodeDeclaredFeatureValidator";
 
 /// The `NodeDeclaredFeatureValidator` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct NodeDeclaredFeatureValidator;
+pub(crate) struct NodeDeclaredFeatureValidator;
 
 impl Plugin for NodeDeclaredFeatureValidator {
     fn name(&self) -> &'static str {

@@ -21,14 +21,14 @@ mod token;
 pub use node::is_forbidden as is_forbidden_label;
 
 /// The plugin's name.
-pub const NAME: &str = "NodeRestriction";
+pub(crate) const NAME: &str = "NodeRestriction";
 
 const PREFIX: &str = "system:node:";
 const LEASE_NAMESPACE: &str = "kube-node-lease";
 
 /// The `NodeRestriction` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct NodeRestriction;
+pub(crate) struct NodeRestriction;
 
 /// A request made by a node, with the context needed to admit it.
 #[derive(Clone, Copy)]

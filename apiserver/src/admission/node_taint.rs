@@ -8,13 +8,13 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "TaintNodesByCondition";
+pub(crate) const NAME: &str = "TaintNodesByCondition";
 
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 
 /// The `TaintNodesByCondition` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct TaintNodesByCondition;
+pub(crate) struct TaintNodesByCondition;
 
 impl Plugin for TaintNodesByCondition {
     fn name(&self) -> &'static str {

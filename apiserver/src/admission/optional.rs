@@ -1,15 +1,15 @@
 //! Admission plugins that are disabled unless `--enable-admission-plugins` names them.
 
-pub mod always_admit;
-pub mod always_deny;
-pub mod always_pull;
-pub mod anti_affinity;
+pub(crate) mod always_admit;
+pub(crate) mod always_deny;
+pub(crate) mod always_pull;
+pub(crate) mod anti_affinity;
 pub(super) mod auto_provision;
 pub(super) mod event_rate_limit;
-pub mod exists;
-pub mod extended_resources;
+pub(crate) mod exists;
+pub(crate) mod extended_resources;
 pub(super) mod external_ip_restriction;
-pub mod external_ips;
+pub(crate) mod external_ips;
 pub(super) mod image_policy;
 pub(super) mod node_selector;
 pub(super) mod owner_references;

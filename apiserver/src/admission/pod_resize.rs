@@ -11,11 +11,11 @@ use super::unstructured;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
-pub const NAME: &str = "PodResizeValidator";
+pub(crate) const NAME: &str = "PodResizeValidator";
 
 /// The `PodResizeValidator` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct PodResizeValidator;
+pub(crate) struct PodResizeValidator;
 
 impl Plugin for PodResizeValidator {
     fn name(&self) -> &'static str {

@@ -17,13 +17,14 @@ use super::request::{Operation, Request};
 use super::unstructured;
 use crate::fault::{Result, Status};
 
-pub use checks::{details, violations};
+pub(crate) use checks::{details, violations};
 pub(super) use config::Configured;
-pub use policy::{Level, Policy, Rules, Version};
-pub use violation::{Pod, Violation};
+pub use policy::Version;
+pub(crate) use policy::{Level, Policy, Rules};
+pub(crate) use violation::{Pod, Violation};
 
 /// The plugin's name.
-pub const NAME: &str = "PodSecurity";
+pub(crate) const NAME: &str = "PodSecurity";
 
 const PREFIX: &str = "pod-security.kubernetes.io/";
 
@@ -41,7 +42,7 @@ const IGNORED: [&str; 8] = [
 
 /// The `PodSecurity` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct PodSecurity;
+pub(crate) struct PodSecurity;
 
 impl Plugin for PodSecurity {
     fn name(&self) -> &'static str {

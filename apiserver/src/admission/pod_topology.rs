@@ -8,7 +8,7 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "PodTopologyLabels";
+pub(crate) const NAME: &str = "PodTopologyLabels";
 
 const LABELS: [&str; 2] = [
     "topology.kubernetes.io/zone",
@@ -17,7 +17,7 @@ const LABELS: [&str; 2] = [
 
 /// The `PodTopologyLabels` admission plugin. Labels added to a `pods/binding` are copied to the pod when it is bound.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct PodTopologyLabels;
+pub(crate) struct PodTopologyLabels;
 
 impl Plugin for PodTopologyLabels {
     fn name(&self) -> &'static str {

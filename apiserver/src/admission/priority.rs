@@ -11,7 +11,7 @@ use crate::fault::Result;
 use crate::object;
 
 /// The plugin's name.
-pub const NAME: &str = "Priority";
+pub(crate) const NAME: &str = "Priority";
 
 const GROUP: &str = "scheduling.k8s.io";
 const CLASSES: &str = "priorityclasses";
@@ -19,7 +19,7 @@ const CLASSES: &str = "priorityclasses";
 /// The `Priority` admission plugin. The classes `system-node-critical` and `system-cluster-critical` are ordinary
 /// objects, which the server creates at startup.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Priority;
+pub(crate) struct Priority;
 
 impl Plugin for Priority {
     fn name(&self) -> &'static str {

@@ -13,15 +13,15 @@ use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
 use crate::fault::Result;
 
-pub use charge::{Charge, charge};
+pub(crate) use charge::{Charge, charge};
 
 /// The plugin's name.
-pub const NAME: &str = "ResourceQuota";
+pub(crate) const NAME: &str = "ResourceQuota";
 
 /// The `ResourceQuota` admission plugin. It validates nothing in the chain, because a charge is a write: see
 /// [`charge`].
 #[derive(Clone, Copy, Debug, Default)]
-pub struct ResourceQuota;
+pub(crate) struct ResourceQuota;
 
 impl Plugin for ResourceQuota {
     fn name(&self) -> &'static str {

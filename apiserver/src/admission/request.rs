@@ -59,11 +59,11 @@ pub struct PermissionCheck<'a> {
 
 /// The warnings and audit annotations that plugins add to a request.
 #[derive(Debug, Default)]
-pub struct Notes {
+pub(crate) struct Notes {
     /// Warnings for the client, in order.
-    pub warnings: Mutex<Vec<String>>,
+    pub(crate) warnings: Mutex<Vec<String>>,
     /// Annotations of the audit event, by `plugin/key`.
-    pub audit: Mutex<BTreeMap<String, String>>,
+    pub(crate) audit: Mutex<BTreeMap<String, String>>,
 }
 
 /// The attributes of a request, without its new object (Kubernetes' `admission.Attributes`).
@@ -124,7 +124,7 @@ impl<'a> Request<'a> {
     /// Returns whether the request is for this resource itself, not a subresource.
     #[must_use]
     #[inline]
-    pub fn is_main_resource(&self, group: &str, resource: &str) -> bool {
+    pub(crate) fn is_main_resource(&self, group: &str, resource: &str) -> bool {
         self.is_of(group, resource) && self.subresource.is_empty()
     }
 

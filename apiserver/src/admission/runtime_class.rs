@@ -9,7 +9,7 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "RuntimeClass";
+pub(crate) const NAME: &str = "RuntimeClass";
 
 const OTHER_OVERHEAD: &str =
     "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
@@ -18,7 +18,7 @@ const OWN_OVERHEAD: &str =
 
 /// The `RuntimeClass` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct RuntimeClass;
+pub(crate) struct RuntimeClass;
 
 impl Plugin for RuntimeClass {
     fn name(&self) -> &'static str {

@@ -13,10 +13,10 @@ use crate::fault::{Result, Status};
 use crate::object;
 use crate::object::generate_name;
 
-pub mod references;
+pub(crate) mod references;
 
 /// The plugin's name.
-pub const NAME: &str = "ServiceAccount";
+pub(crate) const NAME: &str = "ServiceAccount";
 
 const DEFAULT: &str = "default";
 /// The prefix of the token volume's name.

@@ -9,7 +9,7 @@ use crate::fault::Result;
 use crate::object;
 
 /// The plugin's name.
-pub const NAME: &str = "DefaultStorageClass";
+pub(crate) const NAME: &str = "DefaultStorageClass";
 
 const OLD_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const IS_DEFAULT: [&str; 2] = [
@@ -19,7 +19,7 @@ const IS_DEFAULT: [&str; 2] = [
 
 /// The `DefaultStorageClass` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct DefaultStorageClass;
+pub(crate) struct DefaultStorageClass;
 
 impl Plugin for DefaultStorageClass {
     fn name(&self) -> &'static str {

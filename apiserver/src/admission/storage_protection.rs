@@ -9,11 +9,11 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "StorageObjectInUseProtection";
+pub(crate) const NAME: &str = "StorageObjectInUseProtection";
 
 /// The `StorageObjectInUseProtection` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct StorageObjectInUseProtection;
+pub(crate) struct StorageObjectInUseProtection;
 
 impl Plugin for StorageObjectInUseProtection {
     fn name(&self) -> &'static str {

@@ -10,18 +10,18 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "DefaultTolerationSeconds";
+pub(crate) const NAME: &str = "DefaultTolerationSeconds";
 
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 
 /// The `DefaultTolerationSeconds` admission plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DefaultTolerationSeconds {
+pub(crate) struct DefaultTolerationSeconds {
     /// `--default-not-ready-toleration-seconds`.
-    pub not_ready: i64,
+    pub(crate) not_ready: i64,
     /// `--default-unreachable-toleration-seconds`.
-    pub unreachable: i64,
+    pub(crate) unreachable: i64,
 }
 
 impl Default for DefaultTolerationSeconds {

@@ -5,10 +5,10 @@ pub(super) use api::unstructured::{items, map, text};
 use serde_json::{Map, Value};
 
 /// The value of a missing field.
-pub static NULL: Value = Value::Null;
+pub(crate) static NULL: Value = Value::Null;
 
 /// Returns the map at a key. A missing value, or one of another type, is replaced by an empty map.
-pub fn map_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
+pub(crate) fn map_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
     let found = field_mut(within, key);
     if !found.is_object() {
         *found = Value::Object(Map::new());
@@ -19,7 +19,7 @@ pub fn map_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Valu
 }
 
 /// Returns the list at a key. A missing value, or one of another type, is replaced by an empty list.
-pub fn list_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
+pub(crate) fn list_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
     let found = field_mut(within, key);
     if !found.is_array() {
         *found = Value::Array(Vec::new());
@@ -30,7 +30,7 @@ pub fn list_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
 }
 
 /// Returns the value at a key, inserting `null` if it is missing. `within` is replaced if it is not a map.
-pub fn field_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
+pub(crate) fn field_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
     if !within.is_object() {
         *within = Value::Object(Map::new());
     }
@@ -40,7 +40,7 @@ pub fn field_mut<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
 }
 
 /// Sets a field, or removes it if `value` is `None`.
-pub fn set(within: &mut Value, key: &str, value: Option<Value>) {
+pub(crate) fn set(within: &mut Value, key: &str, value: Option<Value>) {
     match value {
         Some(value) => *field_mut(within, key) = value,
         None => {
@@ -52,7 +52,10 @@ pub fn set(within: &mut Value, key: &str, value: Option<Value>) {
 }
 
 /// Iterates mutably over the list at a key; empty for any other type.
-pub fn items_mut<'a>(within: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mut Value> {
+pub(crate) fn items_mut<'a>(
+    within: &'a mut Value,
+    key: &str,
+) -> impl Iterator<Item = &'a mut Value> {
     let found = within.get_mut(key).and_then(Value::as_array_mut);
     found.into_iter().flatten()
 }
@@ -65,12 +68,12 @@ pub fn annotation<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
 
 /// The label of an object.
 #[must_use]
-pub fn label<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
+pub(crate) fn label<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
     object["metadata"]["labels"].get(key)?.as_str()
 }
 
 /// Adds a finalizer, unless the object already has it.
-pub fn add_finalizer(object: &mut Value, finalizer: &str) {
+pub(crate) fn add_finalizer(object: &mut Value, finalizer: &str) {
     let metadata = field_mut(object, "metadata");
     let list = list_mut(metadata, "finalizers");
     if !list.iter().any(|found| found == finalizer) {
@@ -80,6 +83,6 @@ pub fn add_finalizer(object: &mut Value, finalizer: &str) {
 
 /// Parses a boolean like Go's `strconv.ParseBool`. Invalid input is false.
 #[must_use]
-pub fn parse_bool(text: &str) -> bool {
+pub(crate) fn parse_bool(text: &str) -> bool {
     gocompat::strconv::parse_bool(text.as_bytes()).unwrap_or(false)
 }

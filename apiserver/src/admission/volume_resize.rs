@@ -10,11 +10,11 @@ use super::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "PersistentVolumeClaimResize";
+pub(crate) const NAME: &str = "PersistentVolumeClaimResize";
 
 /// The `PersistentVolumeClaimResize` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct PersistentVolumeClaimResize;
+pub(crate) struct PersistentVolumeClaimResize;
 
 impl Plugin for PersistentVolumeClaimResize {
     fn name(&self) -> &'static str {

@@ -34,11 +34,11 @@ pub struct Credentials<'a> {
 
 /// An authenticated user, and the audiences of the credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Authenticated {
+pub(crate) struct Authenticated {
     /// The authenticated user.
-    pub user: User,
+    pub(crate) user: User,
     /// The requested audiences that the credentials are valid for; empty if they are audience-agnostic.
-    pub audiences: Vec<String>,
+    pub(crate) audiences: Vec<String>,
 }
 
 /// The authenticator chain. Methods that are not configured are skipped.
@@ -76,7 +76,7 @@ impl Authenticators {
     ///
     /// # Errors
     /// [`AuthnError::Rejected`]: no authenticator accepts the token.
-    pub fn authenticate_token(
+    pub(crate) fn authenticate_token(
         &self,
         token: &str,
         audiences: &[String],

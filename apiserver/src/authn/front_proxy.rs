@@ -36,7 +36,7 @@ pub struct FrontProxy {
 /// The identity header of this name cannot hold its value.
 #[derive(Debug, thiserror::Error)]
 #[error("net/http: invalid header field value for {0:?}")]
-pub struct InvalidHeader(String);
+pub(crate) struct InvalidHeader(String);
 
 impl FrontProxy {
     /// Uses the standard headers and allows any common name.
@@ -127,7 +127,10 @@ pub(crate) fn strip_identity(headers: &mut HeaderMap) {
 ///
 /// # Errors
 /// A value is not valid in an HTTP header.
-pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), InvalidHeader> {
+pub(crate) fn set_identity_headers(
+    user: &User,
+    headers: &mut HeaderMap,
+) -> Result<(), InvalidHeader> {
     strip_identity(headers);
     let mut add = |name: &str, value: &str| {
         let invalid = || InvalidHeader(name.to_owned());

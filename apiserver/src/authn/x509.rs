@@ -117,7 +117,7 @@ impl ClientRoots {
 ///
 /// # Errors
 /// [`AuthnError::Rejected`]: the certificate is malformed, or has several UIDs or an empty one.
-pub fn user_of(certificate: &CertificateDer<'_>) -> Result<Option<User>, AuthnError> {
+pub(crate) fn user_of(certificate: &CertificateDer<'_>) -> Result<Option<User>, AuthnError> {
     let reject = |why: &str| AuthnError::Rejected(why.into());
     let (_, parsed) = X509Certificate::from_der(certificate)
         .map_err(|why| AuthnError::Rejected(why.to_string()))?;

@@ -8,7 +8,7 @@ use super::{Attributes, Authorizer, Decision, UserRules};
 
 /// Allows everything (`--authorization-mode=AlwaysAllow`).
 #[derive(Debug, Clone, Copy)]
-pub struct AlwaysAllow;
+pub(crate) struct AlwaysAllow;
 
 impl Authorizer for AlwaysAllow {
     fn authorize(&self, _: &Attributes<'_>) -> Decision {
@@ -25,7 +25,7 @@ impl Authorizer for AlwaysAllow {
 
 /// Allows nothing (`--authorization-mode=AlwaysDeny`). As in Kubernetes, a later authorizer may still allow.
 #[derive(Debug, Clone, Copy)]
-pub struct AlwaysDeny;
+pub(crate) struct AlwaysDeny;
 
 impl Authorizer for AlwaysDeny {
     fn authorize(&self, _: &Attributes<'_>) -> Decision {
@@ -35,7 +35,7 @@ impl Authorizer for AlwaysDeny {
 
 /// Allows all requests by members of privileged groups.
 #[derive(Debug, Clone)]
-pub struct Superusers {
+pub(crate) struct Superusers {
     groups: Vec<String>,
 }
 

@@ -8,7 +8,7 @@ use super::quote::quoted;
 
 /// Formats the message of a 403 for a denied request. An empty reason is omitted.
 #[must_use]
-pub fn forbidden_message(attributes: &Attributes<'_>, reason: &str) -> String {
+pub(crate) fn forbidden_message(attributes: &Attributes<'_>, reason: &str) -> String {
     let denial = sanitized(&denial(attributes));
     let why = match reason {
         "" => denial,
@@ -20,7 +20,7 @@ pub fn forbidden_message(attributes: &Attributes<'_>, reason: &str) -> String {
 /// Formats the message of a 403 for an object, or for a resource if `name` is empty (Kubernetes'
 /// `errors.NewForbidden`).
 #[must_use]
-pub fn forbidden(group: &str, resource: &str, name: &str, why: &str) -> String {
+pub(crate) fn forbidden(group: &str, resource: &str, name: &str, why: &str) -> String {
     let resource = match group {
         "" => resource.to_owned(),
         group => format!("{resource}.{group}"),

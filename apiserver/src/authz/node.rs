@@ -11,20 +11,20 @@ mod graph;
 pub(crate) mod pod_fields;
 mod references;
 
-pub use authorizer::NodeAuthorizer;
-pub use graph::Graph;
+pub(crate) use authorizer::NodeAuthorizer;
+pub(crate) use graph::Graph;
 
 use crate::authn::User;
 
 /// The group of nodes.
-pub const NODES: &str = "system:nodes";
+pub(crate) const NODES: &str = "system:nodes";
 /// The prefix of a node's user name.
-pub const PREFIX: &str = "system:node:";
+pub(crate) const PREFIX: &str = "system:node:";
 
 /// Returns the node name of a user who is in the nodes group and has the node name prefix. It may be empty, which means
 /// an unidentified node.
 #[must_use]
-pub fn node_of(user: &User) -> Option<&str> {
+pub(crate) fn node_of(user: &User) -> Option<&str> {
     let name = user.name.strip_prefix(PREFIX)?;
     user.is_in(NODES).then_some(name)
 }

@@ -14,19 +14,20 @@
 
 mod aggregate;
 pub mod bootstrap;
-pub mod covers;
-pub mod escalation;
+pub(crate) mod covers;
+pub(crate) mod escalation;
 mod reconcile;
 mod rule;
 mod rules;
 
-pub use aggregate::{Aggregated, aggregate};
+pub(crate) use aggregate::Aggregated;
+pub use aggregate::aggregate;
 pub use reconcile::{Change, reconcile};
-pub use rule::Rule;
-pub use rules::{RoleError, RoleRef, Rules};
+pub(crate) use rule::Rule;
+pub(crate) use rules::{RoleError, RoleRef, Rules};
 
 /// The API group of roles and bindings.
-pub const GROUP: &str = "rbac.authorization.k8s.io";
+pub(crate) const GROUP: &str = "rbac.authorization.k8s.io";
 
 #[cfg(test)]
 mod tests;

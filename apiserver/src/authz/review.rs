@@ -18,7 +18,7 @@ pub(crate) use selectors::validate as validate_selectors;
 
 /// An invalid review.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ReviewError {
+pub(crate) enum ReviewError {
     /// The request is malformed (HTTP 400).
     #[error("{0}")]
     BadRequest(String),
@@ -32,13 +32,13 @@ pub enum ReviewError {
 
 /// An invalid field value (Kubernetes' `field.Invalid`).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FieldError {
+pub(crate) struct FieldError {
     /// The path of the invalid field.
-    pub field: &'static str,
+    pub(crate) field: &'static str,
     /// The invalid value.
-    pub value: Value,
+    pub(crate) value: Value,
     /// The detail of the error.
-    pub why: &'static str,
+    pub(crate) why: &'static str,
 }
 
 impl std::fmt::Display for FieldError {
@@ -59,7 +59,7 @@ fn format_errors(errors: &[FieldError]) -> String {
 ///
 /// # Errors
 /// [`ReviewError::BadRequest`] if the spec has no namespace.
-pub fn self_subject_rules(
+pub(crate) fn self_subject_rules(
     authorizer: &dyn Authorizer,
     user: &User,
     review: &Value,
@@ -102,7 +102,7 @@ pub fn self_subject_rules(
 
 /// Evaluates a SelfSubjectReview, which returns the requesting user.
 #[must_use]
-pub fn self_subject(user: &User, now: SystemTime) -> Value {
+pub(crate) fn self_subject(user: &User, now: SystemTime) -> Value {
     let now = jiff::Timestamp::try_from(now).unwrap_or_default();
     json!({
         "apiVersion": "authentication.k8s.io/v1",

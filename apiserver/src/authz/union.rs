@@ -25,7 +25,7 @@ impl Union {
 
     /// Creates a union that first allows `system:masters`.
     #[must_use]
-    pub fn with_superusers() -> Self {
+    pub(crate) fn with_superusers() -> Self {
         Self::new().with(
             "kubernetes.io/system-privileged-group",
             Arc::new(Superusers::default()),

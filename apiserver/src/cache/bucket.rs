@@ -25,7 +25,7 @@ use tokio::sync::watch;
 use super::object::Recent;
 use super::{Entry, Object, ObjectShape};
 pub use cursor::Cursor;
-pub use event::{Event, EventKind};
+pub(crate) use event::{Event, EventKind};
 use index::FieldIndex;
 use ring::Ring;
 pub(crate) use routes::FieldValue;
@@ -33,7 +33,7 @@ use routes::Routes;
 pub(crate) use runs::{Run, Runs};
 use shared_frames::SharedFrames;
 use snapshot::Objects;
-pub use snapshot::Snapshot;
+pub(crate) use snapshot::Snapshot;
 pub(crate) use snapshot::has_prefix;
 use unpacked::Unpacked;
 
@@ -50,7 +50,7 @@ const PAGED_MAX: usize = 8;
 const PAGED_FOR: Duration = Duration::from_secs(30);
 
 /// A batch taken from the ring ends with the event that brings it to this many bytes.
-pub const MAX_BATCH_BYTES: usize = 256 * 1024;
+pub(crate) const MAX_BATCH_BYTES: usize = 256 * 1024;
 
 /// The cached objects and recent events of one resource.
 #[derive(Debug, Default)]
@@ -299,7 +299,7 @@ impl Bucket {
 
     /// Returns a cursor over the events after a snapshot of this bucket.
     #[must_use]
-    pub fn follow_on(self: &Arc<Self>, snapshot: &Snapshot) -> Cursor {
+    pub(crate) fn follow_on(self: &Arc<Self>, snapshot: &Snapshot) -> Cursor {
         Cursor::new(self, snapshot.next, snapshot.revision, 0)
     }
 }

@@ -56,7 +56,7 @@ impl Shapes {
 
     /// The name of the version that is stored.
     #[must_use]
-    pub fn stored_version(&self) -> &str {
+    pub(crate) fn stored_version(&self) -> &str {
         self.stored
             .split_once('/')
             .map_or(&self.stored, |(_, version)| version)

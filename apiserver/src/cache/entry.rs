@@ -132,7 +132,7 @@ impl Entry {
 
     /// Returns a copy of the entry with another revision.
     #[must_use]
-    pub fn as_of(&self, revision: i64) -> Self {
+    pub(crate) fn as_of(&self, revision: i64) -> Self {
         let mut copy = Self {
             key: self.key.clone(),
             version: self.version.clone(),
@@ -157,7 +157,7 @@ impl Entry {
 
     /// Rebuilds the entry for another shape of its resource.
     #[must_use]
-    pub fn with_shape(&self, shape: &ObjectShape) -> Self {
+    pub(crate) fn with_shape(&self, shape: &ObjectShape) -> Self {
         let object = self.tree().map(|mut object| {
             object["apiVersion"] = (*self.version).into();
             object
@@ -240,7 +240,7 @@ fn find_revision(json: &[u8], revision: i64) -> Option<Range<usize>> {
 }
 
 /// Sets `metadata.resourceVersion`.
-pub fn set_revision(object: &mut Value, revision: i64) {
+pub(crate) fn set_revision(object: &mut Value, revision: i64) {
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.insert("resourceVersion".to_owned(), revision.to_string().into());
     }

@@ -59,7 +59,7 @@ where
 }
 
 /// Reads and discards the rest of an unneeded request body, within those limits.
-pub async fn drain<B>(body: &mut B)
+pub(crate) async fn drain<B>(body: &mut B)
 where
     B: http_body::Body<Data = Bytes> + Unpin,
 {
@@ -79,7 +79,7 @@ where
 
 /// A body of these bytes.
 #[must_use]
-pub fn full(bytes: impl Into<Bytes>) -> Body {
+pub(crate) fn full(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).boxed_unsync()
 }
 

@@ -21,7 +21,7 @@ const RETRY: u32 = 1;
 
 /// A shared memory budget in bytes. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct Budget(Arc<Totals>);
+pub(crate) struct Budget(Arc<Totals>);
 
 #[derive(Debug, Default)]
 struct Totals {
@@ -64,7 +64,7 @@ impl Held {
     ///
     /// # Errors
     /// The budget is exhausted (429).
-    pub fn grow(&mut self, bytes: usize) -> Result<()> {
+    pub(crate) fn grow(&mut self, bytes: usize) -> Result<()> {
         self.grow_if(bytes, |others| others.saturating_add(bytes) <= TOTAL_BYTES)
     }
 

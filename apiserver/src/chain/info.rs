@@ -119,7 +119,7 @@ impl Info {
 
     /// Formats the resource with its subresource: `pods/log`.
     #[must_use]
-    pub fn whole_resource(&self) -> String {
+    pub(crate) fn whole_resource(&self) -> String {
         if self.subresource.is_empty() {
             self.resource.clone()
         } else {

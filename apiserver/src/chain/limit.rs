@@ -68,7 +68,7 @@ impl Limits {
 
 /// Builds the 429 response for a request over the limit.
 #[must_use]
-pub fn full() -> Response<Body> {
+pub(crate) fn full() -> Response<Body> {
     let text = "Too many requests, please try again later.\n";
     let mut response = reply::bytes(429, "text/plain; charset=utf-8", text);
     let headers = response.headers_mut();

@@ -22,7 +22,7 @@ pub enum Encoding {
 impl Encoding {
     /// Its media type.
     #[must_use]
-    pub fn media_type(self) -> &'static str {
+    pub(crate) fn media_type(self) -> &'static str {
         match self {
             Self::Json => "application/json",
             Self::Yaml => "application/yaml",
@@ -44,7 +44,7 @@ impl Encoding {
 
 /// The conversion of a response (`as=` in `Accept`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub(crate) enum Form {
     /// The object itself, not converted to a Table or metadata.
     Plain,
     /// `Table` of `meta.k8s.io` in this version.

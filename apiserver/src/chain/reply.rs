@@ -14,7 +14,7 @@ use crate::serve::Body;
 use crate::storage::encoding::seal;
 
 /// The media types that objects can be returned in.
-pub const MEDIA: [&str; 3] = [
+pub(crate) const MEDIA: [&str; 3] = [
     "application/json",
     "application/yaml",
     "application/vnd.kubernetes.protobuf",
@@ -53,7 +53,7 @@ pub(crate) fn page_not_found() -> Response<Body> {
 
 /// Builds the error response for a `Status`.
 #[must_use]
-pub fn refusal(status: &Status, encoding: Encoding) -> Response<Body> {
+pub(crate) fn refusal(status: &Status, encoding: Encoding) -> Response<Body> {
     let value = status.to_value();
     let code = if status.code == 0 { 500 } else { status.code };
     let mut response = encoded(code, encoding, &value);
@@ -69,7 +69,7 @@ pub fn refusal(status: &Status, encoding: Encoding) -> Response<Body> {
 
 /// Builds a response from an unstructured object, falling back to JSON if it has no such encoding.
 #[must_use]
-pub fn encoded(code: u16, encoding: Encoding, value: &Value) -> Response<Body> {
+pub(crate) fn encoded(code: u16, encoding: Encoding, value: &Value) -> Response<Body> {
     match encoding {
         Encoding::Json => json_of(code, value),
         Encoding::Yaml => bytes(code, "application/yaml", yaml::write(value)),
@@ -90,6 +90,6 @@ fn json_of(code: u16, value: &Value) -> Response<Body> {
 
 /// Converts an object to `PartialObjectMetadata`.
 #[must_use]
-pub fn partial(object: &Value, version: &str) -> Value {
+pub(crate) fn partial(object: &Value, version: &str) -> Value {
     columns::partial(object, version == "v1beta1")
 }

@@ -9,7 +9,7 @@ use super::{Custom, rules};
 
 /// Validates a CRD that is being created or updated.
 #[must_use]
-pub fn validate_crd(new: &Value, old: Option<&Value>) -> Vec<Error> {
+pub(crate) fn validate_crd(new: &Value, old: Option<&Value>) -> Vec<Error> {
     crd::validate_definition_with(
         new,
         old,

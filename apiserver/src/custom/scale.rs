@@ -10,7 +10,7 @@ use crate::fault::{Result, Status};
 ///
 /// # Errors
 /// The value at the replicas path is not a number.
-pub fn scale_of(custom: &Custom, object: &Value, for_update: bool) -> Result<Value> {
+pub(crate) fn scale_of(custom: &Custom, object: &Value, for_update: bool) -> Result<Value> {
     let paths = custom.scale.as_ref().ok_or_else(Status::no_such_resource)?;
     let result = if for_update {
         paths.read_for_update(object)
@@ -24,7 +24,7 @@ pub fn scale_of(custom: &Custom, object: &Value, for_update: bool) -> Result<Val
 ///
 /// # Errors
 /// The `Scale` has no replicas, or they cannot be set at the replicas path.
-pub fn set_scale(custom: &Custom, object: &mut Value, scale: &Value) -> Result<()> {
+pub(crate) fn set_scale(custom: &Custom, object: &mut Value, scale: &Value) -> Result<()> {
     let paths = custom.scale.as_ref().ok_or_else(Status::no_such_resource)?;
     paths.write(object, scale).map_err(to_status)
 }

@@ -80,7 +80,7 @@ impl Custom {
 
     /// Whether cached JSON can be served in this version without conversion.
     #[must_use]
-    pub fn is_stored_form(&self) -> bool {
+    pub(crate) fn is_stored_form(&self) -> bool {
         self.is_stored_form
     }
 
@@ -88,7 +88,7 @@ impl Custom {
     ///
     /// # Errors
     /// It cannot. Changing only `apiVersion` would serve the wrong fields and prune the right ones.
-    pub fn check_conversion(&self, stored: &str) -> Result<(), Status> {
+    pub(crate) fn check_conversion(&self, stored: &str) -> Result<(), Status> {
         match self.converter().is_some_and(|it| it.is_needed(stored)) {
             true => Err(Status::internal(format!(
                 "an object of {stored} needs the conversion webhook"
@@ -158,7 +158,7 @@ impl Custom {
 
     /// Returns whether the version has the `status` subresource.
     #[must_use]
-    pub fn has_status(&self) -> bool {
+    pub(crate) fn has_status(&self) -> bool {
         self.declared["subresources"]["status"].is_object()
     }
 }

@@ -36,7 +36,8 @@ pub struct ReadRequest {
 }
 
 /// Handles a get or a list.
-pub type ReadHandler = Arc<dyn Fn(ReadRequest) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
+pub(crate) type ReadHandler =
+    Arc<dyn Fn(ReadRequest) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
 /// A read-only group version that is served in process.
 #[derive(Clone)]

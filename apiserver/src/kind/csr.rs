@@ -52,7 +52,7 @@ pub(super) const POD_CERTIFICATE_REQUEST: Strategy = Strategy {
 const APPROVALS: [&str; 2] = ["Approved", "Denied"];
 
 /// Records the requester's identity in a new CSR.
-pub fn identify(object: &mut Value, user: &User) {
+pub(crate) fn identify(object: &mut Value, user: &User) {
     let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut) else {
         return;
     };
@@ -66,7 +66,7 @@ pub fn identify(object: &mut Value, user: &User) {
 }
 
 /// Restores the fields of a CSR that an update, or a status update, may not change.
-pub fn keep(new: &mut Value, old: &Value, subresource: &str) {
+pub(crate) fn keep(new: &mut Value, old: &Value, subresource: &str) {
     match subresource {
         "" => restore(new, old, "/spec"),
         "status" => keep_approvals(new, old),

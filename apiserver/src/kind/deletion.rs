@@ -4,9 +4,9 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 /// The finalizer of orphaning deletion: dependents are kept and lose their owner reference.
-pub const ORPHAN: &str = "orphan";
+pub(crate) const ORPHAN: &str = "orphan";
 /// The finalizer of foreground deletion: dependents are deleted first.
-pub const FOREGROUND: &str = "foregroundDeletion";
+pub(crate) const FOREGROUND: &str = "foregroundDeletion";
 
 /// The propagation policy, which decides what happens to dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -74,7 +74,7 @@ pub(super) const POD_TEMPLATE: Strategy = Strategy {
 };
 
 /// Prepares a new pod for storage.
-pub fn prepare_create(ctx: &RequestContext, pod: &mut Value) {
+pub(crate) fn prepare_create(ctx: &RequestContext, pod: &mut Value) {
     for warning in prepare::create(pod) {
         ctx.warn(warning);
     }

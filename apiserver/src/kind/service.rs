@@ -19,7 +19,7 @@ mod node_ports;
 pub(crate) mod ports;
 mod prepare;
 
-pub use crate::service_range::{Cidr, Ranges};
+pub(crate) use crate::service_range::{Cidr, Ranges};
 
 use api::unstructured::{items, text};
 use serde_json::Value;

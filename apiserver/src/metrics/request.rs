@@ -211,7 +211,7 @@ impl Requests {
     }
 
     /// Records a completed request with its status code.
-    pub fn record_response(&self, request: &RequestLabels, code: u16, since: Instant) {
+    pub(crate) fn record_response(&self, request: &RequestLabels, code: u16, since: Instant) {
         let labels = request.labels();
         let text = code.to_string();
         let mut all = [""; 9];

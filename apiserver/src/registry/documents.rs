@@ -50,7 +50,7 @@ impl Documents {
     }
 
     /// Returns the OpenAPI v3 document of a group version.
-    pub fn v3(&self, served: &Served, group: &str, version: &str) -> Option<Bytes> {
+    pub(crate) fn v3(&self, served: &Served, group: &str, version: &str) -> Option<Bytes> {
         self.get(&openapi::path(group, version), || {
             let make = |source: Source<'_>| openapi::group_version(source, group, version);
             Some(
@@ -88,7 +88,7 @@ impl Documents {
     }
 
     /// Returns the OpenAPI v2 document as protobuf.
-    pub fn v2_protobuf(&self, served: &Served) -> Option<Bytes> {
+    pub(crate) fn v2_protobuf(&self, served: &Served) -> Option<Bytes> {
         self.get("v2.pb", || {
             Some(openapi::v2_protobuf(&with(
                 served,

@@ -109,7 +109,7 @@ pub(crate) fn paths() -> impl Iterator<Item = String> {
 ///
 /// # Errors
 /// None: a failed or unknown check is a plain-text response.
-pub async fn respond(
+pub(crate) async fn respond(
     server: &Server,
     name: &str,
     check: &str,

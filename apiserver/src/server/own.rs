@@ -137,7 +137,7 @@ impl Server {
     ///
     /// # Errors
     /// The write is rejected, or the object does not exist.
-    pub async fn change_own(
+    pub(crate) async fn change_own(
         &self,
         resource: Gvr<'_>,
         namespace: &str,

@@ -69,7 +69,7 @@ pub(crate) fn protobuf_type(object: &Value) -> Result<TypeId, EncodeError> {
 
 /// Whether the built-in kinds of a group are stored as protobuf.
 #[must_use]
-pub fn is_protobuf(group: &str) -> bool {
+pub(crate) fn is_protobuf(group: &str) -> bool {
     !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")
 }
 
@@ -106,7 +106,7 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
 ///
 /// # Errors
 /// As [`decode`], or the object is not of the resource's kind. The message names the key.
-pub fn decode_stored(prefix: &str, stored: &Stored) -> Result<Value, Unreadable> {
+pub(crate) fn decode_stored(prefix: &str, stored: &Stored) -> Result<Value, Unreadable> {
     let key = || String::from_utf8_lossy(&stored.key);
     if let Some(cause) = super::encryption::failure(&stored.value) {
         let message = format!(

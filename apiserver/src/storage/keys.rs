@@ -14,7 +14,7 @@ pub(crate) const SERVICES: &str = "services/specs";
 /// A few resources have legacy prefixes (Kubernetes' `SpecialDefaultResourcePrefixes`). Events share one prefix in both
 /// of their groups.
 #[must_use]
-pub fn resource_prefix(group: &str, resource: &str) -> String {
+pub(crate) fn resource_prefix(group: &str, resource: &str) -> String {
     match (group, resource) {
         ("", "replicationcontrollers") => "controllers".to_owned(),
         ("", "endpoints") => ENDPOINTS.to_owned(),

@@ -155,7 +155,7 @@ impl Store {
 
     /// Returns a client that records metrics of its requests.
     #[must_use]
-    pub fn measured(route: Route, timings: Arc<Timings>) -> Self {
+    pub(crate) fn measured(route: Route, timings: Arc<Timings>) -> Self {
         Self {
             timings: Some(timings),
             ..Self::new(route)

@@ -54,7 +54,7 @@ pub struct Watching {
 
 /// A handle for requesting progress notifications on a watch stream. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct ProgressRequester(mpsc::Sender<WatchRequest>);
+pub(crate) struct ProgressRequester(mpsc::Sender<WatchRequest>);
 
 impl ProgressRequester {
     /// Requests a progress notification on the stream. Requests beyond the queue's capacity are coalesced.
@@ -125,7 +125,7 @@ impl Store {
 impl Watching {
     /// Returns a handle for requesting progress notifications.
     #[must_use]
-    pub fn progress_requester(&self) -> ProgressRequester {
+    pub(crate) fn progress_requester(&self) -> ProgressRequester {
         ProgressRequester(self.requests.clone())
     }
 

@@ -7,16 +7,16 @@ use crate::user::SERVICE_ACCOUNT_PREFIX;
 
 /// An object reference in a token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Named {
+pub(crate) struct Named {
     /// The object's name.
-    pub name: String,
+    pub(crate) name: String,
     /// The UID; may be empty for the node of a pod.
-    pub uid: String,
+    pub(crate) uid: String,
 }
 
 /// The object that a token is bound to, besides its service account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Bound {
+pub(crate) enum Bound {
     /// The token is not bound to an object.
     #[default]
     None,
@@ -30,27 +30,27 @@ pub enum Bound {
 
 /// The claims of a token. Times are seconds since 1970.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Claims {
+pub(crate) struct Claims {
     /// The issuer (`iss`).
-    pub issuer: String,
+    pub(crate) issuer: String,
     /// The audiences (`aud`).
-    pub audiences: Vec<String>,
+    pub(crate) audiences: Vec<String>,
     /// The expiration time (`exp`).
-    pub expiry: Option<i64>,
+    pub(crate) expiry: Option<i64>,
     /// The time of issue (`iat`).
-    pub issued: Option<i64>,
+    pub(crate) issued: Option<i64>,
     /// The start of validity (`nbf`).
-    pub not_before: Option<i64>,
+    pub(crate) not_before: Option<i64>,
     /// The unique token ID (`jti`).
-    pub id: String,
+    pub(crate) id: String,
     /// The namespace of the service account and the bound object.
-    pub namespace: String,
+    pub(crate) namespace: String,
     /// The service account that the token authenticates.
-    pub account: Named,
+    pub(crate) account: Named,
     /// The bound object.
-    pub bound: Bound,
+    pub(crate) bound: Bound,
     /// The requested expiration of an extended token. Later use causes a warning.
-    pub warn_after: Option<i64>,
+    pub(crate) warn_after: Option<i64>,
     /// Whether it is bound to a webhook configuration, which is not supported.
     pub(super) is_of_webhook: bool,
 }

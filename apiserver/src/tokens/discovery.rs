@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use super::PublicKey;
 
 /// The path of the OpenID configuration.
-pub const CONFIGURATION: &str = "/.well-known/openid-configuration";
+pub(crate) const CONFIGURATION: &str = "/.well-known/openid-configuration";
 /// The path of the JWKS.
-pub const KEYS: &str = "/openid/v1/jwks";
+pub(crate) const KEYS: &str = "/openid/v1/jwks";
 /// The `max-age` of both documents, in seconds.
-pub const MAX_AGE: u32 = 3600;
+pub(crate) const MAX_AGE: u32 = 3600;
 
 /// The keys, as a JSON web key set.
 #[must_use]
@@ -20,7 +20,7 @@ pub fn keys(keys: &[PublicKey]) -> Value {
 
 /// The configuration of an issuer whose keys are found at `keys_url`.
 #[must_use]
-pub fn configuration(issuer: &str, keys_url: &str, keys: &[PublicKey]) -> Value {
+pub(crate) fn configuration(issuer: &str, keys_url: &str, keys: &[PublicKey]) -> Value {
     let mut algorithms: Vec<&str> = keys.iter().map(PublicKey::algorithm).collect();
     algorithms.sort_unstable();
     algorithms.dedup();

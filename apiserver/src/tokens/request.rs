@@ -42,18 +42,18 @@ pub struct Issuer {
 
 /// A token that was issued.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Issued {
+pub(crate) struct Issued {
     /// The TokenRequest with its status.
-    pub object: Value,
+    pub(crate) object: Value,
     /// Warnings for the client.
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// `JTI=<id>`: for the audit annotation `authentication.kubernetes.io/issued-credential-id`.
-    pub credential: String,
+    pub(crate) credential: String,
 }
 
 /// Why a token is not issued.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RequestError {
+pub(crate) enum RequestError {
     /// A 422 on the TokenRequest: the field, its invalid value as JSON, and the detail.
     #[error("{field}: Invalid value: {value}: {why}")]
     Invalid {
@@ -96,7 +96,7 @@ impl Issuer {
     ///
     /// # Errors
     /// The request is invalid, or an object that it names is missing or has another UID.
-    pub fn issue(
+    pub(crate) fn issue(
         &self,
         namespace: &str,
         name: &str,

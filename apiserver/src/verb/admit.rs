@@ -24,7 +24,7 @@ use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 
 /// The admission chain, bound to one request.
-pub struct Admission<'a> {
+pub(crate) struct Admission<'a> {
     cache: &'a Cache,
     ctx: &'a RequestContext,
     operation: Operation,
@@ -253,7 +253,7 @@ impl<'a> Admission<'a> {
     ///
     /// # Errors
     /// An admission plugin rejects the request.
-    pub async fn admit_subresource(&self, object: &mut Value) -> Result<()> {
+    pub(crate) async fn admit_subresource(&self, object: &mut Value) -> Result<()> {
         let admission = Self::begin(self.cache, self.ctx, self.operation).await?;
         if admission.is_dynamic {
             return Box::pin(admission.subresource_dynamic(object)).await;

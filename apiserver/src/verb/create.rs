@@ -76,7 +76,7 @@ pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
 ///
 /// # Errors
 /// The object is rejected or already exists.
-pub async fn insert(cache: &Cache, ctx: &RequestContext, object: Value) -> Result<Value> {
+pub(crate) async fn insert(cache: &Cache, ctx: &RequestContext, object: Value) -> Result<Value> {
     create_with_managed_fields(cache, ctx, with_managed_fields(ctx, object)?).await
 }
 
@@ -96,7 +96,7 @@ fn prepare_metadata(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 ///
 /// # Errors
 /// An admission or validation failure, or `AlreadyExists`.
-pub async fn create_with_managed_fields(
+pub(crate) async fn create_with_managed_fields(
     cache: &Cache,
     ctx: &RequestContext,
     mut object: Value,

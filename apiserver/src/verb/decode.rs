@@ -12,7 +12,7 @@ use serde_json::Value;
 pub(super) use self::kind::{check_patched_custom, patched_kind_error};
 use crate::chain::media::Encoding;
 use crate::fault::{Result, Status};
-pub use crate::object::set_kind as name;
+pub(crate) use crate::object::set_kind as name;
 use crate::registry::ServedResource;
 use crate::request_context::{FieldValidation, RequestContext};
 use crate::response::MEDIA;
@@ -84,7 +84,11 @@ pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
 /// # Errors
 /// The body is not an object, or is of another kind than `expected`. Unknown fields are an error or a warning, as
 /// `fieldValidation` selects.
-pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> Result<Value> {
+pub(crate) fn object(
+    ctx: &RequestContext,
+    bytes: &Bytes,
+    expected: &Expected<'_>,
+) -> Result<Value> {
     let encoding = encoding(ctx)?;
     items::check_body(encoding, expected.schema, bytes)?;
     let read = without_defaults(encoding, bytes, expected);
@@ -193,7 +197,7 @@ pub(super) fn default_for(
 ///
 /// # Errors
 /// There are such fields and `fieldValidation` is `Strict`.
-pub fn apply_field_validation(
+pub(crate) fn apply_field_validation(
     ctx: &RequestContext,
     expected: &Expected<'_>,
     problems: Vec<String>,

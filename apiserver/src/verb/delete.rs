@@ -40,7 +40,11 @@ struct Identity {
 ///
 /// # Errors
 /// The object does not exist, or a precondition fails.
-pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+pub(crate) async fn delete(
+    cache: &Cache,
+    ctx: &RequestContext,
+    body: &Bytes,
+) -> Result<Response<Body>> {
     let (options, is_unsafe) = write_options::delete(ctx, body)?;
     if is_unsafe {
         return Box::pin(unsafe_delete::delete(cache, ctx)).await;
@@ -75,7 +79,7 @@ pub async fn delete(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
 ///
 /// # Errors
 /// The options are invalid, or an object cannot be deleted.
-pub async fn delete_collection(
+pub(crate) async fn delete_collection(
     cache: &Cache,
     ctx: &RequestContext,
     body: &Bytes,
@@ -138,7 +142,7 @@ async fn remove_each(
 ///
 /// # Errors
 /// The object does not exist, or a precondition fails.
-pub async fn remove(
+pub(crate) async fn remove(
     cache: &Cache,
     ctx: &RequestContext,
     relative_key: &str,
@@ -158,7 +162,7 @@ pub async fn remove(
 ///
 /// # Errors
 /// The object does not exist, or a precondition fails.
-pub async fn remove_admitted(
+pub(crate) async fn remove_admitted(
     cache: &Cache,
     ctx: &RequestContext,
     relative_key: &str,

@@ -6,21 +6,22 @@ use std::collections::HashSet;
 use jiff::{Span, Timestamp};
 use serde_json::Value;
 
-pub use crate::kind::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
+pub use crate::kind::deletion::Options;
+pub(crate) use crate::kind::deletion::{FOREGROUND, ORPHAN, Propagation};
 use crate::object;
 
 /// How objects of a kind are deleted: with a grace period, and with garbage collection of dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DeleteStrategy {
+pub(crate) struct DeleteStrategy {
     /// The object's default grace period in seconds, or `None` if its kind has no graceful deletion.
-    pub grace: Option<i64>,
+    pub(crate) grace: Option<i64>,
     /// Whether the kind has dependents; events have none.
-    pub is_collected: bool,
+    pub(crate) is_collected: bool,
 }
 
 /// The action that a deletion takes.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Step {
+pub(crate) enum Step {
     /// Remove the object now.
     Delete,
     /// Write the object marked for deletion, and remove it right after that if `then_delete`.
@@ -83,7 +84,7 @@ pub fn check(current: &Value, options: &Options) -> Result<(), PreconditionError
 
 /// Decides which action a deletion takes.
 #[must_use]
-pub fn step(
+pub(crate) fn step(
     current: &Value,
     options: &Options,
     delete_strategy: DeleteStrategy,

@@ -23,7 +23,11 @@ use crate::serve::Body;
 ///
 /// # Errors
 /// The budget does not, or the pod does not exist.
-pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+pub(crate) async fn evict(
+    cache: &Cache,
+    ctx: &RequestContext,
+    body: &Bytes,
+) -> Result<Response<Body>> {
     let expected = Expected::builtin(Gvk::new("policy", "v1", "Eviction"))?;
     let mut eviction = decode::object(ctx, body, &expected)?;
     strategy::match_namespace(ctx, &mut eviction)?;

@@ -22,7 +22,7 @@ use crate::storage::encoding::seal;
 /// Encodes watch frames in the form that a request accepts. It does not keep the request, whose headers would pin the
 /// connection's read buffer for as long as the watch is open.
 #[derive(Debug)]
-pub struct Frames {
+pub(crate) struct Frames {
     endpoint: Arc<ServedResource>,
     accepted: Accepted,
     encodings: Arc<Encodings>,

@@ -89,7 +89,7 @@ pub(super) fn with<T>(
 ///
 /// # Errors
 /// The resource holds no objects of its own; the object nests too deeply.
-pub fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result<Value> {
+pub(crate) fn written(ctx: &RequestContext, live: Option<&Value>, new: Value) -> Result<Value> {
     written_across(ctx, None, live, new)
 }
 

@@ -113,7 +113,7 @@ impl ListOptions {
 ///
 /// # Errors
 /// The resource version is invalid.
-pub fn get_version(query: &Query) -> Result<Version> {
+pub(crate) fn get_version(query: &Query) -> Result<Version> {
     version(query).map_err(|error| Status::bad_request(error.to_string()))
 }
 

@@ -29,7 +29,7 @@ const ISSUED_CREDENTIAL: &str = "authentication.kubernetes.io/issued-credential-
 
 /// Returns whether a resource is a review, which is evaluated and never stored.
 #[must_use]
-pub fn is_review(group: &str, plural: &str) -> bool {
+pub(crate) fn is_review(group: &str, plural: &str) -> bool {
     match group {
         "authorization.k8s.io" => true,
         "authentication.k8s.io" => matches!(plural, "tokenreviews" | "selfsubjectreviews"),
@@ -135,7 +135,11 @@ fn to_status(ctx: &RequestContext, error: ReviewError) -> Status {
 ///
 /// # Errors
 /// The request is rejected, or there is no signing key.
-pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+pub(crate) async fn token(
+    cache: &Cache,
+    ctx: &RequestContext,
+    body: &Bytes,
+) -> Result<Response<Body>> {
     let expected = Expected::of(ctx)?;
     let mut requested = decode::object(ctx, body, &expected)?;
     match_namespace(ctx, &mut requested)?;

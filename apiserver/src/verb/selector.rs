@@ -10,11 +10,11 @@ use crate::request_context::RequestContext;
 
 /// The namespace, label selector and field selector of a list or watch.
 #[derive(Debug)]
-pub struct Selector {
+pub(crate) struct Selector {
     pub(super) labels: LabelSelector,
     pub(super) fields: FieldSelector,
     /// The key prefix: the namespace and a slash, or nothing.
-    pub prefix: String,
+    pub(crate) prefix: String,
 }
 
 impl Selector {
@@ -59,7 +59,7 @@ impl Selector {
 
     /// Returns whether every object under the prefix matches.
     #[must_use]
-    pub fn is_everything(&self) -> bool {
+    pub(crate) fn is_everything(&self) -> bool {
         self.labels.is_empty() && self.fields.is_empty()
     }
 

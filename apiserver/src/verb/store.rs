@@ -504,7 +504,7 @@ impl<'a> Attempts<'a> {
 ///
 /// # Errors
 /// It cannot be decoded.
-pub fn of_entry(ctx: &RequestContext, entry: &Arc<Entry>) -> Result<Found> {
+pub(crate) fn of_entry(ctx: &RequestContext, entry: &Arc<Entry>) -> Result<Found> {
     let mut object = entry.tree().map_err(Status::internal)?;
     ctx.endpoint.present(&mut object);
     Ok(Found {

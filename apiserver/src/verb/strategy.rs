@@ -15,7 +15,7 @@ use crate::{kind, object};
 ///
 /// # Errors
 /// The object fails validation, or may not replace the stored one.
-pub fn prepare_update(ctx: &RequestContext, new: &mut Value, old: &Found) -> Result<()> {
+pub(crate) fn prepare_update(ctx: &RequestContext, new: &mut Value, old: &Found) -> Result<()> {
     check_replaces(ctx, new, &old.object)?;
     before_update(None, ctx, new, &old.object)
 }
@@ -24,7 +24,7 @@ pub fn prepare_update(ctx: &RequestContext, new: &mut Value, old: &Found) -> Res
 ///
 /// # Errors
 /// A value is not of its field's type.
-pub fn normalize(ctx: &RequestContext, object: &mut Value) -> Result<()> {
+pub(crate) fn normalize(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     if let Some((schema, id)) = ctx.endpoint.schema() {
         let result = api::wire::normalize(schema, id, object);
         result.map_err(|error| Status::bad_request(error.to_string()))?;
@@ -36,7 +36,7 @@ pub fn normalize(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 ///
 /// # Errors
 /// The object names another namespace.
-pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
+pub(crate) fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     let wanted = match ctx.endpoint.namespaced {
         true => ctx.info.namespace.as_str(),
         false => "",
@@ -57,7 +57,7 @@ pub fn match_namespace(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 ///
 /// # Errors
 /// The name differs or is missing.
-pub fn match_name(ctx: &RequestContext, object: &mut Value) -> Result<()> {
+pub(crate) fn match_name(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     let wanted = &ctx.info.name;
     match object::name(object) {
         "" => Err(Status::bad_request(format!(
@@ -72,7 +72,7 @@ pub fn match_name(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 
 /// Returns whether nothing holds a terminating object any more.
 #[must_use]
-pub fn is_released(object: &Value) -> bool {
+pub(crate) fn is_released(object: &Value) -> bool {
     let is_held = || {
         let api_version = object["apiVersion"].as_str().unwrap_or_default();
         let group = api_version.split_once('/').map_or("", |(group, _)| group);

@@ -69,7 +69,7 @@ pub async fn patch(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
 ///
 /// # Errors
 /// Admission or validation rejects the update.
-pub fn change(
+pub(crate) fn change(
     cache: &Cache,
     ctx: &RequestContext,
     found: &Found,

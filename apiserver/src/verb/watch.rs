@@ -42,7 +42,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The type of a watch event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// The object was created, or now matches the selector.
     Added,
     /// The object was modified.
@@ -87,7 +87,7 @@ impl Kind {
 
 /// The payload of a frame.
 #[derive(Debug)]
-pub enum Content<'a> {
+pub(crate) enum Content<'a> {
     /// An object of the cache.
     Object(&'a Entry),
     /// A bookmark, which may also mark the end of the initial events.

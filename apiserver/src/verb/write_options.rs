@@ -90,7 +90,7 @@ pub(super) fn delete(ctx: &RequestContext, body: &Bytes) -> Result<(Options, boo
 ///
 /// # Errors
 /// An option has an unsupported value, or two of them conflict.
-pub fn read_delete(value: &Value, ctx: &RequestContext) -> Result<Options> {
+pub(crate) fn read_delete(value: &Value, ctx: &RequestContext) -> Result<Options> {
     let mut errors = Vec::new();
     let orphans = value["orphanDependents"].as_bool();
     let (policy, path) = (

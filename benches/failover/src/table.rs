@@ -28,11 +28,12 @@ use std::time::{Duration, Instant};
 
 pub use self::command::{Compare, Table};
 pub use self::go_client::build_go_client;
-pub use self::measurements::{AT_FAULTY, Measurement, Measurements, Outcome};
-pub use self::report::{Results, markdown};
+pub(crate) use self::measurements::Measurements;
+pub use self::measurements::{AT_FAULTY, Measurement, Outcome};
+pub(crate) use self::report::{Results, markdown};
 pub use self::schedule::{Fault, Row, Target, schedule};
 use self::testbed::Testbed;
-pub use self::verdict::misses;
+pub(crate) use self::verdict::misses;
 use crate::{Network, progress};
 
 /// The hosts that a table's [`Network`] needs: three members, and one that fails to join.

@@ -66,51 +66,51 @@ pub enum What {
 
 /// What all commands share.
 #[derive(Debug, Clone, Args)]
-pub struct Options {
+pub(crate) struct Options {
     /// Path of the Pintle server binary
     #[arg(long, global = true, default_value = "target/dist/etcd")]
-    pub ours: PathBuf,
+    pub(crate) ours: PathBuf,
     /// Path of the etcd binary [default: etcd or bin/etcd below $PINTLE_PEERS_DIR or target/peers]
     #[arg(long, global = true)]
-    pub theirs: Option<PathBuf>,
+    pub(crate) theirs: Option<PathBuf>,
     /// Extra argument for the Pintle server; repeatable
     #[arg(long, global = true, allow_hyphen_values = true)]
-    pub ours_arg: Vec<String>,
+    pub(crate) ours_arg: Vec<String>,
     /// Extra argument for etcd; repeatable
     #[arg(long, global = true, allow_hyphen_values = true)]
-    pub theirs_arg: Vec<String>,
+    pub(crate) theirs_arg: Vec<String>,
     /// Parent of the temporary data directories; must not be on tmpfs
     #[arg(long, global = true, default_value = "target/load")]
-    pub dir: PathBuf,
+    pub(crate) dir: PathBuf,
     /// Delay each fsync by this many milliseconds (needs strace)
     #[arg(long, global = true, default_value_t = 0)]
-    pub slower_sync_ms: u64,
+    pub(crate) slower_sync_ms: u64,
     /// Number of members per cluster; CPU time, bytes written and memory are summed over them
     #[arg(long, global = true, default_value_t = 1, value_parser = RangedU64ValueParser::<usize>::new().range(1..=7))]
-    pub nodes: usize,
+    pub(crate) nodes: usize,
     /// Number of rounds per workload; each runs both servers once, in alternating order
     #[arg(long, visible_alias = "runs", global = true, default_value_t = 1)]
-    pub repeat: usize,
+    pub(crate) repeat: usize,
     /// Idle time between a measurement and reading memory and bytes written, in milliseconds
     #[arg(long, global = true, default_value_t = 1_000)]
-    pub settle_ms: u64,
+    pub(crate) settle_ms: u64,
     /// Number of load generator threads
     #[arg(long, global = true, default_value_t = 1)]
-    pub threads: usize,
+    pub(crate) threads: usize,
     /// Fail on a regression against the newest JSON results in this file or directory
     #[arg(long, global = true)]
-    pub last: Option<PathBuf>,
+    pub(crate) last: Option<PathBuf>,
     /// Write all metrics of all rounds to this file, as JSON
     #[arg(long, global = true)]
-    pub json: Option<PathBuf>,
+    pub(crate) json: Option<PathBuf>,
     /// Write the tables to this file, as Markdown
     #[arg(long, global = true)]
-    pub markdown: Option<PathBuf>,
+    pub(crate) markdown: Option<PathBuf>,
 }
 
 impl Options {
     /// Finds both servers.
-    pub fn conditions(&self) -> anyhow::Result<Conditions> {
+    pub(crate) fn conditions(&self) -> anyhow::Result<Conditions> {
         let theirs = match &self.theirs {
             Some(path) => path.clone(),
             None => find_etcd()?,
@@ -127,7 +127,7 @@ impl Options {
     }
 
     /// The conditions with an earlier build of our server instead of etcd.
-    pub fn beside_earlier(&self, path: &Path) -> anyhow::Result<Conditions> {
+    pub(crate) fn beside_earlier(&self, path: &Path) -> anyhow::Result<Conditions> {
         Ok(Conditions {
             theirs: self.binary(EARLIER, path.to_owned(), &self.ours_arg)?,
             ..self.conditions()?

@@ -24,7 +24,7 @@ const CONNECTION_WINDOW: u32 = 256 << 20;
 
 /// The RPCs the workloads call, by their path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Rpc {
+pub(crate) enum Rpc {
     /// `KV/Put`
     Put,
     /// `KV/Range`
@@ -73,7 +73,7 @@ impl Rpc {
 
 /// Why a call failed.
 #[derive(Debug, Error)]
-pub enum CallError {
+pub(crate) enum CallError {
     /// No TCP connection.
     #[error("cannot connect to {address}")]
     Connect {
@@ -106,12 +106,12 @@ pub enum CallError {
 
 impl CallError {
     /// Whether this is etcd's "too many requests" error, which arrives without its status code.
-    pub fn is_too_many_requests(&self) -> bool {
+    pub(crate) fn is_too_many_requests(&self) -> bool {
         self.is("2", "etcdserver: too many requests")
     }
 
     /// Whether the server took the request, and has given up waiting for its outcome (`ErrGRPCTimeout`).
-    pub fn is_timeout(&self) -> bool {
+    pub(crate) fn is_timeout(&self) -> bool {
         self.is("14", "etcdserver: request timed out")
     }
 
@@ -121,7 +121,7 @@ impl CallError {
 }
 
 /// Encodes `message` behind a gRPC frame prefix.
-pub fn framed(message: &impl prost::Message) -> Bytes {
+pub(crate) fn framed(message: &impl prost::Message) -> Bytes {
     let length = message.encoded_len();
     let mut bytes = BytesMut::with_capacity(length + 5);
     bytes.put_u8(0);
@@ -134,7 +134,7 @@ pub fn framed(message: &impl prost::Message) -> Bytes {
 
 /// One HTTP/2 connection; clones share it.
 #[derive(Debug, Clone)]
-pub struct Connection {
+pub(crate) struct Connection {
     send: SendRequest<Bytes>,
     authority: Authority,
     headers: HeaderMap,
@@ -171,7 +171,10 @@ impl Connection {
     }
 
     /// Opens `count` connections round-robin, rounded up so that each server has the same number.
-    pub async fn pool(addresses: &[SocketAddr], count: usize) -> Result<Vec<Self>, CallError> {
+    pub(crate) async fn pool(
+        addresses: &[SocketAddr],
+        count: usize,
+    ) -> Result<Vec<Self>, CallError> {
         let count = count.max(1).next_multiple_of(addresses.len());
         let mut pool = Vec::with_capacity(count);
         for address in addresses.iter().cycle().take(count) {
@@ -181,7 +184,7 @@ impl Connection {
     }
 
     /// One request, one reply.
-    pub async fn unary(&mut self, rpc: Rpc, body: Bytes) -> Result<Outline, CallError> {
+    pub(crate) async fn unary(&mut self, rpc: Rpc, body: Bytes) -> Result<Outline, CallError> {
         let mut only = None;
         let messages = self
             .server_stream(rpc, body, |outline| only = Some(outline))
@@ -195,7 +198,7 @@ impl Connection {
     }
 
     /// One request, any number of replies, until the server ends the stream.
-    pub async fn server_stream(
+    pub(crate) async fn server_stream(
         &mut self,
         rpc: Rpc,
         body: Bytes,
@@ -214,7 +217,7 @@ impl Connection {
 
     /// Opens a bidirectional stream. The server may send headers before the first request or only with its first
     /// response, so they are awaited with that response.
-    pub async fn duplex(&mut self, rpc: Rpc) -> Result<Duplex, CallError> {
+    pub(crate) async fn duplex(&mut self, rpc: Rpc) -> Result<Duplex, CallError> {
         let (response, send) = self.start(rpc, false).await?;
         Ok(Duplex {
             send,
@@ -243,7 +246,7 @@ impl Connection {
 
 /// A stream in both directions.
 #[derive(Debug)]
-pub struct Duplex {
+pub(crate) struct Duplex {
     send: SendStream<Bytes>,
     state: DuplexState,
 }
@@ -261,7 +264,7 @@ impl Duplex {
     }
 
     /// The next response. The end of the stream is an error, since no workload expects it.
-    pub async fn next(&mut self) -> Result<Outline, CallError> {
+    pub(crate) async fn next(&mut self) -> Result<Outline, CallError> {
         if let DuplexState::Opening(response, shape) = &mut self.state {
             let shape = *shape;
             let replies = Replies::accept(response.await?, shape)?;

@@ -35,7 +35,7 @@ pub enum Connect {
 
 impl Connect {
     /// A single client connects to the leader, for the shortest path. Many are spread over all members.
-    pub fn usual(clients: usize) -> Self {
+    pub(crate) fn usual(clients: usize) -> Self {
         match clients {
             0 | 1 => Self::Leader,
             _ => Self::All,
@@ -45,11 +45,11 @@ impl Connect {
 
 /// The leader and its term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Leadership {
+pub(crate) struct Leadership {
     /// Where its clients connect.
-    pub address: SocketAddr,
+    pub(crate) address: SocketAddr,
     /// Its term; every election raises it.
-    pub term: u64,
+    pub(crate) term: u64,
 }
 
 /// A running cluster.
@@ -88,7 +88,7 @@ impl Cluster {
     }
 
     /// Stops all members with SIGTERM and restarts them with the same ports and data.
-    pub async fn restart(&mut self) -> anyhow::Result<()> {
+    pub(crate) async fn restart(&mut self) -> anyhow::Result<()> {
         for member in &mut self.members {
             member.terminate()?;
         }
@@ -110,12 +110,16 @@ impl Cluster {
     }
 
     /// Opens `count` connections, rounded up so that each member has the same number.
-    pub async fn pool(&self, connect: Connect, count: usize) -> anyhow::Result<Vec<Connection>> {
+    pub(crate) async fn pool(
+        &self,
+        connect: Connect,
+        count: usize,
+    ) -> anyhow::Result<Vec<Connection>> {
         Ok(Connection::pool(&self.addresses(connect).await?, count).await?)
     }
 
     /// Where clients connect.
-    pub async fn addresses(&self, connect: Connect) -> anyhow::Result<Vec<SocketAddr>> {
+    pub(crate) async fn addresses(&self, connect: Connect) -> anyhow::Result<Vec<SocketAddr>> {
         Ok(match connect {
             Connect::Leader => vec![self.leadership().await?.address],
             Connect::All => self.members.iter().map(Server::address).collect(),
@@ -123,12 +127,12 @@ impl Cluster {
     }
 
     /// How many members there are.
-    pub fn nodes(&self) -> usize {
+    pub(crate) fn nodes(&self) -> usize {
         self.members.len()
     }
 
     /// The last startup: the times of the slowest member, and the CPU time of all.
-    pub fn startup(&self) -> Startup {
+    pub(crate) fn startup(&self) -> Startup {
         self.startup
     }
 
@@ -143,7 +147,7 @@ impl Cluster {
     }
 
     /// Waits until all members agree on a leader.
-    pub async fn leadership(&self) -> anyhow::Result<Leadership> {
+    pub(crate) async fn leadership(&self) -> anyhow::Result<Leadership> {
         let deadline = Instant::now() + LEADER_TIMEOUT;
         loop {
             let mut views = Vec::with_capacity(self.members.len());

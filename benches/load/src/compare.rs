@@ -38,7 +38,7 @@ impl Case {
     }
 
     /// Whether a row of this name is its own, or that of one of its phases.
-    pub fn has_row(&self, row: &str) -> bool {
+    pub(crate) fn has_row(&self, row: &str) -> bool {
         let phase = row.strip_prefix(&self.name);
         phase.is_some_and(|phase| phase.is_empty() || phase.starts_with(": "))
     }
@@ -65,7 +65,7 @@ pub struct Samples(pub BTreeMap<usize, f64>);
 
 impl Samples {
     /// The values, round by round.
-    pub fn values(&self) -> Vec<f64> {
+    pub(crate) fn values(&self) -> Vec<f64> {
         self.0.values().copied().collect()
     }
 
@@ -118,12 +118,12 @@ pub struct Compared {
 impl Compared {
     /// Ours divided by theirs, round by round. The two runs of a round are consecutive, so they see similar background
     /// load. `None` if no round has both values and a nonzero one for etcd.
-    pub fn ratios(&self, metric: Metric) -> Option<Samples> {
+    pub(crate) fn ratios(&self, metric: Metric) -> Option<Samples> {
         self.ours.get(&metric)?.by(self.theirs.get(&metric)?)
     }
 
     /// The values that a goal applies to: the ratios, or our own values for a standalone metric.
-    pub fn judged(&self, metric: Metric) -> Option<Samples> {
+    pub(crate) fn judged(&self, metric: Metric) -> Option<Samples> {
         if metric.stands_alone() {
             self.ours.get(&metric).cloned()
         } else {
@@ -225,7 +225,7 @@ fn row_named<'a>(rows: &'a mut Vec<Compared>, name: &str) -> &'a mut Compared {
 }
 
 /// Adds one run's results for `side` to its row.
-pub fn add(rows: &mut Vec<Compared>, side: &str, round: usize, row: Row) {
+pub(crate) fn add(rows: &mut Vec<Compared>, side: &str, round: usize, row: Row) {
     let compared = row_named(rows, &row.name);
     let measurements = if side == crate::OURS {
         &mut compared.ours

@@ -14,7 +14,7 @@ use crate::client::{CallError, Connection, Rpc};
 use crate::keys::mix;
 use crate::reply::Outline;
 
-pub use self::quota::{Budget, Quota};
+pub(crate) use self::quota::{Budget, Quota};
 
 /// Requests before the window get numbers from here on, so that the measured ones start at 0.
 const WARMUP_NUMBERS: u64 = 1 << 40;
@@ -23,7 +23,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 /// How a response's revision must relate to the last one that this client saw.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Order {
+pub(crate) enum Order {
     /// A write: greater than the last.
     Greater,
     /// A linearizable read: not less than the last.
@@ -33,7 +33,7 @@ pub enum Order {
 }
 
 /// One kind of request: builds the `number`th request and checks its response.
-pub trait Operation: Send + Sync + 'static {
+pub(crate) trait Operation: Send + Sync + 'static {
     /// The call and its framed message.
     fn call(&self, number: u64) -> (Rpc, Bytes);
 
@@ -52,19 +52,19 @@ pub trait Operation: Send + Sync + 'static {
 
 /// The results of a closed loop.
 #[derive(Debug)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     /// Requests with a correct response.
-    pub done: u64,
+    pub(crate) done: u64,
     /// Requests that failed.
-    pub failed: u64,
+    pub(crate) failed: u64,
     /// Requests that an overloaded server rejected.
-    pub refused: u64,
+    pub(crate) refused: u64,
     /// The successful writes.
-    pub writes: u64,
+    pub(crate) writes: u64,
     /// The first failure.
-    pub error: Option<String>,
+    pub(crate) error: Option<String>,
     /// Latencies in nanoseconds.
-    pub latencies: Histogram<u64>,
+    pub(crate) latencies: Histogram<u64>,
 }
 
 impl Outcome {
@@ -82,19 +82,19 @@ impl Outcome {
     }
 
     /// All requests, whatever their result.
-    pub fn tried(&self) -> u64 {
+    pub(crate) fn tried(&self) -> u64 {
         self.done + self.failed + self.refused
     }
 
     /// Counts a success.
-    pub fn record(&mut self, latency: Duration) {
+    pub(crate) fn record(&mut self, latency: Duration) {
         self.done += 1;
         let nanoseconds = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
         self.latencies.saturating_record(nanoseconds);
     }
 
     /// Counts a failure and keeps the first one's text.
-    pub fn fail(&mut self, error: &CallError) {
+    pub(crate) fn fail(&mut self, error: &CallError) {
         self.failed += 1;
         if self.error.is_none() {
             self.error = Some(error.to_string());
@@ -104,7 +104,7 @@ impl Outcome {
 
 /// An outcome that many clients add to.
 #[derive(Debug)]
-pub struct SharedOutcome(Mutex<Outcome>);
+pub(crate) struct SharedOutcome(Mutex<Outcome>);
 
 impl SharedOutcome {
     /// An empty outcome.
@@ -113,7 +113,7 @@ impl SharedOutcome {
     }
 
     /// Locks the outcome. Do not hold the guard across an await.
-    pub fn lock(&self) -> MutexGuard<'_, Outcome> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Outcome> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -136,7 +136,7 @@ struct Client {
 }
 
 /// The clients of a resumable closed loop.
-pub struct Clients<O> {
+pub(crate) struct Clients<O> {
     shared: Arc<Shared<O>>,
     /// The clients that have not failed.
     clients: Vec<Client>,
@@ -159,13 +159,13 @@ impl<O: Operation> Clients<O> {
     }
 
     /// Makes the next requests, until the budget is used up.
-    pub async fn resume(&mut self, budget: Budget) {
+    pub(crate) async fn resume(&mut self, budget: Budget) {
         let made = self.shared.totals.lock().tried();
         self.run(&Arc::new(Quota::from(made, budget))).await;
     }
 
     /// Their accumulated outcome.
-    pub fn outcome(self) -> Outcome {
+    pub(crate) fn outcome(self) -> Outcome {
         self.shared.totals.take()
     }
 
@@ -182,7 +182,7 @@ impl<O: Operation> Clients<O> {
 
 /// Runs `operation` with `clients` clients spread over `pool` until the budget is used up. A
 /// client stops at its first failure: what follows from a broken server is not worth counting.
-pub async fn closed_loop<O: Operation>(
+pub(crate) async fn closed_loop<O: Operation>(
     pool: &[Connection],
     clients: usize,
     operation: &Arc<O>,
@@ -192,7 +192,7 @@ pub async fn closed_loop<O: Operation>(
 }
 
 /// Runs a closed loop before the window, to warm up connections, caches and stacks.
-pub async fn warm_up<O: Operation>(
+pub(crate) async fn warm_up<O: Operation>(
     pool: &[Connection],
     clients: usize,
     operation: &Arc<O>,
@@ -203,7 +203,7 @@ pub async fn warm_up<O: Operation>(
 }
 
 /// Runs a closed loop until `quota` is exhausted or ended.
-pub async fn closed_loop_of<O: Operation>(
+pub(crate) async fn closed_loop_of<O: Operation>(
     pool: &[Connection],
     clients: usize,
     operation: &Arc<O>,

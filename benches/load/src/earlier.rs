@@ -14,7 +14,7 @@ use crate::report::grid::Grid;
 use crate::report::{show_extremes, show_ratio};
 
 /// The name of the earlier build's side.
-pub const EARLIER: &str = "earlier";
+pub(crate) const EARLIER: &str = "earlier";
 
 /// The most rounds for an inconclusive workload.
 const ROUNDS: usize = 7;

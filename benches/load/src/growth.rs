@@ -20,7 +20,7 @@ use chart::{Chart, Line};
 const SECONDS: f64 = 3.0;
 
 /// With up to a million keys, an operation costs at most 1.5 times as much as with ten thousand.
-pub const GOALS: &[Goal] = &[
+pub(crate) const GOALS: &[Goal] = &[
     flat("put: 100000 keys"),
     flat("put: 1000000 keys"),
     flat("get: 100000 keys"),
@@ -42,15 +42,15 @@ const fn flat(row: &'static str) -> Goal {
 
 /// One workload at increasing values of one parameter.
 #[derive(Debug, Clone)]
-pub struct Sweep {
+pub(crate) struct Sweep {
     /// The workload's name.
-    pub work: &'static str,
+    pub(crate) work: &'static str,
     /// The parameter's name.
-    pub thing: &'static str,
+    pub(crate) thing: &'static str,
     /// The metrics to plot, one chart each.
-    pub metrics: &'static [Metric],
+    pub(crate) metrics: &'static [Metric],
     /// Each value of the parameter, with its workload.
-    pub points: Vec<(u32, Workload)>,
+    pub(crate) points: Vec<(u32, Workload)>,
 }
 
 impl Sweep {
@@ -74,7 +74,7 @@ impl Sweep {
     }
 
     /// The cases to run.
-    pub fn cases(&self) -> impl Iterator<Item = Case> {
+    pub(crate) fn cases(&self) -> impl Iterator<Item = Case> {
         self.points.iter().map(|(count, workload)| Case {
             name: self.row(*count),
             workload: workload.clone(),
@@ -144,7 +144,7 @@ const KEYS: &str = "keys";
 const MEMBERS: &str = "members";
 
 /// All sweeps, with at most `keys_max` keys.
-pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
+pub(crate) fn sweeps(keys_max: u32) -> Vec<Sweep> {
     let mut all_keys = vec![10_000, 100_000, 1_000_000, 10_000_000];
     all_keys.retain(|keys| *keys <= keys_max);
     let all_keys = &all_keys[..];
@@ -241,7 +241,7 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
 }
 
 /// Adds to each row how its cost compares with that at the first point of its sweep.
-pub fn relate(sweeps: &[Sweep], rows: &mut [Compared]) {
+pub(crate) fn relate(sweeps: &[Sweep], rows: &mut [Compared]) {
     let relate = |measurements: &mut Measured, first: &Measured| {
         let costs = measurements
             .get(&Metric::CpuUsPerOp)
@@ -269,7 +269,7 @@ pub fn relate(sweeps: &[Sweep], rows: &mut [Compared]) {
 ///
 /// # Errors
 /// A file cannot be written.
-pub fn draw(sweeps: &[Sweep], rows: &[Compared], dir: &Path) -> anyhow::Result<()> {
+pub(crate) fn draw(sweeps: &[Sweep], rows: &[Compared], dir: &Path) -> anyhow::Result<()> {
     std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     let all = sweeps.iter().flat_map(|sweep| {
         let metrics = sweep.metrics.iter();

@@ -15,7 +15,7 @@ pub fn range_start() -> Bytes {
 }
 
 /// A well mixed number for each `number`, the same for the same seed (the SplitMix64 finaliser).
-pub fn mix(seed: u64, number: u64) -> u64 {
+pub(crate) fn mix(seed: u64, number: u64) -> u64 {
     let mut z = seed
         .wrapping_mul(0xd129_0d3b_3b8d_f9c5)
         .wrapping_add(number)
@@ -71,7 +71,7 @@ impl Keys {
     }
 
     /// The key of the `number`th request: 17 bytes, `load/000000001234`.
-    pub fn visit(&self, number: u64) -> Bytes {
+    pub(crate) fn visit(&self, number: u64) -> Bytes {
         self.at(if self.sequential {
             number % self.space
         } else {
@@ -92,7 +92,7 @@ impl Keys {
     }
 
     /// A pseudorandom number in `0..bound` for the `number`th request, independent of its key.
-    pub fn dice(&self, number: u64, bound: u64) -> u64 {
+    pub(crate) fn dice(&self, number: u64, bound: u64) -> u64 {
         mix(self.seed ^ 0x5bd1_e995, number) % bound
     }
 }

@@ -101,7 +101,7 @@ pub fn compare(path: &Path, nodes: usize, rows: &[Compared], goals: &[Goal]) -> 
 ///
 /// # Errors
 /// The path cannot be read. Files that are not reports are skipped.
-pub fn regressions(
+pub(crate) fn regressions(
     path: &Path,
     nodes: usize,
     rows: &[Compared],

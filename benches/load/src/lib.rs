@@ -9,22 +9,22 @@
 //! [`turns`] where sizes are compared; [`report`] prints the results. [`earlier`] or [`last`] checks for regressions.
 
 pub mod cli;
-pub mod client;
-pub mod cluster;
+mod client;
+mod cluster;
 pub mod compare;
-pub mod drive;
-pub mod earlier;
-pub mod growth;
+mod drive;
+mod earlier;
+mod growth;
 pub mod keys;
-pub mod last;
-pub mod metric;
-pub mod plan;
-pub mod reply;
+mod last;
+mod metric;
+mod plan;
+mod reply;
 pub mod report;
 pub mod server;
-pub mod turns;
-pub mod window;
-pub mod workload;
+mod turns;
+mod window;
+mod workload;
 
 use std::fs::File;
 use std::io::{BufWriter, Write};

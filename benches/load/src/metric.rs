@@ -53,7 +53,7 @@ pub enum Metric {
 
 impl Metric {
     /// The metric's column header.
-    pub fn title(self) -> &'static str {
+    pub(crate) fn title(self) -> &'static str {
         match self {
             Self::OpsPerSecond => "ops/s",
             Self::P50Us => "p50 ms",
@@ -78,7 +78,7 @@ impl Metric {
     }
 
     /// Formats a value in the unit of the title.
-    pub fn show(self, value: f64) -> String {
+    pub(crate) fn show(self, value: f64) -> String {
         let value = match self {
             Self::P50Us | Self::P99Us => value / 1_000.0,
             _ => value,
@@ -97,7 +97,7 @@ impl Metric {
     }
 
     /// Whether the ratio of ours to theirs is meaningful.
-    pub fn is_compared(self) -> bool {
+    pub(crate) fn is_compared(self) -> bool {
         !matches!(
             self,
             Self::GeneratorCpuUsPerOp
@@ -111,12 +111,12 @@ impl Metric {
     }
 
     /// Whether a value is meaningful without the other side's.
-    pub fn stands_alone(self) -> bool {
+    pub(crate) fn stands_alone(self) -> bool {
         matches!(self, Self::TimesQuietP99 | Self::TimesFirstCpu)
     }
 
     /// Whether a greater value is better.
-    pub fn more_is_better(self) -> bool {
+    pub(crate) fn more_is_better(self) -> bool {
         self == Self::OpsPerSecond
     }
 }

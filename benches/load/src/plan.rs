@@ -31,7 +31,7 @@ pub struct Goal {
 
 impl Goal {
     /// Whether a ratio is as good as `bound`, the goal or the bar.
-    pub fn reaches(&self, ratio: f64, bound: f64) -> bool {
+    pub(crate) fn reaches(&self, ratio: f64, bound: f64) -> bool {
         if self.metric.more_is_better() {
             ratio >= bound
         } else {
@@ -40,7 +40,7 @@ impl Goal {
     }
 
     /// `bound` as a condition.
-    pub fn condition(&self, bound: f64) -> String {
+    pub(crate) fn condition(&self, bound: f64) -> String {
         let comparison = if self.metric.more_is_better() {
             ">="
         } else {
@@ -88,7 +88,7 @@ pub(crate) const fn goal(row: &'static str, metric: Metric, bar: Option<f64>, go
 }
 
 /// The goals for one member.
-pub const GOALS: &[Goal] = &[
+pub(crate) const GOALS: &[Goal] = &[
     goal(PUT_1, Metric::P50Us, None, 0.6),
     goal(PUT_1, Metric::CpuUsPerOp, None, 0.35),
     goal(PUT_1, Metric::WrittenBytesPerOp, Some(0.6), 0.3),
@@ -131,7 +131,7 @@ pub const GOALS: &[Goal] = &[
 ];
 
 /// The goals for three members.
-pub const CLUSTER_GOALS: &[Goal] = &[
+pub(crate) const CLUSTER_GOALS: &[Goal] = &[
     goal(CLUSTER_PUT_1, Metric::CpuUsPerOp, Some(0.7), 0.35),
     goal(CLUSTER_PUT_1, Metric::OpsPerSecond, Some(1.2), 1.5),
     goal(CLUSTER_PUT_1000, Metric::CpuUsPerOp, Some(0.7), 0.45),
@@ -189,7 +189,7 @@ fn get(consistency: Consistency, traffic: Traffic) -> Workload {
 }
 
 /// The cases and goals for a cluster of this size.
-pub fn table(nodes: usize) -> (Vec<Case>, &'static [Goal]) {
+pub(crate) fn table(nodes: usize) -> (Vec<Case>, &'static [Goal]) {
     match nodes {
         1 => (single(), GOALS),
         3 => (cluster(), CLUSTER_GOALS),
@@ -297,7 +297,7 @@ fn single() -> Vec<Case> {
 }
 
 /// Increasing numbers of writers, from saturation to overload, with some other clients beside them.
-pub fn overload() -> Vec<Case> {
+pub(crate) fn overload() -> Vec<Case> {
     let sizes: [(usize, &[usize]); 2] = [
         (256, &[1_000, 5_000, 20_000, 100_000]),
         (256 << 10, &[100, 1_000, 3_000]),
@@ -313,7 +313,7 @@ pub fn overload() -> Vec<Case> {
 }
 
 /// A smoke test of every workload. Its timings are meaningless.
-pub fn quick() -> Vec<Case> {
+pub(crate) fn quick() -> Vec<Case> {
     let small = |clients| Traffic {
         key_space_size: 1_000,
         ..total(clients, 2_000)

@@ -26,7 +26,7 @@ const HEADER_BYTES_MAX: usize = 128;
 
 /// Why a response is not a protobuf message in a gRPC frame.
 #[derive(Debug, Error, PartialEq, Eq)]
-pub enum Malformed {
+pub(crate) enum Malformed {
     /// The frame is compressed, although compression was not negotiated.
     #[error("compressed gRPC message")]
     Compressed,
@@ -40,32 +40,32 @@ pub enum Malformed {
 
 /// What the generator keeps of one reply.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Outline {
+pub(crate) struct Outline {
     /// `header.revision`, 0 when the header or the field is absent.
-    pub revision: i64,
+    pub(crate) revision: i64,
     /// `header.member_id`, 0 when absent.
-    pub member: u64,
+    pub(crate) member: u64,
     /// Length of the message in bytes.
-    pub bytes: usize,
+    pub(crate) bytes: usize,
     occurrences: [u32; FIELDS],
     numbers: [u64; FIELDS],
 }
 
 impl Outline {
     /// How many length-prefixed fields numbered `field` the message holds: `kvs`, `events`, ….
-    pub fn occurrences(&self, field: usize) -> u64 {
+    pub(crate) fn occurrences(&self, field: usize) -> u64 {
         self.occurrences.get(field).copied().unwrap_or(0).into()
     }
 
     /// The last number in `field`, 0 when absent, as proto3 has it: `count`, `succeeded`, ….
-    pub fn number(&self, field: usize) -> u64 {
+    pub(crate) fn number(&self, field: usize) -> u64 {
         self.numbers.get(field).copied().unwrap_or(0)
     }
 }
 
 /// Whether the fields of interest are in the message itself or in its only field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Shape {
+pub(crate) enum Shape {
     /// `RangeResponse`, `PutResponse`, `WatchResponse`, ….
     Plain,
     /// `RangeStreamResponse`: one field that holds a `RangeResponse`.
@@ -74,7 +74,7 @@ pub enum Shape {
 
 /// Walks one direction of one gRPC stream, chunk by chunk.
 #[derive(Debug)]
-pub struct Walker {
+pub(crate) struct Walker {
     shape: Shape,
     outline: Outline,
     /// Bytes of the current message that have not arrived; `None` between messages.
@@ -109,7 +109,7 @@ impl Walker {
     }
 
     /// Takes the next bytes of the stream and calls `finished` for each message they complete.
-    pub fn feed(
+    pub(crate) fn feed(
         &mut self,
         chunk: &[u8],
         finished: &mut impl FnMut(Outline),
@@ -138,7 +138,7 @@ impl Walker {
     }
 
     /// Checks that the stream ended between two messages.
-    pub fn finish(&self) -> Result<(), Malformed> {
+    pub(crate) fn finish(&self) -> Result<(), Malformed> {
         if self.left.is_some() || !self.carry.is_empty() {
             return Err(Malformed::Truncated);
         }

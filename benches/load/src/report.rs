@@ -11,7 +11,7 @@ use crate::compare::{Compared, Measured, Samples};
 use crate::metric::Metric;
 use crate::plan::Goal;
 
-pub use self::json::json;
+pub(crate) use self::json::json;
 
 /// The columns of the results table.
 const RESULT_COLUMNS: [Metric; 18] = [
@@ -37,17 +37,17 @@ const RESULT_COLUMNS: [Metric; 18] = [
 
 /// What a report covers.
 #[derive(Debug)]
-pub struct Report<'a> {
+pub(crate) struct Report<'a> {
     /// The rows.
-    pub rows: &'a [Compared],
+    pub(crate) rows: &'a [Compared],
     /// Their goals; empty for a single workload.
-    pub goals: &'a [Goal],
+    pub(crate) goals: &'a [Goal],
     /// The Markdown heading.
-    pub title: &'a str,
+    pub(crate) title: &'a str,
     /// The name of the other side.
-    pub theirs: &'a str,
+    pub(crate) theirs: &'a str,
     /// Where, when and what was measured: names and values.
-    pub about: Vec<(&'static str, String)>,
+    pub(crate) about: Vec<(&'static str, String)>,
 }
 
 impl Report<'_> {
@@ -94,7 +94,7 @@ impl Report<'_> {
     }
 
     /// Every failure with its row.
-    pub fn errors(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
         self.rows.iter().flat_map(|row| {
             row.errors
                 .iter()
@@ -174,7 +174,7 @@ impl Report<'_> {
 }
 
 /// Whether a ratio reaches its goal, only the bar below it, or neither.
-pub fn verdict(ratio: Option<f64>, goal: &Goal) -> &'static str {
+pub(crate) fn verdict(ratio: Option<f64>, goal: &Goal) -> &'static str {
     match (ratio, goal.bar) {
         (None, _) => "not measured",
         (Some(ratio), _) if goal.reaches(ratio, goal.goal) => "goal reached",

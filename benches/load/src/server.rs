@@ -71,7 +71,7 @@ pub struct Startup {
 impl Startup {
     /// Combines two starts: the later times, and the sum of CPU time.
     #[must_use]
-    pub fn and(self, other: Self) -> Self {
+    pub(crate) fn and(self, other: Self) -> Self {
         Self {
             listening: self.listening.max(other.listening),
             ready: self.ready.max(other.ready),

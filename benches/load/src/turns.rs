@@ -15,7 +15,7 @@ const TURN: Duration = Duration::from_millis(250);
 
 /// Time-slices the machine between runs, in FIFO order.
 #[derive(Debug)]
-pub struct Turns {
+pub(crate) struct Turns {
     machine: Semaphore,
     runs: usize,
 }
@@ -38,18 +38,18 @@ impl Turns {
     }
 
     /// Lets each of the others have one turn.
-    pub async fn pass(&self) {
+    pub(crate) async fn pass(&self) {
         self.machine.add_permits(1);
         self.take().await;
     }
 
     /// Whether there are others.
-    pub fn is_shared(&self) -> bool {
+    pub(crate) fn is_shared(&self) -> bool {
         self.runs > 1
     }
 
     /// Splits a time budget into turns. A request budget is not split.
-    pub fn divide(&self, mut budget: Budget) -> impl Iterator<Item = Budget> {
+    pub(crate) fn divide(&self, mut budget: Budget) -> impl Iterator<Item = Budget> {
         let mut turns = 1;
         if let (true, None, Some(time)) = (self.is_shared(), budget.total, &mut budget.time) {
             turns = (time.div_duration_f64(TURN).ceil() as u32).max(1);

@@ -9,7 +9,7 @@ use crate::metric::{Measurements, Metric, Row};
 use crate::server::usage::{Usage, machine_busy};
 
 /// The measured server processes, taken together.
-pub trait Servers: Sync {
+pub(crate) trait Servers: Sync {
     /// Their total resource usage so far.
     fn usage(&self) -> anyhow::Result<Usage>;
 
@@ -22,7 +22,7 @@ pub trait Servers: Sync {
 
 /// An open window.
 #[derive(Debug)]
-pub struct Window<'a, S> {
+pub(crate) struct Window<'a, S> {
     cluster: &'a S,
     began: Instant,
     before: Counters,
@@ -66,7 +66,10 @@ impl<'a, S: Servers> Window<'a, S> {
 
     /// Excludes `meanwhile` from the window's duration, and from the generator's and the machine's CPU time. The
     /// servers' usage still counts, since it may be deferred work of this load.
-    pub async fn leave_out(&mut self, meanwhile: impl Future<Output = ()>) -> anyhow::Result<()> {
+    pub(crate) async fn leave_out(
+        &mut self,
+        meanwhile: impl Future<Output = ()>,
+    ) -> anyhow::Result<()> {
         let (began, before) = (Instant::now(), Counters::read(self.cluster)?);
         meanwhile.await;
         let after = Counters::read(self.cluster)?;
@@ -78,7 +81,7 @@ impl<'a, S: Servers> Window<'a, S> {
     }
 
     /// Closes the window now and makes its row.
-    pub async fn close(self, name: &str, outcome: Outcome) -> anyhow::Result<Row> {
+    pub(crate) async fn close(self, name: &str, outcome: Outcome) -> anyhow::Result<Row> {
         let seconds = self.began.elapsed().as_secs_f64();
         let after = Counters::read(self.cluster)?;
         tokio::time::sleep(self.settle).await;
@@ -129,7 +132,7 @@ impl<'a, S: Servers> Window<'a, S> {
 }
 
 /// The row with the client-side results of one loop that took `seconds`.
-pub fn seen(name: &str, outcome: Outcome, seconds: f64) -> Row {
+pub(crate) fn seen(name: &str, outcome: Outcome, seconds: f64) -> Row {
     let tried = outcome.tried().max(1) as f64;
     let mut measurements = Measurements::from([
         (Metric::OpsPerSecond, outcome.done as f64 / seconds),

@@ -4,25 +4,25 @@
 //! also checks the responses: revisions must grow, counts must be exact, and the store's revision must advance by
 //! exactly the number of writes.
 
-pub mod crowd;
+pub(crate) mod crowd;
 mod fill;
-pub mod idle;
-pub mod lease_keepalive;
-pub mod million;
-pub mod put;
-pub mod range;
+pub(crate) mod idle;
+pub(crate) mod lease_keepalive;
+pub(crate) mod million;
+pub(crate) mod put;
+pub(crate) mod range;
 mod stage;
-pub mod txn_mixed;
-pub mod txn_put;
-pub mod upkeep;
-pub mod watch;
-pub mod watch_latency;
+pub(crate) mod txn_mixed;
+pub(crate) mod txn_put;
+pub(crate) mod upkeep;
+pub(crate) mod watch;
+pub(crate) mod watch_latency;
 
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-pub use self::stage::Stage;
+pub(crate) use self::stage::Stage;
 use crate::cluster::Connect;
 use crate::drive::Budget;
 use crate::keys::Keys;
@@ -86,7 +86,7 @@ impl Default for Traffic {
 
 impl Traffic {
     /// The connections to open: never more than clients, never none.
-    pub fn pool_size(&self) -> usize {
+    pub(crate) fn pool_size(&self) -> usize {
         match self.connections {
             0 => self.clients.div_ceil(10),
             some => some.min(self.clients),

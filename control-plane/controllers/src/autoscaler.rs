@@ -4,7 +4,7 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/podautoscaler`.
 
-pub mod behavior;
+pub(crate) mod behavior;
 mod metrics;
 mod selectors;
 mod status;
@@ -44,7 +44,7 @@ const SCALED_TO_ZERO: &str = "ScaledToZero";
 
 /// The HorizontalPodAutoscaler controller.
 #[derive(Debug)]
-pub struct Autoscalers {
+pub(crate) struct Autoscalers {
     informers: SharedInformers,
 }
 

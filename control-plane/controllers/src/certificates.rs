@@ -3,7 +3,7 @@
 //! Source of the rules: Kubernetes, `pkg/controller/certificates`.
 
 pub mod rules;
-pub mod sign;
+pub(crate) mod sign;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ use crate::shared_informer::Grace;
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use rules::Request;
-pub use sign::Signer;
+pub(crate) use sign::Signer;
 
 const NAME: &str = "certificatesigningrequest-controller";
 /// How long a CSR is kept after it was approved, denied or has failed.
@@ -36,7 +36,7 @@ const PENDING_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The controller that approves, signs and cleans up CSRs.
 #[derive(Debug)]
-pub struct Certificates {
+pub(crate) struct Certificates {
     informers: SharedInformers,
     signer: Option<Signer>,
     approves: bool,

@@ -18,7 +18,8 @@ use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
 use reconcile::{Controller, Error, FailureLog};
-pub use union::{Role, rules};
+pub(crate) use union::Role;
+pub use union::rules;
 
 /// Upstream starts five workers.
 const WORKERS: usize = 5;

@@ -2,7 +2,7 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/cronjob`.
 
-pub mod due;
+pub(crate) mod due;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ const DELTA: Duration = Duration::from_millis(100);
 
 /// The CronJob controller.
 #[derive(Debug)]
-pub struct CronJobs {
+pub(crate) struct CronJobs {
     informers: SharedInformers,
 }
 

@@ -8,8 +8,8 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/daemon`.
 
-pub mod fit;
-pub mod plan;
+pub(crate) mod fit;
+pub(crate) mod plan;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -50,7 +50,7 @@ const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_se
 
 /// The DaemonSet controller.
 #[derive(Debug)]
-pub struct DaemonSets {
+pub(crate) struct DaemonSets {
     informers: SharedInformers,
 }
 

@@ -45,7 +45,7 @@ const NAME: &str = "deployment-controller";
 
 /// The Deployment controller.
 #[derive(Debug)]
-pub struct Deployments {
+pub(crate) struct Deployments {
     informers: SharedInformers,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/disruption`.
 
-pub mod budget;
+pub(crate) mod budget;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ const STALE: Duration = Duration::from_secs(120);
 
 /// The PodDisruptionBudget controller.
 #[derive(Debug)]
-pub struct Disruption {
+pub(crate) struct Disruption {
     informers: SharedInformers,
 }
 

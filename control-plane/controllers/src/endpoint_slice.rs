@@ -39,7 +39,7 @@ const MANAGER: &str = "endpointslice-controller.k8s.io";
 
 /// The EndpointSlice controller.
 #[derive(Debug)]
-pub struct EndpointSlices {
+pub(crate) struct EndpointSlices {
     informers: SharedInformers,
 }
 

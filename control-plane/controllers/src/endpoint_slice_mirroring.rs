@@ -39,7 +39,7 @@ const MAX_ADDRESSES: usize = 1000;
 
 /// The EndpointSlice mirroring controller.
 #[derive(Debug)]
-pub struct EndpointSliceMirroring {
+pub(crate) struct EndpointSliceMirroring {
     informers: SharedInformers,
 }
 

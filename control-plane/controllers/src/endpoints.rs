@@ -2,7 +2,7 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/endpoint`. The last-change trigger time is not recorded.
 
-pub mod subsets;
+pub(crate) mod subsets;
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
 
 /// The controller of legacy Endpoints objects.
 #[derive(Debug)]
-pub struct EndpointsController {
+pub(crate) struct EndpointsController {
     informers: SharedInformers,
 }
 

@@ -27,7 +27,7 @@ const NAME: &str = "ephemeral-volume-controller";
 
 /// The generic ephemeral volume controller.
 #[derive(Debug)]
-pub struct EphemeralVolumes {
+pub(crate) struct EphemeralVolumes {
     informers: SharedInformers,
 }
 

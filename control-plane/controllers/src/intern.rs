@@ -17,7 +17,7 @@ use serde_json::value::RawValue;
 
 /// Finds the values that are in use by their JSON text. It keeps none of them alive.
 #[derive(Debug, Default)]
-pub struct Interner(Mutex<Table>);
+pub(crate) struct Interner(Mutex<Table>);
 
 #[derive(Debug, Default)]
 struct Table {

@@ -7,9 +7,9 @@
 //! Source of the rules: Kubernetes, `pkg/controller/job`. Pod groups for gang scheduling are not created.
 
 mod failures;
-pub mod indexes;
-pub mod pod;
-pub mod policy;
+pub(crate) mod indexes;
+pub(crate) mod pod;
+pub(crate) mod policy;
 pub mod state;
 
 use std::collections::HashMap;
@@ -43,7 +43,7 @@ const MANAGER: &str = "kubernetes.io/job-controller";
 
 /// The Job controller.
 #[derive(Debug)]
-pub struct Jobs {
+pub(crate) struct Jobs {
     informers: SharedInformers,
 }
 

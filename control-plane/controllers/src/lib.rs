@@ -40,27 +40,27 @@ pub mod run;
 
 // The controllers.
 mod attach_detach;
-pub mod autoscaler;
+mod autoscaler;
 mod bootstrap_signer;
 pub mod certificates;
 pub mod cluster_role_aggregation;
-pub mod cron_job;
-pub mod daemon_set;
-pub mod deployment;
+mod cron_job;
+mod daemon_set;
+mod deployment;
 mod device_taint_eviction;
-pub mod disruption;
-pub mod endpoint_slice;
-pub mod endpoint_slice_mirroring;
+mod disruption;
+mod endpoint_slice;
+mod endpoint_slice_mirroring;
 pub mod endpoints;
-pub mod ephemeral_volume;
+mod ephemeral_volume;
 pub mod garbage;
-pub mod job;
+mod job;
 pub mod namespace;
-pub mod node_ipam;
-pub mod node_lifecycle;
+mod node_ipam;
+mod node_lifecycle;
 mod pod_certificate_cleaner;
-pub mod pod_gc;
-pub mod replica_set;
+mod pod_gc;
+mod replica_set;
 mod resource_claim;
 pub mod resource_quota;
 pub mod root_ca;
@@ -68,7 +68,7 @@ pub mod service_account;
 pub mod service_account_token;
 mod service_cidr;
 pub mod stateful_set;
-pub mod taint_eviction;
+mod taint_eviction;
 pub mod token_cleaner;
 pub mod ttl_after_finished;
 pub mod volume_binder;
@@ -92,7 +92,7 @@ mod resync;
 mod work;
 
 // The caches.
-pub mod shared_informer;
+mod shared_informer;
 pub mod shared_informers;
 
 // Objects, without I/O.

@@ -3,7 +3,7 @@
 //! Source of the rules: Kubernetes, `pkg/controller/namespace`. Unlike in Kubernetes, the conditions name the pods
 //! that block the deletion of everything else.
 
-pub mod conditions;
+pub(crate) mod conditions;
 mod content;
 mod wake;
 

@@ -3,7 +3,7 @@
 //! Source of the rules: Kubernetes, `pkg/controller/nodeipam/ipam/range_allocator.go`. Unlike there, the CIDR of a deleted
 //! Node is reserved for its return for as long as pods have addresses in it.
 
-pub mod range;
+pub(crate) mod range;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -34,7 +34,7 @@ const WORKERS: usize = 1;
 
 /// The controller that allocates pod CIDRs.
 #[derive(Debug)]
-pub struct NodeIpam {
+pub(crate) struct NodeIpam {
     informers: SharedInformers,
     ranges: Vec<Range>,
 }

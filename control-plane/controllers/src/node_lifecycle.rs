@@ -8,10 +8,10 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/nodelifecycle`.
 
-pub mod health;
+pub(crate) mod health;
 mod monitor;
-pub mod taints;
-pub mod zones;
+pub(crate) mod taints;
+pub(crate) mod zones;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +60,7 @@ impl Default for Settings {
 
 /// The node lifecycle controller.
 #[derive(Debug)]
-pub struct NodeLifecycle {
+pub(crate) struct NodeLifecycle {
     informers: SharedInformers,
     settings: Settings,
 }

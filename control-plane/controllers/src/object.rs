@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use crate::intern::Interner;
 
 /// A built-in kind that an informer can cache.
-pub trait Kind:
+pub(crate) trait Kind:
     Resource<DynamicType = ()>
     + Clone
     + Debug
@@ -41,7 +41,7 @@ impl<K> Kind for K where
 }
 
 /// An object in a shared informer. Every [`Kind`] is one.
-pub trait Object: Clone + Send + Sync + 'static {
+pub(crate) trait Object: Clone + Send + Sync + 'static {
     /// The type of the whole object.
     type Kind: Kind;
 
@@ -100,7 +100,7 @@ impl<K: Kind> Object for K {
 
 /// A view of an object's metadata. Absent fields are empty.
 #[derive(Clone, Copy, Debug)]
-pub struct Metadata<'a> {
+pub(crate) struct Metadata<'a> {
     pub(crate) namespace: &'a str,
     pub(crate) name: &'a str,
     pub(crate) uid: &'a str,

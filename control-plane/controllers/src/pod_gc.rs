@@ -32,7 +32,7 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 /// The pod garbage collector.
 #[derive(Debug)]
-pub struct PodGc {
+pub(crate) struct PodGc {
     informers: SharedInformers,
     /// How many finished pods are kept; all if 0.
     threshold: usize,

@@ -4,7 +4,7 @@
 
 mod kind;
 pub mod status;
-pub mod victims;
+pub(crate) mod victims;
 
 use std::cmp::Ordering;
 use std::collections::HashMap;
@@ -33,14 +33,14 @@ use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::workload::Workload;
 use crate::{adoption, owner, pods};
-pub use kind::Replicated;
+pub(crate) use kind::Replicated;
 
 /// Pods that are created or deleted at the same time.
 const BURST: usize = 500;
 
 /// The controller for ReplicaSets or ReplicationControllers.
 #[derive(Debug)]
-pub struct Replicas<K> {
+pub(crate) struct Replicas<K> {
     pods: SharedInformer<PodSummary>,
     owners: SharedInformer<Workload<K>>,
 }

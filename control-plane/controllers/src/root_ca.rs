@@ -20,7 +20,7 @@ use reconcile::run::until;
 use reconcile::{Controller, Error, FailureLog};
 
 /// The name of the ConfigMap.
-pub const NAME: &str = "kube-root-ca.crt";
+pub(crate) const NAME: &str = "kube-root-ca.crt";
 const DESCRIPTION: &str = "kubernetes.io/description";
 const DESCRIPTION_POINTER: &str = "/metadata/annotations/kubernetes.io~1description";
 /// The description annotation, as in Kubernetes.

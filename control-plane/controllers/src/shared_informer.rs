@@ -37,20 +37,20 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use crate::intern::Interner;
-pub use crate::object::Kind;
+pub(crate) use crate::object::Kind;
 use crate::object::Object;
 use index::Index;
-pub use write::Grace;
+pub(crate) use write::Grace;
 
 /// A change of an object. At least one of the two states is set.
 #[derive(Clone, Debug)]
-pub struct Change<K> {
+pub(crate) struct Change<K> {
     /// The object's namespace and name.
-    pub key: Key,
+    pub(crate) key: Key,
     /// The previous state; `None` if the object was added.
-    pub old: Option<Arc<K>>,
+    pub(crate) old: Option<Arc<K>>,
     /// The current state; `None` if the object was deleted.
-    pub new: Option<Arc<K>>,
+    pub(crate) new: Option<Arc<K>>,
 }
 
 impl<K> Change<K> {
@@ -63,7 +63,7 @@ impl<K> Change<K> {
 type Listener<K> = Arc<dyn Fn(&Change<K>) + Send + Sync>;
 
 /// The write-through cache of all objects of kind `K`. Clones share it.
-pub struct SharedInformer<K>(Arc<Inner<K>>);
+pub(crate) struct SharedInformer<K>(Arc<Inner<K>>);
 
 struct Inner<K> {
     objects: RwLock<Objects<K>>,
@@ -98,7 +98,7 @@ struct Listeners<K> {
 
 /// Removes its listener when dropped.
 #[must_use]
-pub struct Subscription(Option<Box<dyn FnOnce() + Send + Sync>>);
+pub(crate) struct Subscription(Option<Box<dyn FnOnce() + Send + Sync>>);
 
 impl Drop for Subscription {
     fn drop(&mut self) {
@@ -264,7 +264,10 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// Names such an object.
-    pub fn check_decodable(&self, wanted: impl Fn(&ObjectMeta) -> bool) -> Result<(), Error> {
+    pub(crate) fn check_decodable(
+        &self,
+        wanted: impl Fn(&ObjectMeta) -> bool,
+    ) -> Result<(), Error> {
         let objects = self.0.objects.read();
         let mut undecodable = objects.cache.undecodable();
         match undecodable
@@ -392,7 +395,7 @@ impl<K> Listeners<K> {
 
 /// The namespace and name of an object.
 #[must_use]
-pub fn key<K: Resource>(object: &K) -> Key {
+pub(crate) fn key<K: Resource>(object: &K) -> Key {
     Key::of(object.meta())
 }
 

@@ -7,9 +7,9 @@
 //! Source of the rules: Kubernetes, `pkg/controller/statefulset`. The alpha update strategy `Recreate` is not
 //! supported.
 
-pub mod claims;
-pub mod plan;
-pub mod pod;
+pub(crate) mod claims;
+pub(crate) mod plan;
+pub(crate) mod pod;
 mod storage;
 
 use std::sync::Arc;

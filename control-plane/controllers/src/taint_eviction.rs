@@ -36,7 +36,7 @@ const WORKERS: usize = 8;
 
 /// The taint eviction controller.
 #[derive(Debug)]
-pub struct TaintEviction {
+pub(crate) struct TaintEviction {
     informers: SharedInformers,
 }
 

@@ -13,7 +13,7 @@
 //! recycled here; that is left to external provisioners, which are notified through the objects.
 
 mod claim;
-pub mod matching;
+pub(crate) mod matching;
 mod volume;
 
 use std::sync::Arc;

@@ -38,7 +38,7 @@ pub struct ClaimProtection {
 
 /// The PV protection controller.
 #[derive(Debug)]
-pub struct VolumeProtection {
+pub(crate) struct VolumeProtection {
     informers: SharedInformers,
 }
 

@@ -31,15 +31,15 @@ const PREEMPTION: &str = "DefaultPreemption";
 
 /// The scheduler's configuration.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub(crate) struct Config {
     /// One profile for each `schedulerName`.
-    pub profiles: Vec<Profile>,
+    pub(crate) profiles: Vec<Profile>,
     /// The backoff of unschedulable pods.
-    pub pauses: Backoff,
+    pub(crate) pauses: Backoff,
     /// `clientConnection.kubeconfig`, if set.
-    pub kubeconfig: Option<String>,
+    pub(crate) kubeconfig: Option<String>,
     /// `leaderElection.leaderElect`, if set.
-    pub elects: Option<bool>,
+    pub(crate) elects: Option<bool>,
 }
 
 impl Default for Config {

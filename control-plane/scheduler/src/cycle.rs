@@ -15,7 +15,7 @@ use rand::Rng as _;
 use rand::rngs::StdRng;
 
 pub(crate) use checks::Checks;
-pub use fit_error::{FitError, RejectedNode};
+pub(crate) use fit_error::{FitError, RejectedNode};
 
 use crate::plugin::volume_binding::{self, Bindings};
 use crate::profile::Profile;
@@ -125,7 +125,12 @@ fn search<'w>(
 
 /// The weighted sum of all plugins' scores for each node, in order.
 #[must_use]
-pub fn score(profile: &Profile, pod: &Pod, world: &Snapshot, hosts: &[&NodeInfo]) -> Vec<i64> {
+pub(crate) fn score(
+    profile: &Profile,
+    pod: &Pod,
+    world: &Snapshot,
+    hosts: &[&NodeInfo],
+) -> Vec<i64> {
     let mut sums = vec![0; hosts.len()];
     for entry in profile.plugins.iter().filter(|entry| entry.weight != 0) {
         let scores = entry.plugin.score(pod, world, hosts);

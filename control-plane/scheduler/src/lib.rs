@@ -12,7 +12,7 @@
 //! `profile`, `plugin`; `snapshot`, `queue`, `cluster_event`, `events`, `metrics`; `dra`; `view`.
 
 mod act;
-pub mod cluster_event;
+mod cluster_event;
 pub mod config;
 pub mod cycle;
 mod dra;
@@ -22,9 +22,9 @@ mod fixture;
 mod flags;
 mod metrics;
 pub mod plugin;
-pub mod preempt;
+mod preempt;
 pub mod profile;
-pub mod queue;
+mod queue;
 pub mod run;
 mod scheduler;
 mod shared;

@@ -20,7 +20,7 @@ mod pod_topology_spread;
 mod taint_toleration;
 #[cfg(test)]
 mod tests;
-pub mod volume_binding;
+pub(crate) mod volume_binding;
 mod volume_restrictions;
 mod volume_zone;
 
@@ -29,16 +29,16 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 pub(crate) use arguments::{ArgumentError, configured, warn_of_unread};
-pub use inter_pod_affinity::InterPodAffinity;
-pub use node_resources::{Fit, Ranked, Strategy};
-pub use pod_topology_spread::PodTopologySpread;
+pub(crate) use inter_pod_affinity::InterPodAffinity;
+pub(crate) use node_resources::{Fit, Ranked, Strategy};
+pub(crate) use pod_topology_spread::PodTopologySpread;
 
 use crate::cluster_event::ClusterEvent;
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// The maximum node score.
-pub const MAX_SCORE: i64 = 100;
+pub(crate) const MAX_SCORE: i64 = 100;
 
 /// Why a plugin rejects a node, or all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub struct Unschedulable {
 
 impl Unschedulable {
     /// A rejection that preemption cannot resolve.
-    pub fn unresolvable(reason: impl Into<Cow<'static, str>>) -> Self {
+    pub(crate) fn unresolvable(reason: impl Into<Cow<'static, str>>) -> Self {
         Self {
             reasons: vec![reason.into()],
             is_final: true,
@@ -59,7 +59,7 @@ impl Unschedulable {
     }
 
     /// A rejection that preemption may resolve.
-    pub fn resolvable(reason: impl Into<Cow<'static, str>>) -> Self {
+    pub(crate) fn resolvable(reason: impl Into<Cow<'static, str>>) -> Self {
         Self {
             reasons: vec![reason.into()],
             is_final: false,

@@ -37,11 +37,11 @@ pub struct Plan {
 
 /// Why preemption cannot help a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PreemptionFailed {
+pub(crate) struct PreemptionFailed {
     /// The same message as in Kubernetes.
-    pub reason: String,
+    pub(crate) reason: String,
     /// Whether the pod keeps its `nominatedNodeName` from an earlier preemption.
-    pub is_hopeful: bool,
+    pub(crate) is_hopeful: bool,
 }
 
 /// Selects a node and victims for a pod that no node is feasible for.
@@ -49,7 +49,7 @@ pub struct PreemptionFailed {
 /// # Errors
 ///
 /// If the pod may not preempt, or preemption does not help.
-pub fn plan(
+pub(crate) fn plan(
     profile: &Profile,
     pod: &Pod,
     world: &Snapshot,

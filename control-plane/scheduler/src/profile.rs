@@ -3,7 +3,7 @@
 use crate::plugin::{self, Entry};
 
 /// The scheduler of pods that name none.
-pub const DEFAULT: &str = "default-scheduler";
+pub(crate) const DEFAULT: &str = "default-scheduler";
 /// The minimum number of feasible nodes to search for.
 const MIN_NODES: usize = 100;
 /// The minimum percentage of feasible nodes to search for in large clusters.
@@ -36,7 +36,7 @@ impl Default for Profile {
 impl Profile {
     /// How many feasible nodes end the search.
     #[must_use]
-    pub fn feasible_nodes_to_find(&self, nodes: usize) -> usize {
+    pub(crate) fn feasible_nodes_to_find(&self, nodes: usize) -> usize {
         if nodes < MIN_NODES {
             return nodes;
         }

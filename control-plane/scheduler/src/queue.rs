@@ -30,15 +30,15 @@ use crate::view::Pod;
 const MAX_UNSCHEDULABLE_TIME: Duration = Duration::from_secs(5 * 60);
 
 /// The plugins that rejected a pod; empty after an error.
-pub type UnschedulablePlugins = BTreeSet<&'static str>;
+pub(crate) type UnschedulablePlugins = BTreeSet<&'static str>;
 
 /// The backoff of pods that failed to schedule.
 #[derive(Clone, Copy, Debug)]
-pub struct Backoff {
+pub(crate) struct Backoff {
     /// The initial backoff: 1 s.
-    pub first: Duration,
+    pub(crate) first: Duration,
     /// The maximum backoff: 10 s.
-    pub longest: Duration,
+    pub(crate) longest: Duration,
 }
 
 impl Default for Backoff {
@@ -52,7 +52,7 @@ impl Default for Backoff {
 
 /// The scheduling queue.
 #[derive(Debug, Default)]
-pub struct Queue {
+pub(crate) struct Queue {
     backoff: Backoff,
     entries: HashMap<Arc<str>, Entry>,
     /// The active queue, ordered by priority and time.
@@ -199,7 +199,7 @@ impl Queue {
     }
 
     /// Marks a popped pod as unschedulable.
-    pub fn mark_unschedulable(&mut self, uid: &str, by: UnschedulablePlugins, now: Instant) {
+    pub(crate) fn mark_unschedulable(&mut self, uid: &str, by: UnschedulablePlugins, now: Instant) {
         self.unlink(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
             entry.rejections += 1;
@@ -260,7 +260,7 @@ impl Queue {
     }
 
     /// Marks the start or end of a pod's preemption.
-    pub fn set_busy(&mut self, uid: &str, is_busy: bool, now: Instant) {
+    pub(crate) fn set_busy(&mut self, uid: &str, is_busy: bool, now: Instant) {
         let Some(entry) = self.entries.get_mut(uid) else {
             return;
         };
@@ -271,7 +271,7 @@ impl Queue {
     }
 
     /// Handles a cluster event: requeues the pods for which `helps`, given the pod and its rejecting plugins, is true.
-    pub fn handle_event(
+    pub(crate) fn handle_event(
         &mut self,
         now: Instant,
         mut helps: impl FnMut(&Pod, &UnschedulablePlugins) -> bool,
@@ -288,7 +288,7 @@ impl Queue {
     }
 
     /// Makes a pod schedulable again, after its backoff.
-    pub fn wake(&mut self, uid: &str, now: Instant) {
+    pub(crate) fn wake(&mut self, uid: &str, now: Instant) {
         let Some(entry) = self.entries.get_mut(uid) else {
             return;
         };

@@ -23,16 +23,17 @@ use crate::dra::Devices;
 use crate::view::budget::Budget;
 use crate::view::{Node, Pod};
 
-pub use crate::view::namespaces::Namespaces;
+pub(crate) use crate::view::namespaces::Namespaces;
 pub(crate) use csi::Csi;
-pub use families::Families;
+pub(crate) use families::Families;
 pub use images::Images;
 pub use node_info::NodeInfo;
-pub use nominated::Nominated;
-pub use storage::Storage;
-pub use topology::Column;
+pub(crate) use nominated::Nominated;
+pub(crate) use storage::Storage;
+pub(crate) use topology::Column;
 use topology::Columns;
-pub use workloads::{Owner, Workloads};
+pub(crate) use workloads::Owner;
+pub use workloads::Workloads;
 
 /// The scheduler's cache of nodes, pods and related objects.
 #[derive(Debug, Default)]
@@ -85,7 +86,7 @@ impl Snapshot {
 
     /// The node that a pod is nominated for.
     #[must_use]
-    pub fn nominated_node(&self, pod: &Pod) -> Option<&NodeInfo> {
+    pub(crate) fn nominated_node(&self, pod: &Pod) -> Option<&NodeInfo> {
         self.host(match self.nominated.node(&pod.uid) {
             "" => &pod.nominated,
             known => known,
@@ -104,7 +105,7 @@ impl Snapshot {
     }
 
     /// All node slots in the order of evaluation: round-robin across zones.
-    pub fn node_order(&self) -> &[usize] {
+    pub(crate) fn node_order(&self) -> &[usize] {
         self.order.get_or_init(|| {
             let mut zones: Vec<Vec<usize>> = Vec::new();
             let mut known = HashMap::new();
@@ -123,7 +124,7 @@ impl Snapshot {
 
     /// The values that a label has on nodes.
     #[must_use]
-    pub fn column(&self, label: &str) -> Arc<Column> {
+    pub(crate) fn column(&self, label: &str) -> Arc<Column> {
         self.columns.get(label, self.hosts.len(), || self.hosts())
     }
 
@@ -166,7 +167,7 @@ impl Snapshot {
     }
 
     /// Removes a node. Its pods stay until their own deletion is observed.
-    pub fn remove_node(&mut self, name: &str) {
+    pub(crate) fn remove_node(&mut self, name: &str) {
         let Some(slot) = self.slots.remove(name) else {
             return;
         };
@@ -193,7 +194,7 @@ impl Snapshot {
     }
 
     /// Removes an assigned pod and returns it.
-    pub fn remove_pod(&mut self, uid: &str) -> Option<Arc<Pod>> {
+    pub(crate) fn remove_pod(&mut self, uid: &str) -> Option<Arc<Pod>> {
         let pod = self.pods.remove(uid)?;
         self.storage.uses(&pod, false);
         let host = self

@@ -29,7 +29,7 @@ use crate::view::{Node, Pod};
 
 /// The API work that a scheduling cycle results in.
 #[derive(Debug)]
-pub enum Work {
+pub(crate) enum Work {
     /// Bind the pod to its node.
     Bind(Arc<Pod>, Placement),
     /// Report that the pod could not be scheduled.
@@ -53,10 +53,10 @@ pub struct Verdict {
 
 /// The scheduler's cache, queue and in-flight bindings.
 #[derive(Debug)]
-pub struct State {
+pub(crate) struct State {
     profiles: Vec<Profile>,
     /// The cache of nodes, assigned pods and related objects.
-    pub world: Snapshot,
+    pub(crate) world: Snapshot,
     queue: Queue,
     search_state: SearchState,
     /// Assumed pods whose binding is in flight.
@@ -210,7 +210,7 @@ impl State {
     }
 
     /// Records that a pod's preemption has finished or failed.
-    pub fn finish_preemption(&mut self, pod: &Pod, has_succeeded: bool, now: Instant) {
+    pub(crate) fn finish_preemption(&mut self, pod: &Pod, has_succeeded: bool, now: Instant) {
         self.queue.set_busy(&pod.uid, false, now);
         if !has_succeeded {
             self.queue.preemption_failed(&pod.uid, now);
@@ -218,7 +218,7 @@ impl State {
     }
 
     /// Forgets an assumed pod whose binding failed. Returns whether the pod is still pending.
-    pub fn forget_assumed(&mut self, pod: &Pod, now: Instant) -> bool {
+    pub(crate) fn forget_assumed(&mut self, pod: &Pod, now: Instant) -> bool {
         let Some(placement) = self.binding.remove(&pod.uid) else {
             return false;
         };
@@ -233,7 +233,7 @@ impl State {
 
     /// The PVCs to provision, each with its selected node.
     #[must_use]
-    pub fn chosen(&self, bindings: &Bindings) -> Vec<(Arc<Claim>, String)> {
+    pub(crate) fn chosen(&self, bindings: &Bindings) -> Vec<(Arc<Claim>, String)> {
         let node = |claim: &Arc<Claim>| {
             self.world
                 .storage
@@ -250,7 +250,7 @@ impl State {
 
     /// Whether all these PVCs are bound.
     #[must_use]
-    pub fn are_bound(&self, bindings: &Bindings) -> bool {
+    pub(crate) fn are_bound(&self, bindings: &Bindings) -> bool {
         let found = bindings.found.iter().map(|(claim, _)| claim);
         found.chain(&bindings.made).all(|claim| {
             let now = self.world.storage.claim(&claim.namespace, &claim.name);
@@ -333,7 +333,7 @@ impl State {
     }
 
     /// Handles a deleted or terminated pod.
-    pub fn remove_pod(&mut self, pod: &Pod, now: Instant) {
+    pub(crate) fn remove_pod(&mut self, pod: &Pod, now: Instant) {
         self.set_demand(pod, None);
         self.queue.remove(&pod.uid);
         let was_nominated = !self.world.nominated.node(&pod.uid).is_empty();
@@ -361,20 +361,20 @@ impl State {
     }
 
     /// Handles a deleted node.
-    pub fn remove_node(&mut self, node: &Node, now: Instant) {
+    pub(crate) fn remove_node(&mut self, node: &Node, now: Instant) {
         self.world.remove_node(&node.name);
         self.requeue_for(&ClusterEvent::NodeGone(node), now);
     }
 
     /// Handles an added or updated PVC.
-    pub fn set_claim(&mut self, claim: Arc<Claim>, now: Instant) {
+    pub(crate) fn set_claim(&mut self, claim: Arc<Claim>, now: Instant) {
         let key = (claim.namespace.clone(), claim.name.clone());
         self.world.storage.claims.insert(key, claim.clone());
         self.requeue_for(&ClusterEvent::Storage(Change::Claim(&claim)), now);
     }
 
     /// Handles an added or updated PV.
-    pub fn set_volume(&mut self, volume: Arc<Volume>, now: Instant) {
+    pub(crate) fn set_volume(&mut self, volume: Arc<Volume>, now: Instant) {
         self.world
             .storage
             .volumes
@@ -383,7 +383,7 @@ impl State {
     }
 
     /// Handles an added or updated StorageClass.
-    pub fn set_class(&mut self, class: Arc<Class>, now: Instant) {
+    pub(crate) fn set_class(&mut self, class: Arc<Class>, now: Instant) {
         self.world.storage.classes.insert(class.name.clone(), class);
         self.requeue_for(&ClusterEvent::Storage(Change::Class), now);
     }

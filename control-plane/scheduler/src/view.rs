@@ -1,20 +1,20 @@
 //! The scheduler's projections of API objects: only the fields that scheduling needs, parsed once when an object
 //! arrives.
 
-pub mod affinity;
-pub mod budget;
+pub(crate) mod affinity;
+pub(crate) mod budget;
 pub(crate) mod compact;
 pub(crate) mod csi;
 pub(crate) mod namespaces;
-pub mod node;
-pub mod node_affinity;
+pub(crate) mod node;
+pub(crate) mod node_affinity;
 pub(crate) mod partial;
-pub mod pod;
-pub mod requests;
-pub mod resources;
-pub mod spread;
+pub(crate) mod pod;
+pub(crate) mod requests;
+pub(crate) mod resources;
+pub(crate) mod spread;
 pub mod storage;
-pub mod volumes;
+pub(crate) mod volumes;
 pub(crate) mod workload;
 
 use std::collections::BTreeMap;
@@ -34,14 +34,14 @@ pub type Labels = BTreeMap<String, String>;
 /// Parses a label selector: `None` selects nothing, an empty one everything. An invalid one, which the API server
 /// rejects, selects nothing too.
 #[must_use]
-pub fn selector(written: Option<&ApiSelector>) -> LabelSelector {
+pub(crate) fn selector(written: Option<&ApiSelector>) -> LabelSelector {
     let object = serde_json::to_value(written).unwrap_or_default();
     LabelSelector::from_object(&object).unwrap_or_else(|_| LabelSelector::nothing())
 }
 
 /// Whether labels are selected.
 #[must_use]
-pub fn selects(selector: &LabelSelector, labels: &Labels) -> bool {
+pub(crate) fn selects(selector: &LabelSelector, labels: &Labels) -> bool {
     selector.matches(|key| labels.get(key).map(String::as_str))
 }
 

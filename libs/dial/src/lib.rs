@@ -18,7 +18,8 @@ pub mod tcp;
 
 pub use connection::{Connection, Pings, peer};
 pub use error::Error;
-pub use target::{ReadWrite, Stream, Target};
+pub(crate) use target::ReadWrite;
+pub use target::{Stream, Target};
 
 use std::io;
 

@@ -10,9 +10,10 @@ mod log;
 mod token_bucket;
 
 pub use backoff::Backoff;
+pub(crate) use containment::Panic;
 pub use containment::{
-    Panic, Unit, as_error, blocking, catch, catch_async, detached, fatal, fatal_async,
-    install_hook, is_contained, restart,
+    Unit, as_error, blocking, catch, catch_async, detached, fatal, fatal_async, install_hook,
+    is_contained, restart,
 };
 pub use log::FailureLog;
 pub use token_bucket::TokenBucket;

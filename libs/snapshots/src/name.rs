@@ -16,7 +16,7 @@ use jiff::tz::Offset;
 use serde::{Deserialize, Serialize};
 
 /// The beginning of every name.
-pub const PREFIX: &str = "pintle-";
+pub(crate) const PREFIX: &str = "pintle-";
 /// The end of every name.
 pub const SUFFIX: &str = ".snapshot";
 const TIME: &str = "%Y%m%dT%H%M%S%.3fZ";

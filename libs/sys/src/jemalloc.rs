@@ -22,7 +22,7 @@ const OPTIONS: &[u8] =
 // pointer that it expects, and points to an immutable, NUL-terminated string.
 #[unsafe(export_name = "_rjem_malloc_conf")]
 #[used]
-pub static MALLOC_CONF: &u8 = &OPTIONS[0];
+pub(crate) static MALLOC_CONF: &u8 = &OPTIONS[0];
 
 /// Makes the linker load this module's object file. It would not for [`MALLOC_CONF`] alone if it has met jemalloc's
 /// weak definition first, which depends on the order of the crates.

@@ -48,8 +48,10 @@ pub use objects::{Placement, SELECTED_NODE, Volume, manifest};
 pub use oversize::Oversized;
 pub use provisioner::Provisioner;
 pub use quota::has_project_quotas;
-pub use record::{ReclaimPolicy, Record, VolumeType};
-pub use trash::{Trash, Trashed};
+pub(crate) use record::ReclaimPolicy;
+pub use record::{Record, VolumeType};
+pub(crate) use trash::Trash;
+pub use trash::Trashed;
 pub use volumes::Volumes;
 pub use worker::AgentSettings;
 
@@ -109,7 +111,7 @@ impl Report {
 
 /// Whether release 0.1.1 wrote the report of a Node. `annotation` looks up one of its annotations.
 #[must_use]
-pub fn has_legacy_report(annotation: impl Fn(&str) -> Option<String>) -> bool {
+pub(crate) fn has_legacy_report(annotation: impl Fn(&str) -> Option<String>) -> bool {
     let report = annotation(ANNOTATION).and_then(|it| serde_json::from_str::<Report>(&it).ok());
     report.is_some_and(|it| !it.supports_types)
 }

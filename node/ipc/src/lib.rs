@@ -18,7 +18,7 @@ use tokio::io::Interest;
 use tokio::net::UnixStream;
 
 /// The maximum number of descriptors that one message carries.
-pub const DESCRIPTORS_MAX: usize = 5;
+pub(crate) const DESCRIPTORS_MAX: usize = 5;
 
 /// The default limit of a message; a container's whole description has some ten thousand bytes.
 const LENGTH_MAX: usize = 16 << 20;

@@ -28,94 +28,94 @@ const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 #[derive(Clone, Debug, Parser)]
 // kubeadm parses the output of `--version`.
 #[command(name = "kubelet", display_name = "Kubernetes", version = api::version::GIT_VERSION)]
-pub struct Flags {
+pub(crate) struct Flags {
     /// Kubeconfig with the API server's address and the kubelet's credentials (required)
     #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
+    pub(crate) kubeconfig: Option<PathBuf>,
     /// KubeletConfiguration file; flags override its fields
     #[arg(long, value_name = "FILE")]
-    pub config: Option<PathBuf>,
+    pub(crate) config: Option<PathBuf>,
     /// Node name (default: the hostname)
     #[arg(long, value_name = "NAME")]
-    pub hostname_override: Option<String>,
+    pub(crate) hostname_override: Option<String>,
     /// IP addresses to report in the Node's status, comma-separated (default: detected)
     #[arg(long, value_name = "IP", value_delimiter = ',')]
-    pub node_ip: Vec<IpAddr>,
+    pub(crate) node_ip: Vec<IpAddr>,
     /// CRI socket of the container runtime (default: `unix:///run/containerd/containerd.sock`)
     #[arg(long, value_name = "URL")]
-    pub container_runtime_endpoint: Option<String>,
+    pub(crate) container_runtime_endpoint: Option<String>,
     /// Directory for pod volumes and other kubelet state
     #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet")]
-    pub root_dir: PathBuf,
+    pub(crate) root_dir: PathBuf,
     /// Cluster DNS server addresses written to the resolv.conf of pods, comma-separated
     #[arg(long, value_name = "IP", value_delimiter = ',')]
-    pub cluster_dns: Vec<String>,
+    pub(crate) cluster_dns: Vec<String>,
     /// Cluster DNS domain for the search path of pods, such as cluster.local
     #[arg(long, value_name = "DOMAIN")]
-    pub cluster_domain: Option<String>,
+    pub(crate) cluster_domain: Option<String>,
     /// Host resolver configuration that the DNS settings of pods build on (default: /etc/resolv.conf)
     #[arg(long, value_name = "FILE")]
-    pub resolv_conf: Option<PathBuf>,
+    pub(crate) resolv_conf: Option<PathBuf>,
     /// Directory of static pod manifests
     #[arg(long, value_name = "DIR")]
-    pub pod_manifest_path: Option<PathBuf>,
+    pub(crate) pod_manifest_path: Option<PathBuf>,
     /// Create the Node object at startup (default: true)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub register_node: Option<bool>,
+    pub(crate) register_node: Option<bool>,
     /// Taints to set when registering the Node, as comma-separated key=value:effect
     #[arg(long, value_name = "TAINTS", value_delimiter = ',')]
-    pub register_with_taints: Vec<String>,
+    pub(crate) register_with_taints: Vec<String>,
     /// Labels to set when registering the Node, as comma-separated key=value
     #[arg(long, value_name = "LABELS", value_delimiter = ',')]
-    pub node_labels: Vec<String>,
+    pub(crate) node_labels: Vec<String>,
     /// Maximum number of pods on this node (default: 110)
     #[arg(long, value_name = "NUMBER")]
-    pub max_pods: Option<u32>,
+    pub(crate) max_pods: Option<u32>,
     /// Apply the RuntimeDefault seccomp profile to containers that specify none (default: false)
     #[arg(long, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
-    pub seccomp_default: Option<bool>,
+    pub(crate) seccomp_default: Option<bool>,
     /// Pod CIDR to use if the Node has no spec.podCIDR
     #[arg(long, value_name = "CIDR")]
-    pub pod_cidr: Option<String>,
+    pub(crate) pod_cidr: Option<String>,
     /// Parent cgroup of the kubepods hierarchy (default: the root cgroup)
     #[arg(long, value_name = "PATH")]
-    pub cgroup_root: Option<String>,
+    pub(crate) cgroup_root: Option<String>,
     /// Create a cgroup for each QoS class and each pod (default: true)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub cgroups_per_qos: Option<bool>,
+    pub(crate) cgroups_per_qos: Option<bool>,
     /// Port of the kubelet's HTTPS server (default: 10250)
     #[arg(long, value_name = "PORT")]
-    pub port: Option<u16>,
+    pub(crate) port: Option<u16>,
     /// Listen address of the HTTPS server (default: 0.0.0.0)
     #[arg(long, value_name = "IP")]
-    pub address: Option<IpAddr>,
+    pub(crate) address: Option<IpAddr>,
     /// Loopback port that serves /healthz over HTTP; 0 disables it (default: 10248)
     #[arg(long, value_name = "PORT")]
-    pub healthz_port: Option<u16>,
+    pub(crate) healthz_port: Option<u16>,
     /// PEM serving certificate of the HTTPS server (default: self-signed)
     #[arg(long, value_name = "FILE", requires = "tls_private_key_file")]
-    pub tls_cert_file: Option<PathBuf>,
+    pub(crate) tls_cert_file: Option<PathBuf>,
     /// PEM private key for --tls-cert-file
     #[arg(long, value_name = "FILE", requires = "tls_cert_file")]
-    pub tls_private_key_file: Option<PathBuf>,
+    pub(crate) tls_private_key_file: Option<PathBuf>,
     /// CA bundle for verifying client certificates
     #[arg(long, value_name = "FILE")]
-    pub client_ca_file: Option<PathBuf>,
+    pub(crate) client_ca_file: Option<PathBuf>,
     /// Treat requests without credentials as user system:anonymous (default: false)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    pub anonymous_auth: Option<bool>,
+    pub(crate) anonymous_auth: Option<bool>,
     /// Interval at which the node status is computed, and reported if it changed (default: 10s)
     #[arg(long, value_name = "DURATION", value_parser = gocompat::duration::parse_non_negative)]
-    pub node_status_update_frequency: Option<Duration>,
+    pub(crate) node_status_update_frequency: Option<Duration>,
     /// Resources reserved for the OS, subtracted from allocatable
     #[arg(long, value_name = "name=quantity", value_delimiter = ',')]
-    pub system_reserved: Vec<String>,
+    pub(crate) system_reserved: Vec<String>,
     /// Resources reserved for Kubernetes daemons, subtracted from allocatable
     #[arg(long, value_name = "name=quantity", value_delimiter = ',')]
-    pub kube_reserved: Vec<String>,
+    pub(crate) kube_reserved: Vec<String>,
     /// Log verbosity; higher levels log more to stderr
     #[arg(short, long, value_name = "LEVEL", default_value_t = 0)]
-    pub v: u8,
+    pub(crate) v: u8,
     #[command(flatten)]
     pub(crate) logging: telemetry::log::Logging,
     /// Kubeconfig with which to request a client certificate if --kubeconfig is missing or expired; --kubeconfig is then written

@@ -12,7 +12,7 @@
 // Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
 
 // The command and its wiring.
-pub mod flags;
+mod flags;
 pub mod run;
 mod serve;
 

@@ -41,7 +41,7 @@ pub enum Error {
 impl Error {
     /// The kernel's error number.
     #[must_use]
-    pub fn errno(&self) -> Option<Errno> {
+    pub(crate) fn errno(&self) -> Option<Errno> {
         match self {
             Self::Socket(errno) | Self::Refused { source: errno, .. } => Some(*errno),
             Self::Silent => None,

@@ -47,7 +47,7 @@ use progress::Pulls;
 pub use reference::qualified_name;
 use reference::{Reference, is_digest};
 pub(crate) use registry::ignored::check as check_registries;
-pub use service::Service;
+pub(crate) use service::Service;
 use store::Store;
 use table::ImageRecord;
 
@@ -216,7 +216,7 @@ impl Images {
     /// # Errors
     ///
     /// As [`Images::import`], and if the name is invalid or there are several images.
-    pub async fn import_as(&self, path: &Path, name: &str) -> Result<Vec<String>, Error> {
+    pub(crate) async fn import_as(&self, path: &Path, name: &str) -> Result<Vec<String>, Error> {
         let name = Reference::parse(name)?;
         self.import_selected(path, true, move |archive, machine| {
             Ok(vec![archive.image(machine, name)?])

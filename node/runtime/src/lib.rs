@@ -51,7 +51,8 @@ mod stream;
 mod text;
 
 pub use clear::clear;
-pub use handlers::{HandlerError, Handlers};
+pub(crate) use handlers::HandlerError;
+pub use handlers::Handlers;
 pub use server::outdated::outdated_pods;
 pub use server::ownership::{end_shims, forget_foreign_pods};
 

@@ -162,21 +162,21 @@ pub struct Pod {
 
 /// A host port mapping.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Port {
+pub(crate) struct Port {
     /// The port's transport protocol.
-    pub protocol: Protocol,
+    pub(crate) protocol: Protocol,
     /// The port in the pod.
-    pub container_port: u16,
+    pub(crate) container_port: u16,
     /// The host port; a mapping with 0 is ignored.
-    pub host_port: u16,
+    pub(crate) host_port: u16,
     /// The host IP; `None` for all.
-    pub host_ip: Option<IpAddr>,
+    pub(crate) host_ip: Option<IpAddr>,
 }
 
 /// A port's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Protocol {
+pub(crate) enum Protocol {
     /// TCP.
     Tcp,
     /// UDP.
@@ -230,7 +230,7 @@ impl Network {
     }
 
     /// Sets this node's pod CIDR, from `UpdateRuntimeConfig`: one per IP family, comma-separated, the primary first.
-    pub fn set_pod_cidr(&self, cidr: &str) {
+    pub(crate) fn set_pod_cidr(&self, cidr: &str) {
         *self.inner.ranges.lock() = prefixes(cidr).ok_or_else(|| cidr.to_owned());
     }
 

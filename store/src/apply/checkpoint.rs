@@ -64,13 +64,13 @@ pub struct Meta {
 
 /// The version of the cluster in a checkpoint.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct VersionsMeta {
+pub(crate) struct VersionsMeta {
     /// The cluster version, such as `3.6.0`.
     #[prost(string, tag = "1")]
-    pub cluster: String,
+    pub(crate) cluster: String,
     /// The target of a downgrade; empty if there is none.
     #[prost(string, tag = "2")]
-    pub target: String,
+    pub(crate) target: String,
 }
 
 impl VersionsMeta {

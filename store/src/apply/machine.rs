@@ -244,7 +244,7 @@ impl Machine {
     }
 
     /// Whether the compaction waits for a checkpoint, a backup or a hash.
-    pub fn is_hash_waiting(&self) -> bool {
+    pub(crate) fn is_hash_waiting(&self) -> bool {
         self.is_hash_waiting
     }
 
@@ -401,7 +401,11 @@ impl Machine {
 /// # Panics
 /// If a committed command cannot be decoded, or its data cannot be read from disk: continuing would make this member
 /// diverge.
-pub fn execute(state: &mut State, entry: &Committed, effects: &mut Effects) -> Option<Outcome> {
+pub(crate) fn execute(
+    state: &mut State,
+    entry: &Committed,
+    effects: &mut Effects,
+) -> Option<Outcome> {
     try_execute(state, entry, effects).unwrap_or_else(|halted| panic!("{halted}"))
 }
 

@@ -29,7 +29,7 @@ pub(super) fn change(
 ///
 /// # Errors
 /// The configuration is not joint.
-pub fn leave_joint(state: &mut State) -> Result<(), ConfError> {
+pub(crate) fn leave_joint(state: &mut State) -> Result<(), ConfError> {
     state.conf = state.conf.leave()?;
     Ok(())
 }

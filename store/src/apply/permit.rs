@@ -81,7 +81,7 @@ fn delete(state: &State, caller: &Caller, request: &pb::DeleteRangeRequest) -> R
 ///
 /// # Errors
 /// Permission is denied.
-pub fn may_write_keys(state: &State, caller: &Caller, lease: i64) -> Result<(), Error> {
+pub(crate) fn may_write_keys(state: &State, caller: &Caller, lease: i64) -> Result<(), Error> {
     keys(state, caller, lease, |key| {
         state.auth.may_write(caller, key, &[])
     })
@@ -91,7 +91,7 @@ pub fn may_write_keys(state: &State, caller: &Caller, lease: i64) -> Result<(), 
 ///
 /// # Errors
 /// Permission is denied.
-pub fn may_read_keys(state: &State, caller: &Caller, lease: i64) -> Result<(), Error> {
+pub(crate) fn may_read_keys(state: &State, caller: &Caller, lease: i64) -> Result<(), Error> {
     keys(state, caller, lease, |key| {
         state.auth.may_read(caller, key, &[])
     })

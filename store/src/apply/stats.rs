@@ -11,21 +11,21 @@ pub type Kind = (&'static str, bool);
 
 /// Operation counts of an applied batch. As in etcd, a range or put inside a transaction counts too.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct ApplyStats {
+pub(crate) struct ApplyStats {
     /// Number of range reads.
-    pub ranges: u64,
+    pub(crate) ranges: u64,
     /// Number of puts.
-    pub puts: u64,
+    pub(crate) puts: u64,
     /// Deletions, each of a key or a range.
-    pub deletes: u64,
+    pub(crate) deletes: u64,
     /// Transactions with more than one operation.
-    pub txns: u64,
+    pub(crate) txns: u64,
     /// Number of watch events.
-    pub events: u64,
+    pub(crate) events: u64,
     /// Bytes of keys and values that were put.
-    pub put_bytes: u64,
+    pub(crate) put_bytes: u64,
     /// Command counts by kind.
-    pub commands: Vec<(Kind, usize)>,
+    pub(crate) commands: Vec<(Kind, usize)>,
 }
 
 impl ApplyStats {

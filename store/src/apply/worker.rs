@@ -24,7 +24,7 @@ use crate::cluster::Members;
 use crate::combining_queue::{CombiningQueue, Consumer, Inbox};
 use crate::damage::FoundBy;
 use crate::metrics::Metrics;
-pub use crate::raft::apply_task::Task;
+pub(crate) use crate::raft::apply_task::Task;
 use crate::raft::{Committed, Handle, Received};
 use crate::responder::Responder;
 use crate::throttle::Throttle;
@@ -40,7 +40,7 @@ const TASKS_PER_TURN_MAX: usize = 16;
 const COMMANDS_PER_HOLD_MAX: usize = 128;
 
 /// Storage of received Raft snapshots.
-pub trait Snapshots: Send {
+pub(crate) trait Snapshots: Send {
     /// Loads the state of a received snapshot.
     ///
     /// # Errors
@@ -60,39 +60,39 @@ pub trait Snapshots: Send {
 }
 
 /// The apply loop's dependencies; [`Worker::start`] runs it.
-pub struct Worker {
+pub(crate) struct Worker {
     /// The state machine, owned by this worker.
-    pub machine: Machine,
+    pub(crate) machine: Machine,
     /// Receiving end of the apply queue.
-    pub tasks: Inbox<Task>,
+    pub(crate) tasks: Inbox<Task>,
     /// Sending end of the apply queue.
-    pub apply_queue: Arc<CombiningQueue<Task>>,
+    pub(crate) apply_queue: Arc<CombiningQueue<Task>>,
     /// Receives the applied index.
-    pub raft: Handle,
+    pub(crate) raft: Handle,
     /// Delivers results to waiting requests.
-    pub responder: Responder,
+    pub(crate) responder: Responder,
     /// Receives watch events.
-    pub hub: Arc<watch::Hub>,
+    pub(crate) hub: Arc<watch::Hub>,
     /// Tracks lease expiry.
-    pub leases: Arc<lease::Lessor>,
+    pub(crate) leases: Arc<lease::Lessor>,
     /// Receives the data size, for the quota.
-    pub space: Arc<Space>,
+    pub(crate) space: Arc<Space>,
     /// The store's revision, readable without the state lock.
-    pub revision: Arc<AtomicI64>,
+    pub(crate) revision: Arc<AtomicI64>,
     /// Receives auth token updates.
-    pub tokens: Arc<auth::Tokens>,
+    pub(crate) tokens: Arc<auth::Tokens>,
     /// Publishes membership changes.
-    pub members: tokio::sync::watch::Sender<Members>,
+    pub(crate) members: tokio::sync::watch::Sender<Members>,
     /// Whether a physical compaction is in progress.
-    pub compacting: tokio::sync::watch::Sender<bool>,
+    pub(crate) compacting: tokio::sync::watch::Sender<bool>,
     /// Storage of received Raft snapshots.
-    pub snapshots: Box<dyn Snapshots>,
+    pub(crate) snapshots: Box<dyn Snapshots>,
     /// The member's metrics.
-    pub metrics: Arc<Metrics>,
+    pub(crate) metrics: Arc<Metrics>,
     /// `--warning-apply-duration`.
-    pub warn_after: Duration,
+    pub(crate) warn_after: Duration,
     /// The command archive, if enabled.
-    pub archive: Option<Archive>,
+    pub(crate) archive: Option<Archive>,
 }
 
 struct Run {

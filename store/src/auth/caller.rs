@@ -16,7 +16,7 @@ pub struct Caller {
 
 impl Caller {
     /// Returns whether the caller is unauthenticated.
-    pub fn is_unknown(&self) -> bool {
+    pub(crate) fn is_unknown(&self) -> bool {
         self.revision == 0
     }
 }

@@ -64,7 +64,7 @@ impl Passwords {
     ///
     /// # Errors
     /// The password is too long.
-    pub fn bcrypt(&self, password: &str) -> Result<String, Error> {
+    pub(crate) fn bcrypt(&self, password: &str) -> Result<String, Error> {
         if password.len() > PASSWORD_BYTES_MAX {
             return Err(Error::PasswordTooLong);
         }
@@ -73,7 +73,7 @@ impl Passwords {
     }
 
     /// Whether this pair is in the verification cache.
-    pub fn is_remembered(&self, password: &str, hashed: &[u8]) -> bool {
+    pub(crate) fn is_remembered(&self, password: &str, hashed: &[u8]) -> bool {
         let digest = self.digest(password, hashed);
         self.remembered.lock().contains(&digest)
     }

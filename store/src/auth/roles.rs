@@ -14,7 +14,7 @@ impl Tables {
     ///
     /// # Errors
     /// The name is empty or taken.
-    pub fn add_role(&mut self, name: &str) -> Result<(), Error> {
+    pub(crate) fn add_role(&mut self, name: &str) -> Result<(), Error> {
         if name.is_empty() {
             return Err(Error::RoleEmpty);
         }
@@ -35,7 +35,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such role, or it is the root role and authentication is enabled.
-    pub fn delete_role(&mut self, name: &str) -> Result<(), Error> {
+    pub(crate) fn delete_role(&mut self, name: &str) -> Result<(), Error> {
         if self.is_enabled && name == ROOT {
             return Err(Error::InvalidManagement);
         }
@@ -49,7 +49,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such role, or the range is invalid.
-    pub fn grant_permission(
+    pub(crate) fn grant_permission(
         &mut self,
         request: &pb::AuthRoleGrantPermissionRequest,
     ) -> Result<(), Error> {
@@ -79,7 +79,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such role, or it has no such range.
-    pub fn revoke_permission(
+    pub(crate) fn revoke_permission(
         &mut self,
         request: &pb::AuthRoleRevokePermissionRequest,
     ) -> Result<(), Error> {
@@ -99,7 +99,7 @@ impl Tables {
     ///
     /// # Errors
     /// Permission is denied.
-    pub fn list_roles(&self, caller: &Caller) -> Result<Vec<String>, Error> {
+    pub(crate) fn list_roles(&self, caller: &Caller) -> Result<Vec<String>, Error> {
         self.may_administer(caller)?;
         Ok(self.roles.keys().cloned().collect())
     }
@@ -108,7 +108,11 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such role, or permission is denied.
-    pub fn permissions_of(&self, caller: &Caller, name: &str) -> Result<Vec<Permission>, Error> {
+    pub(crate) fn permissions_of(
+        &self,
+        caller: &Caller,
+        name: &str,
+    ) -> Result<Vec<Permission>, Error> {
         if let Err(error) = self.may_administer(caller) {
             let own = self.users.get(&caller.user);
             if !own.is_some_and(|user| has_role(user, name)) {

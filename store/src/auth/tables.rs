@@ -119,7 +119,12 @@ impl Tables {
     ///
     /// # Errors
     /// The caller is unknown or lacks the permission.
-    pub fn may_write(&self, caller: &Caller, key: &[u8], range_end: &[u8]) -> Result<(), Error> {
+    pub(crate) fn may_write(
+        &self,
+        caller: &Caller,
+        key: &[u8],
+        range_end: &[u8],
+    ) -> Result<(), Error> {
         self.may(caller, key, range_end, |permitted| &permitted.writes)
     }
 
@@ -151,7 +156,7 @@ impl Tables {
     ///
     /// # Errors
     /// The auth revision has changed since the caller was authenticated.
-    pub fn is_current(&self, caller: &Caller) -> Result<(), Error> {
+    pub(crate) fn is_current(&self, caller: &Caller) -> Result<(), Error> {
         let is_old = self.is_enabled && !caller.is_unknown() && caller.revision < self.revision;
         (!is_old).then_some(()).ok_or(Error::OldRevision)
     }
@@ -160,7 +165,7 @@ impl Tables {
     ///
     /// # Errors
     /// The caller is unknown or lacks the permission.
-    pub fn may_administer(&self, caller: &Caller) -> Result<(), Error> {
+    pub(crate) fn may_administer(&self, caller: &Caller) -> Result<(), Error> {
         if !self.is_enabled {
             return Ok(());
         }
@@ -177,7 +182,7 @@ impl Tables {
     ///
     /// # Errors
     /// The caller is not authenticated.
-    pub fn must_be_known(&self, caller: &Caller) -> Result<(), Error> {
+    pub(crate) fn must_be_known(&self, caller: &Caller) -> Result<(), Error> {
         let is_missing = self.is_enabled && caller.is_unknown();
         (!is_missing).then_some(()).ok_or(Error::UserEmpty)
     }

@@ -78,7 +78,7 @@ impl Tokens {
     }
 
     /// Applies a command's effect on tokens.
-    pub fn notice(&self, notice: Notice, now: Instant) {
+    pub(crate) fn notice(&self, notice: Notice, now: Instant) {
         match notice {
             Notice::Enabled(is_enabled) => {
                 self.held.lock().by_token.clear();

@@ -14,7 +14,7 @@ impl Tables {
     ///
     /// # Errors
     /// The name is empty or taken.
-    pub fn add_user(&mut self, request: &pb::AuthUserAddRequest) -> Result<(), Error> {
+    pub(crate) fn add_user(&mut self, request: &pb::AuthUserAddRequest) -> Result<(), Error> {
         if request.name.is_empty() {
             return Err(Error::UserEmpty);
         }
@@ -41,7 +41,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such user, or it is root and authentication is enabled.
-    pub fn delete_user(&mut self, name: &str) -> Result<(), Error> {
+    pub(crate) fn delete_user(&mut self, name: &str) -> Result<(), Error> {
         if self.is_enabled && name == ROOT {
             return Err(Error::InvalidManagement);
         }
@@ -54,7 +54,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such user.
-    pub fn change_password(
+    pub(crate) fn change_password(
         &mut self,
         request: &pb::AuthUserChangePasswordRequest,
     ) -> Result<(), Error> {
@@ -72,7 +72,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such user or role.
-    pub fn grant_role(&mut self, name: &str, role: &str) -> Result<(), Error> {
+    pub(crate) fn grant_role(&mut self, name: &str, role: &str) -> Result<(), Error> {
         let user = self.users.get_mut(name).ok_or(Error::UserNotFound)?;
         if role != ROOT && !self.roles.contains_key(role) {
             return Err(Error::RoleNotFound);
@@ -90,7 +90,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such user, it lacks the role, or root would lose the root role while authentication is enabled.
-    pub fn revoke_role(&mut self, name: &str, role: &str) -> Result<(), Error> {
+    pub(crate) fn revoke_role(&mut self, name: &str, role: &str) -> Result<(), Error> {
         if self.is_enabled && name == ROOT && role == ROOT {
             return Err(Error::InvalidManagement);
         }
@@ -107,7 +107,7 @@ impl Tables {
     ///
     /// # Errors
     /// Permission is denied.
-    pub fn list_users(&self, caller: &Caller) -> Result<Vec<String>, Error> {
+    pub(crate) fn list_users(&self, caller: &Caller) -> Result<Vec<String>, Error> {
         self.may_administer(caller)?;
         Ok(self.users.keys().cloned().collect())
     }
@@ -116,7 +116,7 @@ impl Tables {
     ///
     /// # Errors
     /// There is no such user, or permission is denied.
-    pub fn roles_of(&self, caller: &Caller, name: &str) -> Result<Vec<String>, Error> {
+    pub(crate) fn roles_of(&self, caller: &Caller, name: &str) -> Result<Vec<String>, Error> {
         if let Err(error) = self.may_administer(caller)
             && caller.user != name
         {
@@ -130,7 +130,7 @@ impl Tables {
     ///
     /// # Errors
     /// Authentication is disabled, there is no such user, or it has no password.
-    pub fn password_of(&self, name: &str) -> Result<(Bytes, u64), Error> {
+    pub(crate) fn password_of(&self, name: &str) -> Result<(Bytes, u64), Error> {
         if !self.is_enabled {
             return Err(Error::NotEnabled);
         }
@@ -145,7 +145,7 @@ impl Tables {
     ///
     /// # Errors
     /// As [`Tables::password_of`], but without a distinct error for a user that has no password.
-    pub fn may_have_token(&self, name: &str) -> Result<(), Error> {
+    pub(crate) fn may_have_token(&self, name: &str) -> Result<(), Error> {
         match self.password_of(name) {
             Ok(_) => Ok(()),
             Err(Error::NoPasswordUser) => Err(Error::Failed),

@@ -337,7 +337,7 @@ pub fn await_closed(path: &Path, wait: Duration) -> Result<(), Error> {
 }
 
 /// Whether a panic's source file belongs to the engine, which panics on some corruption.
-pub fn is_engine(file: &str) -> bool {
+pub(crate) fn is_engine(file: &str) -> bool {
     file.split(['/', '\\'])
         .any(|range| range.starts_with("sled-"))
 }

@@ -53,7 +53,7 @@ pub struct Changed {
 ///
 /// # Errors
 /// The error of the first rejected change.
-pub fn change(
+pub(crate) fn change(
     members: &Members,
     conf: &Conf,
     changes: &[MemberChange],
@@ -135,7 +135,7 @@ fn check_urls(members: &Members, id: u64, urls: &[String]) -> Result<(), Error> 
 ///
 /// # Errors
 /// There would be too many learners.
-pub fn check_learners(members: &Members, max: i64, more: usize) -> Result<(), Error> {
+pub(crate) fn check_learners(members: &Members, max: i64, more: usize) -> Result<(), Error> {
     let learners = members.iter().filter(|member| member.is_learner).count() + more;
     match i64::try_from(learners).is_ok_and(|learners| learners <= max) {
         true => Ok(()),

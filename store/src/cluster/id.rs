@@ -21,7 +21,7 @@ pub fn member_id<S: AsRef<str>>(peer_urls: &[S], token: &str) -> u64 {
 
 /// The ID of a member that is added to a running cluster, at a time in unix seconds.
 #[must_use]
-pub fn added_member_id<S: AsRef<str>>(peer_urls: &[S], unix_seconds: i64) -> u64 {
+pub(crate) fn added_member_id<S: AsRef<str>>(peer_urls: &[S], unix_seconds: i64) -> u64 {
     of_urls(peer_urls, &unix_seconds.to_string())
 }
 

@@ -81,7 +81,7 @@ impl From<MembersResponse> for Remote {
 ///
 /// # Errors
 /// The cluster runs already, and has seen this member start.
-pub fn check_new(initial: &Initial, remote: &Remote) -> Result<(), JoinError> {
+pub(crate) fn check_new(initial: &Initial, remote: &Remote) -> Result<(), JoinError> {
     let own = |member: &&Member| member.id == initial.member_id;
     let known = remote.members.iter().find(own);
     match known.is_some_and(|member| !member.client_urls.is_empty()) {

@@ -62,14 +62,14 @@ impl Members {
     }
 
     /// Promotes a learner. Unknown IDs are ignored.
-    pub fn promote(&mut self, id: u64) {
+    pub(crate) fn promote(&mut self, id: u64) {
         if let Some(member) = self.members.get_mut(&id) {
             member.is_learner = false;
         }
     }
 
     /// Sets a member's peer URLs. Unknown IDs are ignored.
-    pub fn set_peer_urls(&mut self, id: u64, urls: Vec<String>) {
+    pub(crate) fn set_peer_urls(&mut self, id: u64, urls: Vec<String>) {
         if let Some(member) = self.members.get_mut(&id) {
             member.peer_urls = urls;
         }

@@ -26,7 +26,7 @@ impl View<'_> {
     ///
     /// # Errors
     /// With the new one too few members would have started, or be connected.
-    pub fn may_add(&self, is_learner: bool) -> Result<(), Error> {
+    pub(crate) fn may_add(&self, is_learner: bool) -> Result<(), Error> {
         if !is_learner {
             let (started, all) = (self.started_but(None), self.members.voters().count() + 1);
             // A sole member may always get a second one.
@@ -46,7 +46,7 @@ impl View<'_> {
     ///
     /// # Errors
     /// Too few of the remaining members have started, or are connected.
-    pub fn may_remove(&self, id: u64) -> Result<(), Error> {
+    pub(crate) fn may_remove(&self, id: u64) -> Result<(), Error> {
         let known = self.members.get(id);
         if known.is_some_and(|member| member.is_learner) {
             return Ok(());
@@ -69,7 +69,7 @@ impl View<'_> {
     ///
     /// # Errors
     /// With it too few members would have started.
-    pub fn may_promote(&self) -> Result<(), Error> {
+    pub(crate) fn may_promote(&self) -> Result<(), Error> {
         let all = self.members.voters().count() + 1;
         if self.started_but(None) + 1 < quorum(all) {
             return Err(Error::NotEnoughStarted);
@@ -99,7 +99,7 @@ fn quorum(members: usize) -> usize {
 ///
 /// # Errors
 /// The learner is not in sync with the leader.
-pub fn check_in_sync(learner: u64, leader: u64) -> Result<(), Error> {
+pub(crate) fn check_in_sync(learner: u64, leader: u64) -> Result<(), Error> {
     match u128::from(learner) * 10 >= u128::from(leader) * 9 {
         true => Ok(()),
         false => Err(Error::LearnerNotReady),

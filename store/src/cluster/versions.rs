@@ -77,7 +77,7 @@ impl Default for Versions {
 
 /// A rejected downgrade request, with etcd's messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum DowngradeError {
+pub(crate) enum DowngradeError {
     /// The target is not the previous minor version.
     #[error("etcdserver: invalid downgrade target version")]
     Target,
@@ -94,7 +94,7 @@ impl Versions {
     ///
     /// # Errors
     /// The target is invalid, or a downgrade is in progress.
-    pub fn validate_downgrade(&self, target: Version) -> Result<(), DowngradeError> {
+    pub(crate) fn validate_downgrade(&self, target: Version) -> Result<(), DowngradeError> {
         if self.cluster.below() != Some(target) {
             return Err(DowngradeError::Target);
         }

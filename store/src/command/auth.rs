@@ -16,7 +16,7 @@ pub struct Auth {
 /// Client auth requests as received, except that passwords have been hashed, and verified in the case of
 /// authentication.
 #[derive(Clone, PartialEq, Oneof)]
-pub enum AuthChange {
+pub(crate) enum AuthChange {
     /// Enables authentication.
     #[prost(message, tag = "1")]
     Enable(pb::AuthEnableRequest),
@@ -57,13 +57,13 @@ pub enum AuthChange {
 
 /// Issues a simple token to a user.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Assign {
+pub(crate) struct Assign {
     /// The user who owns the token.
     #[prost(string, tag = "1")]
-    pub user: String,
+    pub(crate) user: String,
     /// The token's random prefix, to which the command's index is appended.
     #[prost(string, tag = "2")]
-    pub letters: String,
+    pub(crate) letters: String,
 }
 
 impl From<AuthChange> for Auth {

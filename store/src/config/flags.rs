@@ -266,7 +266,7 @@ pub const ALL: &[Flag] = &[
 impl Group {
     /// Returns the group's heading in `--help`.
     #[must_use]
-    pub fn title(self) -> &'static str {
+    pub(crate) fn title(self) -> &'static str {
         match self {
             Group::Member => "Member",
             Group::Clustering => "Clustering",

@@ -21,7 +21,7 @@ pub enum Error {
 
 /// The maturity of a feature, as in Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub(crate) enum Stage {
     /// Disabled by default.
     Alpha,
     /// Enabled by default.
@@ -40,7 +40,7 @@ impl Stage {
 }
 
 /// All gates in the order of their names, with stage and default.
-pub const KNOWN: [(&str, Stage, bool); 11] = [
+pub(crate) const KNOWN: [(&str, Stage, bool); 11] = [
     ("AllAlpha", Stage::Alpha, false),
     ("AllBeta", Stage::Beta, false),
     ("CompactHashCheck", Stage::Alpha, false),

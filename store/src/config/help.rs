@@ -6,7 +6,7 @@ use super::value::Kind;
 use std::fmt::Write as _;
 
 /// The short usage, shown with every flag that cannot be read.
-pub const USAGE: &str = "Usage:
+pub(crate) const USAGE: &str = "Usage:
 
   etcd [flags]
     Starts a server.
@@ -26,7 +26,7 @@ pub const USAGE: &str = "Usage:
 ";
 
 /// Closing line of the help: how flags map to environment variables.
-pub const FLAGS: &str =
+pub(crate) const FLAGS: &str =
     "Every flag can also be set by an environment variable: --data-dir is ETCD_DATA_DIR.";
 
 /// The list of all settings.

@@ -393,7 +393,7 @@ impl Config {
 
     /// Returns the largest gRPC message that a client may send: the largest request plus framing overhead.
     #[must_use]
-    pub fn max_receive_bytes(&self) -> usize {
+    pub(crate) fn max_receive_bytes(&self) -> usize {
         usize::try_from(self.max_request_bytes)
             .unwrap_or(usize::MAX)
             .saturating_add(512 * 1024)

@@ -122,7 +122,7 @@ impl Url {
 
     /// Whether the kernel is to choose the port.
     #[must_use]
-    pub fn has_any_port(&self) -> bool {
+    pub(crate) fn has_any_port(&self) -> bool {
         !self.is_unix() && split_host_port(&self.authority).is_some_and(|(_, port)| port == "0")
     }
 

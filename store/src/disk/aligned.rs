@@ -8,7 +8,7 @@ const ALIGNMENT: usize = 4096;
 /// A byte buffer for direct I/O. The standard allocator does not align bytes, so the vector is over-allocated and its
 /// aligned part is used, which needs no `unsafe`.
 #[derive(Debug, Default)]
-pub struct AlignedBuffer {
+pub(crate) struct AlignedBuffer {
     bytes: Vec<u8>,
     start: usize,
     len: usize,
@@ -34,7 +34,7 @@ impl AlignedBuffer {
 
     /// Resets the buffer without aligning it, for a read through the page cache: a sector then does not cost two zeroed
     /// pages.
-    pub fn reset_anywhere(&mut self, len: usize) {
+    pub(crate) fn reset_anywhere(&mut self, len: usize) {
         self.bytes.clear();
         self.bytes.resize(len, 0);
         (self.start, self.len) = (0, len);
@@ -53,7 +53,7 @@ impl AlignedBuffer {
     }
 
     /// The bytes, to be written.
-    pub fn as_mut_slice(&mut self) -> &mut [u8] {
+    pub(crate) fn as_mut_slice(&mut self) -> &mut [u8] {
         &mut self.bytes[self.start..self.start + self.len]
     }
 }

@@ -129,7 +129,7 @@ impl MemoryDisk {
     }
 
     /// How many writes have failed with `StorageFull`.
-    pub fn refusals(&self) -> u64 {
+    pub(crate) fn refusals(&self) -> u64 {
         self.state.lock().refusals
     }
 
@@ -166,12 +166,12 @@ impl MemoryDisk {
     }
 
     /// Total bytes written so far.
-    pub fn written_bytes(&self) -> u64 {
+    pub(crate) fn written_bytes(&self) -> u64 {
         self.state.lock().written_bytes
     }
 
     /// Number of successful file syncs so far.
-    pub fn syncs(&self) -> u64 {
+    pub(crate) fn syncs(&self) -> u64 {
         self.state.lock().syncs
     }
 }

@@ -24,7 +24,7 @@ const CLUSTER_ID: HeaderName = HeaderName::from_static("x-etcd-cluster-id");
 type Shared = Arc<dyn Probe>;
 
 /// The paths of `--listen-peer-urls`.
-pub fn peer_router(probe: Arc<dyn Probe>) -> Router {
+pub(crate) fn peer_router(probe: Arc<dyn Probe>) -> Router {
     Router::new()
         .route("/version", any(versions))
         .route("/members", any(members))

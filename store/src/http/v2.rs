@@ -59,7 +59,7 @@ struct V2Api {
 }
 
 /// The paths below `/v2/`.
-pub fn router(member: Arc<Member>) -> Router {
+pub(crate) fn router(member: Arc<Member>) -> Router {
     let began = Instant::now();
     let api = Arc::new(V2Api { member, began });
     Router::new()

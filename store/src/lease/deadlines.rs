@@ -28,7 +28,7 @@ pub struct LeaseRef {
 
 impl LeaseRef {
     /// Builds the command with which the leader of `term` expires the lease.
-    pub fn expire(self, term: u64) -> LeaseExpire {
+    pub(crate) fn expire(self, term: u64) -> LeaseExpire {
         let Self { id, granted } = self;
         LeaseExpire { term, id, granted }
     }
@@ -131,7 +131,7 @@ impl Deadlines {
     }
 
     /// Whether the lease has expired, so that it cannot be renewed.
-    pub fn is_expiring(&self, lease: LeaseRef) -> bool {
+    pub(crate) fn is_expiring(&self, lease: LeaseRef) -> bool {
         let found = self.leases.get(&lease.id);
         found.is_some_and(|d| d.granted == lease.granted && d.is_expiring)
     }
@@ -172,13 +172,13 @@ impl Deadlines {
     }
 
     /// Whole seconds a lease has left, rounded as etcd does (downwards), never below 0.
-    pub fn seconds_left(&self, id: i64, now: u64) -> Option<i64> {
+    pub(crate) fn seconds_left(&self, id: i64, now: u64) -> Option<i64> {
         let deadline = self.leases.get(&id)?;
         Some((deadline.expires_at.saturating_sub(now) / 1000) as i64)
     }
 
     /// Lease IDs in order of expiry.
-    pub fn by_expiry(&self) -> Vec<i64> {
+    pub(crate) fn by_expiry(&self) -> Vec<i64> {
         let mut all: Vec<(u64, i64)> = self
             .leases
             .iter()

@@ -25,7 +25,7 @@ const DUE_MAX: usize = 1_000;
 
 /// Why a lease was not renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RenewError {
+pub(crate) enum RenewError {
     /// The lease does not exist, or expired during the request.
     #[error("requested lease not found")]
     NotFound,
@@ -108,13 +108,13 @@ impl Lessor {
     }
 
     /// Seconds a lease has left.
-    pub fn seconds_left(&self, id: i64) -> Option<i64> {
+    pub(crate) fn seconds_left(&self, id: i64) -> Option<i64> {
         let now = self.now();
         self.deadlines.lock().seconds_left(id, now)
     }
 
     /// Lease IDs in order of expiry.
-    pub fn by_expiry(&self) -> Vec<i64> {
+    pub(crate) fn by_expiry(&self) -> Vec<i64> {
         self.deadlines.lock().by_expiry()
     }
 

@@ -45,9 +45,9 @@ pub struct Code(u8);
 
 impl Code {
     /// The client canceled the call.
-    pub const CANCELED: Code = Code(1);
+    pub(crate) const CANCELED: Code = Code(1);
     /// The outcome is not known.
-    pub const UNKNOWN: Code = Code(2);
+    pub(crate) const UNKNOWN: Code = Code(2);
 
     pub(crate) fn of<T>(result: &tonic::Result<T>) -> Self {
         Self(
@@ -149,7 +149,7 @@ impl Grpc {
 
     /// Whether this service has any methods.
     #[must_use]
-    pub fn is_service(name: &str) -> bool {
+    pub(crate) fn is_service(name: &str) -> bool {
         proto::CLIENT_METHODS.iter().any(|it| it.service == name)
     }
 }
@@ -172,7 +172,7 @@ pub struct Call {
 impl Call {
     /// Returns whether the call is unary.
     #[must_use]
-    pub fn is_unary(&self) -> bool {
+    pub(crate) fn is_unary(&self) -> bool {
         self.method.is_unary
     }
 
@@ -187,7 +187,7 @@ impl Call {
     }
 
     /// Counts a completed call.
-    pub fn handled(&self, code: Code) {
+    pub(crate) fn handled(&self, code: Code) {
         if let Some(counter) = self.method.handled.get(usize::from(code.0)) {
             counter.inc();
         }

@@ -33,36 +33,36 @@ table! {
 
 /// The metrics of one peer.
 #[derive(Clone)]
-pub struct PeerMetrics {
+pub(crate) struct PeerMetrics {
     /// 1 while it is connected.
-    pub active: IntGauge,
+    pub(crate) active: IntGauge,
     /// The number of disconnects.
-    pub disconnected: IntCounter,
+    pub(crate) disconnected: IntCounter,
     /// Bytes of Raft's messages to it.
-    pub sent_bytes: IntCounter,
+    pub(crate) sent_bytes: IntCounter,
     /// Messages to it that were dropped.
-    pub sent_failures: IntCounter,
+    pub(crate) sent_failures: IntCounter,
     /// Round-trip time to the peer.
-    pub round_trip: Histogram,
+    pub(crate) round_trip: Histogram,
     /// Round-trip statistics for the v2 API.
-    pub latency: Arc<Mutex<Latency>>,
+    pub(crate) latency: Arc<Mutex<Latency>>,
 }
 
 /// The metrics of snapshot transfers to or from one peer.
-pub struct SnapshotMetrics {
+pub(crate) struct SnapshotMetrics {
     /// Successful transfers.
-    pub success: IntCounter,
+    pub(crate) success: IntCounter,
     /// Transfers in flight.
-    pub inflight: IntGauge,
+    pub(crate) inflight: IntGauge,
     /// Transfers that failed.
-    pub failures: IntCounter,
+    pub(crate) failures: IntCounter,
     /// The duration of successful transfers.
-    pub seconds: Histogram,
+    pub(crate) seconds: Histogram,
 }
 
 impl Peer {
     /// Returns the metrics of the peer `remote`, as seen by member `local`.
-    pub fn for_peer(&self, local: u64, remote: u64) -> PeerMetrics {
+    pub(crate) fn for_peer(&self, local: u64, remote: u64) -> PeerMetrics {
         let (local, remote) = (format!("{local:x}"), format!("{remote:x}"));
         let pair = [local.as_str(), remote.as_str()];
         let to = [remote.as_str()];
@@ -77,19 +77,19 @@ impl Peer {
     }
 
     /// Bytes received from a member.
-    pub fn received_bytes(&self, from: u64) -> IntCounter {
+    pub(crate) fn received_bytes(&self, from: u64) -> IntCounter {
         let from = format!("{from:x}");
         self.received_bytes.with_label_values(&[&from])
     }
 
     /// Failed inbound streams from a member.
-    pub fn received_failures(&self, from: u64) -> IntCounter {
+    pub(crate) fn received_failures(&self, from: u64) -> IntCounter {
         let from = format!("{from:x}");
         self.received_failures.with_label_values(&[&from])
     }
 
     /// Snapshots to a member.
-    pub fn snapshots_to(&self, to: u64) -> SnapshotMetrics {
+    pub(crate) fn snapshots_to(&self, to: u64) -> SnapshotMetrics {
         let to = format!("{to:x}");
         let to = [to.as_str()];
         SnapshotMetrics {
@@ -101,7 +101,7 @@ impl Peer {
     }
 
     /// Snapshots from a member.
-    pub fn snapshots_from(&self, from: u64) -> SnapshotMetrics {
+    pub(crate) fn snapshots_from(&self, from: u64) -> SnapshotMetrics {
         let from = format!("{from:x}");
         let from = [from.as_str()];
         SnapshotMetrics {

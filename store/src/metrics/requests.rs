@@ -70,7 +70,7 @@ impl Requests {
     }
 
     /// Returns the number of completed requests.
-    pub fn completed(&self) -> u64 {
+    pub(crate) fn completed(&self) -> u64 {
         self.completed.load(Ordering::Relaxed)
     }
 
@@ -89,7 +89,7 @@ impl Requests {
     }
 
     /// Records a Range that started at `began`.
-    pub fn observe_range(&self, success: bool, began: Instant) {
+    pub(crate) fn observe_range(&self, success: bool, began: Instant) {
         self.ranges[usize::from(success)].observe(began.elapsed().as_secs_f64());
     }
 

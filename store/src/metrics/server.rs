@@ -47,19 +47,19 @@ impl Server {
     }
 
     /// Exports this member's ID.
-    pub fn set_id(&self, id: u64) {
+    pub(crate) fn set_id(&self, id: u64) {
         self.id.reset();
         self.id.with_label_values(&[&format!("{id:x}")]).set(1);
     }
 
     /// Exports the cluster version, such as `3.7`.
-    pub fn set_cluster_version(&self, version: &str) {
+    pub(crate) fn set_cluster_version(&self, version: &str) {
         self.cluster_version.reset();
         self.cluster_version.with_label_values(&[version]).set(1);
     }
 
     /// Exports the state of the feature gates.
-    pub fn set_features(&self, gates: &Gates) {
+    pub(crate) fn set_features(&self, gates: &Gates) {
         for (name, stage, on) in gates.iter() {
             self.feature_enabled
                 .with_label_values(&[name, stage.name()])

@@ -16,7 +16,7 @@ use std::ops::ControlFlow;
 use prost::Message;
 use proto::mvccpb::KeyValue;
 
-pub use self::plan::{Begun, HashPlan};
+pub(crate) use self::plan::{Begun, HashPlan};
 use self::plan::{Counted, Deletions, Rule};
 use super::error::Error;
 use super::range::Hit;
@@ -82,7 +82,7 @@ impl Store {
     }
 
     /// Starts an incremental [`Store::hash_kv`], during which the caller can release the store's lock.
-    pub fn plan_hash(&self, revision: i64) -> Result<Planned, Error> {
+    pub(crate) fn plan_hash(&self, revision: i64) -> Result<Planned, Error> {
         if let Some(hash) = self.remembered(revision) {
             return Ok(Planned::Known(hash));
         }
@@ -91,7 +91,7 @@ impl Store {
     }
 
     /// The hashes of compactions that are remembered.
-    pub fn compaction_hashes(&self) -> Vec<HashKv> {
+    pub(crate) fn compaction_hashes(&self) -> Vec<HashKv> {
         self.hashes.iter().copied().collect()
     }
 
@@ -122,7 +122,7 @@ impl Store {
 
     /// Begins to hash what a compaction at `revision` works on, where `previous` is the compaction
     /// before it. No version may be removed by the compaction before the plan has become a job.
-    pub fn plan_compaction_hash(&self, previous: i64, revision: i64) -> HashPlan {
+    pub(crate) fn plan_compaction_hash(&self, previous: i64, revision: i64) -> HashPlan {
         let rule = Rule {
             revision,
             compacted: previous,
@@ -132,7 +132,7 @@ impl Store {
     }
 
     /// Keeps the hash of a compaction for [`Store::hash_kv`]; the last [`HASHES_MAX`] are kept.
-    pub fn remember_hash(&mut self, hash: HashKv) {
+    pub(crate) fn remember_hash(&mut self, hash: HashKv) {
         self.hashes.push_back(hash);
         if self.hashes.len() > HASHES_MAX {
             self.hashes.pop_front();
@@ -141,7 +141,7 @@ impl Store {
 }
 
 /// Result of [`Store::plan_hash`].
-pub enum Planned {
+pub(crate) enum Planned {
     /// The hash is known already.
     Known(HashKv),
     /// The plan that computes the hash.

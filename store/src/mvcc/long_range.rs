@@ -37,7 +37,7 @@ const LOAD_RECORDS: usize = 1_000;
 const LOAD_BYTES: usize = 1024 * 1024;
 
 /// An incremental range read in progress.
-pub struct LongRange {
+pub(crate) struct LongRange {
     query: RangeQuery,
     /// The revision read at.
     main: i64,
@@ -62,7 +62,7 @@ pub struct LongRange {
 
 impl Store {
     /// Returns whether a read may scan enough keys that it should run in steps. Cheap.
-    pub fn is_long(&self, query: &RangeQuery) -> bool {
+    pub(crate) fn is_long(&self, query: &RangeQuery) -> bool {
         let Some((from, end)) = bounds(&query.key, &query.range_end) else {
             return false;
         };
@@ -76,7 +76,7 @@ impl Store {
     }
 
     /// Begins to read in steps. To be called for ranges only, not for a single key.
-    pub fn begin_long(&self, query: &RangeQuery) -> Result<LongRange, Error> {
+    pub(crate) fn begin_long(&self, query: &RangeQuery) -> Result<LongRange, Error> {
         let main = self.readable(query.revision)?;
         let is_counted = main == self.current;
         let count = match bounds(&query.key, &query.range_end) {
@@ -266,12 +266,12 @@ impl LongRange {
     ///
     /// # Errors
     /// The WAL segment may have been removed; call [`Self::load_again`].
-    pub fn read_log(&mut self) -> Result<(), Error> {
+    pub(crate) fn read_log(&mut self) -> Result<(), Error> {
         std::mem::take(&mut self.unread).read_into(&mut self.kvs)
     }
 
     /// Repeats the last step entirely under the store's lock.
-    pub fn load_again(&mut self, store: &Store) -> Result<(), Error> {
+    pub(crate) fn load_again(&mut self, store: &Store) -> Result<(), Error> {
         self.loaded -= self.step;
         self.load(store)?;
         self.read_log()

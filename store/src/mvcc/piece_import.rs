@@ -22,7 +22,7 @@ const FLUSH_BYTES: usize = 8 << 20;
 
 /// An error in importing a piece.
 #[derive(Debug, thiserror::Error)]
-pub enum PieceImportError {
+pub(crate) enum PieceImportError {
     /// The sender's data is invalid.
     #[error("{0}")]
     Refused(String),
@@ -36,7 +36,7 @@ fn rejected(what: impl Into<String>) -> PieceImportError {
 }
 
 /// Builds a checkpoint from the pieces of a snapshot transfer.
-pub struct PieceImporter {
+pub(crate) struct PieceImporter {
     backend: Arc<dyn Backend>,
     directory: Vec<Chunk>,
     /// The revision of the last imported record; zero before the first.
@@ -88,12 +88,12 @@ impl PieceImporter {
     }
 
     /// Restarts the lists of live revisions from the first record.
-    pub fn begin_live_lists(&mut self) {
+    pub(crate) fn begin_live_lists(&mut self) {
         self.listed = Revision::default();
     }
 
     /// Whether the lists of live revisions have covered all imported records.
-    pub fn are_live_lists_complete(&self) -> bool {
+    pub(crate) fn are_live_lists_complete(&self) -> bool {
         self.listed >= self.last
     }
 
@@ -102,7 +102,10 @@ impl PieceImporter {
     /// # Errors
     /// The list is malformed or out of order, in which case nothing has changed; or imported records cannot be read
     /// back.
-    pub fn retain_live(&mut self, live_list: &LiveRevisions) -> Result<(), PieceImportError> {
+    pub(crate) fn retain_live(
+        &mut self,
+        live_list: &LiveRevisions,
+    ) -> Result<(), PieceImportError> {
         let present = decode(live_list, self.listed)
             .ok_or_else(|| rejected("malformed live revision list"))?;
         if live_list.upto <= self.listed || live_list.upto > self.last {

@@ -31,11 +31,11 @@ const SMALL_DIVISOR: usize = 4;
 
 /// A run of records, as the two entries of a chunk (drawn in `chunk.rs`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Piece {
+pub(crate) struct Piece {
     /// Everything but the values.
-    pub headers: Bytes,
+    pub(crate) headers: Bytes,
     /// The chunk's values entry.
-    pub values: Bytes,
+    pub(crate) values: Bytes,
 }
 
 impl Piece {
@@ -53,7 +53,7 @@ impl Piece {
     }
 
     /// The uncompressed size, which determines its cost.
-    pub fn unpacked_len(&self) -> usize {
+    pub(crate) fn unpacked_len(&self) -> usize {
         self.headers.len() + chunk::unpacked_len(&self.values)
     }
 }
@@ -64,15 +64,15 @@ impl Piece {
 /// present: | count | (main - main before | sub, minus the one before if the main is the same) * count |
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LiveRevisions {
+pub(crate) struct LiveRevisions {
     /// The last revision that the list covers.
-    pub upto: Revision,
+    pub(crate) upto: Revision,
     /// The encoded revisions of the records.
-    pub present: Bytes,
+    pub(crate) present: Bytes,
 }
 
 /// Iterates over a view's records after a resume revision, and the lists of live revisions up to it. Owns the view.
-pub struct Pieces {
+pub(crate) struct Pieces {
     job: ExportJob,
     after: Revision,
     /// The next chunk to emit.
@@ -111,12 +111,12 @@ impl Pieces {
     }
 
     /// The revision of the last record emitted.
-    pub fn reached(&self) -> Revision {
+    pub(crate) fn reached(&self) -> Revision {
         self.reached
     }
 
     /// Returns the next list of live revisions; `None` once the resume revision is reached.
-    pub fn next_live_list(&mut self) -> Result<Option<LiveRevisions>, Error> {
+    pub(crate) fn next_live_list(&mut self) -> Result<Option<LiveRevisions>, Error> {
         if self.listed >= self.after {
             return Ok(None);
         }
@@ -155,7 +155,7 @@ impl Pieces {
     }
 
     /// Returns the next run of records; `None` at the end.
-    pub fn next_piece(&mut self) -> Result<Option<Piece>, Error> {
+    pub(crate) fn next_piece(&mut self) -> Result<Option<Piece>, Error> {
         if let Some((whole, last)) = self.whole.take() {
             self.reached = last;
             return Ok(Some(whole));

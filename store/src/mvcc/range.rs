@@ -105,7 +105,7 @@ impl RangeQuery {
     }
 
     /// Whether the query takes only microseconds, regardless of the store's size.
-    pub fn is_short(&self) -> bool {
+    pub(crate) fn is_short(&self) -> bool {
         let is_bounded = self.count_only || (1..=SHORT_KEYS).contains(&self.fetch_limit());
         // Counting keys at a past revision needs a scan.
         self.range_end.is_empty() || (is_bounded && self.revision <= 0)
@@ -125,11 +125,11 @@ pub struct RangeResult {
 
 /// One page of a long range, in key order.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Slice {
+pub(crate) struct Slice {
     /// The key-value pairs of this slice.
-    pub kvs: Vec<KeyValue>,
+    pub(crate) kvs: Vec<KeyValue>,
     /// The key to resume from; `None` at the end of the range.
-    pub next: Option<Bytes>,
+    pub(crate) next: Option<Bytes>,
 }
 
 /// One key that matches, as the index sees it.
@@ -152,7 +152,7 @@ impl Store {
     /// Rejects revisions that a transaction must not read: `revision` other than 0 above `newest`
     /// or below the last compaction. Outside transactions [`Store::range`] checks by itself, and
     /// takes negative revisions for the newest.
-    pub fn check_revision(&self, revision: i64, newest: i64) -> Result<(), Error> {
+    pub(crate) fn check_revision(&self, revision: i64, newest: i64) -> Result<(), Error> {
         match revision {
             0 => Ok(()),
             _ if revision > newest => Err(Error::Future),
@@ -185,7 +185,7 @@ impl Store {
     }
 
     /// Reads a range, except for values that are only in the WAL.
-    pub fn range_most(&self, query: &RangeQuery) -> Result<(RangeResult, Unread), Error> {
+    pub(crate) fn range_most(&self, query: &RangeQuery) -> Result<(RangeResult, Unread), Error> {
         let read = self.range_within(query, usize::MAX)?;
         Ok(read.expect("no read exceeds the address space"))
     }
@@ -249,7 +249,7 @@ impl Store {
     /// Returns up to `max_keys` pairs of `[query.key, query.range_end)` in key order, stopping early after `max_bytes`
     /// of keys and values (but with at least one pair). The query's limit, sorting and filters are ignored. Pass `next`
     /// as the following `key`, and set a revision to read one state across several calls.
-    pub fn range_slice(
+    pub(crate) fn range_slice(
         &self,
         query: &RangeQuery,
         max_keys: usize,

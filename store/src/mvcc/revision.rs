@@ -13,7 +13,7 @@ pub struct Revision {
 
 impl Revision {
     /// The smallest revision of transaction `main`.
-    pub const fn first_of(main: i64) -> Self {
+    pub(crate) const fn first_of(main: i64) -> Self {
         Self { main, sub: 0 }
     }
 

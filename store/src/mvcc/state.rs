@@ -114,7 +114,7 @@ impl Store {
     }
 
     /// The keys that had a lease in the checkpoint, once; for the lease table.
-    pub fn take_leased_keys(&mut self) -> Vec<(Bytes, i64)> {
+    pub(crate) fn take_leased_keys(&mut self) -> Vec<(Bytes, i64)> {
         std::mem::take(&mut self.leases_found)
     }
 
@@ -139,12 +139,12 @@ impl Store {
     }
 
     /// Bytes of keys and values of everything that is not compacted, history included.
-    pub fn live_bytes(&self) -> u64 {
+    pub(crate) fn live_bytes(&self) -> u64 {
         self.live_bytes
     }
 
     /// Bytes of keys and values written since the last checkpoint began, or since opening.
-    pub fn bytes_since_checkpoint(&self) -> u64 {
+    pub(crate) fn bytes_since_checkpoint(&self) -> u64 {
         self.recents.written_bytes().saturating_sub(self.saved_at)
     }
 

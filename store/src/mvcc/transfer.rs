@@ -98,7 +98,7 @@ impl Store {
     }
 
     /// Returns whether an export is in progress, during which no checkpoint may begin.
-    pub fn is_exporting(&self) -> bool {
+    pub(crate) fn is_exporting(&self) -> bool {
         Weak::strong_count(&self.exporting) > 0
     }
 }

@@ -53,7 +53,7 @@ impl<'a> ValueReader<'a> {
 /// Values that a read left out because they are not in memory: the store's lock must not be held while waiting for
 /// the disk.
 #[derive(Default)]
-pub struct Unread {
+pub(crate) struct Unread {
     source: Option<Arc<dyn ValueSource>>,
     /// Each value's WAL location, the index of its pair, and its revision.
     values: Vec<(LogRef, usize, i64)>,
@@ -97,7 +97,7 @@ impl Unread {
 
     /// Reads the values that are available without blocking; the others stay deferred. One in a chunk is read in any case,
     /// since it is mostly in the page cache, and another thread would cost more than the read.
-    pub fn read_ready(&mut self, kvs: &mut [KeyValue]) {
+    pub(crate) fn read_ready(&mut self, kvs: &mut [KeyValue]) {
         self.cold.take_if(|cold| cold.read_into(kvs).is_ok());
         let Some(mut cursor) = self.source.as_ref().map(|source| source.cursor()) else {
             return;
@@ -126,7 +126,7 @@ impl Unread {
     ///
     /// # Errors
     /// A checkpoint has removed the WAL segment or the chunk, or it is corrupt. The caller must read from the store again.
-    pub fn read_into(mut self, kvs: &mut [KeyValue]) -> Result<(), Error> {
+    pub(crate) fn read_into(mut self, kvs: &mut [KeyValue]) -> Result<(), Error> {
         if let Some(cold) = &self.cold {
             cold.read_into(kvs)?;
         }

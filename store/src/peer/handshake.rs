@@ -32,7 +32,7 @@ pub(super) struct Handshake {
 
 /// Why a peer's call is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum Rejection {
+pub(crate) enum Rejection {
     /// The caller belongs to another cluster.
     #[error("cluster ID mismatch")]
     ClusterIdMismatch,
@@ -51,7 +51,7 @@ pub enum Rejection {
 }
 
 /// Whether a request opens a peer's append stream.
-pub fn brings_entries<B>(request: &Request<B>) -> bool {
+pub(crate) fn brings_entries<B>(request: &Request<B>) -> bool {
     request.uri().path() == "/pintle.peer.v1.Peer/Messages"
         && Kind::parse(text(request.headers(), &STREAM)) == Kind::Append
 }

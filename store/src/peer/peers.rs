@@ -274,7 +274,7 @@ impl Peers {
     }
 
     /// Returns a peer's latency and the number of messages to it that were dropped; `None` for an unknown peer.
-    pub fn exchanged(&self, id: u64) -> Option<(Latency, u64)> {
+    pub(crate) fn exchanged(&self, id: u64) -> Option<(Latency, u64)> {
         let link = self.links.read().get(&id).map(|entry| entry.link.clone())?;
         let latency = *link.peer_metrics.latency.lock();
         Some((latency, link.peer_metrics.sent_failures.get()))

@@ -11,9 +11,9 @@ use crate::command::Command;
 
 /// Maximum number of proposals in flight. Rejecting a small put costs almost as much as applying it, and its client
 /// retries: with a quarter of this limit, 100,000 clients got less than half the throughput.
-pub const PROPOSALS_MAX: usize = 65_536;
+pub(crate) const PROPOSALS_MAX: usize = 65_536;
 /// Maximum total bytes of proposals in flight.
-pub const PROPOSAL_BYTES_MAX: usize = crate::raft::driver::PROPOSAL_BYTES_MAX;
+pub(crate) const PROPOSAL_BYTES_MAX: usize = crate::raft::driver::PROPOSAL_BYTES_MAX;
 /// Both limits divided by this are reserved for commands other than key writes, so that puts cannot starve lease
 /// operations and compaction.
 const RESERVE_DIVISOR: usize = 16;

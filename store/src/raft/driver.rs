@@ -37,10 +37,8 @@ use std::sync::Arc;
 use raft::eraftpb::{ConfChangeV2, Entry, EntryType, HardState, Message, MessageType};
 use raft::{Config, RawNode, SnapshotStatus, StateRole};
 
-pub use event::{
-    Actions, Appends, Committed, Event, Kind, LeaderStatus, PersistJob, Progress, ReadReady,
-    Received, Settings,
-};
+pub use event::{Actions, Committed, Event, Kind, LeaderStatus, Received, Settings};
+pub(crate) use event::{Appends, PersistJob, Progress, ReadReady};
 
 use self::disk::Disk;
 use self::leader_failure::LeaderFailure;

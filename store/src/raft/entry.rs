@@ -11,7 +11,7 @@ use crate::wal;
 ///
 /// # Panics
 /// If the entry is malformed.
-pub fn read_entry(entry: &wal::Entry) -> (Kind, Bytes) {
+pub(crate) fn read_entry(entry: &wal::Entry) -> (Kind, Bytes) {
     let entry = to_raft(entry);
     if entry.get_entry_type() == EntryType::EntryNormal {
         return (Kind::Command, entry.data);
@@ -42,7 +42,12 @@ impl Committed {
 }
 
 /// Builds a configuration change entry with its equivalent command. Without changes it leaves a joint configuration.
-pub fn change_entry(index: u64, term: u64, changes: &[Change], command: Bytes) -> wal::Entry {
+pub(crate) fn change_entry(
+    index: u64,
+    term: u64,
+    changes: &[Change],
+    command: Bytes,
+) -> wal::Entry {
     wal::Entry {
         index,
         term,

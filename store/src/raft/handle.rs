@@ -71,28 +71,28 @@ impl Handle {
     }
 
     /// Steps messages on a thread that may block, so that their WAL write and apply can run inline.
-    pub fn step_and_stay(&self, messages: Vec<Bytes>) {
+    pub(crate) fn step_and_stay(&self, messages: Vec<Bytes>) {
         self.engine
             .push_and_run_blocking(messages.into_iter().map(Event::Message));
     }
 
     /// Returns whether this member has many requests in flight.
-    pub fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         self.engine.is_busy()
     }
 
     /// Reports a peer as unreachable: messages to it are dropped.
-    pub fn unreachable(&self, id: u64) {
+    pub(crate) fn unreachable(&self, id: u64) {
         self.engine.push_and_wake(Event::Unreachable(id));
     }
 
     /// Reports that a peer's process seems to be down: connections to it are refused.
-    pub fn vanished(&self, id: u64) {
+    pub(crate) fn vanished(&self, id: u64) {
         self.engine.push_and_wake(Event::Vanished(id));
     }
 
     /// The transfer of a snapshot ended.
-    pub fn snapshot_sent(&self, to: u64, ok: bool) {
+    pub(crate) fn snapshot_sent(&self, to: u64, ok: bool) {
         self.engine.push_and_wake(Event::SnapshotSent { to, ok });
     }
 
@@ -102,7 +102,7 @@ impl Handle {
     }
 
     /// Requests a leadership transfer; [`Link`] shows whether it happened.
-    pub fn transfer_leader(&self, to: u64) {
+    pub(crate) fn transfer_leader(&self, to: u64) {
         self.engine.push_and_wake(Event::Transfer(to));
     }
 

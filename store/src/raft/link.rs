@@ -54,12 +54,12 @@ impl Link {
     }
 
     /// When the current leader was first seen.
-    pub fn leader_since(&self) -> Option<Instant> {
+    pub(crate) fn leader_since(&self) -> Option<Instant> {
         *self.leader_since.lock()
     }
 
     /// The number of leader changes seen.
-    pub fn leader_changes(&self) -> u64 {
+    pub(crate) fn leader_changes(&self) -> u64 {
         self.leader_changes.load(Ordering::Relaxed)
     }
 
@@ -81,7 +81,7 @@ impl Link {
     }
 
     /// The newest committed index that this member has seen.
-    pub fn committed_index(&self) -> u64 {
+    pub(crate) fn committed_index(&self) -> u64 {
         self.last_index.load(Ordering::Relaxed)
     }
 
@@ -97,13 +97,13 @@ impl Link {
 
     /// Returns whether this member is the leader and has applied an entry of its own term, and so everything
     /// acknowledged in earlier terms.
-    pub fn is_caught_up_leader(&self) -> bool {
+    pub(crate) fn is_caught_up_leader(&self) -> bool {
         self.is_leader() && self.applied_term.load(Ordering::Acquire) == self.term()
     }
 
     /// Returns whether local reads are linearizable without ReadIndex: this member is the sole voter, leads, and has
     /// applied an entry of its own term, hence all before it. Every write acknowledged since was applied first.
-    pub fn reads_are_linearizable(&self) -> bool {
+    pub(crate) fn reads_are_linearizable(&self) -> bool {
         self.is_sole_voter() && self.is_caught_up_leader()
     }
 

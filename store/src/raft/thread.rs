@@ -27,13 +27,13 @@ use crate::responder::Responder;
 use crate::wal::Wal;
 
 /// The running threads.
-pub struct Started {
+pub(crate) struct Started {
     /// The handle to the driver.
-    pub handle: Handle,
+    pub(crate) handle: Handle,
     /// Ends when the driver does.
-    pub driver: JoinHandle<()>,
+    pub(crate) driver: JoinHandle<()>,
     /// Ends when the WAL's thread does; an error there must stop the member.
-    pub persister: JoinHandle<Result<(), crate::wal::Error>>,
+    pub(crate) persister: JoinHandle<Result<(), crate::wal::Error>>,
 }
 
 /// The inputs of the Raft threads.

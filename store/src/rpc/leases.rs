@@ -75,7 +75,7 @@ impl Member {
     ///
     /// # Errors
     /// This member is not the leader, or cannot confirm it.
-    pub async fn time_to_live_here(
+    pub(crate) async fn time_to_live_here(
         &self,
         request: &pb::LeaseTimeToLiveRequest,
     ) -> Result<pb::LeaseTimeToLiveResponse, Status> {

@@ -83,7 +83,7 @@ impl Member {
     ///
     /// # Errors
     /// This member does not lead, or etcd would reject it too.
-    pub async fn promote_here(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
+    pub(crate) async fn promote_here(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
         let outcome = self.promote_if_ready(id).await;
         let server = &self.metrics.server;
         match &outcome {

@@ -32,7 +32,7 @@ pub struct MemoryBudget {
 
 /// One response's share of the budget, released when the last clone is dropped.
 #[derive(Clone, Debug)]
-pub struct MemoryPermit {
+pub(crate) struct MemoryPermit {
     _permit: Arc<OwnedSemaphorePermit>,
 }
 

@@ -170,7 +170,7 @@ impl Bound {
 
     /// etcd's name for the traffic: `grpc+http`, `grpc`, `http`, `metrics` or `peer`.
     #[must_use]
-    pub fn traffic_name(&self) -> &'static str {
+    pub(crate) fn traffic_name(&self) -> &'static str {
         self.traffic.name()
     }
 
@@ -186,7 +186,7 @@ impl Bound {
 
     /// The bound address, or a Unix socket's path.
     #[must_use]
-    pub fn local_address(&self) -> String {
+    pub(crate) fn local_address(&self) -> String {
         match self.local_addr() {
             Some(address) => address.to_string(),
             None => self.address.clone(),
@@ -290,7 +290,7 @@ pub fn bind(config: &Config) -> Result<Vec<Bound>, Error> {
 ///
 /// # Errors
 /// As [`bind`].
-pub fn bind_metrics(config: &Config) -> Result<Vec<Bound>, Error> {
+pub(crate) fn bind_metrics(config: &Config) -> Result<Vec<Bound>, Error> {
     let urls = &config.listen_metrics_urls;
     if urls.iter().any(Url::is_tls) && config.client_security.tls.is_empty() {
         return Err(Error::NoMetricsCertificate);

@@ -134,7 +134,7 @@ fn candidates(member: &Path, mark: u64) -> Result<Vec<PathBuf>, Error> {
 ///
 /// # Errors
 /// The directory cannot be read.
-pub fn current(
+pub(crate) fn current(
     member: &Path,
     mark: u64,
     applied: impl Fn(&Path) -> Option<u64>,
@@ -159,7 +159,7 @@ pub fn current(
 ///
 /// # Errors
 /// Something cannot be removed.
-pub fn remove_others(member: &Path, current: &Path) -> Result<(), Error> {
+pub(crate) fn remove_others(member: &Path, current: &Path) -> Result<(), Error> {
     for name in names(member)?
         .into_iter()
         .filter(|name| is_checkpoint_name(name))

@@ -31,7 +31,7 @@ pub struct Received {
 
 /// The result of handling a frame.
 #[derive(Debug, PartialEq)]
-pub enum FrameOutcome {
+pub(crate) enum FrameOutcome {
     /// No reply is needed.
     Nothing,
     /// Send this frame in reply.
@@ -109,7 +109,7 @@ impl Incoming {
     /// # Errors
     /// The stream has failed; [`Incoming::refusal`] builds the frame for the sender. Received data is kept if it is
     /// still valid.
-    pub fn handle_frame(&mut self, frame: Bytes) -> Result<FrameOutcome, Error> {
+    pub(crate) fn handle_frame(&mut self, frame: Bytes) -> Result<FrameOutcome, Error> {
         let stage = std::mem::replace(&mut self.stage, Stage::Over);
         let frames_received = self.step(stage, frame);
         if frames_received

@@ -12,7 +12,7 @@ use crate::backend::{Backend, MemoryBackend};
 /// In-memory [`Staging`]. The owner simulates a crash of the member: [`MemoryStaging::abandon`]
 /// drops unpublished data, as a restart does.
 #[derive(Default)]
-pub struct MemoryStaging {
+pub(crate) struct MemoryStaging {
     inner: Mutex<Inner>,
 }
 

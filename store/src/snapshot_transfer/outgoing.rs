@@ -36,7 +36,7 @@ pub struct Sent {
 
 /// The sender's next step.
 #[derive(Debug, PartialEq)]
-pub enum Turn {
+pub(crate) enum Turn {
     /// Send this frame.
     Frame(Bytes),
     /// Wait for a frame from the receiver.
@@ -67,7 +67,7 @@ enum Stage {
 }
 
 /// State machine of the sending end.
-pub struct Outgoing {
+pub(crate) struct Outgoing {
     source: Arc<dyn ViewSource>,
     options: Options,
     greeting: Greeting,
@@ -118,7 +118,7 @@ impl Outgoing {
     ///
     /// # Errors
     /// The transfer has failed.
-    pub fn handle_frame(&mut self, frame: Bytes) -> Result<(), Error> {
+    pub(crate) fn handle_frame(&mut self, frame: Bytes) -> Result<(), Error> {
         let frame = Frame::open(frame, self.frames_received)?;
         let number = self.frames_received;
         self.frames_received += 1;
@@ -251,12 +251,12 @@ impl Outgoing {
     }
 
     /// The uncompressed size of the last frame.
-    pub fn unpacked_len(&self) -> usize {
+    pub(crate) fn unpacked_len(&self) -> usize {
         self.unpacked_len
     }
 
     /// Releases the view if it has blocked checkpoints for too long. Call this periodically while sending is blocked.
-    pub fn yield_view(&mut self) {
+    pub(crate) fn yield_view(&mut self) {
         if let Stage::LiveList(sending) | Stage::Pieces(sending) = &self.stage
             && sending.pieces.view().written_since() >= self.options.view_bytes_max
         {

@@ -25,7 +25,7 @@ impl Alarms {
     }
 
     /// Whether NOSPACE is on for that member, and if so, whether the quota raised it.
-    pub fn no_space(&self, member: u64) -> Option<bool> {
+    pub(crate) fn no_space(&self, member: u64) -> Option<bool> {
         self.raised
             .get(&(AlarmType::Nospace as i32, member))
             .copied()

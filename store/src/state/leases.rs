@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use bytes::Bytes;
 
 /// The maximum TTL in seconds, as in etcd.
-pub const TTL_MAX: i64 = 9_000_000_000;
+pub(crate) const TTL_MAX: i64 = 9_000_000_000;
 
 /// A granted lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl Lease {
     }
 
     /// The TTL to assume after a restart or on a new leader.
-    pub fn seconds_left(&self) -> i64 {
+    pub(crate) fn seconds_left(&self) -> i64 {
         if self.remaining > 0 {
             self.remaining
         } else {
@@ -59,7 +59,7 @@ pub struct Table {
 
 impl Table {
     /// Sets the grant index of a lease from a backup, unless it is already known.
-    pub fn set_grant_index(&mut self, id: i64, granted: u64) {
+    pub(crate) fn set_grant_index(&mut self, id: i64, granted: u64) {
         if let Some(lease) = self.leases.get_mut(&id)
             && lease.granted == 0
         {

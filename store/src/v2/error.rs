@@ -96,7 +96,7 @@ impl Error {
     }
 
     /// An error for a request that never reached the store.
-    pub fn of_request(code: Code, cause: impl Into<String>) -> Self {
+    pub(crate) fn of_request(code: Code, cause: impl Into<String>) -> Self {
         Self::new(code, cause, 0)
     }
 }

@@ -5,7 +5,7 @@ use prost::Message;
 /// The operation that caused an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
-pub enum Action {
+pub(crate) enum Action {
     /// A key was read.
     Get = 0,
     /// Created or overwritten.
@@ -103,7 +103,7 @@ impl Event {
 
     /// Whether the event created the node.
     #[must_use]
-    pub fn is_created(&self) -> bool {
+    pub(crate) fn is_created(&self) -> bool {
         match self.action() {
             Action::Create => true,
             Action::Set => self.previous.is_none(),

@@ -2,7 +2,7 @@
 
 /// Normalizes a path, as Go's `path.Clean` does for an absolute one.
 #[must_use]
-pub fn clean(path: &str) -> String {
+pub(crate) fn clean(path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     for part in path.split('/') {
         match part {

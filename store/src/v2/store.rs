@@ -65,7 +65,7 @@ impl Store {
 
     /// The next expiration time, in Unix nanoseconds.
     #[must_use]
-    pub fn next_due(&self) -> Option<i64> {
+    pub(crate) fn next_due(&self) -> Option<i64> {
         self.tree.next_due()
     }
 
@@ -90,7 +90,7 @@ impl Store {
 
     /// An upper bound on what [`Store::get`] copies of the keys below a path.
     #[must_use]
-    pub fn listed_bytes(&self, path: &str, recursive: bool) -> usize {
+    pub(crate) fn listed_bytes(&self, path: &str, recursive: bool) -> usize {
         self.tree.listed_bytes(path, recursive)
     }
 

@@ -102,7 +102,7 @@ impl Cursor {
     ///
     /// # Errors
     /// As those of [`Reader::read`].
-    pub fn read_ready(
+    pub(crate) fn read_ready(
         &mut self,
         position: Position,
         last: Position,

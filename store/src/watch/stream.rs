@@ -183,7 +183,7 @@ impl Stream {
     }
 
     /// Returns the revision that the given watches have all reached.
-    pub fn progress_of(&self, ids: &[i64]) -> Option<i64> {
+    pub(crate) fn progress_of(&self, ids: &[i64]) -> Option<i64> {
         // Read before checking the mailbox, which may lack later revisions.
         let published = self.hub.published();
         if self.pending.is_some() || !self.mailbox.is_empty() {

@@ -6,10 +6,10 @@ mod order;
 mod replay;
 mod watch;
 
-pub use self::lease::leases;
-pub use self::order::order;
-pub use self::replay::{Replayed, command_of, replay};
-pub use self::watch::{Seen, WatchHistory, watches};
+pub(crate) use self::lease::leases;
+pub(crate) use self::order::order;
+pub(crate) use self::replay::{Replayed, command_of, replay};
+pub(crate) use self::watch::{Seen, WatchHistory, watches};
 
 use crate::history::History;
 use crate::log::Log;
@@ -19,7 +19,7 @@ use crate::timeline::Time;
 ///
 /// # Errors
 /// A description of the violation.
-pub fn all(
+pub(crate) fn all(
     history: &History,
     log: &Log,
     watching: &[WatchHistory],

@@ -19,12 +19,12 @@ const LEASES_MAX: usize = 3;
 
 /// A simulated client with one request in flight.
 #[derive(Debug)]
-pub struct Client {
+pub(crate) struct Client {
     number: usize,
     /// The request in flight.
-    pub asked: Option<u64>,
+    pub(crate) asked: Option<u64>,
     /// The member that it sends to.
-    pub member: u64,
+    pub(crate) member: u64,
     /// The newest revision it has seen.
     revision: i64,
     /// The last seen state of each key.
@@ -51,22 +51,22 @@ impl Client {
     }
 
     /// A random delay before the next request.
-    pub fn think_time(&mut self, plan: &Plan) -> Time {
+    pub(crate) fn think_time(&mut self, plan: &Plan) -> Time {
         MS + self.random.with_mean(plan.think)
     }
 
     /// A random request timeout.
-    pub fn timeout(&mut self) -> Time {
+    pub(crate) fn timeout(&mut self) -> Time {
         self.random.between(1, 6) * SECOND
     }
 
     /// A random network latency.
-    pub fn latency(&mut self) -> Time {
+    pub(crate) fn latency(&mut self) -> Time {
         100 + self.random.with_mean(MS)
     }
 
     /// Switches to another member occasionally, and always if the last request failed.
-    pub fn switch_member(&mut self, members: &[u64], has_failed: bool) {
+    pub(crate) fn switch_member(&mut self, members: &[u64], has_failed: bool) {
         let is_gone = !members.contains(&self.member);
         if (has_failed || is_gone || self.random.chance(100))
             && let Some(member) = self.random.pick(members)
@@ -76,7 +76,7 @@ impl Client {
     }
 
     /// Generates the next request.
-    pub fn next_request(&mut self, plan: &Plan, now: Time) -> Request {
+    pub(crate) fn next_request(&mut self, plan: &Plan, now: Time) -> Request {
         self.requests += 1;
         let stale = self.leases.iter_mut().find(|(_, at)| *at + 700 * MS < now);
         if let Some((lease, at)) = stale
@@ -105,7 +105,7 @@ impl Client {
     }
 
     /// Updates the client's state from a response.
-    pub fn observe(&mut self, request: &Request, response: &Response) {
+    pub(crate) fn observe(&mut self, request: &Request, response: &Response) {
         match response {
             Response::Range(Ok(range)) => {
                 self.observe_header(range.header.as_ref());

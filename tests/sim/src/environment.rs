@@ -22,11 +22,11 @@ use crate::random::{Random, mix};
 use crate::timeline::{MS, Time, Timeline};
 
 /// The human-readable trace of a run.
-pub type Trace = Rc<RefCell<Vec<String>>>;
+pub(crate) type Trace = Rc<RefCell<Vec<String>>>;
 
 /// A scheduled event.
 #[derive(Debug)]
-pub enum Scheduled {
+pub(crate) enum Scheduled {
     /// An event for a member, by ID and incarnation.
     Member(u64, u64, Input),
     /// A client sends its next request.
@@ -47,47 +47,47 @@ pub enum Scheduled {
 
 /// A client that watches.
 #[derive(Debug)]
-pub struct Watcher {
+pub(crate) struct Watcher {
     /// Its request and the updates that it received.
-    pub seen: WatchHistory,
+    pub(crate) seen: WatchHistory,
     /// The member that it is connected to, if any.
-    pub member: Option<u64>,
+    pub(crate) member: Option<u64>,
     /// The next revision that it expects; `None` before it has started.
-    pub next: Option<i64>,
+    pub(crate) next: Option<i64>,
     /// The mean time between polls.
-    pub slowness: Time,
+    pub(crate) slowness: Time,
     /// A poll is scheduled.
-    pub is_due: bool,
+    pub(crate) is_due: bool,
 }
 
 /// The simulated environment of a member.
-pub struct Environment {
+pub(crate) struct Environment {
     /// The seed of the run.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// The clock and the scheduled events.
-    pub agenda: Timeline<Scheduled>,
+    pub(crate) agenda: Timeline<Scheduled>,
     /// The links.
-    pub network: Network,
+    pub(crate) network: Network,
     /// The parameters drawn from the seed.
-    pub plan: Plan,
+    pub(crate) plan: Plan,
     /// The planted bug.
-    pub plant: Option<Plant>,
+    pub(crate) plant: Option<Plant>,
     /// The clients' requests and responses.
-    pub history: History,
+    pub(crate) history: History,
     /// The entries that members applied.
-    pub log: Log,
+    pub(crate) log: Log,
     /// The watches.
-    pub watching: Vec<Watcher>,
+    pub(crate) watching: Vec<Watcher>,
     /// Raft snapshots in flight.
-    pub snapshots: BTreeMap<PathBuf, Arc<MemoryBackend>>,
+    pub(crate) snapshots: BTreeMap<PathBuf, Arc<MemoryBackend>>,
     /// Metrics, which the store requires but the checks ignore.
-    pub metrics: Arc<Metrics>,
+    pub(crate) metrics: Arc<Metrics>,
     /// The violation that ends the run.
-    pub broken: Option<String>,
+    pub(crate) broken: Option<String>,
     /// A hash of all events. Two runs of a seed must agree on it.
-    pub digest: u64,
+    pub(crate) digest: u64,
     /// The trace, if enabled.
-    pub notes: Option<Trace>,
+    pub(crate) notes: Option<Trace>,
     with_details: bool,
     own_ids: u64,
     random: Random,
@@ -123,12 +123,12 @@ impl Environment {
     }
 
     /// Records a violation.
-    pub fn report_violation(&mut self, text: String) {
+    pub(crate) fn report_violation(&mut self, text: String) {
         self.broken.get_or_insert(text);
     }
 
     /// Appends a line to the trace.
-    pub fn trace(&mut self, text: impl FnOnce() -> String) {
+    pub(crate) fn trace(&mut self, text: impl FnOnce() -> String) {
         let now = self.agenda.now();
         if let Some(trace) = &self.notes {
             trace
@@ -138,19 +138,19 @@ impl Environment {
     }
 
     /// Appends a line to the trace if `PINTLE_SIM_MESSAGES` is set.
-    pub fn trace_detail(&mut self, text: impl FnOnce() -> String) {
+    pub(crate) fn trace_detail(&mut self, text: impl FnOnce() -> String) {
         if self.with_details {
             self.trace(text);
         }
     }
 
     /// Mixes something into the digest.
-    pub fn mix(&mut self, number: u64) {
+    pub(crate) fn mix(&mut self, number: u64) {
         self.digest = mix(self.digest.rotate_left(5) ^ number ^ self.agenda.now());
     }
 
     /// Sends a Raft message over the simulated network.
-    pub fn send(&mut self, from: u64, to: u64, message: Bytes) {
+    pub(crate) fn send(&mut self, from: u64, to: u64, message: Bytes) {
         self.mix(u64::from(crc32c::crc32c(&message)));
         for delay in self.network.delays(from, to) {
             let what = Scheduled::Member(to, ANY_INCARNATION, Input::Message(message.clone()));
@@ -159,13 +159,13 @@ impl Environment {
     }
 
     /// Schedules the delivery of a response.
-    pub fn respond_later(&mut self, op: u64, response: Response) {
+    pub(crate) fn respond_later(&mut self, op: u64, response: Response) {
         let delay = 100 + self.random.with_mean(MS);
         self.agenda.after(delay, Scheduled::Answer(op, response));
     }
 
     /// Disconnects a watch from this member, unless its client has already moved.
-    pub fn disconnect_watch(&mut self, watch: usize, member: u64) {
+    pub(crate) fn disconnect_watch(&mut self, watch: usize, member: u64) {
         if self.watching[watch].member != Some(member) {
             return;
         }
@@ -176,7 +176,7 @@ impl Environment {
     }
 
     /// An ID for a member's internal proposal.
-    pub fn own_id(&mut self) -> u64 {
+    pub(crate) fn own_id(&mut self) -> u64 {
         self.own_ids += 1;
         self.own_ids
     }

@@ -2,7 +2,7 @@
 
 /// The start or end of a fault.
 #[derive(Clone, Debug)]
-pub enum FaultEvent {
+pub(crate) enum FaultEvent {
     /// Injects the next random fault.
     Next,
     /// Starts added members and stops removed ones.

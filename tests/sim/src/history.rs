@@ -7,7 +7,7 @@ use crate::timeline::Time;
 
 /// A client request.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Request {
+pub(crate) enum Request {
     /// KV.Put.
     Put(pb::PutRequest),
     /// KV.DeleteRange.
@@ -28,7 +28,7 @@ pub enum Request {
 
 /// Why a request had no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rejection {
+pub(crate) enum Rejection {
     /// The revision is compacted.
     Compacted,
     /// The revision is in the future.
@@ -57,7 +57,7 @@ impl From<&store::apply::Error> for Rejection {
 
 /// The response to a request.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Response {
+pub(crate) enum Response {
     /// It went through the log.
     Ordered(Result<Reply, Rejection>),
     /// Read at the revision in the header.
@@ -74,31 +74,31 @@ pub enum Response {
 
 /// One request and its response.
 #[derive(Clone, Debug)]
-pub struct Op {
+pub(crate) struct Op {
     /// Its number, which is also its id in the log.
-    pub id: u64,
+    pub(crate) id: u64,
     /// The client that sent it.
-    pub client: usize,
+    pub(crate) client: usize,
     /// The member that it was sent to.
-    pub member: u64,
+    pub(crate) member: u64,
     /// The request.
-    pub request: Request,
+    pub(crate) request: Request,
     /// When it was sent.
-    pub called: Time,
+    pub(crate) called: Time,
     /// The response and its arrival time.
-    pub returned: Option<(Time, Response)>,
+    pub(crate) returned: Option<(Time, Response)>,
 }
 
 /// All operations, in call order.
 #[derive(Clone, Debug, Default)]
-pub struct History {
+pub(crate) struct History {
     /// An operation's ID is its index plus one.
-    pub ops: Vec<Op>,
+    pub(crate) ops: Vec<Op>,
 }
 
 impl History {
     /// Records a call and returns its ID.
-    pub fn call(&mut self, client: usize, member: u64, request: Request, now: Time) -> u64 {
+    pub(crate) fn call(&mut self, client: usize, member: u64, request: Request, now: Time) -> u64 {
         let id = self.ops.len() as u64 + 1;
         self.ops.push(Op {
             id,
@@ -117,7 +117,7 @@ impl History {
     }
 
     /// Records a response. Returns false if there already is one.
-    pub fn respond(&mut self, id: u64, response: Response, now: Time) -> bool {
+    pub(crate) fn respond(&mut self, id: u64, response: Response, now: Time) -> bool {
         let Some(op) = (id as usize)
             .checked_sub(1)
             .and_then(|at| self.ops.get_mut(at))

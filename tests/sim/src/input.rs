@@ -5,11 +5,11 @@ use store::cluster::MemberChange;
 use store::raft::Received;
 
 /// Addresses a member in any incarnation.
-pub const ANY_INCARNATION: u64 = u64::MAX;
+pub(crate) const ANY_INCARNATION: u64 = u64::MAX;
 
 /// An event for a member.
 #[derive(Clone, Debug)]
-pub enum Input {
+pub(crate) enum Input {
     /// It starts.
     Boot,
     /// A tick of raft's clock.

@@ -12,20 +12,20 @@
 //! so a failing one is replayed exactly. `tests/README.md` explains how to run it, and which planted
 //! bugs it finds.
 
-pub mod check;
-pub mod client;
-pub mod environment;
-pub mod fault;
-pub mod history;
+mod check;
+mod client;
+mod environment;
+mod fault;
+mod history;
 mod input;
-pub mod log;
-pub mod member;
-pub mod model;
-pub mod network;
-pub mod plan;
-pub mod plant;
-pub mod random;
-pub mod timeline;
+mod log;
+mod member;
+mod model;
+mod network;
+mod plan;
+mod plant;
+mod random;
+mod timeline;
 mod wire;
 mod world;
 
@@ -35,7 +35,7 @@ use std::sync::Arc;
 
 use store::metrics::Metrics;
 
-pub use environment::Trace;
+pub(crate) use environment::Trace;
 pub use plant::Plant;
 pub use world::Report;
 

@@ -12,33 +12,33 @@ use crate::timeline::Time;
 
 /// An entry as a member applied it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Applied {
+pub(crate) struct Applied {
     /// Its log index.
-    pub index: u64,
+    pub(crate) index: u64,
     /// Its term.
-    pub term: u64,
+    pub(crate) term: u64,
     /// The encoded command; empty for none.
-    pub data: Bytes,
+    pub(crate) data: Bytes,
     /// The result; `None` for an entry without a command.
-    pub outcome: Option<Result<Reply, Rejection>>,
+    pub(crate) outcome: Option<Result<Reply, Rejection>>,
     /// The watch events that it produced.
-    pub events: Vec<Event>,
+    pub(crate) events: Vec<Event>,
     /// The revision after it.
-    pub revision: i64,
+    pub(crate) revision: i64,
 }
 
 /// An entry of the common log.
 #[derive(Clone, Debug)]
-pub struct Entry {
+pub(crate) struct Entry {
     /// As the first member applied it.
-    pub applied: Applied,
+    pub(crate) applied: Applied,
     /// When the first member did.
-    pub at: Time,
+    pub(crate) at: Time,
 }
 
 /// The applied log that all members must agree on.
 #[derive(Clone, Debug, Default)]
-pub struct Log {
+pub(crate) struct Log {
     entries: BTreeMap<u64, Entry>,
     /// Digests of the state by applied index.
     states: BTreeMap<u64, (u64, String)>,
@@ -51,7 +51,7 @@ impl Log {
     ///
     /// # Errors
     /// Another member, or this one before a restart, applied something else at that index.
-    pub fn record(&mut self, member: u64, applied: Applied, at: Time) -> anyhow::Result<()> {
+    pub(crate) fn record(&mut self, member: u64, applied: Applied, at: Time) -> anyhow::Result<()> {
         let index = applied.index;
         if let Some(known) = self.entries.get(&index) {
             ensure!(
@@ -69,7 +69,7 @@ impl Log {
     ///
     /// # Errors
     /// Another member had a different state.
-    pub fn state(&mut self, member: u64, index: u64, digest: String) -> anyhow::Result<()> {
+    pub(crate) fn state(&mut self, member: u64, index: u64, digest: String) -> anyhow::Result<()> {
         let (other, known) = self
             .states
             .entry(index)
@@ -85,7 +85,7 @@ impl Log {
     ///
     /// # Errors
     /// Another one led in that term.
-    pub fn leads(&mut self, member: u64, term: u64) -> anyhow::Result<()> {
+    pub(crate) fn leads(&mut self, member: u64, term: u64) -> anyhow::Result<()> {
         let known = *self.leaders.entry(term).or_insert(member);
         ensure!(
             known == member,
@@ -100,12 +100,12 @@ impl Log {
     }
 
     /// Whether the state after this entry has been compared.
-    pub fn has_state(&self, index: u64) -> bool {
+    pub(crate) fn has_state(&self, index: u64) -> bool {
         self.states.contains_key(&index)
     }
 
     /// The last index.
-    pub fn last(&self) -> u64 {
+    pub(crate) fn last(&self) -> u64 {
         self.entries.last_key_value().map_or(0, |(index, _)| *index)
     }
 

@@ -17,8 +17,8 @@ mod persist;
 mod watching;
 mod work;
 
-pub use self::boot::Failure;
-pub use crate::input::{ANY_INCARNATION, Input};
+pub(crate) use self::boot::Failure;
+pub(crate) use crate::input::{ANY_INCARNATION, Input};
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -50,29 +50,29 @@ use crate::timeline::{MS, Time};
 use crate::wire;
 
 /// A simulated member.
-pub struct Member {
+pub(crate) struct Member {
     /// Its id.
-    pub id: u64,
+    pub(crate) id: u64,
     /// The identity in its WAL's header.
-    pub identity: Identity,
+    pub(crate) identity: Identity,
     /// Its disk, which survives it.
-    pub disk: MemoryDisk,
+    pub(crate) disk: MemoryDisk,
     /// Checkpoints on the disk: the one of its state, and received ones.
-    pub backends: Vec<Checkpoint>,
+    pub(crate) backends: Vec<Checkpoint>,
     /// Incremented at each start and each crash.
-    pub life: u64,
+    pub(crate) life: u64,
     /// Its volatile state, while it runs.
-    pub running: Option<Running>,
+    pub(crate) running: Option<Running>,
     /// Its process is paused.
-    pub is_paused: bool,
+    pub(crate) is_paused: bool,
     /// Events that arrived during the pause, with their incarnation.
-    pub stalled: Vec<(u64, Input)>,
+    pub(crate) stalled: Vec<(u64, Input)>,
     /// The current mean fsync latency.
-    pub sync: Time,
+    pub(crate) sync: Time,
     /// Its WAL has been created.
     has_wal: bool,
     /// It was removed from the cluster.
-    pub is_removed: bool,
+    pub(crate) is_removed: bool,
     /// Its disk damages stored data now and then.
     pub(crate) has_rotting_disk: bool,
     random: Random,
@@ -80,7 +80,7 @@ pub struct Member {
 
 /// A checkpoint on a member's disk.
 #[derive(Clone)]
-pub struct Checkpoint {
+pub(crate) struct Checkpoint {
     /// The last entry of the snapshot that it came from, 0 for the member's first.
     index: u64,
     backend: Arc<MemoryBackend>,
@@ -96,14 +96,14 @@ impl Checkpoint {
 }
 
 /// A member that runs.
-pub struct Running {
+pub(crate) struct Running {
     driver: Driver,
     wal: Wal,
     machine: Machine,
     /// The checkpoint of the state.
     current: Arc<MemoryBackend>,
     /// The state.
-    pub state: Shared,
+    pub(crate) state: Shared,
     hub: Arc<Hub>,
     deadlines: Deadlines,
     /// The term in which it leads and has taken over the leases; 0 for none.
@@ -120,7 +120,7 @@ pub struct Running {
     is_working: bool,
     checkpoint: Option<(CheckpointJob, SnapshotMark)>,
     /// The leader, as published to the rest of the member.
-    pub standing: LeaderStatus,
+    pub(crate) standing: LeaderStatus,
     /// The term and vote that were last handed to the WAL.
     ballot: (u64, u64),
     /// The commit index in the WAL.
@@ -128,7 +128,7 @@ pub struct Running {
     /// The last change of the configuration since the checkpoint.
     changed_at: u64,
     /// The applied index and term, as published to the rest of the member.
-    pub applied: (u64, u64),
+    pub(crate) applied: (u64, u64),
     waits: Waiters,
     streams: BTreeMap<usize, Stream>,
     /// Membership changes that are withheld from Raft, if that bug is planted.
@@ -158,7 +158,7 @@ impl Member {
     }
 
     /// Handles an event, unless it is for an earlier incarnation.
-    pub fn act(&mut self, incarnation: u64, input: Input, env: &mut Environment) {
+    pub(crate) fn act(&mut self, incarnation: u64, input: Input, env: &mut Environment) {
         if incarnation != ANY_INCARNATION && incarnation != self.life {
             return;
         }
@@ -249,7 +249,7 @@ impl Member {
     }
 
     /// Advances Raft's clock by several ticks at once.
-    pub fn clock_jump(&mut self, ticks: u64, env: &mut Environment) {
+    pub(crate) fn clock_jump(&mut self, ticks: u64, env: &mut Environment) {
         for _ in 0..ticks {
             self.enqueue(Event::Tick, env);
         }
@@ -268,7 +268,7 @@ impl Member {
     }
 
     /// Requests a leadership transfer.
-    pub fn transfer(&mut self, to: u64, env: &mut Environment) {
+    pub(crate) fn transfer(&mut self, to: u64, env: &mut Environment) {
         self.enqueue(Event::Transfer(to), env);
     }
 
@@ -380,7 +380,7 @@ impl Member {
     }
 
     /// Crashes the member. `loss` decides what happens to unsynced data.
-    pub fn crash(&mut self, loss: Loss, env: &mut Environment) {
+    pub(crate) fn crash(&mut self, loss: Loss, env: &mut Environment) {
         let Some(mut running) = self.running.take() else {
             return;
         };
@@ -446,7 +446,7 @@ impl Member {
     }
 
     /// Resumes after a pause.
-    pub fn resume(&mut self, env: &mut Environment) {
+    pub(crate) fn resume(&mut self, env: &mut Environment) {
         self.is_paused = false;
         for (incarnation, input) in std::mem::take(&mut self.stalled) {
             let delay = self.random.below(300);
@@ -456,7 +456,7 @@ impl Member {
     }
 
     /// Whether it considers itself the leader.
-    pub fn is_leader(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.running.as_ref().is_some_and(|r| r.standing.is_leader)
     }
 
@@ -466,7 +466,7 @@ impl Member {
     }
 
     /// Whether it knows durably that member `id` is not a voter.
-    pub fn knows_non_voter(&self, id: u64) -> bool {
+    pub(crate) fn knows_non_voter(&self, id: u64) -> bool {
         self.running.as_ref().is_some_and(|running| {
             let conf = &running.state.read().conf;
             let votes = conf.voters.contains(&id) || conf.voters_outgoing.contains(&id);

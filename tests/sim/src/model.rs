@@ -17,11 +17,11 @@ use crate::history::Rejection;
 
 /// The reference model of the store.
 #[derive(Clone, Debug)]
-pub struct Model {
+pub(crate) struct Model {
     /// The newest revision.
-    pub revision: i64,
+    pub(crate) revision: i64,
     /// The last compaction, -1 before the first.
-    pub compacted: i64,
+    pub(crate) compacted: i64,
     /// Each key's versions with their revisions; `None` is a tombstone.
     keys: BTreeMap<Bytes, Vec<(i64, Option<KeyValue>)>>,
     /// Seconds granted, by lease.
@@ -44,18 +44,18 @@ impl Default for Model {
 
 /// The expected effects of a command.
 #[derive(Debug)]
-pub struct Expected {
+pub(crate) struct Expected {
     /// The result.
-    pub outcome: Result<Reply, Rejection>,
+    pub(crate) outcome: Result<Reply, Rejection>,
     /// The events, without `prev_kv`.
-    pub events: Vec<Event>,
+    pub(crate) events: Vec<Event>,
     /// Leases that are gone.
-    pub gone: Vec<i64>,
+    pub(crate) gone: Vec<i64>,
 }
 
 impl Model {
     /// Applies a command that committed in `term`.
-    pub fn apply(&mut self, command: &Command, term: u64) -> Expected {
+    pub(crate) fn apply(&mut self, command: &Command, term: u64) -> Expected {
         let mut gone = Vec::new();
         let outcome = match command {
             Command::Put(request) => self.put(request).map(Reply::Put),
@@ -85,19 +85,19 @@ impl Model {
     }
 
     /// Whether there is such a lease.
-    pub fn has_lease(&self, id: i64) -> bool {
+    pub(crate) fn has_lease(&self, id: i64) -> bool {
         self.leases.contains_key(&id)
     }
 
     /// The pair of a key at a revision.
-    pub fn at(&self, key: &[u8], revision: i64) -> Option<&KeyValue> {
+    pub(crate) fn at(&self, key: &[u8], revision: i64) -> Option<&KeyValue> {
         let states = self.keys.get(key)?;
         let later = states.partition_point(|(made, _)| *made <= revision);
         states.get(later.checked_sub(1)?)?.1.as_ref()
     }
 
     /// Keys that have a lease which is gone.
-    pub fn orphans(&self) -> Vec<Bytes> {
+    pub(crate) fn orphans(&self) -> Vec<Bytes> {
         let now = self.keys.keys().filter(|key| {
             self.at(key, self.revision)
                 .is_some_and(|kv| kv.lease != 0 && !self.leases.contains_key(&kv.lease))
@@ -106,7 +106,7 @@ impl Model {
     }
 
     /// A range as of revision `newest`, when the last compaction was at `compacted`.
-    pub fn range(
+    pub(crate) fn range(
         &self,
         request: &pb::RangeRequest,
         newest: i64,
@@ -140,7 +140,7 @@ impl Model {
     }
 
     /// A transaction of ranges only, as of revision `newest`.
-    pub fn read(&self, request: &pb::TxnRequest, newest: i64) -> pb::TxnResponse {
+    pub(crate) fn read(&self, request: &pb::TxnRequest, newest: i64) -> pb::TxnResponse {
         let succeeded = request
             .compare
             .iter()

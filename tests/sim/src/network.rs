@@ -7,20 +7,20 @@ use crate::timeline::{MS, Time};
 
 /// The network conditions of a run.
 #[derive(Clone, Debug)]
-pub struct Conditions {
+pub(crate) struct Conditions {
     /// The mean delay above the minimum.
-    pub delay: Time,
+    pub(crate) delay: Time,
     /// Lost messages, per mille.
-    pub lost: u64,
+    pub(crate) lost: u64,
     /// Duplicated messages, per mille.
-    pub doubled: u64,
+    pub(crate) doubled: u64,
     /// Very late messages, per mille.
-    pub late: u64,
+    pub(crate) late: u64,
 }
 
 impl Conditions {
     /// Nothing is lost.
-    pub fn reliable() -> Self {
+    pub(crate) fn reliable() -> Self {
         Self {
             delay: MS / 2,
             lost: 0,
@@ -39,9 +39,9 @@ const DELAY_LATE: Time = 600 * MS;
 
 /// The simulated network between members.
 #[derive(Debug)]
-pub struct Network {
+pub(crate) struct Network {
     /// Applies to all links that are not cut.
-    pub weather: Conditions,
+    pub(crate) weather: Conditions,
     /// Links that let nothing through, as (from, to).
     cut: BTreeSet<(u64, u64)>,
     /// Members whose messages take long.
@@ -61,28 +61,28 @@ impl Network {
     }
 
     /// Cuts one direction.
-    pub fn cut(&mut self, from: u64, to: u64) {
+    pub(crate) fn cut(&mut self, from: u64, to: u64) {
         self.cut.insert((from, to));
     }
 
     /// Delays all messages from a member.
-    pub fn slow(&mut self, from: u64) {
+    pub(crate) fn slow(&mut self, from: u64) {
         self.slow.insert(from);
     }
 
     /// Removes all cuts and slow links.
-    pub fn heal(&mut self) {
+    pub(crate) fn heal(&mut self) {
         self.cut.clear();
         self.slow.clear();
     }
 
     /// Whether a link is cut.
-    pub fn is_cut(&self, from: u64, to: u64) -> bool {
+    pub(crate) fn is_cut(&self, from: u64, to: u64) -> bool {
         self.cut.contains(&(from, to))
     }
 
     /// The delay of each delivery of a message: none, one or two.
-    pub fn delays(&mut self, from: u64, to: u64) -> Vec<Time> {
+    pub(crate) fn delays(&mut self, from: u64, to: u64) -> Vec<Time> {
         if self.is_cut(from, to) || self.random.chance(self.weather.lost) {
             return Vec::new();
         }

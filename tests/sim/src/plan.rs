@@ -5,73 +5,73 @@ use crate::random::Random;
 use crate::timeline::{MS, SECOND, Time};
 
 /// A raft tick.
-pub const TICK: Time = 100 * MS;
+pub(crate) const TICK: Time = 100 * MS;
 /// Ticks of an election time-out.
-pub const ELECTION_TICKS: usize = 10;
+pub(crate) const ELECTION_TICKS: usize = 10;
 
 /// The parameters of a run, derived from its seed.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub(crate) struct Plan {
     /// The initial number of members.
-    pub members: u64,
+    pub(crate) members: u64,
     /// Whether Raft's PreVote is enabled.
-    pub pre_vote: bool,
+    pub(crate) pre_vote: bool,
     /// How long faults are injected. Afterwards the cluster must converge.
-    pub trouble: Time,
+    pub(crate) trouble: Time,
     /// Clients that read and write.
-    pub clients: usize,
+    pub(crate) clients: usize,
     /// Clients that watch.
-    pub watchers: usize,
+    pub(crate) watchers: usize,
     /// Different keys.
-    pub keys: u64,
+    pub(crate) keys: u64,
     /// A client's mean delay between requests.
-    pub think: Time,
+    pub(crate) think: Time,
     /// Bytes of values at most.
-    pub value_bytes: u64,
+    pub(crate) value_bytes: u64,
     /// The network conditions.
-    pub weather: Conditions,
+    pub(crate) weather: Conditions,
     /// The mean fsync latency.
-    pub sync: Time,
+    pub(crate) sync: Time,
     /// The fault rates.
-    pub faults: Faults,
+    pub(crate) faults: Faults,
     /// Entries between checkpoints.
-    pub checkpoint_entries: u64,
+    pub(crate) checkpoint_entries: u64,
     /// Entries kept for members that lag.
-    pub catchup_entries: usize,
+    pub(crate) catchup_entries: usize,
     /// Size of a segment of the log.
-    pub segment_bytes: u64,
+    pub(crate) segment_bytes: u64,
 }
 
 /// The relative weight of each fault, and their frequency.
 #[derive(Clone, Debug)]
-pub struct Faults {
+pub(crate) struct Faults {
     /// The mean time between faults.
-    pub every: Time,
+    pub(crate) every: Time,
     /// A member loses its power or its process.
-    pub crash: u64,
+    pub(crate) crash: u64,
     /// A member is paused for a while.
-    pub pause: u64,
+    pub(crate) pause: u64,
     /// Links are cut.
-    pub cut: u64,
+    pub(crate) cut: u64,
     /// A disk becomes slow.
-    pub slow_disk: u64,
+    pub(crate) slow_disk: u64,
     /// A disk becomes full.
-    pub full_disk: u64,
+    pub(crate) full_disk: u64,
     /// A disk fails to sync.
-    pub bad_disk: u64,
+    pub(crate) bad_disk: u64,
     /// A member's clock jumps.
-    pub leap: u64,
+    pub(crate) leap: u64,
     /// Leadership is handed over.
-    pub transfer: u64,
+    pub(crate) transfer: u64,
     /// The membership changes.
-    pub member: u64,
+    pub(crate) member: u64,
     /// Two members campaign at once while others lose power.
-    pub duel: u64,
+    pub(crate) duel: u64,
 }
 
 impl Faults {
     /// The sum of the weights.
-    pub fn sum(&self) -> u64 {
+    pub(crate) fn sum(&self) -> u64 {
         let Self {
             every: _,
             crash,
@@ -92,7 +92,7 @@ impl Faults {
 
 impl Plan {
     /// The plan of a seed.
-    pub fn of(random: &mut Random) -> Self {
+    pub(crate) fn of(random: &mut Random) -> Self {
         let members = match random.below(20) {
             0 => 1,
             1..=13 => 3,

@@ -4,15 +4,15 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 /// Microseconds since the run began.
-pub type Time = u64;
+pub(crate) type Time = u64;
 /// A millisecond.
-pub const MS: Time = 1_000;
+pub(crate) const MS: Time = 1_000;
 /// A second.
-pub const SECOND: Time = 1_000_000;
+pub(crate) const SECOND: Time = 1_000_000;
 
 /// Scheduled events. Those with the same time run in insertion order.
 #[derive(Debug)]
-pub struct Timeline<T> {
+pub(crate) struct Timeline<T> {
     now: Time,
     entered: u64,
     heap: BinaryHeap<Reverse<Slot<T>>>,
@@ -62,7 +62,7 @@ impl<T> Timeline<T> {
     }
 
     /// Schedules an event after `delay`.
-    pub fn after(&mut self, delay: Time, what: T) {
+    pub(crate) fn after(&mut self, delay: Time, what: T) {
         self.entered += 1;
         self.heap.push(Reverse(Slot {
             at: self.now + delay,

@@ -10,11 +10,11 @@ use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "CertificateApproval";
+pub(crate) const NAME: &str = "CertificateApproval";
 
 /// The `CertificateApproval` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct CertificateApproval;
+pub(crate) struct CertificateApproval;
 
 impl Plugin for CertificateApproval {
     fn name(&self) -> &'static str {

@@ -11,11 +11,11 @@ use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "ClusterTrustBundleAttest";
+pub(crate) const NAME: &str = "ClusterTrustBundleAttest";
 
 /// The `ClusterTrustBundleAttest` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct ClusterTrustBundleAttest;
+pub(crate) struct ClusterTrustBundleAttest;
 
 impl Plugin for ClusterTrustBundleAttest {
     fn name(&self) -> &'static str {

@@ -10,11 +10,11 @@ use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "CertificateSigning";
+pub(crate) const NAME: &str = "CertificateSigning";
 
 /// The `CertificateSigning` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct CertificateSigning;
+pub(crate) struct CertificateSigning;
 
 impl Plugin for CertificateSigning {
     fn name(&self) -> &'static str {

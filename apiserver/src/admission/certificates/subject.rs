@@ -9,13 +9,13 @@ use crate::fault::Result;
 use crate::user::MASTERS;
 
 /// The plugin's name.
-pub const NAME: &str = "CertificateSubjectRestriction";
+pub(crate) const NAME: &str = "CertificateSubjectRestriction";
 
 const SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 
 /// The `CertificateSubjectRestriction` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct CertificateSubjectRestriction;
+pub(crate) struct CertificateSubjectRestriction;
 
 impl Plugin for CertificateSubjectRestriction {
     fn name(&self) -> &'static str {

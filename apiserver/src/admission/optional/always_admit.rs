@@ -4,11 +4,11 @@ use crate::admission::plugin::Plugin;
 use crate::admission::request::Operation;
 
 /// The plugin's name.
-pub const NAME: &str = "AlwaysAdmit";
+pub(crate) const NAME: &str = "AlwaysAdmit";
 
 /// The `AlwaysAdmit` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct AlwaysAdmit;
+pub(crate) struct AlwaysAdmit;
 
 impl Plugin for AlwaysAdmit {
     fn name(&self) -> &'static str {

@@ -7,13 +7,13 @@ use crate::admission::request::{Operation, Request};
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "AlwaysDeny";
+pub(crate) const NAME: &str = "AlwaysDeny";
 
 const MESSAGE: &str = "admission control is denying all modifications";
 
 /// The `AlwaysDeny` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct AlwaysDeny;
+pub(crate) struct AlwaysDeny;
 
 impl Plugin for AlwaysDeny {
     fn name(&self) -> &'static str {

@@ -13,13 +13,13 @@ use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
-pub const NAME: &str = "AlwaysPullImages";
+pub(crate) const NAME: &str = "AlwaysPullImages";
 
 const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
 /// The `AlwaysPullImages` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct AlwaysPullImages;
+pub(crate) struct AlwaysPullImages;
 
 impl Plugin for AlwaysPullImages {
     fn name(&self) -> &'static str {

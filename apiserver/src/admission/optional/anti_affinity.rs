@@ -10,13 +10,13 @@ use crate::fault::{Result, Status};
 use crate::object;
 
 /// The plugin's name.
-pub const NAME: &str = "LimitPodHardAntiAffinityTopology";
+pub(crate) const NAME: &str = "LimitPodHardAntiAffinityTopology";
 
 const ALLOWED: &str = "kubernetes.io/hostname";
 
 /// The `LimitPodHardAntiAffinityTopology` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct LimitPodHardAntiAffinityTopology;
+pub(crate) struct LimitPodHardAntiAffinityTopology;
 
 impl Plugin for LimitPodHardAntiAffinityTopology {
     fn name(&self) -> &'static str {

@@ -7,11 +7,11 @@ use crate::admission::request::{Operation, Request};
 use crate::fault::{Result, Status};
 
 /// The plugin's name.
-pub const NAME: &str = "NamespaceExists";
+pub(crate) const NAME: &str = "NamespaceExists";
 
 /// The `NamespaceExists` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct NamespaceExists;
+pub(crate) struct NamespaceExists;
 
 impl Plugin for NamespaceExists {
     fn name(&self) -> &'static str {

@@ -11,11 +11,11 @@ use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "ExtendedResourceToleration";
+pub(crate) const NAME: &str = "ExtendedResourceToleration";
 
 /// The `ExtendedResourceToleration` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct ExtendedResourceToleration;
+pub(crate) struct ExtendedResourceToleration;
 
 impl Plugin for ExtendedResourceToleration {
     fn name(&self) -> &'static str {

@@ -8,11 +8,11 @@ use crate::admission::unstructured;
 use crate::fault::Result;
 
 /// The plugin's name.
-pub const NAME: &str = "DenyServiceExternalIPs";
+pub(crate) const NAME: &str = "DenyServiceExternalIPs";
 
 /// The `DenyServiceExternalIPs` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct DenyServiceExternalIPs;
+pub(crate) struct DenyServiceExternalIPs;
 
 impl Plugin for DenyServiceExternalIPs {
     fn name(&self) -> &'static str {

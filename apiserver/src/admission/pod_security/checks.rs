@@ -92,7 +92,7 @@ fn unless_user_namespace(pod: Pod<'_>, run: fn(Pod<'_>) -> Found) -> Found {
 
 /// Returns the checks that a pod fails.
 #[must_use]
-pub fn violations(rules: Rules, pod: Pod<'_>) -> Vec<Violation> {
+pub(crate) fn violations(rules: Rules, pod: Pod<'_>) -> Vec<Violation> {
     if rules.level == Level::Privileged {
         return Vec::new();
     }
@@ -107,7 +107,7 @@ pub fn violations(rules: Rules, pod: Pod<'_>) -> Vec<Violation> {
 
 /// Formats violations on one line, with their details.
 #[must_use]
-pub fn details(violations: &[Violation]) -> String {
+pub(crate) fn details(violations: &[Violation]) -> String {
     let messages = violations.iter().map(|it| match it.detail.as_str() {
         "" => it.reason.to_owned(),
         detail => format!("{} ({detail})", it.reason),

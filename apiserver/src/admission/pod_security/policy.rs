@@ -38,7 +38,7 @@ pub struct Version(pub Option<u64>);
 
 impl Version {
     /// The version `latest`.
-    pub const LATEST: Self = Self(None);
+    pub(crate) const LATEST: Self = Self(None);
 
     fn parse(text: &str) -> Option<Self> {
         if text == "latest" {
@@ -63,7 +63,7 @@ pub struct Rules {
 
 impl Rules {
     /// No restrictions.
-    pub const PRIVILEGED: Self = Self {
+    pub(crate) const PRIVILEGED: Self = Self {
         level: Level::Privileged,
         version: Version::LATEST,
     };
@@ -80,13 +80,13 @@ impl fmt::Display for Rules {
 
 /// A namespace's levels for the modes `enforce`, `audit` and `warn`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Policy {
+pub(crate) struct Policy {
     /// Violations are rejected.
-    pub enforce: Rules,
+    pub(crate) enforce: Rules,
     /// Violations are recorded in an audit annotation.
-    pub audit: Rules,
+    pub(crate) audit: Rules,
     /// Violations are returned as warnings.
-    pub warn: Rules,
+    pub(crate) warn: Rules,
 }
 
 const BAD_LEVEL: &str = "must be one of privileged, baseline, restricted";
@@ -158,14 +158,14 @@ impl Policy {
 
     /// Whether all modes are at the level `privileged`.
     #[must_use]
-    pub fn is_privileged(&self) -> bool {
+    pub(crate) fn is_privileged(&self) -> bool {
         let all = [self.enforce, self.audit, self.warn];
         all.iter().all(|rules| rules.level == Level::Privileged)
     }
 
     /// Whether pods that satisfied the old policy may violate this one.
     #[must_use]
-    pub fn is_stricter(&self, old: &Self) -> bool {
+    pub(crate) fn is_stricter(&self, old: &Self) -> bool {
         let (new, old) = (self.enforce, old.enforce);
         new != old
             && new.level != Level::Privileged

@@ -8,20 +8,20 @@ use crate::admission::unstructured;
 
 /// A failed Pod Security check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Violation {
+pub(crate) struct Violation {
     /// The short name of the violated check.
-    pub reason: &'static str,
+    pub(crate) reason: &'static str,
     /// The fields and values that violate it.
-    pub detail: String,
+    pub(crate) detail: String,
 }
 
 /// A pod or pod template.
 #[derive(Clone, Copy, Debug)]
-pub struct Pod<'a> {
+pub(crate) struct Pod<'a> {
     /// The pod's `metadata`.
-    pub metadata: &'a Value,
+    pub(crate) metadata: &'a Value,
     /// The pod's `spec`.
-    pub spec: &'a Value,
+    pub(crate) spec: &'a Value,
 }
 
 impl<'a> Pod<'a> {

@@ -15,15 +15,15 @@ use crate::object;
 
 /// A status update for a ResourceQuota, conditional on its resource version.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Charge {
+pub(crate) struct Charge {
     /// The quota's namespace.
-    pub namespace: String,
+    pub(crate) namespace: String,
     /// The quota's name.
-    pub name: String,
+    pub(crate) name: String,
     /// The resource version that was evaluated. If the quota has changed since, the charge must be computed again.
-    pub resource_version: String,
+    pub(crate) resource_version: String,
     /// The complete new status.
-    pub status: Value,
+    pub(crate) status: Value,
 }
 
 /// Checks a write against the ResourceQuotas of its namespace, and returns their status updates. A dry run is checked
@@ -35,7 +35,7 @@ pub struct Charge {
 ///
 /// # Errors
 /// 403: the object exceeds a quota or omits a resource that one tracks, or a quota has no usage in its status yet.
-pub fn charge(
+pub(crate) fn charge(
     request: &Request<'_>,
     object: &Value,
     quotas: &[Value],

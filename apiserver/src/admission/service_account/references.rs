@@ -95,7 +95,7 @@ fn in_environment(spec: &Value, from: &str, key: &str) -> bool {
 
 /// Whether a pod spec references a Secret.
 #[must_use]
-pub fn has_secrets(spec: &Value) -> bool {
+pub(crate) fn has_secrets(spec: &Value) -> bool {
     let by_volume = |volume: &Value| {
         is_named(&volume["azureFile"], "secretName")
             || is_named(&volume["secret"], "secretName")
@@ -114,7 +114,7 @@ pub fn has_secrets(spec: &Value) -> bool {
 
 /// Whether a pod spec references a ConfigMap.
 #[must_use]
-pub fn has_config_maps(spec: &Value) -> bool {
+pub(crate) fn has_config_maps(spec: &Value) -> bool {
     let by_volume = |volume: &Value| {
         is_named(&volume["configMap"], "name")
             || sources(volume).any(|source| is_named(&source["configMap"], "name"))
@@ -127,7 +127,7 @@ pub fn has_config_maps(spec: &Value) -> bool {
 ///
 /// # Errors
 /// A volume has an unknown type.
-pub fn to_api(spec: &Value) -> Result<Option<&'static str>, String> {
+pub(crate) fn to_api(spec: &Value) -> Result<Option<&'static str>, String> {
     if is_named(spec, "serviceAccountName") {
         return Ok(Some("serviceaccounts"));
     }

@@ -14,9 +14,9 @@ const RESOURCES: &str = "resource.k8s.io";
 
 /// Authorizes a node for the objects that its pods use, and for the requests that every kubelet makes.
 #[derive(Debug)]
-pub struct NodeAuthorizer {
+pub(crate) struct NodeAuthorizer {
     /// The graph of objects and the nodes that use them.
-    pub graph: Graph,
+    pub(crate) graph: Graph,
     rules: Vec<Rule>,
 }
 

@@ -52,7 +52,7 @@ struct Volume {
 /// Links objects to nodes, mostly through bound pods. A lookup takes constant time, except for a Secret, where it is
 /// linear in the PersistentVolumes that refer to it.
 #[derive(Debug, Default)]
-pub struct Graph {
+pub(crate) struct Graph {
     pods: HashMap<Key, Pod>,
     /// For each object, the number of pods on each node that refer to it.
     nodes: HashMap<Arc<Vertex>, HashMap<Arc<str>, usize>>,

@@ -20,7 +20,7 @@ const POLICY: &str = include_str!("bootstrap/v1_37.txt");
 
 /// The bootstrap ClusterRoles, Roles, ClusterRoleBindings and RoleBindings, in the order of their creation.
 #[must_use]
-pub fn objects() -> Vec<Value> {
+pub(crate) fn objects() -> Vec<Value> {
     let mut objects: Vec<Value> = Vec::new();
     for line in POLICY.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
@@ -34,7 +34,7 @@ pub fn objects() -> Vec<Value> {
 
 /// The rules of `system:node`, which [`super::super::node`] applies to resources without a rule of its own.
 #[must_use]
-pub fn node_rules() -> Vec<Rule> {
+pub(crate) fn node_rules() -> Vec<Rule> {
     let mut objects = objects().into_iter();
     let node = objects.find(|object| {
         object["kind"] == "ClusterRole" && object["metadata"]["name"] == "system:node"

@@ -12,7 +12,7 @@ const SUBRULE_BYTES: usize = 256;
 ///
 /// Each subrule is checked by itself, so several held rules can cover one rule together.
 #[must_use]
-pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
+pub(crate) fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
     let subrules = wanted.flat_map(subrules);
     subrules
@@ -23,7 +23,7 @@ pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
 /// Counts the subrules to compare, which is the product of a rule's list lengths. Rules that a single held rule covers
 /// are not counted. A subrule copies its strings, so one with long ones counts several times.
 #[must_use]
-pub fn subrule_count(held: &[Rule], wanted: &[Rule]) -> usize {
+pub(crate) fn subrule_count(held: &[Rule], wanted: &[Rule]) -> usize {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
     let sizes = wanted.map(|rule| {
         let names = rule.names.len().max(1);
@@ -120,7 +120,7 @@ fn has_resource(held: &Rule, resource: &str) -> bool {
 
 /// Merges rules for the same resource that differ only in their verbs.
 #[must_use]
-pub fn compacted(rules: &[Rule]) -> Vec<Rule> {
+pub(crate) fn compacted(rules: &[Rule]) -> Vec<Rule> {
     let mut compact: Vec<Rule> = Vec::new();
     let mut known: HashMap<(&str, &str, Option<&str>), usize> = HashMap::new();
     for rule in rules {

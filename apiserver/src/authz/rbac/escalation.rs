@@ -31,7 +31,7 @@ pub enum EscalationError {
 ///
 /// # Errors
 /// Kubernetes' message with the missing permissions; or the rules have too many combinations.
-pub fn confirm(
+pub(crate) fn confirm(
     rules: &Rules,
     user: &User,
     namespace: &str,
@@ -110,7 +110,7 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// The binding would escalate privileges, or its role does not exist.
-    pub fn binding(&self, namespace: &str, binding: &Value) -> Result<(), EscalationError> {
+    pub(crate) fn binding(&self, namespace: &str, binding: &Value) -> Result<(), EscalationError> {
         let role = RoleRef::of(binding);
         let resource = match role.kind.as_str() {
             "ClusterRole" => Some("clusterroles"),
@@ -145,7 +145,7 @@ impl Writer<'_> {
 /// Whether an update changes only `ownerReferences`, `finalizers` and `managedFields`, as the garbage collector does.
 /// It needs no escalation check.
 #[must_use]
-pub fn changes_only_gc_fields(new: &Value, old: &Value) -> bool {
+pub(crate) fn changes_only_gc_fields(new: &Value, old: &Value) -> bool {
     let mut new = new.clone();
     for key in ["ownerReferences", "finalizers", "selfLink", "managedFields"] {
         let Some(metadata) = new.get_mut("metadata").and_then(Value::as_object_mut) else {

@@ -59,7 +59,7 @@ impl Rule {
 
     /// The rules of a role, in its order.
     #[must_use]
-    pub fn list_of(role: &Value) -> Vec<Self> {
+    pub(crate) fn list_of(role: &Value) -> Vec<Self> {
         let rules = role.get("rules").and_then(Value::as_array);
         rules.into_iter().flatten().map(Self::of).collect()
     }
@@ -84,7 +84,7 @@ impl Rule {
 
     /// Whether the rule allows a request.
     #[must_use]
-    pub fn allows(&self, attributes: &Attributes<'_>) -> bool {
+    pub(crate) fn allows(&self, attributes: &Attributes<'_>) -> bool {
         if !has(&self.verbs, attributes.verb) {
             return false;
         }

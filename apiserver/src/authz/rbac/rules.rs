@@ -14,18 +14,18 @@ use super::{GROUP, Rule};
 
 /// A binding's `roleRef`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RoleRef {
+pub(crate) struct RoleRef {
     /// The API group.
-    pub group: String,
+    pub(crate) group: String,
     /// `Role` or `ClusterRole`.
-    pub kind: String,
+    pub(crate) kind: String,
     /// The role's name.
-    pub name: String,
+    pub(crate) name: String,
 }
 
 /// Why a `roleRef` names no rules. The messages match Kubernetes.
 #[derive(Debug, thiserror::Error)]
-pub enum RoleError {
+pub(crate) enum RoleError {
     /// Its kind is neither Role nor ClusterRole.
     #[error("unsupported role reference kind: {}", quoted(.0))]
     Kind(String),
@@ -211,7 +211,7 @@ impl Rules {
     ///
     /// # Errors
     /// The role does not exist.
-    pub fn of_role(&self, role: &RoleRef, namespace: &str) -> Result<&[Rule], RoleError> {
+    pub(crate) fn of_role(&self, role: &RoleRef, namespace: &str) -> Result<&[Rule], RoleError> {
         let (namespace, resource) = match role.kind.as_str() {
             "Role" => (namespace, "role"),
             "ClusterRole" => ("", "clusterrole"),

@@ -126,7 +126,7 @@ impl Cursor {
     /// Returns the revision that this cursor has reached: the cache's if no event is pending, and otherwise that of the
     /// last event it passed.
     #[must_use]
-    pub fn reached(&self, cache_revision: i64) -> i64 {
+    pub(crate) fn reached(&self, cache_revision: i64) -> i64 {
         let state = self.bucket.state.lock();
         let is_at_end = match &self.route {
             Some(route) => route.pending.lock().is_empty(),
@@ -141,7 +141,7 @@ impl Cursor {
     }
 
     /// Waits for an event of a matching object, skipping others. A cursor that fell off the ring may have missed one.
-    pub async fn more_of(&mut self, matches: impl Fn(&Entry) -> bool) {
+    pub(crate) async fn more_of(&mut self, matches: impl Fn(&Entry) -> bool) {
         loop {
             self.more().await;
             match self.take(SKIP_BATCH) {

@@ -102,7 +102,7 @@ impl Event {
     /// Returns the previous object with the event's revision, which a watcher receives when the object stops matching
     /// its selector.
     #[must_use]
-    pub fn before_as_of(&self) -> Option<Arc<Entry>> {
+    pub(crate) fn before_as_of(&self) -> Option<Arc<Entry>> {
         let before = self.before.as_ref()?;
         Some(Arc::new(before.as_of(self.revision)))
     }

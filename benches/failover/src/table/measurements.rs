@@ -121,7 +121,7 @@ impl Measurements {
 
     /// The sum of a measurement's counts, or the greatest of its peaks.
     #[must_use]
-    pub fn total(&self, measurement: Measurement) -> u64 {
+    pub(crate) fn total(&self, measurement: Measurement) -> u64 {
         measurement.combine(self.of(measurement).map(|(_, value)| value))
     }
 

@@ -9,17 +9,17 @@ use super::misses;
 
 /// What a run saves. A side that did not run has no outcomes.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Results {
+pub(crate) struct Results {
     /// The schedule's seed.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// The number of leases on one stream.
-    pub leases: usize,
+    pub(crate) leases: usize,
     /// The interval of each probe.
-    pub pace_ms: u64,
+    pub(crate) pace_ms: u64,
     /// Pintle's rows.
-    pub ours: Vec<Outcome>,
+    pub(crate) ours: Vec<Outcome>,
     /// etcd's rows.
-    pub theirs: Vec<Outcome>,
+    pub(crate) theirs: Vec<Outcome>,
 }
 
 const HEADER: &str = "| fault | failed requests | longest pause, ms | the same at the faulty member | leases lost | \
@@ -31,7 +31,7 @@ impl Results {
     ///
     /// # Errors
     /// If the runs are not comparable.
-    pub fn merge(&mut self, other: Results) -> anyhow::Result<()> {
+    pub(crate) fn merge(&mut self, other: Results) -> anyhow::Result<()> {
         let same =
             (self.seed, self.leases, self.pace_ms) == (other.seed, other.leases, other.pace_ms);
         anyhow::ensure!(same, "the runs differ in their seed or load");
@@ -47,7 +47,7 @@ impl Results {
 
     /// The misses of each row that both sides ran.
     #[must_use]
-    pub fn verdicts(&self) -> Vec<(&str, Vec<String>)> {
+    pub(crate) fn verdicts(&self) -> Vec<(&str, Vec<String>)> {
         let pairs = self
             .ours
             .iter()
@@ -62,7 +62,7 @@ impl Results {
 
 /// The table, with Pintle's and etcd's value in each cell, and the verdict.
 #[must_use]
-pub fn markdown(results: &Results) -> String {
+pub(crate) fn markdown(results: &Results) -> String {
     let (seed, leases) = (results.seed, results.leases);
     let mut text = format!(
         "Each cell is Pintle / etcd. Seed {seed}, {leases} leases on one stream; * marks authentication and TLS.\n\n{HEADER}"

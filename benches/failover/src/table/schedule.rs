@@ -123,7 +123,7 @@ pub fn schedule(seed: u64) -> Vec<Row> {
 impl Row {
     /// The name in reports and for `--only`, such as `killed-leader`.
     #[must_use]
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         let fault = match self.fault {
             Fault::Killed => "killed",
             Fault::Hung => "hung",

@@ -25,7 +25,7 @@ const JUDGED: [(Measurement, &str); 14] = [
 
 /// Each way in which `ours` is worse than `theirs`, as a line of text.
 #[must_use]
-pub fn misses(ours: &Outcome, theirs: &Outcome) -> Vec<String> {
+pub(crate) fn misses(ours: &Outcome, theirs: &Outcome) -> Vec<String> {
     let mut misses = Vec::new();
     if let Some(error) = &ours.error {
         misses.push(format!("not completed: {}", first_line(error)));

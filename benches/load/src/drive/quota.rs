@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 
 /// A loop's limit: a number of requests, a duration, or whichever is reached first.
 #[derive(Debug, Clone, Copy)]
-pub struct Budget {
+pub(crate) struct Budget {
     /// Requests to make; `None`: no bound.
-    pub total: Option<u64>,
+    pub(crate) total: Option<u64>,
     /// Time to take; `None`: no bound.
-    pub time: Option<Duration>,
+    pub(crate) time: Option<Duration>,
 }
 
 impl Budget {
     /// No bound.
-    pub fn endless() -> Self {
+    pub(crate) fn endless() -> Self {
         Self {
             total: None,
             time: None,
@@ -22,7 +22,7 @@ impl Budget {
     }
 
     /// A bound on the number alone.
-    pub fn total(total: u64) -> Self {
+    pub(crate) fn total(total: u64) -> Self {
         Self {
             total: Some(total),
             time: None,
@@ -32,7 +32,7 @@ impl Budget {
 
 /// Hands out unique request numbers until the budget is used up or [`Quota::end`] is called.
 #[derive(Debug)]
-pub struct Quota {
+pub(crate) struct Quota {
     next: AtomicU64,
     first: u64,
     budget: Budget,
@@ -62,14 +62,14 @@ impl Quota {
 
     /// Fixes the requests per second of all clients together; 0 leaves the loop closed.
     #[must_use]
-    pub fn at_rate(mut self, rate: f64) -> Self {
+    pub(crate) fn at_rate(mut self, rate: f64) -> Self {
         self.interval = (rate > 0.0).then(|| Duration::from_secs_f64(1.0 / rate));
         self
     }
 
     /// Waits until a request is due, and returns the time from which its latency counts. That of a request which has
     /// found no free client includes its wait.
-    pub async fn due(&self, number: u64) -> Instant {
+    pub(crate) async fn due(&self, number: u64) -> Instant {
         let Some(interval) = self.interval else {
             return Instant::now();
         };
@@ -95,7 +95,7 @@ impl Quota {
     }
 
     /// No more requests.
-    pub fn end(&self) {
+    pub(crate) fn end(&self) {
         self.is_over.store(true, Ordering::Relaxed);
     }
 }

@@ -8,7 +8,7 @@ use crate::compare::{Compared, Samples};
 use crate::metric::Metric;
 
 /// The report as JSON; `rows` keeps the order of the table.
-pub fn json(report: &Report<'_>, about: &About) -> Value {
+pub(crate) fn json(report: &Report<'_>, about: &About) -> Value {
     let goals = report.goals.iter().map(|goal| {
         let row = report.rows.iter().find(|row| row.name == goal.row);
         let ratio = row.and_then(|row| Some(row.judged(goal.metric)?.median()));

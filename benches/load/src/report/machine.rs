@@ -34,7 +34,7 @@ pub struct About {
 
 impl About {
     /// Inspects the machine and starts each cluster once, for its version.
-    pub async fn gather(conditions: &Conditions) -> anyhow::Result<Self> {
+    pub(crate) async fn gather(conditions: &Conditions) -> anyhow::Result<Self> {
         let nodes = conditions.nodes;
         let version = async |binary| Cluster::start(binary, nodes).await?.version().await;
         let ours = version(&conditions.ours).await?;

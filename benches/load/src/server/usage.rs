@@ -77,7 +77,7 @@ fn single_threads(process: &str) -> anyhow::Result<[Duration; SINGLE_THREADS.len
 }
 
 /// The busy time of all cores since boot.
-pub fn machine_busy() -> anyhow::Result<Duration> {
+pub(crate) fn machine_busy() -> anyhow::Result<Duration> {
     let path = "/proc/stat";
     let stat = std::fs::read_to_string(path).with_context(|| format!("cannot read {path}"))?;
     let ticks = busy_ticks(&stat).with_context(|| format!("unexpected {path}"))?;

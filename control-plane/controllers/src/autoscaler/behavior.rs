@@ -14,20 +14,20 @@ const SCALE_DOWN_WINDOW: i32 = 300;
 
 /// An HPA's recent recommendations and scale events.
 #[derive(Clone, Debug, Default)]
-pub struct ScalingHistory {
+pub(crate) struct ScalingHistory {
     recommended: Vec<(Timestamp, i32)>,
     changed: Vec<(Timestamp, i32)>,
 }
 
 /// The desired replica count, and the conditions that explain it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Decision {
+pub(crate) struct Decision {
     /// The number of pods.
-    pub replicas: i32,
+    pub(crate) replicas: i32,
     /// Reason and message of the condition `AbleToScale`.
-    pub able: (&'static str, &'static str),
+    pub(crate) able: (&'static str, &'static str),
     /// Status, reason and message of the condition `ScalingLimited`.
-    pub limited: (bool, &'static str, &'static str),
+    pub(crate) limited: (bool, &'static str, &'static str),
 }
 
 /// The scale-up or scale-down rules, with defaults filled in.

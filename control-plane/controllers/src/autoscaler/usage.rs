@@ -72,13 +72,13 @@ pub enum Target {
 
 /// A proposed replica count, with the usage that it is based on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Proposal {
+pub(crate) struct Proposal {
     /// The number of pods.
-    pub replicas: i32,
+    pub(crate) replicas: i32,
     /// The current usage as a percentage of the requests, for a utilization target.
-    pub utilization: Option<i32>,
+    pub(crate) utilization: Option<i32>,
     /// The current average usage per pod, in milli-units.
-    pub average: i64,
+    pub(crate) average: i64,
 }
 
 /// Reads a list of `PodMetrics`, for one resource, of one container or of all together.

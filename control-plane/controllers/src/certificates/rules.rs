@@ -19,7 +19,7 @@ pub const KUBELET: &str = "kubernetes.io/kube-apiserver-client-kubelet";
 /// The signer name for other API clients.
 pub const CLIENT: &str = "kubernetes.io/kube-apiserver-client";
 /// The signer name of CSRs that predate signer names.
-pub const LEGACY: &str = "kubernetes.io/legacy-unknown";
+pub(crate) const LEGACY: &str = "kubernetes.io/legacy-unknown";
 
 /// The fields of a PKCS#10 request that signers check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

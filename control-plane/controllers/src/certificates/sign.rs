@@ -34,13 +34,13 @@ const MIN_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// A signing CA. Its files are read for each certificate, so that they can be rotated.
 #[derive(Clone, Debug)]
-pub struct Signer {
+pub(crate) struct Signer {
     /// The path of the CA certificate, in PEM.
-    pub certificate: PathBuf,
+    pub(crate) certificate: PathBuf,
     /// The path of the CA's private key, in PEM.
-    pub key: PathBuf,
+    pub(crate) key: PathBuf,
     /// The maximum lifetime of issued certificates.
-    pub duration: Duration,
+    pub(crate) duration: Duration,
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -24,7 +24,7 @@ pub struct Role {
 impl Role {
     /// Whether it has an `aggregationRule`.
     #[must_use]
-    pub fn aggregates(&self) -> bool {
+    pub(crate) fn aggregates(&self) -> bool {
         self.aggregation
             .as_ref()
             .is_some_and(|rule| !rule.is_null())

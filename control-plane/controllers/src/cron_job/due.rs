@@ -14,11 +14,11 @@ const TOO_MANY_MISSED: usize = 100;
 
 /// The most recent scheduled time since the last Job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Due {
+pub(crate) struct Due {
     /// That time, if it is within the starting deadline.
-    pub time: Option<Timestamp>,
+    pub(crate) time: Option<Timestamp>,
     /// Whether too many start times were missed before it.
-    pub is_many: bool,
+    pub(crate) is_many: bool,
 }
 
 /// `lastScheduleTime`, or else the creation time.
@@ -34,7 +34,7 @@ fn since(cron: &CronJob) -> Timestamp {
 
 /// Finds the most recent schedule time that has passed.
 #[must_use]
-pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
+pub(crate) fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
     let deadline = cron.spec.starting_deadline_seconds;
     let earliest =
         deadline.map(|seconds| reconcile::time::sub(now, SignedDuration::from_secs(seconds)));
@@ -62,7 +62,7 @@ pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
 
 /// The delay until the next scheduled time.
 #[must_use]
-pub fn next(_: &CronJob, schedule: &Schedule, now: Timestamp) -> Option<Duration> {
+pub(crate) fn next(_: &CronJob, schedule: &Schedule, now: Timestamp) -> Option<Duration> {
     let next = schedule.after(now)?;
     Duration::try_from(now.duration_until(next)).ok()
 }

@@ -29,7 +29,7 @@ const GENERATION: &str = "deprecated.daemonset.template.generation";
 
 /// A node's eligibility for a daemon pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fit {
+pub(crate) enum Fit {
     /// The pod should run there.
     Runs,
     /// No new pod should be scheduled there, but a running one may stay.
@@ -40,7 +40,7 @@ pub enum Fit {
 
 /// Decides whether a pod with this spec should run on a node.
 #[must_use]
-pub fn fit(spec: &PodSpec, node: &Node) -> Fit {
+pub(crate) fn fit(spec: &PodSpec, node: &Node) -> Fit {
     let only = spec.node_name.as_deref().filter(|name| !name.is_empty());
     if only.is_some_and(|name| name != node.name_any()) || !node_affinity::allows(spec, node) {
         return Fit::Not;
@@ -91,7 +91,7 @@ fn tolerations(spec: &PodSpec) -> Vec<Toleration> {
 
 /// The pod template of a DaemonSet, labeled with the revision's hash.
 #[must_use]
-pub fn template(set: &DaemonSet, spec: &DaemonSetSpec, hash: &str) -> PodTemplateSpec {
+pub(crate) fn template(set: &DaemonSet, spec: &DaemonSetSpec, hash: &str) -> PodTemplateSpec {
     let mut template = spec.template.clone();
     let labels = template
         .metadata

@@ -46,7 +46,7 @@ pub(crate) struct DaemonSetView<'a> {
 
 /// Whether the update strategy is `RollingUpdate`.
 #[must_use]
-pub fn is_rolling(spec: &DaemonSetSpec) -> bool {
+pub(crate) fn is_rolling(spec: &DaemonSetSpec) -> bool {
     let strategy = spec
         .update_strategy
         .as_ref()

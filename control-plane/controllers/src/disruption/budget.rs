@@ -23,7 +23,7 @@ const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
 
 /// Whether the PDB depends on the replicas of the pods' controllers, rather than on the number of pods.
 #[must_use]
-pub fn needs_scale(spec: &PodDisruptionBudgetSpec) -> bool {
+pub(crate) fn needs_scale(spec: &PodDisruptionBudgetSpec) -> bool {
     spec.max_unavailable.is_some() || matches!(spec.min_available, Some(IntOrString::String(_)))
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn compute_status(
 
 /// The status after a failed sync, which allows no disruption.
 #[must_use]
-pub fn failed(
+pub(crate) fn failed(
     budget: &PodDisruptionBudget,
     why: &str,
     now: Timestamp,

@@ -18,11 +18,11 @@ const MAX_ADDRESSES: usize = 1000;
 
 /// The subsets of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Subsets {
+pub(crate) struct Subsets {
     /// One subset for each set of ports.
-    pub all: Vec<EndpointSubset>,
+    pub(crate) all: Vec<EndpointSubset>,
     /// Whether the addresses were truncated.
-    pub is_cut: bool,
+    pub(crate) is_cut: bool,
 }
 
 /// Sortable ports: name, number, protocol, application protocol.

@@ -7,7 +7,7 @@ use std::fmt;
 
 /// A set of completion indexes, as sorted ranges that are not adjacent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Indexes(Vec<(i32, i32)>);
+pub(crate) struct Indexes(Vec<(i32, i32)>);
 
 impl Indexes {
     /// Parses the indexes below `completions`, and skips malformed ranges.

@@ -9,7 +9,7 @@ use crate::pod_summary::PodSummary;
 use crate::pods;
 
 /// The tracking finalizer, which keeps a pod until it has been counted.
-pub const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
+pub(crate) const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 const FAILURES: &str = "batch.kubernetes.io/job-index-failure-count";
 const IGNORED: &str = "batch.kubernetes.io/job-index-ignored-failure-count";

@@ -82,7 +82,7 @@ fn matches_exit(
 
 /// The message that names the first `successPolicy` rule which the succeeded indexes meet, if any.
 #[must_use]
-pub fn match_success_policy(spec: &JobSpec, succeeded: &Indexes) -> Option<String> {
+pub(crate) fn match_success_policy(spec: &JobSpec, succeeded: &Indexes) -> Option<String> {
     let policy = spec.success_policy.as_ref()?;
     let completions = spec.completions.unwrap_or_default();
     let is_met = |rule: &k8s_openapi::api::batch::v1::SuccessPolicyRule| {

@@ -24,7 +24,7 @@ pub struct Outcome {
 
 impl Outcome {
     /// Records the remaining objects of a resource.
-    pub fn add_remaining(&mut self, plural: &str, group: &str, objects: usize) {
+    pub(crate) fn add_remaining(&mut self, plural: &str, group: &str, objects: usize) {
         self.remaining.insert(format!("{plural}.{group}"), objects);
     }
 }

@@ -63,7 +63,7 @@ impl Range {
     /// # Errors
     ///
     /// If the node mask is shorter than the cluster CIDR's, or longer than an address.
-    pub fn with_node_mask(self, node_mask: u8) -> Result<Self, RangeError> {
+    pub(crate) fn with_node_mask(self, node_mask: u8) -> Result<Self, RangeError> {
         if node_mask < self.network.prefix_len() || node_mask > self.network.max_prefix_len() {
             return Err(RangeError::NodeMask(node_mask, self.network.prefix_len()));
         }

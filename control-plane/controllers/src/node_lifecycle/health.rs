@@ -19,14 +19,14 @@ const KUBELET_CONDITIONS: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure"
 
 /// The last observed heartbeat of a node.
 #[derive(Clone, Debug)]
-pub struct Health {
+pub(crate) struct Health {
     last_observed: Timestamp,
     heartbeat: Option<Time>,
     renewed: Option<MicroTime>,
     /// The renewal that the informer had last, which may be older than that of a live read.
     cached_renewal: Option<MicroTime>,
     /// Whether the node was ready at the last check.
-    pub was_ready: bool,
+    pub(crate) was_ready: bool,
 }
 
 impl Health {
@@ -72,13 +72,13 @@ impl Health {
 
     /// Whether the Lease has a renewal that was not observed yet.
     #[must_use]
-    pub fn is_renewed(&self, lease: &Lease) -> bool {
+    pub(crate) fn is_renewed(&self, lease: &Lease) -> bool {
         renewed(Some(lease)) != self.renewed
     }
 
     /// Whether the grace period has passed without a heartbeat.
     #[must_use]
-    pub fn is_lost(&self, grace: Duration, now: Timestamp) -> bool {
+    pub(crate) fn is_lost(&self, grace: Duration, now: Timestamp) -> bool {
         let grace = SignedDuration::try_from(grace).unwrap_or(SignedDuration::MAX);
         self.last_observed.duration_until(now) > grace
     }
@@ -94,7 +94,7 @@ fn renewed(lease: Option<&Lease>) -> Option<MicroTime> {
 
 /// The node with its conditions set to Unknown; `None` if they already are.
 #[must_use]
-pub fn unknown(node: &Node, now: Timestamp) -> Option<Node> {
+pub(crate) fn unknown(node: &Node, now: Timestamp) -> Option<Node> {
     let mut changed = node.clone();
     let conditions = changed
         .status

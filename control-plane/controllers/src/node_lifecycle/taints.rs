@@ -40,7 +40,7 @@ const OLD_LABELS: [(&str, &str); 2] = [
 /// The desired taints of a node, if they differ from its current ones: `NoSchedule` for each bad condition, and no
 /// `NoExecute` for readiness once it is ready again.
 #[must_use]
-pub fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
+pub(crate) fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
     let mut wanted: Vec<&str> = CONDITION_TAINTS
         .iter()
         .filter(|(kind, status, _)| {
@@ -72,7 +72,7 @@ pub fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
 
 /// The node's taints with the `NoExecute` taint for not-ready or unreachable added; `None` if it has it.
 #[must_use]
-pub fn with_no_execute(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
+pub(crate) fn with_no_execute(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
     let (key, other) = match nodes::ready(node)? {
         "False" => (NOT_READY, UNREACHABLE),
         "Unknown" => (UNREACHABLE, NOT_READY),
@@ -89,7 +89,7 @@ pub fn with_no_execute(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
 
 /// The node's taints without those `NoExecute` taints; `None` if it has neither.
 #[must_use]
-pub fn without_no_execute(node: &Node) -> Option<Vec<Taint>> {
+pub(crate) fn without_no_execute(node: &Node) -> Option<Vec<Taint>> {
     let known = nodes::taints(node);
     let mut taints = known.to_vec();
     taints.retain(|it| ![NOT_READY, UNREACHABLE].contains(&&*it.key) || it.effect != NO_EXECUTE);
@@ -98,7 +98,7 @@ pub fn without_no_execute(node: &Node) -> Option<Vec<Taint>> {
 
 /// Whether the node has the not-ready or the unreachable `NoExecute` taint.
 #[must_use]
-pub fn has_no_execute(node: &Node) -> bool {
+pub(crate) fn has_no_execute(node: &Node) -> bool {
     let taints = nodes::taints(node);
     has(taints, NOT_READY, NO_EXECUTE) || has(taints, UNREACHABLE, NO_EXECUTE)
 }
@@ -120,7 +120,7 @@ fn taint(key: &str, effect: &str, now: Timestamp) -> Taint {
 
 /// Old labels that are missing or have another value than the new ones.
 #[must_use]
-pub fn old_labels(labels: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+pub(crate) fn old_labels(labels: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let wanted = OLD_LABELS.iter().filter_map(|(new, old)| {
         let value = labels.get(*new)?;
         (labels.get(*old) != Some(value)).then(|| ((*old).to_owned(), value.clone()))

@@ -13,15 +13,15 @@ use kube::ResourceExt;
 
 /// The eviction rate settings.
 #[derive(Clone, Copy, Debug)]
-pub struct Rates {
+pub(crate) struct Rates {
     /// Nodes per second in a healthy zone.
-    pub normal: f64,
+    pub(crate) normal: f64,
     /// Nodes per second in a large unhealthy zone.
-    pub reduced: f64,
+    pub(crate) reduced: f64,
     /// A zone is large with more nodes than this.
-    pub large: usize,
+    pub(crate) large: usize,
     /// The fraction of not-ready nodes at which a zone is unhealthy.
-    pub threshold: f64,
+    pub(crate) threshold: f64,
 }
 
 impl Default for Rates {
@@ -45,11 +45,11 @@ enum State {
 
 /// The nodes of a zone, by whether they are ready.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Count {
+pub(crate) struct Count {
     /// The number of ready nodes.
-    pub ready: usize,
+    pub(crate) ready: usize,
     /// The number of nodes that are not ready.
-    pub not_ready: usize,
+    pub(crate) not_ready: usize,
 }
 
 impl Count {
@@ -84,7 +84,7 @@ pub fn of(node: &Node) -> String {
 
 /// The eviction token bucket of each zone.
 #[derive(Debug, Default)]
-pub struct Zones {
+pub(crate) struct Zones {
     all: BTreeMap<String, TokenBucket>,
 }
 

@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use crate::shared_informer::Kind;
 
 /// A kind that runs a number of identical pods. It is reconciled as a `ReplicaSet`.
-pub trait Replicated: Kind {
+pub(crate) trait Replicated: Kind {
     /// The controller's name.
     const LOOP: &'static str;
     /// The name of the work queue in metrics.

@@ -22,7 +22,7 @@ const MANAGER: &str = "kube-controller-manager";
 
 /// The grace period of a deletion.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Grace {
+pub(crate) enum Grace {
     /// The object's own grace period.
     #[default]
     Own,
@@ -76,7 +76,11 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn replace_status(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
+    pub(crate) async fn replace_status(
+        &self,
+        client: &Client,
+        object: &K::Kind,
+    ) -> Result<K, Error> {
         self.replace_subresource(client, object, "status").await
     }
 
@@ -85,7 +89,7 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn replace_subresource(
+    pub(crate) async fn replace_subresource(
         &self,
         client: &Client,
         object: &K::Kind,

@@ -14,7 +14,7 @@ use crate::owner;
 
 /// The name of a template's PVC for this ordinal.
 #[must_use]
-pub fn name(set: &StatefulSet, template: &PersistentVolumeClaim, ordinal: i32) -> String {
+pub(crate) fn name(set: &StatefulSet, template: &PersistentVolumeClaim, ordinal: i32) -> String {
     format!("{}-{}-{ordinal}", template.name_any(), set.name_any())
 }
 

@@ -26,7 +26,7 @@ pub(crate) fn parse_ordinal(set: &StatefulSet, name: &str) -> Option<i32> {
 
 /// The ordinals of the desired pods.
 #[must_use]
-pub fn ordinals(set: &StatefulSet) -> std::ops::Range<i32> {
+pub(crate) fn ordinals(set: &StatefulSet) -> std::ops::Range<i32> {
     let start = set
         .spec
         .ordinals
@@ -65,7 +65,7 @@ pub fn new(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Po
 }
 
 /// Sets the identity labels and volumes of a pod's ordinal. An adopted pod may lack them.
-pub fn correct(set: &StatefulSet, pod: &mut Pod) {
+pub(crate) fn correct(set: &StatefulSet, pod: &mut Pod) {
     let Some(ordinal) = parse_ordinal(set, &pod.name_any()) else {
         return;
     };

@@ -15,7 +15,7 @@ const OLD_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
 /// The PVC's StorageClass; `None` if it is unset, empty if it is explicitly none.
 #[must_use]
-pub fn class_of(claim: &PersistentVolumeClaim) -> Option<String> {
+pub(crate) fn class_of(claim: &PersistentVolumeClaim) -> Option<String> {
     let old = claim.annotations().get(OLD_CLASS).cloned();
     old.or_else(|| claim.spec.as_ref()?.storage_class_name.clone())
 }
@@ -28,7 +28,7 @@ fn class(volume: &PersistentVolume) -> String {
 
 /// Whether a PV is pre-bound or bound to a PVC.
 #[must_use]
-pub fn is_for(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+pub(crate) fn is_for(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
     let Some(wanted) = volume
         .spec
         .as_ref()

@@ -13,11 +13,11 @@ use crate::view::{Node, Pod};
 
 /// Filters and scores nodes by pod affinity and anti-affinity.
 #[derive(Clone, Debug)]
-pub struct InterPodAffinity {
+pub(crate) struct InterPodAffinity {
     /// `hardPodAffinityWeight`: the score weight of existing pods' required affinity terms.
-    pub hard_weight: i64,
+    pub(crate) hard_weight: i64,
     /// `ignorePreferredTermsOfExistingPods`: skips existing pods' preferred terms if the incoming pod has none.
-    pub ignores_others: bool,
+    pub(crate) ignores_others: bool,
 }
 
 impl Default for InterPodAffinity {

@@ -11,11 +11,11 @@ use crate::view::{Node, Pod, Resources};
 
 /// A resource by which nodes are ranked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ranked {
+pub(crate) struct Ranked {
     /// The resource name, such as `cpu`.
-    pub name: String,
+    pub(crate) name: String,
     /// The resource's weight in the score.
-    pub weight: i64,
+    pub(crate) weight: i64,
 }
 
 impl Ranked {
@@ -31,7 +31,7 @@ impl Ranked {
 
 /// The `scoringStrategy` of NodeResourcesFit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Strategy {
+pub(crate) enum Strategy {
     /// Prefers nodes with more free resources.
     #[default]
     LeastAllocated,
@@ -43,15 +43,15 @@ pub enum Strategy {
 
 /// NodeResourcesFit: rejects nodes with insufficient resources, and scores the others by allocation.
 #[derive(Clone, Debug)]
-pub struct Fit {
+pub(crate) struct Fit {
     /// The scoring strategy.
-    pub strategy: Strategy,
+    pub(crate) strategy: Strategy,
     /// The resources that are scored, with their weights.
-    pub ranked: Vec<Ranked>,
+    pub(crate) ranked: Vec<Ranked>,
     /// `ignoredResources`: extended resources that the filter skips.
-    pub ignored: Vec<String>,
+    pub(crate) ignored: Vec<String>,
     /// `ignoredResourceGroups`: name prefixes, up to the slash, of extended resources that the filter skips.
-    pub ignored_groups: Vec<String>,
+    pub(crate) ignored_groups: Vec<String>,
 }
 
 impl Default for Fit {

@@ -22,11 +22,11 @@ const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Filters and scores nodes by topology spread constraints.
 #[derive(Clone, Debug)]
-pub struct PodTopologySpread {
+pub(crate) struct PodTopologySpread {
     /// The constraints for pods that have none. Their selector is derived for each pod.
-    pub defaults: Vec<Constraint>,
+    pub(crate) defaults: Vec<Constraint>,
     /// Whether these are the system defaults, under which nodes that lack one of the topology labels count too.
-    pub is_lenient: bool,
+    pub(crate) is_lenient: bool,
 }
 
 impl Default for PodTopologySpread {

@@ -113,7 +113,7 @@ impl<'a> Check<'a> for HasVolumes<'a> {
 
 /// The PVs to bind and to provision for a pod, on a node that has passed the filter.
 #[must_use]
-pub fn bindings(pod: &Pod, node: &Node, storage: &Storage) -> Bindings {
+pub(crate) fn bindings(pod: &Pod, node: &Node, storage: &Storage) -> Bindings {
     if pod.claims.is_empty() {
         return Bindings::default();
     }

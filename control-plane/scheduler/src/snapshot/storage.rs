@@ -58,7 +58,7 @@ impl Storage {
 
     /// Whether a PV is assumed to be bound to another PVC.
     #[must_use]
-    pub fn is_assumed_for_other(&self, volume: &Volume, claim: &Claim) -> bool {
+    pub(crate) fn is_assumed_for_other(&self, volume: &Volume, claim: &Claim) -> bool {
         self.given
             .get(&volume.name)
             .is_some_and(|uid| *uid != claim.uid)
@@ -74,7 +74,7 @@ impl Storage {
     }
 
     /// Assumes a PV's binding to a PVC, or forgets it.
-    pub fn assume_binding(&mut self, volume: &str, claim: Option<&Claim>) {
+    pub(crate) fn assume_binding(&mut self, volume: &str, claim: Option<&Claim>) {
         match claim {
             Some(claim) => drop(self.given.insert(volume.to_owned(), claim.uid.clone())),
             None => drop(self.given.remove(volume)),

@@ -17,7 +17,7 @@ const COLUMNS_MAX: usize = 256;
 
 /// The topology domain of each node for one label.
 #[derive(Clone, Debug, Default)]
-pub struct Column {
+pub(crate) struct Column {
     by_slot: Vec<u32>,
     numbers: HashMap<String, u32>,
 }
@@ -38,7 +38,7 @@ impl Column {
 
     /// An exclusive upper bound of the domain IDs.
     #[must_use]
-    pub fn bound(&self) -> usize {
+    pub(crate) fn bound(&self) -> usize {
         self.numbers.len()
     }
 

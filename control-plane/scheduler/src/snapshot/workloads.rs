@@ -11,13 +11,13 @@ use crate::view::{Pod, selects};
 
 /// An owner of pods: kind, namespace and name.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Owner {
+pub(crate) struct Owner {
     /// `ReplicationController`, `ReplicaSet` or `StatefulSet`.
-    pub kind: &'static str,
+    pub(crate) kind: &'static str,
     /// The owner's namespace.
-    pub namespace: String,
+    pub(crate) namespace: String,
     /// The owner's name.
-    pub name: String,
+    pub(crate) name: String,
 }
 
 /// The selectors of Services and of pod owners.
@@ -59,7 +59,7 @@ impl Workloads {
     }
 
     /// Sets a controller's selector; `None` if it is deleted.
-    pub fn set_owner(&mut self, owner: Owner, selector: Option<LabelSelector>) {
+    pub(crate) fn set_owner(&mut self, owner: Owner, selector: Option<LabelSelector>) {
         match selector {
             Some(selector) => drop(self.owners.insert(owner, selector)),
             None => drop(self.owners.remove(&owner)),
@@ -68,7 +68,7 @@ impl Workloads {
 
     /// The default spreading selector: the pods of the same Services and owner; everything if the pod has neither.
     #[must_use]
-    pub fn default_selector(&self, pod: &Pod) -> LabelSelector {
+    pub(crate) fn default_selector(&self, pod: &Pod) -> LabelSelector {
         let family = &pod.family;
         let mut combined = LabelSelector::everything();
         for id in self.services_by_label.find(Tag::of_pods(family)) {

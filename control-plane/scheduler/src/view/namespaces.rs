@@ -23,7 +23,7 @@ impl Namespaces {
 
     /// Whether a namespace matches a selector. An unknown one has no labels.
     #[must_use]
-    pub fn is_selected(&self, name: &str, selector: &LabelSelector) -> bool {
+    pub(crate) fn is_selected(&self, name: &str, selector: &LabelSelector) -> bool {
         match self.0.get(name) {
             Some(labels) => selects(selector, labels),
             None => selects(selector, &Labels::new()),

@@ -46,7 +46,7 @@ impl From<Written> for Node {
 impl Node {
     /// Its region and zone. The deprecated labels take precedence.
     #[must_use]
-    pub fn zone(&self) -> (&str, &str) {
+    pub(crate) fn zone(&self) -> (&str, &str) {
         let label = |old: &str, new: &str| {
             let found = self.labels.get(old).or_else(|| self.labels.get(new));
             found.map_or("", String::as_str)

@@ -158,7 +158,7 @@ impl NodeAffinity {
 
     /// Whether every node matches.
     #[must_use]
-    pub fn matches_all(&self) -> bool {
+    pub(crate) fn matches_all(&self) -> bool {
         self.selector.is_empty() && self.required.is_none()
     }
 
@@ -172,7 +172,7 @@ impl NodeAffinity {
 
     /// Whether a node matches the required terms, whatever the `nodeSelector` says.
     #[must_use]
-    pub fn matches_terms(&self, node: &Node) -> bool {
+    pub(crate) fn matches_terms(&self, node: &Node) -> bool {
         let terms = self.required.as_ref();
         terms.is_none_or(|terms| terms.matches(&node.name, &node.labels))
     }

@@ -16,7 +16,7 @@ use super::spread::Constraint;
 use super::volumes::{self, Claim, Disk};
 
 /// The type of the condition that reports whether a pod is scheduled.
-pub const SCHEDULED: &str = "PodScheduled";
+pub(crate) const SCHEDULED: &str = "PodScheduled";
 
 /// A host port that a pod uses.
 #[derive(Clone, Debug, PartialEq, Eq)]

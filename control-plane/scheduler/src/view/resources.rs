@@ -87,7 +87,7 @@ impl Resources {
 
 /// Whether a resource beyond the four common ones is counted (upstream's `IsScalarResourceName`).
 #[must_use]
-pub fn is_countable(name: &str) -> bool {
+pub(crate) fn is_countable(name: &str) -> bool {
     let is_extended = name.contains('/') && !name.starts_with("requests.");
     is_extended || name.starts_with("hugepages-") || name.starts_with("attachable-volumes-")
 }

@@ -13,7 +13,7 @@ use super::{Labels, selector};
 /// The deprecated annotation with a PVC's StorageClass.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 /// The annotation with the node that a PVC is provisioned for.
-pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// The annotation of a PVC whose binding has completed.
 const IS_BOUND: &str = "pv.kubernetes.io/bind-completed";
 

@@ -59,7 +59,7 @@ impl Disk {
 
 /// The claims of a pod.
 #[must_use]
-pub fn claims(pod: &Pod) -> Vec<Claim> {
+pub(crate) fn claims(pod: &Pod) -> Vec<Claim> {
     let name = pod.metadata.name.as_deref().unwrap_or_default();
     let volumes = pod.spec.as_ref().and_then(|spec| spec.volumes.as_ref());
     let claim = |volume: &Volume| {
@@ -80,7 +80,7 @@ pub fn claims(pod: &Pod) -> Vec<Claim> {
 
 /// The disks of a pod.
 #[must_use]
-pub fn disks(pod: &Pod) -> Vec<Disk> {
+pub(crate) fn disks(pod: &Pod) -> Vec<Disk> {
     let volumes = pod.spec.as_ref().and_then(|spec| spec.volumes.as_ref());
     volumes
         .into_iter()

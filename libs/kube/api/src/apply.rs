@@ -14,8 +14,10 @@ mod typed;
 mod value;
 
 pub use self::configuration::merge_configuration;
-pub use self::element::{Path, PathElement, show};
-pub use self::fields::{FieldSet, FieldsError};
+pub use self::element::Path;
+pub(crate) use self::element::{PathElement, show};
+pub use self::fields::FieldSet;
+pub(crate) use self::fields::FieldsError;
 pub use self::manager::create_pod;
 pub use self::manager::{
     ApplyError, Conflict, Conflicts, ManagedFieldsError, Replicas, Request, SameSchema, Versions,

@@ -28,8 +28,8 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 pub use age::human_duration;
-pub use column::Column;
-pub use custom::ColumnError;
+pub(crate) use column::Column;
+pub(crate) use custom::ColumnError;
 
 use column::{AGE, CREATED, NAME, Spec};
 

@@ -7,7 +7,7 @@ pub mod strategic;
 
 mod depth;
 
-pub use depth::{MAX_DEPTH, is_deep};
+pub(crate) use depth::{MAX_DEPTH, is_deep};
 
 /// A patch that cannot be applied. The texts are those that Kubernetes' API server returns.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -126,7 +126,7 @@ impl Options<'_> {
 
 /// Whether a resource may be set at pod level.
 #[must_use]
-pub fn is_pod_level_resource(name: &str) -> bool {
+pub(crate) fn is_pod_level_resource(name: &str) -> bool {
     matches!(name, "cpu" | "memory") || name.starts_with("hugepages-")
 }
 
@@ -139,7 +139,7 @@ pub fn sets_pod_level<P: PodView>(pod: &P, field: Field) -> bool {
 
 /// Whether a pod sets any pod-level resources.
 #[must_use]
-pub fn has_pod_level(pod: &impl PodView) -> bool {
+pub(crate) fn has_pod_level(pod: &impl PodView) -> bool {
     sets_pod_level(pod, Field::Requests) || sets_pod_level(pod, Field::Limits)
 }
 

@@ -143,7 +143,7 @@ impl Resource {
     ///
     /// Source: the responses of `delete` in Kubernetes' OpenAPI documents.
     #[must_use]
-    pub fn shows_deleted(&self) -> bool {
+    pub(crate) fn shows_deleted(&self) -> bool {
         let kinds: &[&str] = match &*self.group {
             "" => &[
                 "PersistentVolume",

@@ -13,7 +13,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde_json::Value;
 
-pub use table::TableError;
+pub(crate) use table::TableError;
 
 /// The index of a type in its [`Schema`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -9,7 +9,8 @@ mod syntax;
 pub use fields::{FieldSelector, requirements};
 pub use labels::{LabelSelector, Operator, Requirement};
 pub use selectable::Selectable;
-pub use syntax::{label_key, label_value};
+pub(crate) use syntax::label_key;
+pub use syntax::label_value;
 
 /// A selector that cannot be read, with Kubernetes' messages; the API responds with 400.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

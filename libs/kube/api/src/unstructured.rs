@@ -39,7 +39,7 @@ pub fn at_mut<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Value> {
 
 /// Whether the value is not `null`.
 #[must_use]
-pub fn is_set(value: &Value) -> bool {
+pub(crate) fn is_set(value: &Value) -> bool {
     !value.is_null()
 }
 

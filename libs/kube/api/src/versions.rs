@@ -55,7 +55,7 @@ pub fn type_of(api_version: &str, kind: &str) -> Option<TypeId> {
 ///
 /// # Errors
 /// A value does not match its field's type. The object is left partly converted.
-pub fn to_storage_version(object: &mut Value) -> Result<(), DecodeError> {
+pub(crate) fn to_storage_version(object: &mut Value) -> Result<(), DecodeError> {
     let text = |key: &str| object[key].as_str().unwrap_or_default();
     match storage_version(text("apiVersion"), text("kind")) {
         Some(kept) => convert(object, kept),

@@ -31,7 +31,8 @@ pub mod yaml;
 
 use serde_json::Value;
 
-pub use error::{DecodeError, EncodeError};
+pub use error::DecodeError;
+pub(crate) use error::EncodeError;
 pub use gocompat::duration::{format as print_duration, parse as parse_duration};
 pub use normal::{normalize, normalize_strictly};
 

@@ -7,7 +7,7 @@ mod calls;
 mod paths;
 
 use bounds::Bounds;
-pub use bounds::CostEstimate;
+pub(crate) use bounds::CostEstimate;
 use paths::{Path, Paths};
 
 use crate::library::literals::Shape;

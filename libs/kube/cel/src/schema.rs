@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
-pub use escape::{escape, unescape};
+pub(crate) use escape::{escape, unescape};
 
 use crate::types::Type;
 

@@ -17,7 +17,7 @@ use serde_json::Value as Json;
 pub use list::List;
 pub use map::Map;
 pub(crate) use opaque::Library;
-pub use opaque::Opaque;
+pub(crate) use opaque::Opaque;
 
 use crate::error::{Error, Result};
 use crate::formats::time::Timestamp;

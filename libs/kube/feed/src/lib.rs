@@ -23,7 +23,7 @@ mod wire;
 
 pub use kind::Kind;
 pub use mirrors::Mirrors;
-pub use position::InvalidPosition;
+pub(crate) use position::InvalidPosition;
 pub use publisher::Publisher;
 pub use replica::Mode;
 pub use subscription::{Progress, Refused, follow};

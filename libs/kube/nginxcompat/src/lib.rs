@@ -23,16 +23,19 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub use access::{Access, BasicAuth, ClientCertificate, ExternalAuth, Limits, Verification};
+pub(crate) use access::Access;
+pub use access::{BasicAuth, ClientCertificate, ExternalAuth, Limits, Verification};
 pub use balancing::{Affinity, Canary, HeaderRule};
 pub use finding::{Effect, Finding};
 use reader::Reader;
-pub use response::{Cors, ResponseChanges};
-pub use routing::Routing;
+pub(crate) use response::Cors;
+pub use response::ResponseChanges;
+pub(crate) use routing::Routing;
 use snippet::Snippets;
 pub use template::Variables;
 pub use template::{Template, cookies};
-pub use upstream::{Upstream, UpstreamTls};
+pub use upstream::Upstream;
+pub(crate) use upstream::UpstreamTls;
 
 /// The prefix of the annotation keys.
 pub const PREFIX: &str = "nginx.ingress.kubernetes.io/";

@@ -10,15 +10,15 @@ use crate::{Names, Pair, PkiError, authority, files};
 
 /// The key that signs ServiceAccount tokens.
 #[derive(Clone, PartialEq, Eq)]
-pub struct SigningKey {
+pub(crate) struct SigningKey {
     /// The private key's path.
-    pub private: PathBuf,
+    pub(crate) private: PathBuf,
     /// The public key's path.
-    pub public: PathBuf,
+    pub(crate) public: PathBuf,
     /// The private key in PKCS #8, PEM. A generated one is ECDSA on P-256.
-    pub private_pem: String,
+    pub(crate) private_pem: String,
     /// The public key (SubjectPublicKeyInfo), PEM.
-    pub public_pem: String,
+    pub(crate) public_pem: String,
 }
 
 /// The certificates and keys that [`ensure`] maintains.

@@ -27,8 +27,10 @@ mod stub;
 mod successor;
 
 pub use authority::reissue_ca;
-pub use ensure::{Pki, SigningKey, ensure, ensure_with_lifetime};
-pub use error::{PemError, PkiError};
+pub(crate) use ensure::SigningKey;
+pub use ensure::{Pki, ensure, ensure_with_lifetime};
+pub(crate) use error::PemError;
+pub use error::PkiError;
 pub use inspect::{CertificateInfo, certificate_pem, certificates, is_signed};
 pub use key::{generate_key, public_key, to_pkcs8, to_sec1};
 pub use kubeconfig::kubeconfig;

@@ -4,7 +4,7 @@
 //! triggers a few re-reads, because the documents lag by a moment. Most changes of a CRD leave them as they are, which
 //! the ETag of the aggregated document shows with one request.
 
-pub mod catalog;
+pub(crate) mod catalog;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

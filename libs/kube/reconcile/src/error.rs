@@ -46,7 +46,7 @@ impl Error {
 
     /// Whether the server did not respond in time.
     #[must_use]
-    pub fn is_timeout(&self) -> bool {
+    pub(crate) fn is_timeout(&self) -> bool {
         let Self::Call(error) = self else {
             return false;
         };

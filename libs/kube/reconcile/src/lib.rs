@@ -15,7 +15,7 @@ pub mod run;
 
 // Caches of watched objects, and the work queue.
 pub mod informer;
-pub mod limiter;
+mod limiter;
 pub mod queue;
 pub mod shared_watches;
 

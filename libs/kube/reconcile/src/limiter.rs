@@ -13,13 +13,13 @@ use faults::TokenBucket;
 use tokio::time::Instant;
 
 /// The backoff after the first failure.
-pub const BASE: Duration = Duration::from_millis(5);
+pub(crate) const BASE: Duration = Duration::from_millis(5);
 /// The maximum backoff of most controllers.
-pub const LONGEST: Duration = Duration::from_secs(1000);
+pub(crate) const LONGEST: Duration = Duration::from_secs(1000);
 
 /// A rate limiter with exponential backoff per key.
 #[derive(Debug)]
-pub struct Limiter<K> {
+pub(crate) struct Limiter<K> {
     longest: Duration,
     failures: HashMap<K, u32>,
     bucket: TokenBucket,

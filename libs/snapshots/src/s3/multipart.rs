@@ -67,7 +67,10 @@ impl S3 {
     }
 
     /// Aborts the unfinished uploads of those snapshots that are `selected`.
-    pub async fn abort_uploads(&self, selected: impl Fn(&Name) -> bool) -> anyhow::Result<()> {
+    pub(crate) async fn abort_uploads(
+        &self,
+        selected: impl Fn(&Name) -> bool,
+    ) -> anyhow::Result<()> {
         let abort = async {
             let (bucket, credentials) = (self.bucket().await?, Some(&self.credentials));
             let listing = self.list_uploads(bucket).await?;

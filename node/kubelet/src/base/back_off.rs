@@ -9,7 +9,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 
 /// The initial backoff.
-pub const FIRST: Duration = Duration::from_secs(10);
+pub(crate) const FIRST: Duration = Duration::from_secs(10);
 
 /// Exponential backoff state, by key.
 #[derive(Clone, Debug)]
@@ -36,7 +36,7 @@ impl BackOffs {
 
     /// Returns the backoff that `key` is in after the failure at `event`, and when it ends; `None` if it may proceed.
     #[must_use]
-    pub fn waits(
+    pub(crate) fn waits(
         &self,
         key: &str,
         event: Timestamp,
@@ -55,7 +55,11 @@ impl BackOffs {
 
     /// As [`BackOffs::waits`], counted from the last failure itself.
     #[must_use]
-    pub fn waits_since_failure(&self, key: &str, now: Timestamp) -> Option<(Duration, Timestamp)> {
+    pub(crate) fn waits_since_failure(
+        &self,
+        key: &str,
+        now: Timestamp,
+    ) -> Option<(Duration, Timestamp)> {
         let since = self.entries.get(key)?.since;
         self.waits(key, since, now)
     }

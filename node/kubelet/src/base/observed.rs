@@ -48,7 +48,7 @@ impl RuntimePodStatus {
 
     /// The newest container of a name in the newest sandbox, since the last `RestartAllContainers`.
     #[must_use]
-    pub fn active(&self, name: &str) -> Option<&RuntimeContainer> {
+    pub(crate) fn active(&self, name: &str) -> Option<&RuntimeContainer> {
         let sandbox = &self.sandboxes.first()?.id;
         let mut all = self.containers.iter();
         all.find(|found| found.name() == name && found.sandbox == *sandbox)
@@ -66,7 +66,7 @@ impl RuntimePodStatus {
 
     /// Whether a sandbox is ready or a container is running.
     #[must_use]
-    pub fn is_alive(&self) -> bool {
+    pub(crate) fn is_alive(&self) -> bool {
         self.sandboxes.iter().any(is_ready)
             || self.containers.iter().any(RuntimeContainer::is_running)
     }
@@ -95,13 +95,13 @@ impl RuntimeContainer {
 
     /// Whether it has exited.
     #[must_use]
-    pub fn has_exited(&self) -> bool {
+    pub(crate) fn has_exited(&self) -> bool {
         self.status.state() == ContainerState::ContainerExited
     }
 
     /// Whether it has exited with code 0.
     #[must_use]
-    pub fn has_succeeded(&self) -> bool {
+    pub(crate) fn has_succeeded(&self) -> bool {
         self.has_exited() && self.status.exit_code == 0 && !self.must_restart()
     }
 
@@ -114,20 +114,20 @@ impl RuntimeContainer {
 
 /// Whether a sandbox is ready.
 #[must_use]
-pub fn is_ready(sandbox: &PodSandboxStatus) -> bool {
+pub(crate) fn is_ready(sandbox: &PodSandboxStatus) -> bool {
     sandbox.state() == PodSandboxState::SandboxReady
 }
 
 /// A sandbox's attempt number.
 #[must_use]
-pub fn attempt(sandbox: &PodSandboxStatus) -> u32 {
+pub(crate) fn attempt(sandbox: &PodSandboxStatus) -> u32 {
     let metadata = sandbox.metadata.as_ref();
     metadata.map_or(0, |metadata| metadata.attempt)
 }
 
 /// Whether a sandbox uses the host network, if the runtime reports it.
 #[must_use]
-pub fn has_host_network(sandbox: &PodSandboxStatus) -> Option<bool> {
+pub(crate) fn has_host_network(sandbox: &PodSandboxStatus) -> Option<bool> {
     let namespaces = sandbox.linux.as_ref().and_then(|it| it.namespaces.as_ref());
     let options = namespaces.and_then(|namespaces| namespaces.options.as_ref())?;
     Some(options.network() == NamespaceMode::Node)
@@ -135,7 +135,7 @@ pub fn has_host_network(sandbox: &PodSandboxStatus) -> Option<bool> {
 
 /// The addresses of a sandbox.
 #[must_use]
-pub fn addresses(sandbox: &PodSandboxStatus) -> Vec<String> {
+pub(crate) fn addresses(sandbox: &PodSandboxStatus) -> Vec<String> {
     let Some(network) = &sandbox.network else {
         return Vec::new();
     };

@@ -163,7 +163,7 @@ impl PodExt for Pod {
 
 /// Whether a phase is `Succeeded` or `Failed`.
 #[must_use]
-pub fn is_terminal_phase(phase: Option<&str>) -> bool {
+pub(crate) fn is_terminal_phase(phase: Option<&str>) -> bool {
     matches!(phase, Some("Succeeded" | "Failed"))
 }
 

@@ -9,11 +9,11 @@ use crate::base::pod::PodExt;
 
 /// The objects that a pod references, by name; `None` for those that do not exist.
 #[derive(Clone, Debug, Default)]
-pub struct Values {
+pub(crate) struct Values {
     /// ConfigMaps of the pod's namespace.
-    pub config_maps: BTreeMap<String, Option<Arc<ConfigMap>>>,
+    pub(crate) config_maps: BTreeMap<String, Option<Arc<ConfigMap>>>,
     /// Secrets of the pod's namespace.
-    pub secrets: BTreeMap<String, Option<Arc<Secret>>>,
+    pub(crate) secrets: BTreeMap<String, Option<Arc<Secret>>>,
 }
 
 /// The names of the ConfigMaps that a pod references in environment variables and volumes.

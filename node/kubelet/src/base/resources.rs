@@ -29,7 +29,7 @@ pub type List = BTreeMap<String, Quantity>;
 
 /// A pod's QoS class, which never changes.
 #[must_use]
-pub fn class(pod: &Pod) -> Class {
+pub(crate) fn class(pod: &Pod) -> Class {
     match pod.status().qos_class.as_deref() {
         Some("Guaranteed") => Class::Guaranteed,
         Some("Burstable") => Class::Burstable,
@@ -41,13 +41,13 @@ pub fn class(pod: &Pod) -> Class {
 
 /// A quantity in milli-units; `None` if it is unset or zero.
 #[must_use]
-pub fn milli(list: Option<&List>, name: &str) -> Option<i64> {
+pub(crate) fn milli(list: Option<&List>, name: &str) -> Option<i64> {
     amount(list, name).map(|amount| amount.milli_value())
 }
 
 /// A quantity in whole units; `None` if it is unset or zero.
 #[must_use]
-pub fn whole(list: Option<&List>, name: &str) -> Option<i64> {
+pub(crate) fn whole(list: Option<&List>, name: &str) -> Option<i64> {
     amount(list, name).map(|amount| amount.value())
 }
 
@@ -59,19 +59,23 @@ fn amount(list: Option<&List>, name: &str) -> Option<Amount> {
 
 /// Converts millicores to CPU shares.
 #[must_use]
-pub fn shares(milli: i64) -> i64 {
+pub(crate) fn shares(milli: i64) -> i64 {
     (milli.saturating_mul(1024) / 1000).clamp(MIN_SHARES, 262_144)
 }
 
 /// Converts millicores to a CFS quota per [`PERIOD`].
 #[must_use]
-pub fn quota(milli: i64) -> i64 {
+pub(crate) fn quota(milli: i64) -> i64 {
     (milli.saturating_mul(PERIOD) / 1000).max(MIN_QUOTA)
 }
 
 /// A container's CRI resources. `capacity` is the node's memory in bytes.
 #[must_use]
-pub fn of_container(pod: &Pod, container: &Container, capacity: i64) -> LinuxContainerResources {
+pub(crate) fn of_container(
+    pod: &Pod,
+    container: &Container,
+    capacity: i64,
+) -> LinuxContainerResources {
     let resources = container.resources.clone().unwrap_or_default();
     let (requests, limits) = (resources.requests.as_ref(), resources.limits.as_ref());
     // Programs size themselves by their own cgroup, so a pod-level limit is repeated there.
@@ -146,7 +150,7 @@ fn protected_memory(pod: &Pod, container: &Container) -> i64 {
 
 /// A pod's effective requests: CPU in millicores, other resources in whole units.
 #[must_use]
-pub fn requests(pod: &Pod) -> BTreeMap<String, i64> {
+pub(crate) fn requests(pod: &Pod) -> BTreeMap<String, i64> {
     total(pod, Field::Requests)
 }
 

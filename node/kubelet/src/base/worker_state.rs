@@ -35,7 +35,7 @@ impl PodWorkerState {
 
     /// The probe results of a container.
     #[must_use]
-    pub fn verdicts(&self, id: &str) -> ProbeResults {
+    pub(crate) fn verdicts(&self, id: &str) -> ProbeResults {
         self.verdicts.get(id).copied().unwrap_or_default()
     }
 }

@@ -14,8 +14,8 @@ use tokio::net::TcpStream;
 use crate::base::pod::Member;
 use crate::host::cri::Cri;
 
-pub use grpc::check as grpc;
-pub use http::get as http;
+pub(crate) use grpc::check as grpc;
+pub(crate) use http::get as http;
 pub(crate) use http::{hook as http_hook, probe as http_probe};
 
 /// The result of a probe or hook: success or failure, with its output.
@@ -30,7 +30,7 @@ pub struct Outcome {
 impl Outcome {
     /// A successful outcome.
     #[must_use]
-    pub fn good(text: impl Into<String>) -> Self {
+    pub(crate) fn good(text: impl Into<String>) -> Self {
         Self {
             good: true,
             text: text.into(),
@@ -39,7 +39,7 @@ impl Outcome {
 
     /// A failed outcome.
     #[must_use]
-    pub fn bad(text: impl Into<String>) -> Self {
+    pub(crate) fn bad(text: impl Into<String>) -> Self {
         Self {
             good: false,
             text: text.into(),
@@ -51,7 +51,7 @@ impl Outcome {
 const MAX_OUTPUT_BYTES: usize = 10 << 10;
 
 /// Runs a command in a container.
-pub async fn exec(cri: &Cri, id: &str, action: &ExecAction, timeout: Duration) -> Outcome {
+pub(crate) async fn exec(cri: &Cri, id: &str, action: &ExecAction, timeout: Duration) -> Outcome {
     let command = action.command.as_deref().unwrap_or_default();
     let outcome = try_exec(cri, id, command, timeout).await;
     outcome.unwrap_or_else(|error| Outcome::bad(error.message()))
@@ -83,7 +83,7 @@ pub(crate) async fn try_exec(
 }
 
 /// The TCP socket probe: succeeds if the connection is accepted.
-pub async fn tcp(host: &str, port: u16, timeout: Duration) -> Outcome {
+pub(crate) async fn tcp(host: &str, port: u16, timeout: Duration) -> Outcome {
     match tokio::time::timeout(timeout, TcpStream::connect((host, port))).await {
         Ok(Ok(_)) => Outcome::good(""),
         Ok(Err(error)) => Outcome::bad(format!(
@@ -97,7 +97,7 @@ pub async fn tcp(host: &str, port: u16, timeout: Duration) -> Outcome {
 
 /// Resolves a port number, or the name of one of the container's ports.
 #[must_use]
-pub fn port(port: &IntOrString, member: &Member<'_>) -> Option<u16> {
+pub(crate) fn port(port: &IntOrString, member: &Member<'_>) -> Option<u16> {
     let number = match port {
         IntOrString::Int(number) => *number,
         IntOrString::String(name) => {

@@ -96,7 +96,7 @@ impl Cri {
     }
 
     /// Starts a pod sandbox and returns its ID.
-    pub async fn run_sandbox(
+    pub(crate) async fn run_sandbox(
         &self,
         config: cri::PodSandboxConfig,
         handler: String,
@@ -131,7 +131,7 @@ impl Cri {
     }
 
     /// Removes a sandbox and its containers.
-    pub async fn remove_sandbox(&self, id: &str) -> Result<(), Status> {
+    pub(crate) async fn remove_sandbox(&self, id: &str) -> Result<(), Status> {
         let request = cri::RemovePodSandboxRequest {
             pod_sandbox_id: id.to_owned(),
         };
@@ -146,7 +146,7 @@ impl Cri {
     }
 
     /// Creates a container without starting it, and returns its ID.
-    pub async fn create_container(
+    pub(crate) async fn create_container(
         &self,
         sandbox: &str,
         config: cri::ContainerConfig,
@@ -167,7 +167,7 @@ impl Cri {
     }
 
     /// Starts a created container.
-    pub async fn start_container(&self, id: &str) -> Result<(), Status> {
+    pub(crate) async fn start_container(&self, id: &str) -> Result<(), Status> {
         let request = cri::StartContainerRequest {
             container_id: id.to_owned(),
         };
@@ -181,7 +181,7 @@ impl Cri {
     }
 
     /// Stops a container, killing it after `grace` seconds.
-    pub async fn stop_container(&self, id: &str, grace: i64) -> Result<(), Status> {
+    pub(crate) async fn stop_container(&self, id: &str, grace: i64) -> Result<(), Status> {
         let request = cri::StopContainerRequest {
             container_id: id.to_owned(),
             timeout: grace,
@@ -198,7 +198,7 @@ impl Cri {
     }
 
     /// Removes a stopped container.
-    pub async fn remove_container(&self, id: &str) -> Result<(), Status> {
+    pub(crate) async fn remove_container(&self, id: &str) -> Result<(), Status> {
         let request = cri::RemoveContainerRequest {
             container_id: id.to_owned(),
         };
@@ -213,7 +213,7 @@ impl Cri {
     }
 
     /// Updates a running container's resources.
-    pub async fn update_container(
+    pub(crate) async fn update_container(
         &self,
         id: &str,
         resources: cri::LinuxContainerResources,

@@ -8,7 +8,7 @@ use crate::base::pod::{Member, PodExt};
 
 /// Records the kubelet's events. Clones share one writer.
 #[derive(Clone, Debug)]
-pub struct Recorder(events::Recorder);
+pub(crate) struct Recorder(events::Recorder);
 
 impl Recorder {
     /// Spawns the writer for the node `host`. It ends after the last clone is dropped.

@@ -20,14 +20,14 @@ use tokio::task::JoinHandle;
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The watch-based cache of the referenced objects of one kind.
-pub struct Objects<K> {
+pub(crate) struct Objects<K> {
     client: Client,
     watched: Mutex<HashMap<Key, Weak<Watched<K>>>>,
 }
 
 /// A watched object. The watch ends when the last handle is dropped.
 #[derive(Debug)]
-pub struct Watched<K> {
+pub(crate) struct Watched<K> {
     key: Key,
     store: Store<K>,
     /// Notified when the object changes.
@@ -170,7 +170,7 @@ impl<K> Watched<K> {
 /// The object's watch did not sync in time.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("failed to sync cache: timed out waiting for the condition")]
-pub struct SyncTimeout;
+pub(crate) struct SyncTimeout;
 
 #[cfg(test)]
 #[tokio::test]

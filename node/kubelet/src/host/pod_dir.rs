@@ -11,7 +11,7 @@ pub(crate) const HELD_VOLUMES: &str = "volumes/pintle.io~exclusive/.held";
 
 /// The source of a volume mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum VolumeLocation {
+pub(crate) enum VolumeLocation {
     /// A directory or file on the host.
     Path(PathBuf),
     /// An image, which the runtime mounts.
@@ -19,7 +19,7 @@ pub enum VolumeLocation {
 }
 
 /// The locations of a pod's volumes, by name.
-pub type VolumeLocations = BTreeMap<String, VolumeLocation>;
+pub(crate) type VolumeLocations = BTreeMap<String, VolumeLocation>;
 
 /// A pod's directory under the kubelet's root.
 #[must_use]
@@ -37,7 +37,7 @@ pub(crate) fn holds_volumes(directory: &Path) -> bool {
 /// # Errors
 ///
 /// If an unmount fails.
-pub fn unmount_below(directory: &Path) -> io::Result<()> {
+pub(crate) fn unmount_below(directory: &Path) -> io::Result<()> {
     sys::mount::detach(directory)?;
     if directory.is_symlink() {
         return Ok(());
@@ -50,7 +50,7 @@ pub fn unmount_below(directory: &Path) -> io::Result<()> {
 /// # Errors
 ///
 /// If something cannot be unmounted or removed.
-pub fn remove(directory: &Path) -> io::Result<()> {
+pub(crate) fn remove(directory: &Path) -> io::Result<()> {
     unmount_below(directory)?;
     sys::fs::remove_tree(directory)
 }

@@ -27,7 +27,7 @@ pub enum Kind {
 
 /// The node's pressure conditions, which persist for the transition period.
 #[derive(Debug)]
-pub struct Pressures {
+pub(crate) struct Pressures {
     seen: Mutex<Vec<(Kind, Timestamp)>>,
     /// How long a condition stays true after it was last observed, so that it does not flap.
     transition_period: Duration,

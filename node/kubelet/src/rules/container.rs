@@ -18,13 +18,13 @@ use crate::rules::stop_annotations;
 /// The CRI label with the container's name.
 pub const NAME: &str = "io.kubernetes.container.name";
 /// The annotation with the path of the termination message.
-pub const MESSAGE_PATH: &str = "io.kubernetes.container.terminationMessagePath";
+pub(crate) const MESSAGE_PATH: &str = "io.kubernetes.container.terminationMessagePath";
 /// The annotation that holds the container's `terminationMessagePolicy`.
-pub const MESSAGE_POLICY: &str = "io.kubernetes.container.terminationMessagePolicy";
+pub(crate) const MESSAGE_POLICY: &str = "io.kubernetes.container.terminationMessagePolicy";
 /// The annotation with the restart count.
 const RESTART_COUNT: &str = "io.kubernetes.container.restartCount";
 /// The annotation with the pod's termination grace period.
-pub const GRACE: &str = stop_annotations::GRACE;
+pub(crate) const GRACE: &str = stop_annotations::GRACE;
 
 /// The inputs of a container's CRI config, besides the pod.
 #[derive(Clone, Debug)]

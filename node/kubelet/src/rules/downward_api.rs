@@ -18,7 +18,7 @@ use crate::base::resources::{self, List};
 /// Resolves a `fieldRef` path; `None` if it is unsupported. Addresses come from `ips` and `host_ips`, which are newer
 /// than the pod's status.
 #[must_use]
-pub fn field(pod: &Pod, path: &str, ips: &[String], host_ips: &[String]) -> Option<String> {
+pub(crate) fn field(pod: &Pod, path: &str, ips: &[String], host_ips: &[String]) -> Option<String> {
     if let Some((list, key)) = path
         .strip_suffix("']")
         .and_then(|path| path.split_once("['"))
@@ -64,7 +64,7 @@ fn map(map: Option<&BTreeMap<String, String>>) -> String {
 /// A `resourceFieldRef` names neither a limit nor a request.
 #[derive(Debug, thiserror::Error)]
 #[error("unsupported container resource : {0}")]
-pub struct UnsupportedResource(String);
+pub(crate) struct UnsupportedResource(String);
 
 /// Resolves a `resourceFieldRef`, in units of its divisor, rounded up. An unset limit defaults to the node's
 /// allocatable.
@@ -72,7 +72,7 @@ pub struct UnsupportedResource(String);
 /// # Errors
 ///
 /// If the selector is invalid, with Kubernetes' message.
-pub fn resource(
+pub(crate) fn resource(
     selector: &ResourceFieldSelector,
     container: &Container,
     allocatable: &List,

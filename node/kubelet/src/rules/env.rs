@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{ConfigMap, EnvVarSource, Pod, Secret, Service};
 pub(crate) use services::ServiceAddress;
-pub use services::variables as of_services;
+pub(crate) use services::variables as of_services;
 
 use crate::base::budget::{Budget, Exceeded};
 use crate::base::expand::expand;
@@ -29,17 +29,17 @@ const OVERHEAD: usize = 10;
 
 /// The inputs of a container's environment, besides the pod.
 #[derive(Clone, Copy, Debug)]
-pub struct Sources<'a> {
+pub(crate) struct Sources<'a> {
     /// The ConfigMaps and Secrets that the pod references.
-    pub values: &'a Values,
+    pub(crate) values: &'a Values,
     /// The Services of the pod's namespace, and `default/kubernetes`.
-    pub services: &'a [Service],
+    pub(crate) services: &'a [Service],
     /// Addresses of the pod.
-    pub ips: &'a [String],
+    pub(crate) ips: &'a [String],
     /// Addresses of the node.
-    pub host_ips: &'a [String],
+    pub(crate) host_ips: &'a [String],
     /// The node's allocatable resources.
-    pub allocatable: &'a List,
+    pub(crate) allocatable: &'a List,
 }
 
 /// Environment variables by name. A value from a Secret or a file may have any bytes.
@@ -50,7 +50,7 @@ pub type Variables = BTreeMap<String, Vec<u8>>;
 /// # Errors
 ///
 /// If something is named that is not there and has to be, or the variables are too large.
-pub fn variables(
+pub(crate) fn variables(
     pod: &Pod,
     member: &Member<'_>,
     sources: &Sources<'_>,

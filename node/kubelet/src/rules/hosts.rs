@@ -16,7 +16,7 @@ const MAX_HOSTNAME_LENGTH: usize = 63;
 
 /// A pod's hostname, and its cluster domain if it has a subdomain.
 #[must_use]
-pub fn name(pod: &Pod, domain: &str) -> (String, String) {
+pub(crate) fn name(pod: &Pod, domain: &str) -> (String, String) {
     let spec = pod.spec();
     if let Some(own) = &spec.hostname_override {
         return (own.clone(), String::new());

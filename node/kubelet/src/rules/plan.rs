@@ -94,7 +94,7 @@ pub enum Cause {
 
 /// Computes the actions for a pod that is neither being deleted nor terminal.
 #[must_use]
-pub fn plan(
+pub(crate) fn plan(
     pod: &Pod,
     observed: &RuntimePodStatus,
     state: &PodWorkerState,
@@ -116,7 +116,7 @@ pub fn plan(
 
 /// The attempt number of the new sandbox, if the pod needs one.
 #[must_use]
-pub fn needs_sandbox(pod: &Pod, observed: &RuntimePodStatus) -> Option<u32> {
+pub(crate) fn needs_sandbox(pod: &Pod, observed: &RuntimePodStatus) -> Option<u32> {
     let Some(latest) = observed.sandboxes.first() else {
         return Some(0);
     };
@@ -374,17 +374,17 @@ impl Planner<'_> {
 
 /// A container's backoff key. It includes the image, so that a new image resets the backoff.
 #[must_use]
-pub fn back_off_key(member: &Member<'_>) -> String {
+pub(crate) fn back_off_key(member: &Member<'_>) -> String {
     let image = member.container.image.as_deref().unwrap_or_default();
     format!("{} {image}", member.container.name)
 }
 
 /// The annotation that holds the hash of the spec that a container was created from.
-pub const HASH: &str = "io.kubernetes.container.hash";
+pub(crate) const HASH: &str = "io.kubernetes.container.hash";
 
 /// The hash of the container fields whose change requires a restart (FNV-1a, hexadecimal).
 #[must_use]
-pub fn hash(member: &Member<'_>) -> String {
+pub(crate) fn hash(member: &Member<'_>) -> String {
     let container = &member.container;
     let image = container.image.as_deref().unwrap_or_default();
     let bytes = container.name.bytes().chain([0]).chain(image.bytes());
@@ -395,11 +395,11 @@ pub fn hash(member: &Member<'_>) -> String {
 }
 
 /// The annotation that holds the resources that a container was created with.
-pub const RESOURCES: &str = "io.kubernetes.container.resources";
+pub(crate) const RESOURCES: &str = "io.kubernetes.container.resources";
 
 /// A fingerprint of the container resources that can be resized in place.
 #[must_use]
-pub fn amounts(member: &Member<'_>) -> String {
+pub(crate) fn amounts(member: &Member<'_>) -> String {
     let resources = member.container.resources.clone().unwrap_or_default();
     let (requests, limits) = (resources.requests.as_ref(), resources.limits.as_ref());
     let numbers = [

@@ -11,7 +11,7 @@ use crate::base::pod::{Kind, Member, PodExt};
 
 /// Whether a container restarts after exiting with `code`.
 #[must_use]
-pub fn after_exit(container: &Container, pod_policy: &str, code: i32) -> bool {
+pub(crate) fn after_exit(container: &Container, pod_policy: &str, code: i32) -> bool {
     let own = container.restart_policy.as_deref();
     if own.is_some() && action(container, code).is_some() {
         return true;
@@ -25,13 +25,13 @@ pub fn after_exit(container: &Container, pod_policy: &str, code: i32) -> bool {
 
 /// Whether a container restarts after a failed probe, or without an exit code.
 #[must_use]
-pub fn after_failure(container: &Container, pod_policy: &str) -> bool {
+pub(crate) fn after_failure(container: &Container, pod_policy: &str) -> bool {
     container.restart_policy.as_deref().unwrap_or(pod_policy) != "Never"
 }
 
 /// Whether a container should be started, given its runtime status.
 #[must_use]
-pub fn is_due(pod: &Pod, member: &Member<'_>, observed: &RuntimePodStatus) -> bool {
+pub(crate) fn is_due(pod: &Pod, member: &Member<'_>, observed: &RuntimePodStatus) -> bool {
     if pod.is_deleting() {
         return false;
     }
@@ -57,7 +57,7 @@ fn exited(pod: &Pod, member: &Member<'_>, found: &RuntimeContainer) -> bool {
 
 /// A pod's `restartPolicy`.
 #[must_use]
-pub fn policy(pod: &Pod) -> &str {
+pub(crate) fn policy(pod: &Pod) -> &str {
     pod.spec().restart_policy.as_deref().unwrap_or("Always")
 }
 

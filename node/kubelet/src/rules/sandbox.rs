@@ -23,7 +23,7 @@ pub const UID: &str = "io.kubernetes.pod.uid";
 
 /// The CRI labels that identify the pod of a sandbox or container.
 #[must_use]
-pub fn labels(pod: &Pod) -> HashMap<String, String> {
+pub(crate) fn labels(pod: &Pod) -> HashMap<String, String> {
     [
         (NAME, pod.name()),
         (NAMESPACE, pod.namespace()),
@@ -35,7 +35,7 @@ pub fn labels(pod: &Pod) -> HashMap<String, String> {
 
 /// A pod's log directory.
 #[must_use]
-pub fn log_directory(logs: &Path, pod: &Pod) -> PathBuf {
+pub(crate) fn log_directory(logs: &Path, pod: &Pod) -> PathBuf {
     logs.join(format!("{}_{}_{}", pod.namespace(), pod.name(), pod.uid()))
 }
 

@@ -48,7 +48,7 @@ const READ_ONLY: [&str; 5] = [
 
 /// The namespace options of a sandbox or container. `target` is the container whose PID namespace it joins.
 #[must_use]
-pub fn namespaces(pod: &Pod, target: Option<&str>) -> cri::NamespaceOption {
+pub(crate) fn namespaces(pod: &Pod, target: Option<&str>) -> cri::NamespaceOption {
     let spec = pod.spec();
     let shared = |host: Option<bool>| match host {
         Some(true) => cri::NamespaceMode::Node,
@@ -71,7 +71,7 @@ pub fn namespaces(pod: &Pod, target: Option<&str>) -> cri::NamespaceOption {
 
 /// The security context of a pod's sandbox.
 #[must_use]
-pub fn of_sandbox(pod: &Pod) -> cri::LinuxSandboxSecurityContext {
+pub(crate) fn of_sandbox(pod: &Pod) -> cri::LinuxSandboxSecurityContext {
     let context = pod.spec().security_context.clone().unwrap_or_default();
     let is_privileged = pod.members().any(|member| {
         let own = member.container.security_context.as_ref();
@@ -103,7 +103,7 @@ pub struct ImageUser {
 /// Builds a container's CRI security context. Without a seccomp profile, `filtered` selects `RuntimeDefault`;
 /// privileged containers are not filtered.
 #[must_use]
-pub fn of_container(
+pub(crate) fn of_container(
     pod: &Pod,
     member: &Member<'_>,
     image: &ImageUser,
@@ -172,7 +172,7 @@ pub fn of_container(
 /// # Errors
 ///
 /// With Kubernetes' reason and message, if the container may run as root.
-pub fn check_user(pod: &Pod, member: &Member<'_>, image: &ImageUser) -> Result<(), Failure> {
+pub(crate) fn check_user(pod: &Pod, member: &Member<'_>, image: &ImageUser) -> Result<(), Failure> {
     let context = pod.spec().security_context.clone().unwrap_or_default();
     let own = member
         .container
@@ -285,7 +285,7 @@ fn apparmor_profile(own: &AppArmorProfile) -> cri::SecurityProfile {
 
 /// The effective `runAsUser` of a container with the security context `own`.
 #[must_use]
-pub fn user_of(pod: &Pod, own: Option<&SecurityContext>) -> Option<i64> {
+pub(crate) fn user_of(pod: &Pod, own: Option<&SecurityContext>) -> Option<i64> {
     let context = pod.spec().security_context.as_ref();
     own.and_then(|own| own.run_as_user)
         .or_else(|| context.and_then(|context| context.run_as_user))

@@ -8,7 +8,7 @@ mod phase;
 #[cfg(test)]
 mod tests;
 
-pub use conditions::OWN;
+pub(crate) use conditions::OWN;
 pub(crate) use conditions::update_readiness;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{HostIP, Pod, PodIP, PodStatus};
@@ -89,7 +89,7 @@ pub fn status(inputs: &StatusInputs<'_>) -> PodStatus {
 
 /// The status of a pod that admission has rejected.
 #[must_use]
-pub fn rejected(pod: &Pod, failure: &Failure, now: Timestamp) -> PodStatus {
+pub(crate) fn rejected(pod: &Pod, failure: &Failure, now: Timestamp) -> PodStatus {
     PodStatus {
         phase: Some("Failed".to_owned()),
         reason: Some(failure.reason.clone()),
@@ -103,7 +103,7 @@ pub fn rejected(pod: &Pod, failure: &Failure, now: Timestamp) -> PodStatus {
 
 /// Truncates a time to seconds, the API's precision.
 #[must_use]
-pub fn seconds(time: Timestamp) -> Timestamp {
+pub(crate) fn seconds(time: Timestamp) -> Timestamp {
     Timestamp::from_second(time.as_second()).unwrap_or(time)
 }
 

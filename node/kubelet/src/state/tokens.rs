@@ -20,7 +20,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The service account tokens of one pod.
 #[derive(Clone, Debug, Default)]
-pub struct Tokens {
+pub(crate) struct Tokens {
     known: BTreeMap<Key, Token>,
     /// Why a token is missing.
     failure: String,

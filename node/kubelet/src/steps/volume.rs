@@ -20,12 +20,12 @@ mod local;
 pub(crate) mod manager;
 mod metrics;
 mod mount;
-pub mod mounts;
+pub(crate) mod mounts;
 mod nfs;
-pub mod payload;
+pub(crate) mod payload;
 mod program;
 mod sub_path;
-pub mod writer;
+pub(crate) mod writer;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -42,7 +42,7 @@ use crate::base::budget::Budget;
 use crate::base::pod::PodExt;
 use crate::base::resources;
 use crate::host::fs_group;
-pub use crate::host::pod_dir::{VolumeLocation, VolumeLocations, path as pod_folder};
+pub(crate) use crate::host::pod_dir::{VolumeLocation, VolumeLocations, path as pod_folder};
 pub use crate::state::pod_files::disk_usage::disk_usage;
 use error::Error;
 use payload::{Certificates, Payload, Sources};
@@ -52,11 +52,11 @@ pub const AWAITS_RESTORE: &str = "pintle.io/awaits-restore";
 
 /// A volume that failed to mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unmounted {
+pub(crate) struct Unmounted {
     /// The name of the volume.
-    pub volume: String,
+    pub(crate) volume: String,
     /// The message for the event.
-    pub message: String,
+    pub(crate) message: String,
 }
 
 fn unmounted(volume: &str, cause: &Error) -> Unmounted {

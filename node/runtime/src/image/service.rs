@@ -27,7 +27,7 @@ const DENIED_METADATA: &str = "pintle-pull-denied";
 ///
 /// It must run in the process that runs containers, since it garbage collects unused images.
 #[derive(Clone, Debug)]
-pub struct Service {
+pub(crate) struct Service {
     pub(super) images: Images,
 }
 

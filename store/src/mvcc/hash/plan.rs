@@ -91,7 +91,7 @@ impl<T> Counted<T> {
 }
 
 /// A hash that is being prepared; see [`Store::plan_hash`] and [`Store::plan_compaction_hash`].
-pub struct HashPlan {
+pub(crate) struct HashPlan {
     rule: Rule,
     counted: Counted<Revision>,
     /// The key to resume from; `None` when the scan is complete.
@@ -103,7 +103,7 @@ pub struct HashPlan {
 }
 
 /// Result of [`HashPlan::begin`].
-pub enum Begun {
+pub(crate) enum Begun {
     /// The job that computes the hash.
     Job(HashJob),
     /// A checkpoint is in progress; retry later.

@@ -203,11 +203,11 @@ pub struct Actions {
 
 /// Counts of append messages in each direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Appends {
+pub(crate) struct Appends {
     /// Appends sent to followers.
-    pub sent: u64,
+    pub(crate) sent: u64,
     /// Appends received from the leader.
-    pub received: u64,
+    pub(crate) received: u64,
 }
 
 /// The current leader and term as this member sees them (Raft's soft state).

@@ -18,7 +18,11 @@ const LATE_MAX: Time = 10 * SECOND;
 ///
 /// # Errors
 /// A description of the violation.
-pub fn leases(history: &History, replayed: &Replayed, end: Option<Time>) -> anyhow::Result<()> {
+pub(crate) fn leases(
+    history: &History,
+    replayed: &Replayed,
+    end: Option<Time>,
+) -> anyhow::Result<()> {
     for op in &history.ops {
         let Some((returned, response)) = &op.returned else {
             continue;

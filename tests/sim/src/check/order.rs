@@ -21,7 +21,7 @@ use super::replay::Replayed;
 ///
 /// # Errors
 /// A description of the violation.
-pub fn order(history: &History, replayed: &Replayed) -> anyhow::Result<()> {
+pub(crate) fn order(history: &History, replayed: &Replayed) -> anyhow::Result<()> {
     let mut moments: Vec<(Time, bool, &Op)> = Vec::with_capacity(2 * history.ops.len());
     for op in &history.ops {
         moments.push((op.called, true, op));

@@ -14,32 +14,32 @@ use crate::timeline::Time;
 
 /// The replayed log, indexed for the other checkers.
 #[derive(Debug, Default)]
-pub struct Replayed {
+pub(crate) struct Replayed {
     /// The model, with its whole history.
-    pub model: Model,
+    pub(crate) model: Model,
     /// The log index of each client request.
-    pub index_of_op: BTreeMap<u64, u64>,
+    pub(crate) index_of_op: BTreeMap<u64, u64>,
     /// The entry that made each revision.
-    pub index_of_revision: BTreeMap<i64, u64>,
+    pub(crate) index_of_revision: BTreeMap<i64, u64>,
     /// The last entry.
-    pub last: u64,
+    pub(crate) last: u64,
     /// Events by revision.
-    pub events: BTreeMap<i64, Vec<Event>>,
+    pub(crate) events: BTreeMap<i64, Vec<Event>>,
     /// Compactions: index, revision, and when first applied.
-    pub compactions: Vec<(u64, i64, Time)>,
+    pub(crate) compactions: Vec<(u64, i64, Time)>,
     /// When each lease was granted, on the first member that applied it.
-    pub granted: BTreeMap<i64, Time>,
+    pub(crate) granted: BTreeMap<i64, Time>,
     /// When each lease was revoked or expired, likewise.
-    pub gone: BTreeMap<i64, Time>,
+    pub(crate) gone: BTreeMap<i64, Time>,
     /// When each expired lease expired.
-    pub expired: BTreeMap<i64, Time>,
+    pub(crate) expired: BTreeMap<i64, Time>,
 }
 
 /// Applies the log to the model.
 ///
 /// # Errors
 /// A description of the violation.
-pub fn replay(history: &History, log: &Log) -> anyhow::Result<Replayed> {
+pub(crate) fn replay(history: &History, log: &Log) -> anyhow::Result<Replayed> {
     let mut replayed = Replayed::default();
     for entry in log.entries() {
         ensure!(
@@ -141,7 +141,7 @@ impl Replayed {
     }
 
     /// The first and last log index at which `revision` was current.
-    pub fn positions(&self, revision: i64) -> Option<(u64, u64)> {
+    pub(crate) fn positions(&self, revision: i64) -> Option<(u64, u64)> {
         let first = match revision {
             1 => 0,
             _ => *self.index_of_revision.get(&revision)?,
@@ -151,13 +151,13 @@ impl Replayed {
     }
 
     /// The compact revision as of an entry.
-    pub fn compacted_at(&self, index: u64) -> i64 {
+    pub(crate) fn compacted_at(&self, index: u64) -> i64 {
         let upto = self.compactions.iter().take_while(|(at, ..)| *at <= index);
         upto.map(|(_, revision, _)| *revision).max().unwrap_or(-1)
     }
 
     /// An event's `prev_kv`.
-    pub fn previous(&self, event: &Event) -> Option<&KeyValue> {
+    pub(crate) fn previous(&self, event: &Event) -> Option<&KeyValue> {
         let kv = event.kv.as_ref()?;
         self.model.at(&kv.key, kv.mod_revision - 1)
     }
@@ -177,7 +177,7 @@ fn encoded(op: &Op) -> Option<bytes::Bytes> {
 }
 
 /// The command for a request, unless it is read-only.
-pub fn command_of(request: &Request) -> Option<Command> {
+pub(crate) fn command_of(request: &Request) -> Option<Command> {
     Some(match request {
         Request::Put(request) => Command::Put(request.clone()),
         Request::Delete(request) => Command::DeleteRange(request.clone()),

@@ -12,24 +12,24 @@ use super::replay::{Replayed, without_previous};
 
 /// A watch request and the updates that its client received.
 #[derive(Clone, Debug)]
-pub struct WatchHistory {
+pub(crate) struct WatchHistory {
     /// First key.
-    pub key: Bytes,
+    pub(crate) key: Bytes,
     /// As in a range request.
-    pub range_end: Bytes,
+    pub(crate) range_end: Bytes,
     /// Whether previous key-values are requested.
-    pub prev_kv: bool,
+    pub(crate) prev_kv: bool,
     /// Puts are left out.
-    pub no_put: bool,
+    pub(crate) no_put: bool,
     /// Deletions are left out.
-    pub no_delete: bool,
+    pub(crate) no_delete: bool,
     /// The updates, in order.
-    pub seen: Vec<(Time, Seen)>,
+    pub(crate) seen: Vec<(Time, Seen)>,
 }
 
 /// One update that a watch received.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Seen {
+pub(crate) enum Seen {
     /// The watch starts after this revision.
     Begun(i64),
     /// Events.
@@ -49,7 +49,7 @@ pub enum Seen {
 ///
 /// # Errors
 /// A description of the violation.
-pub fn watches(
+pub(crate) fn watches(
     watching: &[WatchHistory],
     replayed: &Replayed,
     is_settled: bool,

@@ -26,7 +26,7 @@ use crate::timeline::MS;
 
 /// Why a member stops.
 #[derive(Debug)]
-pub enum Failure {
+pub(crate) enum Failure {
     /// An injected disk failure.
     Disk(String),
     /// A broken invariant.

@@ -70,7 +70,7 @@ impl Member {
     }
 
     /// Cancels the client's watch on this member.
-    pub fn unwatch(&mut self, number: usize) {
+    pub(crate) fn unwatch(&mut self, number: usize) {
         if let Some(running) = &mut self.running {
             running.streams.remove(&number);
         }

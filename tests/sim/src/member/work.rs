@@ -222,7 +222,7 @@ impl Member {
     }
 
     /// Compares the whole state with that of others at the same index.
-    pub fn digest_state(&mut self, env: &mut Environment) -> Result<(), Failure> {
+    pub(crate) fn digest_state(&mut self, env: &mut Environment) -> Result<(), Failure> {
         let Some(running) = &self.running else {
             return Ok(());
         };

@@ -64,7 +64,8 @@ pub use error::Error;
 pub use fuzz::{change, fuzz_decoder};
 pub use http::get;
 pub use kubernetes::Kubernetes;
-pub use links::{Held, Links};
+pub use links::Held;
+pub(crate) use links::Links;
 pub use ports::free_port;
 pub use process::signal;
 pub use registry::Registry;
@@ -138,7 +139,7 @@ pub fn sides(ours: Option<&Path>, theirs: Option<&Path>) -> Result<(PathBuf, Pat
 ///
 /// # Errors
 /// [`Error::Io`] when the path of the running executable cannot be read.
-pub fn build_dir() -> Result<PathBuf, Error> {
+pub(crate) fn build_dir() -> Result<PathBuf, Error> {
     let exe =
         std::env::current_exe().map_err(Error::io("find the running test", "/proc/self/exe"))?;
     let dir = exe.parent().unwrap_or(Path::new("/"));

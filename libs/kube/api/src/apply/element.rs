@@ -208,7 +208,7 @@ fn shown(value: &Value) -> String {
 
 /// A path as conflicts show it: `.spec.containers[name="x"].image`.
 #[must_use]
-pub fn show(path: &[PathElement]) -> String {
+pub(crate) fn show(path: &[PathElement]) -> String {
     path.iter().map(ToString::to_string).collect()
 }
 

@@ -5,7 +5,7 @@ mod encoding;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use self::encoding::FieldsError;
+pub(crate) use self::encoding::FieldsError;
 use super::element::{Path, PathElement};
 use crate::status::tally::Tally;
 
@@ -126,7 +126,7 @@ impl FieldSet {
 
     /// The paths in both sets.
     #[must_use]
-    pub fn intersection(&self, other: &Self) -> Self {
+    pub(crate) fn intersection(&self, other: &Self) -> Self {
         Self {
             members: self.members.intersection(&other.members).cloned().collect(),
             children: self.each_child(|element, set| Some(set.intersection(other.below(element)?))),
@@ -182,7 +182,7 @@ impl FieldSet {
 
     /// The paths that have no descendant in the set.
     #[must_use]
-    pub fn leaves(&self) -> Self {
+    pub(crate) fn leaves(&self) -> Self {
         let leaves = self
             .members
             .iter()

@@ -80,7 +80,7 @@ fn build(
 
 /// The name of a kind in OpenAPI documents: the group's parts reversed, `com.example.stable.v1.CronTab`.
 #[must_use]
-pub fn type_name(group: &str, version: &str, kind: &str) -> String {
+pub(crate) fn type_name(group: &str, version: &str, kind: &str) -> String {
     let reversed: Vec<_> = group.rsplit('.').collect();
     format!("{}.{version}.{kind}", reversed.join("."))
 }

@@ -6,11 +6,11 @@ use crate::wire::{MAX_NESTING, nesting};
 
 /// The deepest nesting of objects and lists in a patch or an applied configuration, apart from managed fields. The
 /// object that is patched may be as deep as [`nesting::STORED_NESTING`].
-pub const MAX_DEPTH: usize = MAX_NESTING;
+pub(crate) const MAX_DEPTH: usize = MAX_NESTING;
 
 /// Whether a tree is nested deeper than `limit`: a scalar is 0 deep, an empty list 1.
 #[must_use]
-pub fn is_deep(value: &Value, limit: usize) -> bool {
+pub(crate) fn is_deep(value: &Value, limit: usize) -> bool {
     nesting::exceeds(value, limit)
 }
 

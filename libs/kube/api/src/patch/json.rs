@@ -19,10 +19,10 @@ use crate::go;
 use crate::wire::nesting::STORED_NESTING;
 
 /// The maximum number of operations in a patch.
-pub const MAX_OPERATIONS: usize = 10_000;
+pub(crate) const MAX_OPERATIONS: usize = 10_000;
 
 /// The maximum number of bytes of JSON that the `copy` operations of one patch may add together.
-pub const MAX_COPIED: usize = 3 * 1024 * 1024;
+pub(crate) const MAX_COPIED: usize = 3 * 1024 * 1024;
 
 /// The most values that one patch may pass over: those of what it moves deeper, and the items that it shifts in lists.
 const MAX_WORK: usize = 10_000_000;

@@ -26,7 +26,7 @@ impl<'a> JsonPod<'a> {
 
     /// Borrows a pod spec, as a pod without a status.
     #[must_use]
-    pub fn from_spec(spec: &'a Value) -> Self {
+    pub(crate) fn from_spec(spec: &'a Value) -> Self {
         Self {
             spec,
             status: &Value::Null,

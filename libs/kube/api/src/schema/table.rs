@@ -17,7 +17,7 @@ use super::{Field, Gvk, List, ListKind, Map, Patch, Schema, Shape, Slot, Type};
 /// A line of a table that cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[error("line {line} of the schema table: {reason}")]
-pub struct TableError {
+pub(crate) struct TableError {
     line: usize,
     reason: String,
 }

@@ -228,7 +228,7 @@ impl Error {
 
     /// A value of another type.
     #[must_use]
-    pub fn type_invalid(
+    pub(crate) fn type_invalid(
         path: &Path<'_>,
         value: impl Into<Value>,
         detail: impl Into<String>,
@@ -280,7 +280,7 @@ impl Error {
 
     /// A value of more than `max` characters.
     #[must_use]
-    pub fn too_long_characters(path: &Path<'_>, max: usize) -> Self {
+    pub(crate) fn too_long_characters(path: &Path<'_>, max: usize) -> Self {
         let unit = plural(max, "character", "characters");
         let detail = format!("may not be more than {max} {unit}");
         Self::new(Kind::TooLong, path, None, detail)
@@ -296,7 +296,7 @@ impl Error {
 
     /// A list of less than `min` items; without `actual` their number is not reported.
     #[must_use]
-    pub fn too_few(path: &Path<'_>, actual: Option<usize>, min: usize) -> Self {
+    pub(crate) fn too_few(path: &Path<'_>, actual: Option<usize>, min: usize) -> Self {
         let unit = plural(min, "item", "items");
         let detail = format!("must have at least {min} {unit}");
         Self::new(Kind::TooFew, path, actual.map(Value::from), detail)

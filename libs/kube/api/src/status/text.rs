@@ -14,14 +14,14 @@ pub fn quote(text: &str) -> String {
 
 /// Quotes the strings and joins them with `, `.
 #[must_use]
-pub fn quoted_list<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn quoted_list<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<String> = texts.into_iter().map(quote).collect();
     quoted.join(", ")
 }
 
 /// A number as Go's `%v` prints an integer or a float64.
 #[must_use]
-pub fn number(of: &Number) -> String {
+pub(crate) fn number(of: &Number) -> String {
     match (of.as_i64(), of.as_u64(), of.as_f64()) {
         (Some(integer), ..) => integer.to_string(),
         (_, Some(integer), _) => integer.to_string(),

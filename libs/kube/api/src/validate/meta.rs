@@ -210,7 +210,7 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
 
 /// Validates the names of finalizers.
 #[must_use]
-pub fn finalizers(finalizers: &Value, path: &Path<'_>) -> Vec<Error> {
+pub(crate) fn finalizers(finalizers: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     for finalizer in items(finalizers).iter().map(text) {
         if is_full(&errors) {
@@ -270,7 +270,7 @@ fn managed(entries: &Value, path: &Path<'_>) -> Vec<Error> {
 
 /// Validates a `fieldManager`.
 #[must_use]
-pub fn manager(manager: &str, path: &Path<'_>) -> Vec<Error> {
+pub(crate) fn manager(manager: &str, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     if manager.len() > 128 {
         errors.push(Error::too_long(path, 128));
@@ -291,14 +291,14 @@ pub fn manager(manager: &str, path: &Path<'_>) -> Vec<Error> {
 }
 
 /// A field that cannot change.
-pub fn immutable(new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(crate) fn immutable(new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if new != old {
         errors.push(Error::invalid(path, new.clone(), "field is immutable"));
     }
 }
 
 /// A number that is not negative.
-pub fn not_negative(number: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(crate) fn not_negative(number: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if int(number) < 0 {
         let detail = "must be greater than or equal to 0";
         errors.push(Error::invalid(path, number.clone(), detail));
@@ -313,7 +313,7 @@ pub fn selector(of: &Value, path: &Path<'_>) -> Vec<Error> {
 
 /// Validates a `LabelSelector`, but tolerates invalid label values, which old objects may have.
 #[must_use]
-pub fn lenient_selector(of: &Value, path: &Path<'_>) -> Vec<Error> {
+pub(crate) fn lenient_selector(of: &Value, path: &Path<'_>) -> Vec<Error> {
     selector_with(of, true, path)
 }
 
@@ -357,7 +357,7 @@ fn selector_with(selector: &Value, any_value: bool, path: &Path<'_>) -> Vec<Erro
 
 /// Whether a selector contains an invalid label value.
 #[must_use]
-pub fn has_invalid_label_value(of: &Value) -> bool {
+pub(crate) fn has_invalid_label_value(of: &Value) -> bool {
     let expressions = items(&of["matchExpressions"]).iter();
     let mut values = expressions.flat_map(|one| items(&one["values"]));
     values.any(|value| !name::label_value(text(value)).is_empty())

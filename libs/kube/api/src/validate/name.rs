@@ -26,19 +26,19 @@ fn is_subdomain(text: &str) -> bool {
 
 /// The message for a value that is too long.
 #[must_use]
-pub fn max_length(max: usize) -> String {
+pub(crate) fn max_length(max: usize) -> String {
     format!("must be no more than {max} characters")
 }
 
 /// The message for a value outside a range.
 #[must_use]
-pub fn range(min: i64, max: i64) -> String {
+pub(crate) fn range(min: i64, max: i64) -> String {
     format!("must be between {min} and {max}, inclusive")
 }
 
 /// The message for a value that does not match a pattern.
 #[must_use]
-pub fn form(text: &str, regex: &str, examples: &[&str]) -> String {
+pub(crate) fn form(text: &str, regex: &str, examples: &[&str]) -> String {
     if examples.is_empty() {
         return format!("{text} (regex used for validation is '{regex}')");
     }
@@ -49,7 +49,7 @@ pub fn form(text: &str, regex: &str, examples: &[&str]) -> String {
 
 /// A DNS label (RFC 1123).
 #[must_use]
-pub fn label(value: &str) -> Vec<String> {
+pub(crate) fn label(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.len() > 63 {
         problems.push(max_length(63));
@@ -69,7 +69,7 @@ pub fn label(value: &str) -> Vec<String> {
 
 /// A DNS label that begins with a letter (RFC 1035).
 #[must_use]
-pub fn label_1035(value: &str) -> Vec<String> {
+pub(crate) fn label_1035(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.len() > 63 {
         problems.push(max_length(63));
@@ -103,7 +103,7 @@ pub fn subdomain(value: &str) -> Vec<String> {
 
 /// A DNS subdomain whose labels may have underscores, but not at their end.
 #[must_use]
-pub fn subdomain_with_underscores(value: &str) -> Vec<String> {
+pub(crate) fn subdomain_with_underscores(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.len() > 253 {
         problems.push(max_length(253));
@@ -131,7 +131,7 @@ pub fn subdomain_with_underscores(value: &str) -> Vec<String> {
 
 /// A subdomain whose first label may be `*`.
 #[must_use]
-pub fn wildcard_subdomain(value: &str) -> Vec<String> {
+pub(crate) fn wildcard_subdomain(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.len() > 253 {
         problems.push(max_length(253));
@@ -210,7 +210,7 @@ pub fn port(number: i64) -> Vec<String> {
 
 /// A number in a range.
 #[must_use]
-pub fn in_range(number: i64, min: i64, max: i64) -> Vec<String> {
+pub(crate) fn in_range(number: i64, min: i64, max: i64) -> Vec<String> {
     if (min..=max).contains(&number) {
         Vec::new()
     } else {
@@ -226,7 +226,7 @@ pub fn id(number: i64) -> Vec<String> {
 
 /// The name of a port.
 #[must_use]
-pub fn port_name(value: &str) -> Vec<String> {
+pub(crate) fn port_name(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.len() > 15 {
         problems.push(max_length(15));
@@ -250,7 +250,7 @@ pub fn port_name(value: &str) -> Vec<String> {
 
 /// Validates a percentage such as `25%`.
 #[must_use]
-pub fn percent(value: &str) -> Vec<String> {
+pub(crate) fn percent(value: &str) -> Vec<String> {
     let digits = value.strip_suffix('%').unwrap_or_default();
     if !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit()) {
         return Vec::new();
@@ -261,7 +261,7 @@ pub fn percent(value: &str) -> Vec<String> {
 
 /// The name of an HTTP header.
 #[must_use]
-pub fn http_header(value: &str) -> Vec<String> {
+pub(crate) fn http_header(value: &str) -> Vec<String> {
     let is_valid = |it: u8| it.is_ascii_alphanumeric() || it == b'-';
     if !value.is_empty() && value.bytes().all(is_valid) {
         return Vec::new();
@@ -272,7 +272,7 @@ pub fn http_header(value: &str) -> Vec<String> {
 
 /// The name of a variable of the environment: printable ASCII without `=`.
 #[must_use]
-pub fn env_var(value: &str) -> Vec<String> {
+pub(crate) fn env_var(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.is_empty() {
         problems.push("environment variable name must be non-empty".to_owned());
@@ -290,7 +290,7 @@ pub fn env_var(value: &str) -> Vec<String> {
 
 /// A C identifier.
 #[must_use]
-pub fn c_identifier(value: &str) -> Vec<String> {
+pub(crate) fn c_identifier(value: &str) -> Vec<String> {
     let is_valid = |it: u8| it.is_ascii_alphanumeric() || it == b'_';
     if !value.is_empty() && value.bytes().all(is_valid) && !value.as_bytes()[0].is_ascii_digit() {
         return Vec::new();
@@ -306,7 +306,7 @@ pub fn c_identifier(value: &str) -> Vec<String> {
 
 /// A key of a config map or a secret: also the name of a file.
 #[must_use]
-pub fn config_key(value: &str) -> Vec<String> {
+pub(crate) fn config_key(value: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if value.len() > 253 {
         problems.push(max_length(253));

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::MAX_NESTING;
 
 /// The limit for an object with its managed fields, which mirror the object and start five levels down.
-pub const MANAGED_NESTING: usize = MAX_NESTING + 16;
+pub(crate) const MANAGED_NESTING: usize = MAX_NESTING + 16;
 
 /// The limit for what is parsed, stored and patched. A default or an embedded object may add its own nesting to that
 /// of its parent, and earlier releases stored the sum.

@@ -11,7 +11,7 @@ const ESCAPES: [(&str, &str); 4] = [
 
 /// The identifier of a property, or `None` if CEL cannot name it.
 #[must_use]
-pub fn escape(property: &str) -> Option<String> {
+pub(crate) fn escape(property: &str) -> Option<String> {
     if is_reserved(property) {
         return Some(format!("__{property}__"));
     }
@@ -31,7 +31,7 @@ pub fn escape(property: &str) -> Option<String> {
 
 /// The property that an identifier names, or `None` if it has an unknown escape.
 #[must_use]
-pub fn unescape(identifier: &str) -> Option<String> {
+pub(crate) fn unescape(identifier: &str) -> Option<String> {
     let mut property = String::new();
     let mut rest = identifier;
     while let Some(start) = rest.find("__") {

@@ -110,7 +110,7 @@ impl Catalog {
 
 /// The groups of the documents `/api` and `/apis`.
 #[must_use]
-pub fn groups(core: &Value, others: &Value) -> Vec<Group> {
+pub(crate) fn groups(core: &Value, others: &Value) -> Vec<Group> {
     let mut groups = vec![Group {
         name: String::new(),
         versions: array(core, "versions")

@@ -63,7 +63,7 @@ impl ServiceAddress {
 /// The Service environment variables for pods of `namespace`. Without `links` (`enableServiceLinks`), only those of the
 /// API server.
 #[must_use]
-pub fn variables(services: &[Service], namespace: &str, links: bool) -> Variables {
+pub(crate) fn variables(services: &[Service], namespace: &str, links: bool) -> Variables {
     let mut all = Variables::new();
     let key_of = |service: &Service| {
         let metadata = &service.metadata;

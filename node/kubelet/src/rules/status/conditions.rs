@@ -13,7 +13,7 @@ use crate::rules::plan::needs_sandbox;
 use crate::rules::restart::forced;
 
 /// The condition types that the kubelet owns; all others are left alone.
-pub const OWN: [&str; 5] = [
+pub(crate) const OWN: [&str; 5] = [
     "PodReadyToStartContainers",
     "Initialized",
     "Ready",

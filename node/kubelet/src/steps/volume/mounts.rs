@@ -23,7 +23,7 @@ const HOSTS: &str = "/etc/hosts";
 /// # Errors
 ///
 /// If a `subPath` is invalid, or on an I/O error.
-pub fn mounts(
+pub(crate) fn mounts(
     pod_dir: &Path,
     pod: &Pod,
     member: &Member<'_>,

@@ -45,19 +45,19 @@ pub type Payload = BTreeMap<String, File>;
 
 /// The inputs of the files.
 #[derive(Clone, Copy, Debug)]
-pub struct Sources<'a> {
+pub(crate) struct Sources<'a> {
     /// The pod.
-    pub pod: &'a Pod,
+    pub(crate) pod: &'a Pod,
     /// The ConfigMaps and Secrets that it references.
-    pub values: &'a Values,
+    pub(crate) values: &'a Values,
     /// Tokens of its service account.
-    pub tokens: &'a Tokens,
+    pub(crate) tokens: &'a Tokens,
     /// Addresses of the pod.
-    pub ips: &'a [String],
+    pub(crate) ips: &'a [String],
     /// Addresses of the node.
-    pub host_ips: &'a [String],
+    pub(crate) host_ips: &'a [String],
     /// The node's allocatable resources.
-    pub allocatable: &'a List,
+    pub(crate) allocatable: &'a List,
 }
 
 /// The files of a volume; `None` if the kubelet does not write volumes of its type. All volumes of a pod share one
