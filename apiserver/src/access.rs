@@ -31,7 +31,7 @@ pub struct Attributes<'a> {
 
 /// One requirement of a field selector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct FieldRequirement<'a> {
+pub struct FieldRequirement<'a> {
     /// The field, `spec.nodeName` for example.
     pub(crate) field: &'a str,
     /// Whether the field must have the value; otherwise it must not.

@@ -48,7 +48,6 @@ mod fixture;
 mod upstream;
 
 pub use chain::Chain;
-pub(crate) use chain::ChainError;
 pub use plugin::{Lookup, Plugin};
 pub(crate) use request::{Notes, PermissionCheck};
 pub use request::{Operation, Request};

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 
 pub use trust::Trust;
 
-pub(crate) use crate::extension_api::{Aggregation, Backend, ReadHandler};
+pub(crate) use crate::extension_api::{Aggregation, Backend};
 use crate::extension_api::{GROUP, available, registration, remote};
 pub use crate::extension_api::{Inner, ReadRequest, Remote, Route};
 use crate::server::{Gvr, Server};

@@ -38,9 +38,9 @@ pub(crate) use chain::{Authenticated, Authenticators, Credentials};
 pub use chain::{bearer, websocket_token};
 pub(crate) use error::AuthnError;
 pub(crate) use front_proxy::strip_identity;
-pub(crate) use front_proxy::{FrontProxy, InvalidHeader, set_identity_headers};
+pub(crate) use front_proxy::{FrontProxy, set_identity_headers};
 pub(crate) use token_file::TokenFile;
-pub(crate) use x509::{ClientRoots, user_of};
+pub(crate) use x509::ClientRoots;
 
 /// Percent-decodes the key of a user extra from a header name. An invalid encoding is kept as it is.
 pub(crate) fn extra_key(encoded: &str) -> String {

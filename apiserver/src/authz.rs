@@ -21,7 +21,7 @@ mod union;
 mod webhook;
 
 pub(crate) use crate::access::{Attributes, FieldRequirement};
-pub(crate) use forbidden::{forbidden, forbidden_message};
+pub(crate) use forbidden::forbidden_message;
 pub(crate) use union::Union;
 
 /// An authorizer's decision.

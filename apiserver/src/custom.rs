@@ -18,7 +18,6 @@ mod scale;
 mod version;
 
 pub(crate) use crate::cache::custom_shapes::Shapes;
-pub use checks::check;
 pub(crate) use checks::validate_crd;
 pub(crate) use checks::validate_object;
 pub(crate) use conversion::Converter;

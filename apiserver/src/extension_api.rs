@@ -47,7 +47,7 @@ pub struct Route {
 
 /// The backend of an aggregated group version.
 #[derive(Clone, Debug)]
-pub(crate) enum Backend {
+pub enum Backend {
     /// An in-process component.
     Inner(Inner),
     /// The APIService's backend, and whether it is available.

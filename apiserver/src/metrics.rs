@@ -15,9 +15,7 @@ use telemetry::health::HealthMetrics;
 use telemetry::registry::register;
 use telemetry::targets::Host;
 
-pub use crate::storage::timings::Operation;
 pub(crate) use crate::storage::timings::Timings;
-pub use request::Running;
 pub(crate) use request::{RequestLabels, Requests};
 
 use crate::cache::Cache;

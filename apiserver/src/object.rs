@@ -36,7 +36,7 @@ pub(crate) fn finalizers(object: &Value) -> impl Iterator<Item = &str> {
 ///
 /// # Panics
 /// If the value is not a JSON object. Request decoding guarantees that it is.
-pub fn metadata(object: &mut Value) -> &mut Map<String, Value> {
+pub(crate) fn metadata(object: &mut Value) -> &mut Map<String, Value> {
     let object = object
         .as_object_mut()
         .expect("an API object is a JSON object");
@@ -72,7 +72,7 @@ pub(crate) fn set_finalizers(object: &mut Value, finalizers: Vec<String>) {
 
 /// Formats a time as objects hold it: RFC 3339, to the second.
 #[must_use]
-pub fn time(at: jiff::Timestamp) -> String {
+pub(crate) fn time(at: jiff::Timestamp) -> String {
     format!("{at:.0}")
 }
 

@@ -21,7 +21,7 @@ use crate::chain::joined;
 use crate::chain::media::{self, Accepted, Encoding, Form};
 pub use crate::chain::reply::bytes;
 use crate::chain::reply::with;
-pub(crate) use crate::chain::reply::{MEDIA, encoded, partial, refusal};
+pub(crate) use crate::chain::reply::{MEDIA, encoded, partial};
 use crate::fault::{Result, Status};
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;

@@ -26,7 +26,7 @@ pub(crate) use queues::{Queues, Turn};
 pub(crate) use quota_batch::QuotaBatches;
 pub(crate) use store::is_store_full;
 pub use store::{Current, Lost, Route, Store};
-pub(crate) use store::{Outcome, Page, StoreError, Stored};
+pub(crate) use store::{Outcome, StoreError, Stored};
 pub use streams::{Change, Watching};
 pub(crate) use streams::{ProgressRequester, WatchBatch};
 pub(crate) use streams::{Transition, Transitions};

@@ -19,11 +19,10 @@ mod lookup;
 mod request;
 mod verify;
 
-pub(crate) use claims::{Bound, Claims, Named};
 pub(crate) use credentials::{PublicKey, SigningKey, TokenError};
-pub use lookup::Lookup;
+pub(crate) use lookup::Lookup;
 pub(crate) use lookup::Referent;
-pub(crate) use request::{Issued, Issuer, RequestError};
+pub(crate) use request::{Issuer, RequestError};
 pub(crate) use verify::Verifier;
 
 #[cfg(test)]

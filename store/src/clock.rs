@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Unix time; 0 before the epoch.
 #[must_use]
-pub fn unix() -> Duration {
+pub(crate) fn unix() -> Duration {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.unwrap_or_default()
 }

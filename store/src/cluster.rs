@@ -19,7 +19,7 @@ pub(crate) use conf::Conf;
 pub use error::Error;
 pub use initial::{Initial, InitialError};
 pub(crate) use join::check_unstarted;
-pub(crate) use join::{JoinError, Joined, check_new};
+pub(crate) use join::{JoinError, check_new};
 pub use join::{Remote, join};
 pub use member::Member;
 pub use members::Members;

@@ -21,7 +21,7 @@ const INLINE_WEIGHT_MAX: usize = 16;
 pub(crate) const HEAVY: usize = INLINE_WEIGHT_MAX + 1;
 
 /// A task in a [`CombiningQueue`].
-pub(crate) trait Work {
+pub trait Work {
     /// Approximate cost, in commands; a [`HEAVY`] task is always left to the thread.
     fn weight(&self) -> usize;
 }

@@ -22,7 +22,7 @@ pub(crate) struct PeerHash {
 
 /// A peer and its response, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Peer {
+pub(crate) struct Peer {
     /// The peer's member ID.
     pub id: u64,
     /// `None` if the peer is unreachable, or the revision is compacted or in its future.
@@ -86,7 +86,7 @@ pub(crate) fn periodic(
 
 /// The result of comparing the hashes of one compaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     /// All members' hashes match.
     Agreed,
     /// All comparable hashes match.
@@ -104,7 +104,7 @@ pub enum Verdict {
 }
 
 /// Compares the leader's hash of a compaction with those of all peers.
-pub fn compaction(own: u64, hash: &HashKv, peers: &[Peer]) -> Verdict {
+pub(crate) fn compaction(own: u64, hash: &HashKv, peers: &[Peer]) -> Verdict {
     let mut hashes = BTreeMap::from([(hash.hash, vec![own])]);
     let mut checked = 0;
     for peer in peers {

@@ -171,13 +171,6 @@ impl DataDir {
         })
     }
 
-    /// Whether a Pintle member has written its WAL for this directory.
-    #[must_use]
-    pub(crate) fn is_ours(path: &Path) -> bool {
-        let wal = path.join("member").join("wal");
-        layout::has_segments(&wal) && other_etcd::find_data(path, &wal).is_none()
-    }
-
     /// The entries of the directory and of the log's that are not the store's.
     pub(crate) fn foreign(&self) -> &[PathBuf] {
         &self.foreign

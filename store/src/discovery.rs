@@ -14,7 +14,7 @@ use crate::config::{Config, Discovery};
 
 /// A discovery error.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// The discovery service's data is missing or invalid.
     #[error("failed to join discovery cluster ({0})")]
     Service(service::Failed),
@@ -42,7 +42,7 @@ pub enum Error {
 ///
 /// # Errors
 /// See [`Error`].
-pub async fn find(config: &mut Config) -> Result<(), Error> {
+pub(crate) async fn find(config: &mut Config) -> Result<(), Error> {
     let Some(found) = config.discovery.clone() else {
         return Ok(());
     };

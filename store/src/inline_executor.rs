@@ -77,7 +77,7 @@ impl Default for InlineExecutor {
 
 impl InlineExecutor {
     /// Creates an empty executor. `is_busy` reports whether many requests are in flight.
-    pub fn new(is_busy: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(is_busy: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         Self(Arc::new(Shared {
             state: Mutex::default(),
             is_busy: Box::new(is_busy),
@@ -85,7 +85,7 @@ impl InlineExecutor {
     }
 
     /// Runs `first` and all spawned subtasks to completion.
-    pub fn run(&self, first: impl Future<Output = ()> + Send + 'static) -> Run {
+    pub(crate) fn run(&self, first: impl Future<Output = ()> + Send + 'static) -> Run {
         self.spawn_subtask(Box::pin(first));
         Run {
             shared: self.0.clone(),

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 use crate::{mvcc, v2};
 
 /// Delivers the outcome of a proposal.
-pub type ProposalWaiter = oneshot::Sender<Result<Outcome, ProposeError>>;
+pub(crate) type ProposalWaiter = oneshot::Sender<Result<Outcome, ProposeError>>;
 
 /// Notified when the state is up to date for a linearizable read.
 pub type ReadWaiter = oneshot::Sender<Result<(), ReadError>>;

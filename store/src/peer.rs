@@ -40,9 +40,8 @@ mod snapshot;
 mod status;
 mod stream_writer;
 
-pub(crate) use dial::DialError;
 pub use dial::{Caller, Client, Dialer};
-pub(crate) use handshake::{Rejection, brings_entries};
+pub(crate) use handshake::brings_entries;
 pub(crate) use local::Frames;
 pub use local::Local;
 pub use peers::{Peers, Settings};

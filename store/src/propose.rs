@@ -12,13 +12,12 @@ use bytes::Bytes;
 use tokio::sync::{SemaphorePermit, oneshot};
 
 use self::backlog::Backlog;
-pub(crate) use self::backlog::{PROPOSAL_BYTES_MAX, PROPOSALS_MAX};
 use self::pace::Pace;
 use crate::auth::Caller;
 use crate::command::{Command, HEADER_LEN};
 use crate::metrics::Metrics;
 use crate::outcome::Outcome;
-pub use crate::outcome::ProposalWaiter as Waiter;
+pub(crate) use crate::outcome::ProposalWaiter as Waiter;
 use crate::raft::{self, ProposeError};
 
 /// The overhead of etcd's Raft request: the request ID in its header, and two tags. It counts towards the size limit,

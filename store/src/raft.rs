@@ -27,12 +27,10 @@ pub use error::LostLog;
 pub(crate) use handle::Handle;
 pub use link::Link;
 pub use log::Boot;
-pub(crate) use log::EntrySource;
 pub(crate) use outbox::BULK_PROPOSAL_BYTES;
 pub use outbox::Outbox;
 pub use persist::{Gathered, Job, gather};
 pub use thread::Start;
-pub(crate) use thread::Started;
 pub(crate) use thread::start;
 
 pub use crate::cluster::conf_change::Change;

@@ -204,12 +204,6 @@ impl LocalKv {
             || link.damage.wants_snapshot()
             || (has_trouble && link.has_healthy_quorum())
     }
-
-    /// Whether the other voters with working disks are a quorum, and so can serve without this member.
-    #[must_use]
-    pub(crate) fn has_healthy_quorum(&self) -> bool {
-        self.0.raft.link().has_healthy_quorum()
-    }
 }
 
 /// A generated server with what all services have in common.

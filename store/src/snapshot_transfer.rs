@@ -36,7 +36,7 @@
 //!
 //! [`outgoing`] and [`incoming`] are the two ends as state machines without clock, threads or network. [`send()`] and
 //! [`receive()`] drive them over channels of frames, which a transport must deliver in order but need not parse. A
-//! [`Staging`] stores the received state: [`DiskStaging`] on disk, [`MemoryStaging`] in tests and the simulation.
+//! [`Staging`] stores the received state: [`DiskStaging`] on disk, `MemoryStaging` in tests.
 
 mod background;
 mod checksum;
@@ -44,6 +44,7 @@ mod disk;
 mod error;
 mod frame;
 mod inbox;
+#[cfg(test)]
 mod memory;
 mod options;
 mod receive;
@@ -60,7 +61,6 @@ pub(crate) use disk::{current, remove_others};
 pub use error::Error;
 pub use inbox::Inbox;
 pub use incoming::Received;
-pub(crate) use memory::MemoryStaging;
 pub use options::Options;
 pub use outgoing::Greeting;
 pub(crate) use outgoing::Sent;

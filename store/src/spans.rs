@@ -5,7 +5,7 @@
 
 mod call;
 
-pub use call::Call;
+pub(crate) use call::Call;
 
 use std::time::Duration;
 

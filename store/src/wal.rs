@@ -71,7 +71,7 @@ pub struct EntryRef<'a> {
 
 impl EntryRef<'_> {
     /// Copies into an owned entry.
-    pub(crate) fn to_entry(&self) -> Entry {
+    pub(crate) fn to_entry(self) -> Entry {
         Entry {
             index: self.index,
             term: self.term,

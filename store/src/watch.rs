@@ -20,7 +20,6 @@ mod ranges;
 mod stream;
 
 pub use hub::Hub;
-pub(crate) use stream::CreateError;
 pub use stream::{Spec, Stream, Update};
 
 #[cfg(test)]

@@ -338,6 +338,7 @@ impl Chain {
     }
 
     /// The names that are on by default, in their order, as `--help` lists them.
+    #[cfg(test)]
     pub(crate) fn defaults() -> impl Iterator<Item = &'static str> {
         let on = KNOWN.iter().filter(|known| known.is_default);
         on.map(|known| known.name)

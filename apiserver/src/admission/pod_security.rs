@@ -17,11 +17,10 @@ use super::request::{Operation, Request};
 use super::unstructured;
 use crate::fault::{Result, Status};
 
-pub(crate) use checks::{details, violations};
+pub(crate) use checks::violations;
 pub(super) use config::Configured;
-pub use policy::Version;
 pub(crate) use policy::{Level, Policy, Rules};
-pub(crate) use violation::{Pod, Violation};
+pub(crate) use violation::Pod;
 
 /// The plugin's name.
 pub(crate) const NAME: &str = "PodSecurity";

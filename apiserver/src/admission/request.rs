@@ -59,7 +59,7 @@ pub struct PermissionCheck<'a> {
 
 /// The warnings and audit annotations that plugins add to a request.
 #[derive(Debug, Default)]
-pub(crate) struct Notes {
+pub struct Notes {
     /// Warnings for the client, in order.
     pub(crate) warnings: Mutex<Vec<String>>,
     /// Annotations of the audit event, by `plugin/key`.

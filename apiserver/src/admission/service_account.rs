@@ -32,7 +32,7 @@ const FILE_MODE: i64 = 0o644;
 /// The `ServiceAccount` admission plugin. A new namespace's account may not exist yet: Kubernetes reads `default` from
 /// etcd up to ten times, every 100 to 200 ms; here any such retry is up to the lookup.
 #[derive(Clone, Copy, Debug)]
-pub struct ServiceAccount {
+pub(crate) struct ServiceAccount {
     /// Generates the name of the token volume from a prefix.
     pub name: fn(&str) -> String,
 }

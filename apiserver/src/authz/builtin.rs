@@ -42,7 +42,7 @@ pub(crate) struct Superusers {
 impl Superusers {
     /// Creates an authorizer that allows everything to members of these groups.
     #[must_use]
-    pub fn new(groups: Vec<String>) -> Self {
+    pub(crate) fn new(groups: Vec<String>) -> Self {
         Self { groups }
     }
 }

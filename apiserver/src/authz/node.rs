@@ -12,7 +12,6 @@ pub(crate) mod pod_fields;
 mod references;
 
 pub(crate) use authorizer::NodeAuthorizer;
-pub(crate) use graph::Graph;
 
 use crate::authn::User;
 

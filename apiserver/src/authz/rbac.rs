@@ -20,11 +20,10 @@ mod reconcile;
 mod rule;
 mod rules;
 
-pub(crate) use aggregate::Aggregated;
 pub use aggregate::aggregate;
 pub use reconcile::{Change, reconcile};
 pub(crate) use rule::Rule;
-pub(crate) use rules::{RoleError, RoleRef, Rules};
+pub(crate) use rules::{RoleRef, Rules};
 
 /// The API group of roles and bindings.
 pub(crate) const GROUP: &str = "rbac.authorization.k8s.io";

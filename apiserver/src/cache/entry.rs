@@ -155,16 +155,6 @@ impl Entry {
         }
     }
 
-    /// Rebuilds the entry for another shape of its resource.
-    #[must_use]
-    pub(crate) fn with_shape(&self, shape: &ObjectShape) -> Self {
-        let object = self.tree().map(|mut object| {
-            object["apiVersion"] = (*self.version).into();
-            object
-        });
-        Self::new(&self.key, self.revision, object, shape)
-    }
-
     /// Decodes the object, without `apiVersion` and `kind`.
     ///
     /// # Errors

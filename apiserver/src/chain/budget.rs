@@ -43,7 +43,7 @@ pub struct Held {
 impl Budget {
     /// Returns an empty reservation for a new body.
     #[must_use]
-    pub fn held(&self) -> Held {
+    pub(crate) fn held(&self) -> Held {
         Held {
             totals: self.0.clone(),
             user: None,

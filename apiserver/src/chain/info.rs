@@ -116,16 +116,6 @@ impl Info {
             special.is_none() && matches!(info.verb, "list" | "watch" | "deletecollection");
         info
     }
-
-    /// Formats the resource with its subresource: `pods/log`.
-    #[must_use]
-    pub(crate) fn whole_resource(&self) -> String {
-        if self.subresource.is_empty() {
-            self.resource.clone()
-        } else {
-            format!("{}/{}", self.resource, self.subresource)
-        }
-    }
 }
 
 fn decoded(part: &str) -> String {

@@ -44,7 +44,7 @@ impl Encoding {
 
 /// The conversion of a response (`as=` in `Accept`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub enum Form {
     /// The object itself, not converted to a Table or metadata.
     Plain,
     /// `Table` of `meta.k8s.io` in this version.

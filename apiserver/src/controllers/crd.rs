@@ -53,7 +53,7 @@ struct State {
 }
 
 /// Runs until `stop` turns true.
-pub async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
     tokio::select! {
         () = follow(&server) => {}
         _ = stop.wait_for(|stopped| *stopped) => {}

@@ -40,7 +40,7 @@ const WITHDRAW_TIMEOUT: Duration = Duration::from_secs(2);
 /// Reconciles the Service and repairs leaked ClusterIPs and node ports until `stop` turns true, then withdraws
 /// this server's address if others remain. `address` is where the server listens, `advertised` where others reach
 /// it. The watch cache must be fed until this returns.
-pub async fn run(
+pub(crate) async fn run(
     server: Arc<Server>,
     address: SocketAddr,
     advertised: Option<IpAddr>,

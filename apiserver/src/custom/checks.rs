@@ -17,15 +17,8 @@ pub(crate) fn validate_crd(new: &Value, old: Option<&Value>) -> Vec<Error> {
     )
 }
 
-/// Validates a custom resource that is being written; only its status if `is_status`.
-#[must_use]
-pub fn check(custom: &Custom, new: &Value, old: Option<&Value>, is_status: bool) -> Vec<Error> {
-    let mut errors = Vec::new();
-    validate_object(custom, new, old, is_status, &mut errors);
-    errors
-}
-
-/// Like [`check`], after the `errors` of the metadata. Returns the failed rules that are ratcheted to warnings.
+/// Validates a custom resource that is being written, or only its status, after the `errors` of the metadata.
+/// Returns the failed rules that are ratcheted to warnings.
 pub(crate) fn validate_object(
     custom: &Custom,
     new: &Value,

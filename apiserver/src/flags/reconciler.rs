@@ -3,7 +3,7 @@
 /// How the API servers of a cluster agree on the addresses behind the Service (`--endpoint-reconciler-type`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Reconciler {
+pub(crate) enum Reconciler {
     /// The addresses that have a live key under `masterleases/` in the store.
     #[default]
     Lease,

@@ -10,7 +10,7 @@ pub(crate) const FOREGROUND: &str = "foregroundDeletion";
 
 /// The propagation policy, which decides what happens to dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Propagation {
+pub(crate) enum Propagation {
     /// Dependents are kept.
     Orphan,
     /// Dependents are deleted afterwards by the garbage collector.
@@ -21,7 +21,7 @@ pub enum Propagation {
 
 /// Validated `DeleteOptions`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Options {
+pub(crate) struct Options {
     /// The grace period, in seconds.
     pub grace: Option<i64>,
     /// The propagation policy, which decides what happens to dependents.

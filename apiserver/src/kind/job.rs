@@ -36,7 +36,7 @@ const UIDS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"]
 
 /// Generates a new Job's selector and template labels, unless it has `manualSelector`. Values that the client set are
 /// kept, so that validation can reject them.
-pub fn select(job: &mut Value) {
+pub(crate) fn select(job: &mut Value) {
     let spec = &job["spec"];
     if !spec.is_object() || spec["manualSelector"] == true {
         return;

@@ -134,7 +134,7 @@ pub struct Current {
 }
 
 /// The result of a conditional write: its revision, or the key's current state.
-pub type Outcome = Result<i64, Current>;
+pub(crate) type Outcome = Result<i64, Current>;
 
 impl Store {
     /// Creates a client on this transport.

@@ -58,7 +58,7 @@ pub(crate) struct ProgressRequester(mpsc::Sender<WatchRequest>);
 
 impl ProgressRequester {
     /// Requests a progress notification on the stream. Requests beyond the queue's capacity are coalesced.
-    pub fn request_progress(&self) {
+    pub(crate) fn request_progress(&self) {
         let request = RequestUnion::ProgressRequest(WatchProgressRequest {});
         let _ = self.0.try_send(WatchRequest {
             request_union: Some(request),

@@ -58,14 +58,14 @@ pub(crate) struct Claims {
 impl Claims {
     /// Returns the subject (`sub`), which is the service account's user name.
     #[must_use]
-    pub fn subject(&self) -> String {
+    pub(crate) fn subject(&self) -> String {
         let (namespace, name) = (&self.namespace, &self.account.name);
         format!("{SERVICE_ACCOUNT_PREFIX}{namespace}:{name}")
     }
 
     /// Serializes the claims for signing, omitting empty ones.
     #[must_use]
-    pub fn to_value(&self) -> Value {
+    pub(crate) fn to_value(&self) -> Value {
         let mut own = Map::new();
         own.insert("namespace".into(), self.namespace.clone().into());
         own.insert("serviceaccount".into(), named(&self.account));
@@ -114,7 +114,7 @@ impl Claims {
     ///
     /// # Errors
     /// A claim has the wrong type.
-    pub fn of(claims: &Value) -> Result<Self, TokenError> {
+    pub(crate) fn of(claims: &Value) -> Result<Self, TokenError> {
         let own = &claims["kubernetes.io"];
         let pod = named_in(own, "pod")?;
         let node = named_in(own, "node")?;

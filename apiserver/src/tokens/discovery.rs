@@ -13,7 +13,7 @@ pub(crate) const MAX_AGE: u32 = 3600;
 
 /// The keys, as a JSON web key set.
 #[must_use]
-pub fn keys(keys: &[PublicKey]) -> Value {
+pub(crate) fn keys(keys: &[PublicKey]) -> Value {
     let keys: Vec<Value> = keys.iter().map(PublicKey::to_jwk).collect();
     json!({"keys": keys})
 }

@@ -38,7 +38,7 @@ pub(crate) struct Admission<'a> {
 impl<'a> Admission<'a> {
     /// Binds the built-in admission plugins to a request and its operation.
     #[must_use]
-    pub fn new(cache: &'a Cache, ctx: &'a RequestContext, operation: Operation) -> Self {
+    pub(crate) fn new(cache: &'a Cache, ctx: &'a RequestContext, operation: Operation) -> Self {
         Self {
             cache,
             ctx,
@@ -226,7 +226,7 @@ impl<'a> Admission<'a> {
     ///
     /// # Errors
     /// An admission plugin rejects the request.
-    pub fn delete(&self, name: &str, old: &Value) -> Result<()> {
+    pub(crate) fn delete(&self, name: &str, old: &Value) -> Result<()> {
         let chain = &self.ctx.shared.admission;
         self.with(name, Some(old), |request, lookup| {
             chain.delete(request, lookup)
@@ -237,7 +237,7 @@ impl<'a> Admission<'a> {
     ///
     /// # Errors
     /// An admission plugin rejects the request.
-    pub fn admit(&self, object: &mut Value, old: Option<&Value>) -> Result<()> {
+    pub(crate) fn admit(&self, object: &mut Value, old: Option<&Value>) -> Result<()> {
         let name = crate::object::name(object).to_owned();
         self.admit_as(&name, object, old)
     }
@@ -296,7 +296,7 @@ impl<'a> Admission<'a> {
     ///
     /// # Errors
     /// An admission plugin rejects the request.
-    pub fn validate(&self, object: Option<&Value>, old: Option<&Value>) -> Result<()> {
+    pub(crate) fn validate(&self, object: Option<&Value>, old: Option<&Value>) -> Result<()> {
         let name = object
             .or(old)
             .map(crate::object::name)

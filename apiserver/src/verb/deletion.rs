@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use jiff::{Span, Timestamp};
 use serde_json::Value;
 
-pub use crate::kind::deletion::Options;
+pub(crate) use crate::kind::deletion::Options;
 pub(crate) use crate::kind::deletion::{FOREGROUND, ORPHAN, Propagation};
 use crate::object;
 
@@ -37,7 +37,7 @@ pub(crate) enum Step {
 
 /// A precondition of the options that the object does not meet. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PreconditionError {
+pub(crate) enum PreconditionError {
     /// The UID differs: this is another object of the same name.
     #[error(
         "the UID in the precondition ({asked}) does not match the UID in record ({found}). The object might have been deleted and then recreated"
@@ -64,7 +64,7 @@ pub enum PreconditionError {
 ///
 /// # Errors
 /// A UID or resource version precondition is not met.
-pub fn check(current: &Value, options: &Options) -> Result<(), PreconditionError> {
+pub(crate) fn check(current: &Value, options: &Options) -> Result<(), PreconditionError> {
     let found = object::metadata_str(current, "uid");
     if let Some(asked) = options.uid.as_ref().filter(|asked| *asked != found) {
         return Err(PreconditionError::Uid {

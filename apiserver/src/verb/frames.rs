@@ -39,7 +39,7 @@ pub(crate) struct Frames {
 impl Frames {
     /// Creates the encoder for a request.
     #[must_use]
-    pub fn new(ctx: Arc<RequestContext>) -> Self {
+    pub(crate) fn new(ctx: Arc<RequestContext>) -> Self {
         Self {
             count: ctx.shared.metrics.requests.events(&ctx.info),
             endpoint: ctx.endpoint.clone(),

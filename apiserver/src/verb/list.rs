@@ -262,7 +262,7 @@ async fn stored(
             };
             // Also for a page from the cache, the store decides whether the revision has expired.
             let kept = cache.bucket(resource_prefix).kept_for_paging(token.rv);
-            let same = kept.or_else(|| cache.snapshot(resource_prefix).as_of(token.rv));
+            let same = kept.or_else(|| cache.snapshot(resource_prefix).backdated(token.rv));
             if let Some(same) = same.filter(|_| cache.holds(resource_prefix)) {
                 check_not_compacted(cache, token.rv).await.map_err(gone)?;
                 return Ok(page(same, &token.start));

@@ -22,7 +22,7 @@ impl Selector {
     ///
     /// # Errors
     /// A selector is malformed, or uses a field that the kind does not support.
-    pub fn of(ctx: &RequestContext, options: &ListOptions) -> Result<Self> {
+    pub(crate) fn of(ctx: &RequestContext, options: &ListOptions) -> Result<Self> {
         let bad = |error: api::selector::SelectorError| Status::bad_request(error.to_string());
         let labels = LabelSelector::parse(&options.labels).map_err(bad)?;
         let mut fields =
@@ -113,7 +113,7 @@ impl Selector {
     /// Returns whether an object matches. One that cannot be decoded does, unless its name rules it out: the client
     /// gets an error instead of a list that silently lacks it.
     #[must_use]
-    pub fn matches(&self, entry: &Entry) -> bool {
+    pub(crate) fn matches(&self, entry: &Entry) -> bool {
         if entry.bare.is_err() {
             return self.matches_key(entry);
         }

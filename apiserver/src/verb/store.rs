@@ -26,7 +26,7 @@ const WEBHOOK_TURN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A stored object with its revision.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub(crate) struct Found {
     /// With `apiVersion`, `kind` and its resource version.
     pub object: Value,
     /// The revision of its last write.
@@ -35,7 +35,7 @@ pub struct Found {
 
 /// The change to make to an object.
 #[derive(Debug)]
-pub enum Change {
+pub(crate) enum Change {
     /// Write this new state.
     Write(Value),
     /// Delete the object.
@@ -57,7 +57,7 @@ impl Change {
 
 /// The result of a write.
 #[derive(Debug)]
-pub struct Written {
+pub(crate) struct Written {
     /// The object with the resource version of the write; after a deletion, its last state.
     pub object: Value,
     /// Whether the object was deleted.
@@ -73,7 +73,7 @@ pub(super) fn key(cache: &Cache, ctx: &RequestContext, relative_key: &str) -> St
 ///
 /// # Errors
 /// The object already exists, or the store cannot be written.
-pub async fn create(
+pub(crate) async fn create(
     cache: &Cache,
     ctx: &RequestContext,
     relative_key: &str,
@@ -240,7 +240,7 @@ async fn encode(
 ///
 /// # Errors
 /// `decide` fails, or the store cannot be written.
-pub async fn update(
+pub(crate) async fn update(
     cache: &Cache,
     ctx: &RequestContext,
     relative_key: &str,

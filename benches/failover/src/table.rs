@@ -28,7 +28,6 @@ use std::time::{Duration, Instant};
 
 pub use self::command::{Compare, Table};
 pub use self::go_client::build_go_client;
-pub(crate) use self::measurements::Measurements;
 pub use self::measurements::{AT_FAULTY, Measurement, Outcome};
 pub(crate) use self::report::{Results, markdown};
 pub use self::schedule::{Fault, Row, Target, schedule};

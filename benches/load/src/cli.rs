@@ -66,7 +66,7 @@ pub enum What {
 
 /// What all commands share.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct Options {
+pub struct Options {
     /// Path of the Pintle server binary
     #[arg(long, global = true, default_value = "target/dist/etcd")]
     pub(crate) ours: PathBuf,

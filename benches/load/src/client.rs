@@ -142,7 +142,7 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Connects to a server's client port and spawns the task that drives the connection.
-    pub async fn open(address: SocketAddr) -> Result<Self, CallError> {
+    pub(crate) async fn open(address: SocketAddr) -> Result<Self, CallError> {
         let connect = |source| CallError::Connect { address, source };
         let tcp = TcpStream::connect(address).await.map_err(connect)?;
         tcp.set_nodelay(true).map_err(connect)?;
@@ -259,7 +259,7 @@ enum DuplexState {
 
 impl Duplex {
     /// Queues one framed message.
-    pub fn send(&mut self, body: Bytes) -> Result<(), CallError> {
+    pub(crate) fn send(&mut self, body: Bytes) -> Result<(), CallError> {
         Ok(self.send.send_data(body, false)?)
     }
 

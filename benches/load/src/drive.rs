@@ -69,7 +69,7 @@ pub(crate) struct Outcome {
 
 impl Outcome {
     /// An empty outcome.
-    pub fn empty() -> Self {
+    pub(crate) fn empty() -> Self {
         Self {
             done: 0,
             failed: 0,
@@ -108,7 +108,7 @@ pub(crate) struct SharedOutcome(Mutex<Outcome>);
 
 impl SharedOutcome {
     /// An empty outcome.
-    pub fn empty() -> Self {
+    pub(crate) fn empty() -> Self {
         Self(Mutex::new(Outcome::empty()))
     }
 
@@ -118,7 +118,7 @@ impl SharedOutcome {
     }
 
     /// Returns the outcome and resets it.
-    pub fn take(&self) -> Outcome {
+    pub(crate) fn take(&self) -> Outcome {
         std::mem::replace(&mut *self.lock(), Outcome::empty())
     }
 }
@@ -144,7 +144,7 @@ pub(crate) struct Clients<O> {
 
 impl<O: Operation> Clients<O> {
     /// Creates `clients` clients, spread over `pool`.
-    pub fn new(pool: &[Connection], clients: usize, operation: &Arc<O>) -> Self {
+    pub(crate) fn new(pool: &[Connection], clients: usize, operation: &Arc<O>) -> Self {
         let client = |at| Client {
             connection: Connection::clone(&pool[at % pool.len()]),
             last_revision: 0,

@@ -23,7 +23,7 @@ const ROUNDS: usize = 7;
 ///
 /// # Errors
 /// A run failed, or a metric with a goal has regressed. The error names them.
-pub async fn compare(
+pub(crate) async fn compare(
     cases: &[Case],
     goals: &[Goal],
     conditions: &Conditions,

@@ -86,7 +86,12 @@ pub(crate) fn tolerance(metric: Metric) -> f64 {
 ///
 /// # Errors
 /// A regression, or an error of [`regressions`].
-pub fn compare(path: &Path, nodes: usize, rows: &[Compared], goals: &[Goal]) -> anyhow::Result<()> {
+pub(crate) fn compare(
+    path: &Path,
+    nodes: usize,
+    rows: &[Compared],
+    goals: &[Goal],
+) -> anyhow::Result<()> {
     let regressed = regressions(path, nodes, rows, goals)?;
     ensure!(
         regressed.is_empty(),

@@ -138,7 +138,7 @@ fn thousands(value: f64) -> String {
 }
 
 /// The values of one row of one run.
-pub type Measurements = BTreeMap<Metric, f64>;
+pub(crate) type Measurements = BTreeMap<Metric, f64>;
 
 /// One row of one run: most workloads have one, a workload with phases has one for each.
 #[derive(Debug, Clone)]

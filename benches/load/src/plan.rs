@@ -18,7 +18,7 @@ use crate::workload::watch_latency::WatchLatency;
 
 /// A target for the ratio of ours to etcd's: an upper bound, or a lower one where more is better.
 #[derive(Debug, Clone, Copy)]
-pub struct Goal {
+pub(crate) struct Goal {
     /// The row, by its name.
     pub row: &'static str,
     /// What is compared.

@@ -97,7 +97,7 @@ enum Step {
 
 impl Walker {
     /// A walker at the start of a stream.
-    pub fn new(shape: Shape) -> Self {
+    pub(crate) fn new(shape: Shape) -> Self {
         Self {
             shape,
             outline: Outline::default(),

@@ -52,7 +52,7 @@ pub(crate) struct Report<'a> {
 
 impl Report<'_> {
     /// Writes the tables for a terminal.
-    pub fn plain(&self, out: &mut impl Write) -> std::io::Result<()> {
+    pub(crate) fn plain(&self, out: &mut impl Write) -> std::io::Result<()> {
         for (name, value) in &self.about {
             writeln!(out, "{name}: {value}")?;
         }
@@ -69,7 +69,7 @@ impl Report<'_> {
     }
 
     /// Writes the same as Markdown.
-    pub fn markdown(&self, out: &mut impl Write) -> std::io::Result<()> {
+    pub(crate) fn markdown(&self, out: &mut impl Write) -> std::io::Result<()> {
         writeln!(out, "# {}\n", self.title)?;
         // A committed table is the current one, and its commit dates it.
         for (name, value) in self.about.iter().filter(|(name, _)| *name != "began") {

@@ -15,7 +15,7 @@ const TURN: Duration = Duration::from_millis(250);
 
 /// Time-slices the machine between runs, in FIFO order.
 #[derive(Debug)]
-pub(crate) struct Turns {
+pub struct Turns {
     machine: Semaphore,
     runs: usize,
 }

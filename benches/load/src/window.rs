@@ -51,7 +51,7 @@ impl Counters {
 impl<'a, S: Servers> Window<'a, S> {
     /// Opens the window on `cluster` after a delay of `settle`, so that work left over from the preparation is not
     /// charged to the load. The same delay follows the window, before memory and written bytes are read.
-    pub async fn open(cluster: &'a S, settle: Duration) -> anyhow::Result<Self> {
+    pub(crate) async fn open(cluster: &'a S, settle: Duration) -> anyhow::Result<Self> {
         tokio::time::sleep(settle).await;
         let term = cluster.term().await?;
         cluster.reset_peak()?;

@@ -8,7 +8,7 @@ pub(crate) mod behavior;
 mod metrics;
 mod selectors;
 mod status;
-pub mod usage;
+pub(crate) mod usage;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ pub(crate) struct Autoscalers {
 impl Autoscalers {
     /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(informers: &SharedInformers) -> Self {
+    pub(crate) fn new(informers: &SharedInformers) -> Self {
         let informers = informers.clone();
         Self { informers }
     }

@@ -45,7 +45,7 @@ pub(crate) struct Certificates {
 impl Certificates {
     /// Creates the controller on the shared informers. Without a signer requests are approved and end, but are not signed.
     #[must_use]
-    pub fn new(informers: &SharedInformers, signer: Option<Signer>) -> Self {
+    pub(crate) fn new(informers: &SharedInformers, signer: Option<Signer>) -> Self {
         let informers = informers.clone();
         Self {
             informers,

@@ -57,7 +57,7 @@ pub(crate) struct DaemonSets {
 impl DaemonSets {
     /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(informers: &SharedInformers) -> Self {
+    pub(crate) fn new(informers: &SharedInformers) -> Self {
         let informers = informers.clone();
         Self { informers }
     }

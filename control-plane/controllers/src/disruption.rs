@@ -43,7 +43,7 @@ pub(crate) struct Disruption {
 impl Disruption {
     /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(informers: &SharedInformers) -> Self {
+    pub(crate) fn new(informers: &SharedInformers) -> Self {
         let informers = informers.clone();
         Self { informers }
     }

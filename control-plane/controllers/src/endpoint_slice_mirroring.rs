@@ -46,7 +46,7 @@ pub(crate) struct EndpointSliceMirroring {
 impl EndpointSliceMirroring {
     /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(informers: &SharedInformers) -> Self {
+    pub(crate) fn new(informers: &SharedInformers) -> Self {
         let informers = informers.clone();
         Self { informers }
     }

@@ -10,7 +10,7 @@ mod failures;
 pub(crate) mod indexes;
 pub(crate) mod pod;
 pub(crate) mod policy;
-pub mod state;
+pub(crate) mod state;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ pub(crate) struct Jobs {
 impl Jobs {
     /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(informers: &SharedInformers) -> Self {
+    pub(crate) fn new(informers: &SharedInformers) -> Self {
         let informers = informers.clone();
         Self { informers }
     }

@@ -26,7 +26,7 @@ use crate::shared_informers::SharedInformers;
 use crate::work::work;
 use crate::{pods, resync};
 use range::LeftBehind;
-pub use range::Range;
+pub(crate) use range::Range;
 
 const NAME: &str = "node-ipam-controller";
 /// A single worker, so that no CIDR is allocated twice.
@@ -80,7 +80,7 @@ impl PodCounts {
 impl NodeIpam {
     /// Allocates one pod CIDR from each of these cluster CIDRs to every node.
     #[must_use]
-    pub fn new(informers: &SharedInformers, ranges: Vec<Range>) -> Self {
+    pub(crate) fn new(informers: &SharedInformers, ranges: Vec<Range>) -> Self {
         let informers = informers.clone();
         Self { informers, ranges }
     }

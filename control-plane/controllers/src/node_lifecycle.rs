@@ -68,7 +68,7 @@ pub(crate) struct NodeLifecycle {
 impl NodeLifecycle {
     /// Creates the controller on the shared informers.
     #[must_use]
-    pub fn new(informers: &SharedInformers, settings: Settings) -> Self {
+    pub(crate) fn new(informers: &SharedInformers, settings: Settings) -> Self {
         let informers = informers.clone();
         Self {
             informers,

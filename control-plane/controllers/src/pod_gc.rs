@@ -41,7 +41,7 @@ pub(crate) struct PodGc {
 impl PodGc {
     /// Creates the controller on the shared informers. Upstream keeps 12,500 finished pods.
     #[must_use]
-    pub fn new(informers: &SharedInformers, threshold: usize) -> Self {
+    pub(crate) fn new(informers: &SharedInformers, threshold: usize) -> Self {
         let informers = informers.clone();
         Self {
             informers,

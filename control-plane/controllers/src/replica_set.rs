@@ -3,7 +3,7 @@
 //! Source of the rules: Kubernetes, `pkg/controller/replicaset` and `pkg/controller/replication`.
 
 mod kind;
-pub mod status;
+pub(crate) mod status;
 pub(crate) mod victims;
 
 use std::cmp::Ordering;

@@ -55,7 +55,7 @@ pub(crate) struct Change<K> {
 
 impl<K> Change<K> {
     /// The states that are set, the older one first.
-    pub fn states(&self) -> impl Iterator<Item = &Arc<K>> {
+    pub(crate) fn states(&self) -> impl Iterator<Item = &Arc<K>> {
         self.old.iter().chain(&self.new)
     }
 }
@@ -147,7 +147,7 @@ impl<K> Debug for SharedInformer<K> {
 impl<K: Object> SharedInformer<K> {
     /// Calls `listener` for every cached object, and then for each change. It must not block, nor
     /// write to the informer. The list-watch uses the client of the first listener.
-    pub fn listen(
+    pub(crate) fn listen(
         &self,
         client: &Client,
         listener: impl Fn(&Change<K>) + Send + Sync + 'static,
@@ -172,7 +172,7 @@ impl<K: Object> SharedInformer<K> {
     }
 
     /// Keeps the cache in sync without a listener.
-    pub fn keep(&self, client: &Client) -> Subscription {
+    pub(crate) fn keep(&self, client: &Client) -> Subscription {
         self.listen(client, |_| {})
     }
 
@@ -189,7 +189,7 @@ impl<K: Object> SharedInformer<K> {
     }
 
     /// Waits until the initial list is complete.
-    pub async fn synced(&self) {
+    pub(crate) async fn synced(&self) {
         let mut synced = self.0.synced.subscribe();
         // The sender lives in `self`, so that waiting cannot fail.
         let _ = synced.wait_for(|synced| *synced).await;
@@ -197,13 +197,13 @@ impl<K: Object> SharedInformer<K> {
 
     /// The cached object with this key.
     #[must_use]
-    pub fn get(&self, key: &Key) -> Option<Arc<K>> {
+    pub(crate) fn get(&self, key: &Key) -> Option<Arc<K>> {
         self.0.objects.read().cache.get(key).cloned()
     }
 
     /// One object by namespace and name.
     #[must_use]
-    pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
+    pub(crate) fn find(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
         self.get(&Key {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
@@ -212,7 +212,7 @@ impl<K: Object> SharedInformer<K> {
 
     /// All objects, by namespace and name.
     #[must_use]
-    pub fn all(&self) -> Vec<(Key, Arc<K>)> {
+    pub(crate) fn all(&self) -> Vec<(Key, Arc<K>)> {
         let objects = self.0.objects.read();
         let copy = |(key, object): (&Key, &Arc<K>)| (key.clone(), object.clone());
         objects.cache.iter().map(copy).collect()
@@ -241,7 +241,7 @@ impl<K: Object> SharedInformer<K> {
     }
 
     /// The objects of a namespace that `wanted` accepts, by name.
-    pub fn within(&self, namespace: &str, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
+    pub(crate) fn within(&self, namespace: &str, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
         let objects = self.0.objects.read();
         objects
             .cache

@@ -31,7 +31,7 @@ const PREEMPTION: &str = "DefaultPreemption";
 
 /// The scheduler's configuration.
 #[derive(Clone, Debug)]
-pub(crate) struct Config {
+pub struct Config {
     /// One profile for each `schedulerName`.
     pub(crate) profiles: Vec<Profile>,
     /// The backoff of unschedulable pods.

@@ -30,7 +30,7 @@ use std::sync::Arc;
 
 pub(crate) use arguments::{ArgumentError, configured, warn_of_unread};
 pub(crate) use inter_pod_affinity::InterPodAffinity;
-pub(crate) use node_resources::{Fit, Ranked, Strategy};
+pub(crate) use node_resources::Fit;
 pub(crate) use pod_topology_spread::PodTopologySpread;
 
 use crate::cluster_event::ClusterEvent;

@@ -93,7 +93,7 @@ enum QueueState {
 impl Queue {
     /// Creates an empty queue with the given backoff.
     #[must_use]
-    pub fn new(backoff: Backoff) -> Self {
+    pub(crate) fn new(backoff: Backoff) -> Self {
         Self {
             backoff,
             ..Self::default()
@@ -101,7 +101,7 @@ impl Queue {
     }
 
     /// Adds or updates a pending pod. Returns its previous version.
-    pub fn set(&mut self, pod: Arc<Pod>, now: Instant) -> Option<Arc<Pod>> {
+    pub(crate) fn set(&mut self, pod: Arc<Pod>, now: Instant) -> Option<Arc<Pod>> {
         let uid = pod.uid.clone();
         let is_gated = !pod.gates.is_empty();
         let Some(entry) = self.entries.get_mut(&uid) else {
@@ -144,14 +144,14 @@ impl Queue {
     }
 
     /// Removes a pod and returns it.
-    pub fn remove(&mut self, uid: &str) -> Option<Arc<Pod>> {
+    pub(crate) fn remove(&mut self, uid: &str) -> Option<Arc<Pod>> {
         self.unlink(uid);
         self.entries.remove(uid).map(|entry| entry.pod)
     }
 
     /// The pod with this UID.
     #[must_use]
-    pub fn get(&self, uid: &str) -> Option<&Arc<Pod>> {
+    pub(crate) fn get(&self, uid: &str) -> Option<&Arc<Pod>> {
         self.entries.get(uid).map(|entry| &entry.pod)
     }
 
@@ -166,7 +166,7 @@ impl Queue {
     }
 
     /// Pops the next pod to schedule.
-    pub fn take(&mut self, now: Instant) -> Option<Arc<Pod>> {
+    pub(crate) fn take(&mut self, now: Instant) -> Option<Arc<Pod>> {
         self.advance(now);
         let next = self.ready.first().map(|(_, _, uid)| uid.clone());
         // With an empty active queue the backoff is skipped, except after errors, where it protects the API server.
@@ -189,7 +189,7 @@ impl Queue {
 
     /// When [`Queue::take`] may next return a pod without any event.
     #[must_use]
-    pub fn next(&self) -> Option<Instant> {
+    pub(crate) fn next(&self) -> Option<Instant> {
         let paused = self.backing_off.first().map(|(until, _)| *until);
         let waited = self
             .waiting
@@ -211,7 +211,7 @@ impl Queue {
     }
 
     /// Requeues a popped pod with backoff after an error.
-    pub fn failed(&mut self, uid: &str, now: Instant) {
+    pub(crate) fn failed(&mut self, uid: &str, now: Instant) {
         self.unlink(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
             entry.failures += 1;

@@ -67,7 +67,7 @@ pub(crate) struct State {
 impl State {
     /// Creates a state with an empty cache and queue.
     #[must_use]
-    pub fn new(profiles: Vec<Profile>, backoff: Backoff) -> Self {
+    pub(crate) fn new(profiles: Vec<Profile>, backoff: Backoff) -> Self {
         Self {
             profiles,
             world: Snapshot::default(),
@@ -82,7 +82,7 @@ impl State {
     }
 
     /// Runs a scheduling cycle for the next pod in the queue.
-    pub fn step(&mut self, now: Instant) -> Option<Work> {
+    pub(crate) fn step(&mut self, now: Instant) -> Option<Work> {
         loop {
             let pod = self.queue.take(now)?;
             if self.world.devices.is_gated(&pod.uid) {
@@ -125,7 +125,7 @@ impl State {
 
     /// When [`State::step`] may next have work without any event.
     #[must_use]
-    pub fn next(&self) -> Option<Instant> {
+    pub(crate) fn next(&self) -> Option<Instant> {
         self.queue.next()
     }
 
@@ -268,7 +268,7 @@ impl State {
     }
 
     /// Handles an added or updated pod.
-    pub fn set_pod(&mut self, pod: Arc<Pod>, now: Instant) {
+    pub(crate) fn set_pod(&mut self, pod: Arc<Pod>, now: Instant) {
         if pod.is_over {
             return self.remove_pod(&pod, now);
         }
@@ -349,7 +349,7 @@ impl State {
     }
 
     /// Handles an added or updated node.
-    pub fn set_node(&mut self, node: Arc<Node>, now: Instant) {
+    pub(crate) fn set_node(&mut self, node: Arc<Node>, now: Instant) {
         let old = self.world.host(&node.name).map(|host| host.node.clone());
         self.world.set_node(node.clone());
         match old {

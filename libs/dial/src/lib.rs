@@ -18,7 +18,6 @@ pub mod tcp;
 
 pub use connection::{Connection, Pings, peer};
 pub use error::Error;
-pub(crate) use target::ReadWrite;
 pub use target::{Stream, Target};
 
 use std::io;

@@ -10,7 +10,6 @@ mod log;
 mod token_bucket;
 
 pub use backoff::Backoff;
-pub(crate) use containment::Panic;
 pub use containment::{
     Unit, as_error, blocking, catch, catch_async, detached, fatal, fatal_async, install_hook,
     is_contained, restart,

@@ -18,6 +18,5 @@ mod supervisor;
 
 pub use child::{Child, Service};
 pub use directory::Directory;
-pub(crate) use log::LogWriter;
 pub use socket::{Address, Socket, Sockets};
 pub use supervisor::{Daemon, Supervisor};

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Parser;
-pub use file::File;
+pub(crate) use file::File;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::base::config::Config;

@@ -38,16 +38,7 @@ pub enum Error {
     Silent,
 }
 
-impl Error {
-    /// The kernel's error number.
-    #[must_use]
-    pub(crate) fn errno(&self) -> Option<Errno> {
-        match self {
-            Self::Socket(errno) | Self::Refused { source: errno, .. } => Some(*errno),
-            Self::Silent => None,
-        }
-    }
-}
+impl Error {}
 
 /// Sends a batch as it is, and waits for the kernel's answer.
 pub(crate) fn commit(batch: &Batch) -> Result<(), Error> {

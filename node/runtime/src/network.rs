@@ -162,7 +162,7 @@ pub struct Pod {
 
 /// A host port mapping.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Port {
+pub struct Port {
     /// The port's transport protocol.
     pub(crate) protocol: Protocol,
     /// The port in the pod.

@@ -64,7 +64,7 @@ pub struct Meta {
 
 /// The version of the cluster in a checkpoint.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct VersionsMeta {
+pub struct VersionsMeta {
     /// The cluster version, such as `3.6.0`.
     #[prost(string, tag = "1")]
     pub(crate) cluster: String,

@@ -35,7 +35,7 @@ pub(crate) fn check(state: &State, caller: &Caller, command: &Command) -> Result
 ///
 /// # Errors
 /// Permission is denied.
-pub fn txn(state: &State, caller: &Caller, request: &pb::TxnRequest) -> Result<(), Error> {
+pub(crate) fn txn(state: &State, caller: &Caller, request: &pb::TxnRequest) -> Result<(), Error> {
     if !state.auth.is_enabled() {
         return Ok(());
     }

@@ -11,7 +11,7 @@ pub type Kind = (&'static str, bool);
 
 /// Operation counts of an applied batch. As in etcd, a range or put inside a transaction counts too.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct ApplyStats {
+pub struct ApplyStats {
     /// Number of range reads.
     pub(crate) ranges: u64,
     /// Number of puts.

@@ -117,7 +117,7 @@ impl Worker {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub fn start(self) -> std::io::Result<JoinHandle<()>> {
+    pub(crate) fn start(self) -> std::io::Result<JoinHandle<()>> {
         self.machine.state.write().store.abridges = true;
         let queue = self.apply_queue.clone();
         let run = Run {

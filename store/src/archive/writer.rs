@@ -28,7 +28,7 @@ enum Task {
 
 /// Appends a member's commands to its archive.
 #[derive(Debug)]
-pub struct Archive {
+pub(crate) struct Archive {
     tasks: Option<SyncSender<Task>>,
     thread: Option<JoinHandle<()>>,
     /// The last index that was queued.
@@ -40,7 +40,7 @@ impl Archive {
     ///
     /// # Errors
     /// An I/O error, or the archive is ahead of the member's WAL.
-    pub fn start(directory: &Path, identity: Identity, own: u64) -> Result<Self, Error> {
+    pub(crate) fn start(directory: &Path, identity: Identity, own: u64) -> Result<Self, Error> {
         osutil::fs::create_private_dir(directory)
             .and_then(|()| osutil::fs::sync_ancestors(directory))
             .map_err(Error::io("create", directory))?;

@@ -20,6 +20,7 @@ pub struct Conf {
 
 impl Conf {
     /// A configuration without learners.
+    #[cfg(test)]
     pub(crate) fn of_voters(voters: impl IntoIterator<Item = u64>) -> Self {
         let mut voters: Vec<u64> = voters.into_iter().collect();
         voters.sort_unstable();

@@ -12,7 +12,7 @@ use super::{Error, Members};
 const CONNECTED_MIN: Duration = Duration::from_secs(5);
 
 /// The cluster as seen by the member that received the request.
-pub struct View<'a> {
+pub(crate) struct View<'a> {
     /// ID of the local member.
     pub own: u64,
     /// All members.

@@ -16,7 +16,7 @@ pub struct Auth {
 /// Client auth requests as received, except that passwords have been hashed, and verified in the case of
 /// authentication.
 #[derive(Clone, PartialEq, Oneof)]
-pub(crate) enum AuthChange {
+pub enum AuthChange {
     /// Enables authentication.
     #[prost(message, tag = "1")]
     Enable(pb::AuthEnableRequest),

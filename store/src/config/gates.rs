@@ -21,7 +21,7 @@ pub enum Error {
 
 /// The maturity of a feature, as in Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub enum Stage {
     /// Disabled by default.
     Alpha,
     /// Enabled by default.

@@ -25,7 +25,7 @@ const AUTH_NOT_ENABLED: &str = "etcdserver: authentication is not enabled";
 
 /// A permanent discovery error.
 #[derive(Debug, thiserror::Error)]
-pub enum Failed {
+pub(crate) enum Failed {
     /// The expected cluster size is not set.
     #[error("discovery: size key not found")]
     NoSize,

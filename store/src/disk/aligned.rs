@@ -16,12 +16,12 @@ pub(crate) struct AlignedBuffer {
 
 impl AlignedBuffer {
     /// An empty buffer.
-    pub fn new() -> AlignedBuffer {
+    pub(crate) fn new() -> AlignedBuffer {
         AlignedBuffer::default()
     }
 
     /// Makes the buffer `len` zero bytes, dropping what it held.
-    pub fn reset(&mut self, len: usize) {
+    pub(crate) fn reset(&mut self, len: usize) {
         self.start = self.bytes.as_ptr().align_offset(ALIGNMENT);
         if self.bytes.len() < self.start + len {
             self.bytes = vec![0; len.next_multiple_of(ALIGNMENT) + ALIGNMENT];
@@ -41,14 +41,14 @@ impl AlignedBuffer {
     }
 
     /// Releases memory if the capacity exceeds `bytes_max`.
-    pub fn shrink(&mut self, bytes_max: usize) {
+    pub(crate) fn shrink(&mut self, bytes_max: usize) {
         if self.bytes.len() > bytes_max {
             *self = AlignedBuffer::default();
         }
     }
 
     /// Returns the buffer's contents.
-    pub fn as_slice(&self) -> &[u8] {
+    pub(crate) fn as_slice(&self) -> &[u8] {
         &self.bytes[self.start..self.start + self.len]
     }
 

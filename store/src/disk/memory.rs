@@ -129,6 +129,7 @@ impl MemoryDisk {
     }
 
     /// How many writes have failed with `StorageFull`.
+    #[cfg(test)]
     pub(crate) fn refusals(&self) -> u64 {
         self.state.lock().refusals
     }
@@ -166,11 +167,13 @@ impl MemoryDisk {
     }
 
     /// Total bytes written so far.
+    #[cfg(test)]
     pub(crate) fn written_bytes(&self) -> u64 {
         self.state.lock().written_bytes
     }
 
     /// Number of successful file syncs so far.
+    #[cfg(test)]
     pub(crate) fn syncs(&self) -> u64 {
         self.state.lock().syncs
     }

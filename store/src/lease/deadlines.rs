@@ -131,6 +131,7 @@ impl Deadlines {
     }
 
     /// Whether the lease has expired, so that it cannot be renewed.
+    #[cfg(test)]
     pub(crate) fn is_expiring(&self, lease: LeaseRef) -> bool {
         let found = self.leases.get(&lease.id);
         found.is_some_and(|d| d.granted == lease.granted && d.is_expiring)

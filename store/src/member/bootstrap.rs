@@ -29,7 +29,8 @@ const NO_REQUEST_ID: u64 = 0;
 
 /// Queries the peers at these URLs for their cluster, with a timeout. Each response is passed to the callback as it
 /// arrives, until one is accepted. May block.
-pub type QueryPeer<'a> = &'a dyn Fn(&[String], Duration, &mut dyn FnMut(Remote) -> ControlFlow<()>);
+pub(crate) type QueryPeer<'a> =
+    &'a dyn Fn(&[String], Duration, &mut dyn FnMut(Remote) -> ControlFlow<()>);
 
 /// Determines the identity of a member without data.
 ///

@@ -18,7 +18,7 @@ table! {
         sent_bytes: IntCounterVec = counters("etcd_network_peer_sent_bytes_total", "Bytes sent to peers.", &["To"]);
         received_bytes: IntCounterVec = counters("etcd_network_peer_received_bytes_total", "Bytes received from peers.", &["From"]);
         sent_failures: IntCounterVec = counters("etcd_network_peer_sent_failures_total", "Messages to peers that were dropped.", &["To"]);
-        received_failures: IntCounterVec = counters("etcd_network_peer_received_failures_total", "Peer streams that ended in the middle of a message.", &["From"]);
+        received_failures: IntCounterVec = counters("etcd_network_peer_received_failures_total", "Peer streams that ended with an error.", &["From"]);
         round_trip: HistogramVec = histograms("etcd_network_peer_round_trip_time_seconds", "Round-trip time to peers, in seconds.", 0.0001, 16, &["To"]);
         snapshot_sent: IntCounterVec = counters("etcd_network_snapshot_send_success", "Snapshots sent.", &["To"]);
         snapshot_sending: IntGaugeVec = gauges("etcd_network_snapshot_send_inflights_total", "Snapshot sends in flight.", &["To"]);

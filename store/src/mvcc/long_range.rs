@@ -108,7 +108,7 @@ impl Store {
 
 impl LongRange {
     /// Selects more keys; true when that is done.
-    pub fn select(&mut self, store: &Store) -> Result<bool, Error> {
+    pub(crate) fn select(&mut self, store: &Store) -> Result<bool, Error> {
         store.readable(self.main)?;
         let Some((from, end)) = bounds(&self.next, &self.query.range_end) else {
             return Ok(true);
@@ -185,7 +185,7 @@ impl LongRange {
     }
 
     /// Sorts the selected keys into response order. Needs no lock.
-    pub fn arrange(&mut self) {
+    pub(crate) fn arrange(&mut self) {
         let Self {
             query, kvs, wanted, ..
         } = self;
@@ -215,20 +215,13 @@ impl LongRange {
         wanted.sort_unstable_by_key(|(version, _)| version.rev());
     }
 
-    /// Returns the bytes of keys and values in the result, once it is arranged.
-    pub fn size(&self) -> usize {
-        let keys: usize = self.kvs.iter().map(|kv| kv.key.len()).sum();
-        let values = self.wanted.iter().map(|(version, _)| version.value_len());
-        keys + if self.has_values() { values.sum() } else { 0 }
-    }
-
     /// Otherwise records are read only for their leases.
     fn has_values(&self) -> bool {
         !self.query.keys_only || self.query.sort_target == SortTarget::Value
     }
 
     /// Reads more values; true when that is done. [`Self::read_log`] has to follow.
-    pub fn load(&mut self, store: &Store) -> Result<bool, Error> {
+    pub(crate) fn load(&mut self, store: &Store) -> Result<bool, Error> {
         store.readable(self.main)?;
         let mut bytes = 0;
         let rest = self.wanted[self.loaded..].iter().take(LOAD_RECORDS);
@@ -278,7 +271,7 @@ impl LongRange {
     }
 
     /// Returns the result, and the store's revision when the read began.
-    pub fn finish(mut self) -> (RangeResult, i64) {
+    pub(crate) fn finish(mut self) -> (RangeResult, i64) {
         let query = &self.query;
         if query.sort_target == SortTarget::Value && !query.count_only {
             sort_values(&mut self.kvs, query.sort_order == SortOrder::Descend);

@@ -48,7 +48,7 @@ pub(crate) struct PieceImporter {
 
 impl PieceImporter {
     /// Starts in `backend`, which must be empty.
-    pub fn new(backend: Arc<dyn Backend>) -> Self {
+    pub(crate) fn new(backend: Arc<dyn Backend>) -> Self {
         Self {
             backend,
             directory: Vec::new(),
@@ -59,7 +59,7 @@ impl PieceImporter {
     }
 
     /// The revision of the last imported record; zero before the first.
-    pub fn last(&self) -> Revision {
+    pub(crate) fn last(&self) -> Revision {
         self.last
     }
 
@@ -67,7 +67,7 @@ impl PieceImporter {
     ///
     /// # Errors
     /// The records are corrupt or out of order, in which case nothing has changed; or they cannot be written.
-    pub fn take(&mut self, piece: &Piece) -> Result<usize, PieceImportError> {
+    pub(crate) fn take(&mut self, piece: &Piece) -> Result<usize, PieceImportError> {
         let mut chunk = check(piece, self.last).map_err(rejected)?;
         chunk.slot = self.directory.len() as u32;
         let write = |family, data: &Bytes| {
@@ -151,7 +151,7 @@ impl PieceImporter {
     ///
     /// # Errors
     /// The revisions do not match the imported records, or the checkpoint cannot be written.
-    pub fn finish(
+    pub(crate) fn finish(
         mut self,
         revision: i64,
         compacted: i64,

@@ -40,7 +40,7 @@ pub(crate) struct Piece {
 
 impl Piece {
     /// How many records there are.
-    pub fn records(&self) -> usize {
+    pub(crate) fn records(&self) -> usize {
         chunk::count(&self.headers)
     }
 
@@ -91,7 +91,7 @@ pub(crate) struct Pieces {
 
 impl Pieces {
     /// Iterates over the records of `view` that follow `after`.
-    pub fn new(view: ExportJob, after: Revision) -> Self {
+    pub(crate) fn new(view: ExportJob, after: Revision) -> Self {
         Self {
             next: view.directory.partition_point(|chunk| chunk.last <= after),
             job: view,
@@ -106,7 +106,7 @@ impl Pieces {
     }
 
     /// Returns the underlying export.
-    pub fn view(&self) -> &ExportJob {
+    pub(crate) fn view(&self) -> &ExportJob {
         &self.job
     }
 

@@ -80,7 +80,7 @@ impl Unread {
     }
 
     /// The number of 4 KiB pages that the values span, assuming that none is shared.
-    pub fn pages(&self) -> usize {
+    pub(crate) fn pages(&self) -> usize {
         let pages = |(location, ..): &(LogRef, usize, i64)| location.len as usize / PAGE_BYTES + 1;
         self.values.iter().map(pages).sum::<usize>() + usize::from(self.cold.is_some())
     }

@@ -191,6 +191,7 @@ impl peer_server::Peer for Service {
             batches: request.into_inner(),
             over: Some(over),
             received,
+            metrics: self.peers.shared.metrics.clone(),
             entries: self.peers.entries().clone(),
         }))
     }
@@ -278,6 +279,7 @@ pub(super) struct Inbound {
     /// Resolves when the stream has to end.
     over: Option<oneshot::Receiver<()>>,
     received: IntCounter,
+    metrics: Arc<crate::metrics::Metrics>,
     entries: Threads,
 }
 
@@ -288,7 +290,9 @@ impl Inbound {
         context: &mut Context<'_>,
         messages: &mut Vec<Bytes>,
     ) -> Poll<Option<Result<Receipt, Status>>> {
-        while let Some(batch) = std::task::ready!(Pin::new(&mut self.batches).poll_next(context)?) {
+        while let Some(batch) = std::task::ready!(Pin::new(&mut self.batches).poll_next(context)) {
+            let count = |_: &Status| self.metrics.peer.received_failures(self.from).inc();
+            let batch = batch.inspect_err(count)?;
             messages.extend(batch.messages);
             if batch.probe != 0 {
                 return Poll::Ready(Some(Ok(receipt(batch.probe))));

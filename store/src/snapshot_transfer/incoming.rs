@@ -50,7 +50,7 @@ enum Stage {
 }
 
 /// The receiver's state, which persists across streams.
-pub struct Incoming {
+pub(crate) struct Incoming {
     cluster_id: u64,
     staging: Arc<dyn Staging>,
     importer: Option<PieceImporter>,
@@ -67,7 +67,7 @@ pub struct Incoming {
 
 impl Incoming {
     /// Creates a receiver without data.
-    pub fn new(cluster_id: u64, staging: Arc<dyn Staging>) -> Self {
+    pub(crate) fn new(cluster_id: u64, staging: Arc<dyn Staging>) -> Self {
         Self {
             cluster_id,
             staging,
@@ -83,20 +83,20 @@ impl Incoming {
     }
 
     /// Starts a new stream; any previous one must have ended.
-    pub fn begin(&mut self) {
+    pub(crate) fn begin(&mut self) {
         self.stage = Stage::Hello;
         (self.frames_received, self.sent) = (0, 0);
     }
 
     /// The revision of the last received record; zero before the first.
-    pub fn position(&self) -> Revision {
+    pub(crate) fn position(&self) -> Revision {
         self.importer
             .as_ref()
             .map_or(Revision::default(), PieceImporter::last)
     }
 
     /// Discards the received data.
-    pub fn abandon(&mut self) {
+    pub(crate) fn abandon(&mut self) {
         self.importer = None;
         self.checksum = TransferChecksum::default();
         (self.index, self.settled) = (0, None);
@@ -122,7 +122,7 @@ impl Incoming {
     }
 
     /// Returns the frame that reports an error to the sender.
-    pub fn refusal(&mut self, error: &Error) -> Bytes {
+    pub(crate) fn refusal(&mut self, error: &Error) -> Bytes {
         let error = error.to_string();
         self.frame(Frame::Verdict(Verdict { error }))
     }

@@ -25,19 +25,19 @@ struct Inner {
 impl MemoryStaging {
     /// Creates an empty staging area.
     #[must_use]
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::default()
     }
 
     /// Returns the backend published at this path.
     #[must_use]
-    pub fn backend(&self, path: &Path) -> Option<Arc<MemoryBackend>> {
+    pub(crate) fn backend(&self, path: &Path) -> Option<Arc<MemoryBackend>> {
         self.inner.lock().published.get(path).cloned()
     }
 
     /// The path under which a state of this index is published.
     #[must_use]
-    pub fn path(index: u64) -> PathBuf {
+    pub(crate) fn path(index: u64) -> PathBuf {
         PathBuf::from(format!("memory-{index:016x}"))
     }
 }

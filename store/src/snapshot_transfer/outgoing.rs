@@ -93,7 +93,7 @@ pub(crate) struct Outgoing {
 
 impl Outgoing {
     /// A transfer from `source`.
-    pub fn new(source: Arc<dyn ViewSource>, greeting: Greeting, options: Options) -> Self {
+    pub(crate) fn new(source: Arc<dyn ViewSource>, greeting: Greeting, options: Options) -> Self {
         Self {
             source,
             options,
@@ -166,7 +166,7 @@ impl Outgoing {
     ///
     /// # Errors
     /// The state cannot be read.
-    pub fn turn(&mut self) -> Result<Turn, Error> {
+    pub(crate) fn turn(&mut self) -> Result<Turn, Error> {
         self.yield_view();
         loop {
             let stage = std::mem::replace(&mut self.stage, Stage::Hello);

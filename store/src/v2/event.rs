@@ -27,7 +27,7 @@ pub(crate) enum Action {
 impl Action {
     /// Returns etcd's name for the action.
     #[must_use]
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Action::Get => "get",
             Action::Set => "set",

@@ -37,7 +37,7 @@ pub(crate) struct Client {
 
 impl Client {
     /// A new client.
-    pub fn new(number: usize, member: u64, random: Random) -> Self {
+    pub(crate) fn new(number: usize, member: u64, random: Random) -> Self {
         Self {
             number,
             asked: None,

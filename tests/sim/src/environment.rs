@@ -95,7 +95,7 @@ pub(crate) struct Environment {
 
 impl Environment {
     /// The initial environment.
-    pub fn new(
+    pub(crate) fn new(
         seed: u64,
         plan: Plan,
         plant: Option<Plant>,

@@ -79,8 +79,6 @@ pub(crate) struct Op {
     pub(crate) id: u64,
     /// The client that sent it.
     pub(crate) client: usize,
-    /// The member that it was sent to.
-    pub(crate) member: u64,
     /// The request.
     pub(crate) request: Request,
     /// When it was sent.
@@ -98,12 +96,11 @@ pub(crate) struct History {
 
 impl History {
     /// Records a call and returns its ID.
-    pub(crate) fn call(&mut self, client: usize, member: u64, request: Request, now: Time) -> u64 {
+    pub(crate) fn call(&mut self, client: usize, request: Request, now: Time) -> u64 {
         let id = self.ops.len() as u64 + 1;
         self.ops.push(Op {
             id,
             client,
-            member,
             request,
             called: now,
             returned: None,
@@ -112,7 +109,7 @@ impl History {
     }
 
     /// The op of that id.
-    pub fn get(&self, id: u64) -> Option<&Op> {
+    pub(crate) fn get(&self, id: u64) -> Option<&Op> {
         self.ops.get((id as usize).checked_sub(1)?)
     }
 

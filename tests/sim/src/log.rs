@@ -95,13 +95,8 @@ impl Log {
     }
 
     /// The entries in order.
-    pub fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry> {
+    pub(crate) fn entries(&self) -> impl DoubleEndedIterator<Item = &Entry> {
         self.entries.values()
-    }
-
-    /// Whether the state after this entry has been compared.
-    pub(crate) fn has_state(&self, index: u64) -> bool {
-        self.states.contains_key(&index)
     }
 
     /// The last index.
@@ -110,7 +105,7 @@ impl Log {
     }
 
     /// How many terms had a leader.
-    pub fn terms(&self) -> usize {
+    pub(crate) fn terms(&self) -> usize {
         self.leaders.len()
     }
 }

@@ -139,7 +139,7 @@ pub(crate) struct Running {
 
 impl Member {
     /// A member that has not been started yet.
-    pub fn new(identity: Identity, sync: Time, random: Random) -> Self {
+    pub(crate) fn new(identity: Identity, sync: Time, random: Random) -> Self {
         Self {
             id: identity.member_id,
             identity,
@@ -176,11 +176,11 @@ impl Member {
         };
         if let Err(failure) = result {
             match failure {
-                Failure::Disk(_) if self.running.is_none() => {
+                Failure::Disk if self.running.is_none() => {
                     self.disk.crash(Loss::Nothing, 0);
                     self.start_later(env);
                 }
-                Failure::Disk(_) => self.crash(Loss::Nothing, env),
+                Failure::Disk => self.crash(Loss::Nothing, env),
                 Failure::Broken(text) => {
                     env.report_violation(format!("member {:x}: {text}", self.id))
                 }

@@ -51,7 +51,7 @@ pub(crate) struct Network {
 
 impl Network {
     /// Links without a cut.
-    pub fn new(conditions: Conditions, random: Random) -> Self {
+    pub(crate) fn new(conditions: Conditions, random: Random) -> Self {
         Self {
             weather: conditions,
             cut: BTreeSet::new(),

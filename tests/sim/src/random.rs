@@ -8,7 +8,7 @@ pub(crate) struct Random {
 
 impl Random {
     /// The stream of this seed.
-    pub fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self { state: seed }
     }
 

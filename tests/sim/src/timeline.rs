@@ -57,7 +57,7 @@ impl<T> Default for Timeline<T> {
 
 impl<T> Timeline<T> {
     /// The current time.
-    pub fn now(&self) -> Time {
+    pub(crate) fn now(&self) -> Time {
         self.now
     }
 
@@ -72,7 +72,7 @@ impl<T> Timeline<T> {
     }
 
     /// Pops the next event and advances the clock to it.
-    pub fn take(&mut self) -> Option<T> {
+    pub(crate) fn take(&mut self) -> Option<T> {
         let Reverse(slot) = self.heap.pop()?;
         self.now = slot.at;
         Some(slot.what)

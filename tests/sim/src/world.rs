@@ -258,7 +258,7 @@ impl World {
         let client = &mut self.clients[number];
         client.switch_member(&members, false);
         let request = client.next_request(&self.env.plan, now);
-        let op = self.env.history.call(number, client.member, request, now);
+        let op = self.env.history.call(number, request, now);
         client.asked = Some(op);
         let (latency, timeout) = (client.latency(), client.timeout());
         let to = Scheduled::Member(client.member, ANY_INCARNATION, Input::Ask(op));

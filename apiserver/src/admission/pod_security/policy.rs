@@ -8,7 +8,7 @@ use serde_json::Value;
 
 /// A Pod Security Standards level, from least to most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
+pub(crate) enum Level {
     /// No restrictions.
     Privileged,
     /// Prevents known privilege escalations.
@@ -34,7 +34,7 @@ impl Level {
 
 /// The Kubernetes minor version whose checks apply; `None` is `latest`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Version(pub Option<u64>);
+pub(crate) struct Version(pub Option<u64>);
 
 impl Version {
     /// The version `latest`.
@@ -54,7 +54,7 @@ impl Version {
 
 /// A level and a version, displayed as `baseline:v1.30`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rules {
+pub(crate) struct Rules {
     /// The Pod Security level.
     pub level: Level,
     /// The Kubernetes version whose checks apply.
@@ -102,7 +102,7 @@ impl Policy {
     /// Parses a namespace's labels into a policy and validation errors. An invalid level means `restricted` for
     /// `enforce`, and `privileged` for `audit` and `warn`.
     #[must_use]
-    pub fn of(labels: &Value) -> (Self, Vec<Error>) {
+    pub(crate) fn of(labels: &Value) -> (Self, Vec<Error>) {
         Self::PRIVILEGED.with_labels(labels)
     }
 

@@ -27,7 +27,7 @@ pub(crate) struct Pod<'a> {
 impl<'a> Pod<'a> {
     /// Wraps any object with a pod's `metadata` and `spec`.
     #[must_use]
-    pub fn of(object: &'a Value) -> Self {
+    pub(crate) fn of(object: &'a Value) -> Self {
         Self {
             metadata: &object["metadata"],
             spec: &object["spec"],

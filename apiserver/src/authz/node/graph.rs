@@ -66,13 +66,13 @@ pub(crate) struct Graph {
 impl Graph {
     /// Creates an empty graph.
     #[must_use]
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::default()
     }
 
     /// Adds or replaces an object of the kinds `Pod`, `PersistentVolume`,
     /// `VolumeAttachment`, `ResourceSlice` and `PodCertificateRequest`. Others are ignored.
-    pub fn put(&mut self, kind: &str, namespace: &str, name: &str, object: &Value) {
+    pub(crate) fn put(&mut self, kind: &str, namespace: &str, name: &str, object: &Value) {
         self.remove(kind, namespace, name);
         let spec = &object["spec"];
         let node = text(&spec["nodeName"]);
@@ -88,7 +88,7 @@ impl Graph {
     }
 
     /// Removes an object from the graph.
-    pub fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
+    pub(crate) fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
         match kind {
             "Pod" => self.remove_pod(namespace, name),
             "PersistentVolume" => self.remove_volume(name),

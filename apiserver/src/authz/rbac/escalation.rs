@@ -18,7 +18,7 @@ const MAX_COMBINATIONS: usize = 100_000;
 
 /// Why a role or binding may not be written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum EscalationError {
+pub(crate) enum EscalationError {
     /// A 403 on the role or binding for this reason.
     #[error("{0}")]
     Forbidden(String),
@@ -65,7 +65,7 @@ pub(crate) fn confirm(
 
 /// The escalation check for a user's write of a role or binding. An update that [`changes_only_gc_fields`] needs none.
 #[derive(Clone, Copy)]
-pub struct Writer<'a> {
+pub(crate) struct Writer<'a> {
     /// The cluster's current roles and bindings.
     pub rules: &'a Rules,
     /// Authorizes the verbs `escalate` and `bind`.
@@ -80,7 +80,7 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// [`Refused::Forbidden`] if the role would escalate the user's privileges.
-    pub fn role(
+    pub(crate) fn role(
         &self,
         namespace: &str,
         name: &str,

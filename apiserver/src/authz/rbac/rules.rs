@@ -37,7 +37,7 @@ pub(crate) enum RoleError {
 impl RoleRef {
     /// Parses a binding's `roleRef`.
     #[must_use]
-    pub fn of(binding: &Value) -> Self {
+    pub(crate) fn of(binding: &Value) -> Self {
         let role = &binding["roleRef"];
         Self {
             group: text(&role["apiGroup"]).to_owned(),
@@ -141,7 +141,7 @@ impl Scope {
 /// The cost of a request depends only on the bindings of its user and groups. ClusterRoleBindings are checked before
 /// RoleBindings.
 #[derive(Debug, Default)]
-pub struct Rules {
+pub(crate) struct Rules {
     roles: HashMap<Key, Arc<[Rule]>>,
     scopes: HashMap<String, Scope>,
 }
@@ -149,13 +149,13 @@ pub struct Rules {
 impl Rules {
     /// No roles and no bindings.
     #[must_use]
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::default()
     }
 
     /// Inserts or replaces a `Role`, `ClusterRole`, `RoleBinding` or `ClusterRoleBinding`. Other kinds are ignored, as
     /// are namespaced objects without a namespace, and the namespace of cluster-scoped ones.
-    pub fn put(&mut self, kind: &str, namespace: &str, name: &str, object: &Value) {
+    pub(crate) fn put(&mut self, kind: &str, namespace: &str, name: &str, object: &Value) {
         let is_of_namespace = kind == "Role" || kind == "RoleBinding";
         if is_of_namespace && namespace.is_empty() {
             return;
@@ -184,7 +184,7 @@ impl Rules {
     }
 
     /// Removes a role or binding from the index.
-    pub fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
+    pub(crate) fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
         let is_of_namespace = kind == "Role" || kind == "RoleBinding";
         if is_of_namespace && namespace.is_empty() {
             return;
@@ -228,7 +228,7 @@ impl Rules {
 
     /// Returns a user's rules in a namespace, cluster-wide ones first, and errors for missing roles.
     #[must_use]
-    pub fn of_user(&self, user: &User, namespace: &str) -> (Vec<Rule>, Vec<String>) {
+    pub(crate) fn of_user(&self, user: &User, namespace: &str) -> (Vec<Rule>, Vec<String>) {
         let (mut rules, mut errors) = (Vec::new(), Vec::new());
         for (namespace, scope) in self.scopes(namespace) {
             let bindings: BTreeMap<&str, &Binding> = scope.of(user).collect();

@@ -47,7 +47,7 @@ impl Snapshot {
 
     /// Returns this snapshot as of an earlier revision, or `None` if the objects may have differed then.
     #[must_use]
-    pub(crate) fn as_of(mut self, revision: i64) -> Option<Self> {
+    pub(crate) fn backdated(mut self, revision: i64) -> Option<Self> {
         let is_same = self.since <= revision && revision <= self.revision;
         self.revision = revision;
         is_same.then_some(self)

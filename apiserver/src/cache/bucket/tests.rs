@@ -66,7 +66,7 @@ fn a_snapshot_is_immutable() {
 #[test]
 fn a_snapshot_serves_a_past_revision_only_if_nothing_has_changed() {
     let bucket = filled();
-    let at = |cache_revision: i64, revision| bucket.snapshot(cache_revision).as_of(revision);
+    let at = |cache_revision: i64, revision| bucket.snapshot(cache_revision).backdated(revision);
     // The state before the first list is unknown.
     assert!(at(20, 9).is_none());
     assert_eq!(at(20, 10).unwrap().revision, 10);

@@ -44,7 +44,7 @@ pub(crate) struct Quota {
 
 impl Quota {
     /// Numbers from 0. The time runs from now.
-    pub fn new(budget: Budget) -> Self {
+    pub(crate) fn new(budget: Budget) -> Self {
         Self::from(0, budget)
     }
 
@@ -82,7 +82,7 @@ impl Quota {
     }
 
     /// The number of the next request, `None` when there is none to be made.
-    pub fn take(&self) -> Option<u64> {
+    pub(crate) fn take(&self) -> Option<u64> {
         let is_late = |time| self.began.elapsed() >= time;
         if self.is_over.load(Ordering::Relaxed) || self.budget.time.is_some_and(is_late) {
             return None;

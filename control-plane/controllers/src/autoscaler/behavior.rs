@@ -58,12 +58,12 @@ fn rules(behavior: Option<&HorizontalPodAutoscalerBehavior>, grows: bool) -> HPA
 
 impl ScalingHistory {
     /// Records a scale event.
-    pub fn change(&mut self, by: i32, now: Timestamp) {
+    pub(crate) fn change(&mut self, by: i32, now: Timestamp) {
         self.changed.push((now, by));
     }
 
     /// Applies the stabilization window and the scaling policies to the current recommendation.
-    pub fn decide(
+    pub(crate) fn decide(
         &mut self,
         behavior: Option<&HorizontalPodAutoscalerBehavior>,
         current: i32,

@@ -44,7 +44,7 @@ pub(super) enum Error {
 
 /// A pod's usage in milli-units, and when it was measured.
 #[derive(Clone, Copy, Debug)]
-pub struct Usage {
+pub(crate) struct Usage {
     value: i64,
     at: Timestamp,
     window: SignedDuration,
@@ -63,7 +63,7 @@ impl Usage {
 
 /// The target usage per pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
+pub(crate) enum Target {
     /// A percentage of the pod's request.
     Utilization(i32),
     /// An absolute value, in milli-units.
@@ -83,7 +83,7 @@ pub(crate) struct Proposal {
 
 /// Reads a list of `PodMetrics`, for one resource, of one container or of all together.
 #[must_use]
-pub fn read(items: &[Value], resource: &str, container: &str) -> BTreeMap<String, Usage> {
+pub(crate) fn read(items: &[Value], resource: &str, container: &str) -> BTreeMap<String, Usage> {
     let read = |item: &Value| {
         let text = |pointer| reconcile::call::text(item, pointer);
         let window = api::wire::parse_duration(text("/window")).unwrap_or(60_000_000_000);

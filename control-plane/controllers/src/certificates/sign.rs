@@ -34,7 +34,7 @@ const MIN_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// A signing CA. Its files are read for each certificate, so that they can be rotated.
 #[derive(Clone, Debug)]
-pub(crate) struct Signer {
+pub struct Signer {
     /// The path of the CA certificate, in PEM.
     pub(crate) certificate: PathBuf,
     /// The path of the CA's private key, in PEM.

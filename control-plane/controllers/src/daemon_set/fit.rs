@@ -108,7 +108,7 @@ pub(crate) fn template(set: &DaemonSet, spec: &DaemonSetSpec, hash: &str) -> Pod
 }
 
 /// Pins a pod to a node by node affinity.
-pub fn bind(pod: &mut Pod, node: &str) {
+pub(crate) fn bind(pod: &mut Pod, node: &str) {
     let spec = pod.spec.get_or_insert_default();
     let affinity = spec
         .affinity

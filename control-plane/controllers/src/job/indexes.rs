@@ -12,7 +12,7 @@ pub(crate) struct Indexes(Vec<(i32, i32)>);
 impl Indexes {
     /// Parses the indexes below `completions`, and skips malformed ranges.
     #[must_use]
-    pub fn parse(text: &str, completions: i32) -> Self {
+    pub(crate) fn parse(text: &str, completions: i32) -> Self {
         let mut all = Self::default();
         for part in text.split(',') {
             let (first, last) = part.split_once('-').unwrap_or((part, part));
@@ -26,7 +26,7 @@ impl Indexes {
     }
 
     /// Adds an index to the set.
-    pub fn insert(&mut self, index: i32) {
+    pub(crate) fn insert(&mut self, index: i32) {
         self.insert_range(index, index);
     }
 
@@ -45,7 +45,7 @@ impl Indexes {
     }
 
     /// Adds all of another set.
-    pub fn extend(&mut self, other: &Self) {
+    pub(crate) fn extend(&mut self, other: &Self) {
         for (first, last) in &other.0 {
             self.insert_range(*first, *last);
         }
@@ -53,20 +53,20 @@ impl Indexes {
 
     /// Whether the set contains an index.
     #[must_use]
-    pub fn contains(&self, index: i32) -> bool {
+    pub(crate) fn contains(&self, index: i32) -> bool {
         let at = self.0.partition_point(|range| range.1 < index);
         self.0.get(at).is_some_and(|range| range.0 <= index)
     }
 
     /// The number of indexes.
     #[must_use]
-    pub fn count(&self) -> i32 {
+    pub(crate) fn count(&self) -> i32 {
         self.0.iter().map(|(first, last)| last - first + 1).sum()
     }
 
     /// The size of the intersection with another set.
     #[must_use]
-    pub fn common(&self, other: &Self) -> i32 {
+    pub(crate) fn common(&self, other: &Self) -> i32 {
         let common = |(first, last): &(i32, i32)| {
             let overlap =
                 |range: &(i32, i32)| (range.1.min(*last) - range.0.max(*first) + 1).max(0);
@@ -76,7 +76,7 @@ impl Indexes {
     }
 
     /// The indexes below `end` that the set lacks, in order.
-    pub fn missing(&self, end: i32) -> impl Iterator<Item = i32> {
+    pub(crate) fn missing(&self, end: i32) -> impl Iterator<Item = i32> {
         let mut next = 0;
         let mut gaps: Vec<(i32, i32)> = Vec::new();
         for (first, last) in &self.0 {

@@ -48,7 +48,7 @@ pub(crate) fn finish_time(pod: &PodSummary) -> Option<Timestamp> {
 
 /// A new pod. `index` is set for an indexed Job, and `before` has its earlier failures under `backoffLimitPerIndex`.
 #[must_use]
-pub fn new(job: &Job, index: Option<i32>, before: Option<(i32, i32)>) -> Pod {
+pub(crate) fn new(job: &Job, index: Option<i32>, before: Option<(i32, i32)>) -> Pod {
     let template = job.spec.clone().unwrap_or_default().template;
     let mut pod = pods::from_template(&template, job);
     let finalizers = pod.finalizers_mut();

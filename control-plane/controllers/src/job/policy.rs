@@ -13,7 +13,7 @@ use crate::pod_summary::PodSummary;
 
 /// The `podFailurePolicy` action for a failed pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub(crate) enum Failure {
     /// The failure counts towards the backoff limit.
     Counts,
     /// It does not count.

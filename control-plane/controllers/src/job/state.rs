@@ -24,7 +24,6 @@ use crate::pods;
 
 pub(crate) use actions::PodActions;
 pub(super) use actions::backoff;
-pub use verdict::Verdict;
 
 /// A Job and its pods, as one reconcile sees them.
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 /// The result of deleting a namespace's content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     /// The number of groups whose discovery failed, and client-go's message for that.
     pub discovery: Option<(usize, String)>,
     /// The error of a group version that cannot be parsed.
@@ -38,7 +38,7 @@ struct Condition {
 }
 
 /// Updates `status.conditions` from `outcome`, with `now` as the transition time. Returns whether any changed.
-pub fn update(status: &mut Value, outcome: &Outcome, now: &str) -> bool {
+pub(crate) fn update(status: &mut Value, outcome: &Outcome, now: &str) -> bool {
     if !status["conditions"].is_array() {
         status["conditions"] = json!([]);
     }

@@ -32,7 +32,7 @@ pub(crate) struct Health {
 impl Health {
     /// The health of a node that is observed for the first time.
     #[must_use]
-    pub fn new(node: &Node, now: Timestamp) -> Self {
+    pub(crate) fn new(node: &Node, now: Timestamp) -> Self {
         let created = node.metadata.creation_timestamp.as_ref().map(|time| time.0);
         let has_reported = nodes::ready(node).is_some();
         Self {
@@ -45,7 +45,7 @@ impl Health {
     }
 
     /// Records the node's current status and Lease.
-    pub fn observe(&mut self, node: &Node, lease: Option<&Lease>, now: Timestamp) {
+    pub(crate) fn observe(&mut self, node: &Node, lease: Option<&Lease>, now: Timestamp) {
         let heartbeat = heartbeat(node);
         if heartbeat != self.heartbeat {
             self.heartbeat = heartbeat;

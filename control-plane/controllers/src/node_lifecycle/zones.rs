@@ -13,7 +13,7 @@ use kube::ResourceExt;
 
 /// The eviction rate settings.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Rates {
+pub struct Rates {
     /// Nodes per second in a healthy zone.
     pub(crate) normal: f64,
     /// Nodes per second in a large unhealthy zone.

@@ -37,7 +37,7 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// The server rejects the request or is unreachable.
-    pub async fn create(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
+    pub(crate) async fn create(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
         if let Some(controller) = owner::controller(object.meta()) {
             self.check_decodable(|other| {
                 owner::controller(other).is_some_and(|other| other.uid == controller.uid)
@@ -53,7 +53,7 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn refresh(&self, client: &Client, object: &K) -> Result<(), Error> {
+    pub(crate) async fn refresh(&self, client: &Client, object: &K) -> Result<(), Error> {
         let request = requests(object).get(object.metadata().name, &GetParams::default());
         self.send(client, object.metadata(), request)
             .await
@@ -65,7 +65,7 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn replace(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
+    pub(crate) async fn replace(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
         let body = update_body(client, object, serde_json::to_string(object)).await?;
         let request = requests(object).replace(&object.name_any(), &post_params(), body);
         self.send(client, object.metadata(), request).await
@@ -107,7 +107,12 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn patch(&self, client: &Client, object: &K, patch: &Value) -> Result<K, Error> {
+    pub(crate) async fn patch(
+        &self,
+        client: &Client,
+        object: &K,
+        patch: &Value,
+    ) -> Result<K, Error> {
         let request = requests(object).patch(
             object.metadata().name,
             &patch_params(),
@@ -121,7 +126,7 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn patch_status(
+    pub(crate) async fn patch_status(
         &self,
         client: &Client,
         object: &K,
@@ -137,7 +142,12 @@ impl<K: Object> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn delete(&self, client: &Client, object: &K, grace: Grace) -> Result<(), Error> {
+    pub(crate) async fn delete(
+        &self,
+        client: &Client,
+        object: &K,
+        grace: Grace,
+    ) -> Result<(), Error> {
         self.delete_any_form(client, object, grace).await
     }
 

@@ -49,7 +49,7 @@ pub(crate) fn is_healthy(set: &StatefulSet, pod: &PodSummary, now: Timestamp) ->
 
 /// The pod with this ordinal and revision.
 #[must_use]
-pub fn new(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Pod {
+pub(crate) fn new(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Pod {
     let spec = set.spec.clone();
     let template = history::stored(revision).unwrap_or(spec.template);
     let mut pod = pods::from_template(&template, set);

@@ -111,7 +111,7 @@ pub(super) fn check(
 /// The PV that is pre-bound to a PVC, or else the smallest match. With `is_delayed` (`WaitForFirstConsumer`), the
 /// scheduler chooses among the free PVs instead.
 #[must_use]
-pub fn find(
+pub(crate) fn find(
     claim: &PersistentVolumeClaim,
     volumes: &[Arc<PersistentVolume>],
     is_delayed: bool,

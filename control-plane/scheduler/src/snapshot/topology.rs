@@ -25,14 +25,14 @@ pub(crate) struct Column {
 impl Column {
     /// The domain ID of the node in a slot, if it has the label.
     #[must_use]
-    pub fn value(&self, slot: usize) -> Option<usize> {
+    pub(crate) fn value(&self, slot: usize) -> Option<usize> {
         let number = self.by_slot.get(slot).copied().unwrap_or(NONE);
         (number != NONE).then_some(number as usize)
     }
 
     /// The domain ID of a label value, if a node has or had it.
     #[must_use]
-    pub fn domain(&self, value: &str) -> Option<usize> {
+    pub(crate) fn domain(&self, value: &str) -> Option<usize> {
         self.numbers.get(value).map(|number| *number as usize)
     }
 

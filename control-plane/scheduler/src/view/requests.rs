@@ -30,7 +30,7 @@ pub struct Requests {
 
 /// Computes the requests of a pod.
 #[must_use]
-pub fn of(pod: &Pod) -> Requests {
+pub(crate) fn of(pod: &Pod) -> Requests {
     let pod = TypedPod(pod);
     let sum = |options| pod_resources::total(&pod, Field::Requests, options);
     let with_status = Options {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::quantity::Quantity;
 
 /// Exact quantities by resource name.
-pub type Amounts = BTreeMap<String, Quantity>;
+pub(crate) type Amounts = BTreeMap<String, Quantity>;
 
 /// Resource amounts, each rounded up once. Sums wrap on overflow as in Kubernetes, so that an addition can always be
 /// undone.

@@ -15,9 +15,7 @@ mod value;
 
 pub use self::configuration::merge_configuration;
 pub use self::element::Path;
-pub(crate) use self::element::{PathElement, show};
 pub use self::fields::FieldSet;
-pub(crate) use self::fields::FieldsError;
 pub use self::manager::create_pod;
 pub use self::manager::{
     ApplyError, Conflict, Conflicts, ManagedFieldsError, Replicas, Request, SameSchema, Versions,

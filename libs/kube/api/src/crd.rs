@@ -29,7 +29,6 @@ mod warnings;
 pub use columns::{columns, selectable};
 pub use conditions::{FINALIZER, Termination, conditions, terminating};
 pub use convert::convert;
-pub(crate) use defaults::TooManyDefaults;
 pub use defaults::{defaults, defaults_keeping_nulls};
 pub use definition::{
     RuleChecker, show_rule, validate_definition, validate_definition_status,
@@ -40,7 +39,6 @@ pub use lists::duplicates;
 pub use object::{validate_embedded, validate_kind, validate_scale};
 pub use prepare::prepare;
 pub use scale::{ScaleError, ScalePaths};
-pub(crate) use schema::type_name;
 pub use schema::{SchemaError, schema, structure, version};
 pub use values::{Correlation, Validator};
 pub use warnings::definition_warnings;

@@ -23,7 +23,6 @@ mod wire;
 
 pub use kind::Kind;
 pub use mirrors::Mirrors;
-pub(crate) use position::InvalidPosition;
 pub use publisher::Publisher;
 pub use replica::Mode;
 pub use subscription::{Progress, Refused, follow};

@@ -28,14 +28,12 @@ pub use access::{BasicAuth, ClientCertificate, ExternalAuth, Limits, Verificatio
 pub use balancing::{Affinity, Canary, HeaderRule};
 pub use finding::{Effect, Finding};
 use reader::Reader;
-pub(crate) use response::Cors;
 pub use response::ResponseChanges;
 pub(crate) use routing::Routing;
 use snippet::Snippets;
 pub use template::Variables;
 pub use template::{Template, cookies};
 pub use upstream::Upstream;
-pub(crate) use upstream::UpstreamTls;
 
 /// The prefix of the annotation keys.
 pub const PREFIX: &str = "nginx.ingress.kubernetes.io/";

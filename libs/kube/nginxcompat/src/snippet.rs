@@ -13,7 +13,6 @@ mod tests;
 use crate::access::Access;
 use crate::finding::Effect;
 use crate::reader::Reader;
-pub(crate) use condition::Condition;
 use parser::Context;
 pub use rules::{Block, Expression, Flag, Header, Location, Selector, Step};
 

@@ -10,15 +10,15 @@ use crate::{Names, Pair, PkiError, authority, files};
 
 /// The key that signs ServiceAccount tokens.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct SigningKey {
+pub struct SigningKey {
     /// The private key's path.
-    pub(crate) private: PathBuf,
+    pub private: PathBuf,
     /// The public key's path.
-    pub(crate) public: PathBuf,
+    pub public: PathBuf,
     /// The private key in PKCS #8, PEM. A generated one is ECDSA on P-256.
-    pub(crate) private_pem: String,
+    pub private_pem: String,
     /// The public key (SubjectPublicKeyInfo), PEM.
-    pub(crate) public_pem: String,
+    pub public_pem: String,
 }
 
 /// The certificates and keys that [`ensure`] maintains.

@@ -27,7 +27,6 @@ mod stub;
 mod successor;
 
 pub use authority::reissue_ca;
-pub(crate) use ensure::SigningKey;
 pub use ensure::{Pki, ensure, ensure_with_lifetime};
 pub(crate) use error::PemError;
 pub use error::PkiError;

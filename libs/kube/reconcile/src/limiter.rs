@@ -28,7 +28,7 @@ pub(crate) struct Limiter<K> {
 impl<K: Eq + Hash> Limiter<K> {
     /// Backs off from 5 ms up to `longest`; allows a burst of 100 retries, then 10 per second.
     #[must_use]
-    pub fn new(longest: Duration, now: Instant) -> Self {
+    pub(crate) fn new(longest: Duration, now: Instant) -> Self {
         Self {
             longest,
             failures: HashMap::new(),
@@ -37,7 +37,7 @@ impl<K: Eq + Hash> Limiter<K> {
     }
 
     /// Counts a failure of `key` and returns its backoff.
-    pub fn failed(&mut self, key: K, now: Instant) -> Duration {
+    pub(crate) fn failed(&mut self, key: K, now: Instant) -> Duration {
         let failures = self.failures.entry(key).or_insert(0);
         let factor = 1u32.checked_shl(*failures).unwrap_or(u32::MAX);
         *failures = failures.saturating_add(1);
@@ -46,7 +46,7 @@ impl<K: Eq + Hash> Limiter<K> {
     }
 
     /// Resets the backoff of a key after a success.
-    pub fn forget(&mut self, key: &K) {
+    pub(crate) fn forget(&mut self, key: &K) {
         self.failures.remove(key);
     }
 }

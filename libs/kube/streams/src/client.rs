@@ -104,7 +104,7 @@ impl Terminal {
 }
 
 /// A handle to the command's exit status. Dropping it aborts the streams.
-pub(crate) struct Ending {
+pub struct Ending {
     errors: Reader,
     _connection: Connection,
 }

@@ -13,10 +13,8 @@ use hyper_util::rt::TokioIo;
 pub use crate::status::End;
 pub use crate::upgrade::{is_upgrade, is_websocket, subprotocols, websocket};
 pub use crate::websocket::finish as finish_websocket;
-pub(crate) use exec::Ending;
 pub use exec::{Session, Size, Sizes, Wanted, exec};
 pub use forward::{Forward, Forwards, forward};
-pub(crate) use tunnel::Tunnelled;
 pub use tunnel::{TUNNEL, tunnel};
 
 /// The connection after the 101 response.

@@ -17,7 +17,6 @@ mod tests;
 
 pub use agent::{Servers, run};
 pub use registry::{IsValid, Registry};
-pub(crate) use session::Stream;
 
 /// The path of an offer.
 pub const PATH: &str = "/pintle/v1/tunnel";

@@ -13,7 +13,7 @@ pub(crate) const FIRST: Duration = Duration::from_secs(10);
 
 /// Exponential backoff state, by key.
 #[derive(Clone, Debug)]
-pub struct BackOffs {
+pub(crate) struct BackOffs {
     entries: HashMap<String, Entry>,
     max_delay: Duration,
 }
@@ -27,7 +27,7 @@ struct Entry {
 impl BackOffs {
     /// Backs off from 10 s up to `max_delay`.
     #[must_use]
-    pub fn new(max_delay: Duration) -> Self {
+    pub(crate) fn new(max_delay: Duration) -> Self {
         Self {
             entries: HashMap::new(),
             max_delay,
@@ -65,7 +65,7 @@ impl BackOffs {
     }
 
     /// Records another attempt for `key`, after the failure at time `event`.
-    pub fn count(&mut self, key: &str, event: Timestamp, now: Timestamp) {
+    pub(crate) fn count(&mut self, key: &str, event: Timestamp, now: Timestamp) {
         let delay = match self.entries.get(key) {
             Some(entry) if !self.has_expired(entry, event) => (entry.delay * 2).min(self.max_delay),
             _ => FIRST.min(self.max_delay),
@@ -75,7 +75,7 @@ impl BackOffs {
     }
 
     /// Resets the backoff of `key`.
-    pub fn forget(&mut self, key: &str) {
+    pub(crate) fn forget(&mut self, key: &str) {
         self.entries.remove(key);
     }
 

@@ -7,7 +7,7 @@ use proto::cri::{
 
 /// A pod's sandboxes and containers, as reported by the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct RuntimePodStatus {
+pub(crate) struct RuntimePodStatus {
     /// The pod's sandboxes; several if one has died.
     pub sandboxes: Vec<PodSandboxStatus>,
     /// The pod's containers, including exited instances.
@@ -16,7 +16,7 @@ pub struct RuntimePodStatus {
 
 /// One container instance in the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct RuntimeContainer {
+pub(crate) struct RuntimeContainer {
     /// The ID of its sandbox.
     pub sandbox: String,
     /// The CRI status, with the termination message filled in.
@@ -26,7 +26,7 @@ pub struct RuntimeContainer {
 impl RuntimePodStatus {
     /// Sorts the sandboxes, and the instances of each container, newest first. Their counters decide, since a machine may
     /// boot with its clock behind.
-    pub fn sort(&mut self) {
+    pub(crate) fn sort(&mut self) {
         self.sandboxes
             .sort_by_key(|sandbox| std::cmp::Reverse((attempt(sandbox), sandbox.created_at)));
         self.containers
@@ -35,12 +35,12 @@ impl RuntimePodStatus {
 
     /// The newest instance of the named container.
     #[must_use]
-    pub fn latest(&self, name: &str) -> Option<&RuntimeContainer> {
+    pub(crate) fn latest(&self, name: &str) -> Option<&RuntimeContainer> {
         self.containers.iter().find(|found| found.name() == name)
     }
 
     /// All instances of the named container.
-    pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a RuntimeContainer> {
+    pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a RuntimeContainer> {
         self.containers
             .iter()
             .filter(move |found| found.name() == name)
@@ -57,7 +57,7 @@ impl RuntimePodStatus {
 
     /// The addresses of the pod; none if its newest sandbox is dead.
     #[must_use]
-    pub fn ips(&self) -> Vec<String> {
+    pub(crate) fn ips(&self) -> Vec<String> {
         match self.sandboxes.first() {
             Some(sandbox) if is_ready(sandbox) => addresses(sandbox),
             _ => Vec::new(),
@@ -75,21 +75,21 @@ impl RuntimePodStatus {
 impl RuntimeContainer {
     /// Its name in the pod.
     #[must_use]
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         let metadata = self.status.metadata.as_ref();
         metadata.map_or("", |metadata| metadata.name.as_str())
     }
 
     /// Its restart count.
     #[must_use]
-    pub fn attempt(&self) -> u32 {
+    pub(crate) fn attempt(&self) -> u32 {
         let metadata = self.status.metadata.as_ref();
         metadata.map_or(0, |metadata| metadata.attempt)
     }
 
     /// Whether the container is running.
     #[must_use]
-    pub fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.status.state() == ContainerState::ContainerRunning
     }
 
@@ -107,7 +107,7 @@ impl RuntimeContainer {
 
     /// The container's exit time.
     #[must_use]
-    pub fn finished_at(&self) -> Timestamp {
+    pub(crate) fn finished_at(&self) -> Timestamp {
         time(self.status.finished_at).unwrap_or(Timestamp::UNIX_EPOCH)
     }
 }
@@ -162,7 +162,7 @@ pub(crate) fn order_addresses(sandbox: &mut PodSandboxStatus, host_ips: &[String
 
 /// Converts a CRI timestamp in nanoseconds; `None` for zero.
 #[must_use]
-pub fn time(nanoseconds: i64) -> Option<Timestamp> {
+pub(crate) fn time(nanoseconds: i64) -> Option<Timestamp> {
     if nanoseconds <= 0 {
         return None;
     }

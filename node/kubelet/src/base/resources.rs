@@ -25,7 +25,7 @@ const MIN_QUOTA: i64 = 1000;
 const MIN_SHARES: i64 = 2;
 
 /// Resources by name.
-pub type List = BTreeMap<String, Quantity>;
+pub(crate) type List = BTreeMap<String, Quantity>;
 
 /// A pod's QoS class, which never changes.
 #[must_use]
@@ -165,7 +165,7 @@ pub(crate) fn allocated(pod: &Pod) -> Option<List> {
 
 /// A pod's effective limits, for the resources that all its containers limit.
 #[must_use]
-pub fn limits(pod: &Pod) -> BTreeMap<String, i64> {
+pub(crate) fn limits(pod: &Pod) -> BTreeMap<String, i64> {
     let mut total = total(pod, Field::Limits);
     let pod_level = pod
         .spec()

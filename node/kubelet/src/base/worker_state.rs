@@ -10,7 +10,7 @@ use crate::base::back_off::BackOffs;
 
 /// The state that a pod worker keeps between syncs.
 #[derive(Clone, Debug)]
-pub struct PodWorkerState {
+pub(crate) struct PodWorkerState {
     /// The restart backoffs of containers.
     pub back_offs: BackOffs,
     /// Why containers could not be started, by name.
@@ -24,7 +24,7 @@ pub struct PodWorkerState {
 impl PodWorkerState {
     /// Creates an empty state with this maximum backoff.
     #[must_use]
-    pub fn new(max_backoff: Duration) -> Self {
+    pub(crate) fn new(max_backoff: Duration) -> Self {
         Self {
             back_offs: BackOffs::new(max_backoff),
             failures: BTreeMap::new(),
@@ -42,7 +42,7 @@ impl PodWorkerState {
 
 /// The reason and message of a waiting container or a failed pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
+pub(crate) struct Failure {
     /// Such as `ErrImagePull`.
     pub reason: String,
     /// The human-readable details.
@@ -52,7 +52,7 @@ pub struct Failure {
 impl Failure {
     /// Creates a failure from a reason and a message.
     #[must_use]
-    pub fn new(reason: &str, message: impl Into<String>) -> Self {
+    pub(crate) fn new(reason: &str, message: impl Into<String>) -> Self {
         Self {
             reason: reason.to_owned(),
             message: message.into(),
@@ -67,7 +67,7 @@ impl Failure {
 
 /// A container's probe results; each is `None` until a threshold is reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ProbeResults {
+pub(crate) struct ProbeResults {
     /// The startup probe's result.
     pub startup: Option<bool>,
     /// The liveness probe's result.

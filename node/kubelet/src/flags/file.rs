@@ -17,7 +17,7 @@ use crate::base::config::Config;
 /// The implemented fields of a `KubeletConfiguration`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct File {
+pub(crate) struct File {
     /// The socket of the container runtime.
     pub container_runtime_endpoint: Option<String>,
     #[serde(rename = "clusterDNS")]
@@ -118,7 +118,7 @@ impl File {
     /// # Errors
     ///
     /// If the file is unreadable or no valid `KubeletConfiguration`. The message names the file.
-    pub fn read(path: &Path) -> Result<Self, Failure> {
+    pub(crate) fn read(path: &Path) -> Result<Self, Failure> {
         Self::parse(path).map_err(|error| format!("{}: {error}", path.display()).into())
     }
 

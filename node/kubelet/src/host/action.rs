@@ -15,12 +15,11 @@ use crate::base::pod::Member;
 use crate::host::cri::Cri;
 
 pub(crate) use grpc::check as grpc;
-pub(crate) use http::get as http;
 pub(crate) use http::{hook as http_hook, probe as http_probe};
 
 /// The result of a probe or hook: success or failure, with its output.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     /// Whether the action succeeded.
     pub good: bool,
     /// The handler's output or error message.
@@ -113,7 +112,7 @@ pub(crate) fn port(port: &IntOrString, member: &Member<'_>) -> Option<u16> {
 
 /// The host of an HTTP request: the pod's IP, unless the action sets `host`.
 #[must_use]
-pub fn host<'a>(action: &'a HTTPGetAction, ip: &'a str) -> &'a str {
+pub(crate) fn host<'a>(action: &'a HTTPGetAction, ip: &'a str) -> &'a str {
     let own = action.host.as_deref().filter(|host| !host.is_empty());
     own.unwrap_or(ip)
 }

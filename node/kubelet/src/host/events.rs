@@ -13,12 +13,12 @@ pub(crate) struct Recorder(events::Recorder);
 impl Recorder {
     /// Spawns the writer for the node `host`. It ends after the last clone is dropped.
     #[must_use]
-    pub fn start(client: Client, host: &str) -> Self {
+    pub(crate) fn start(client: Client, host: &str) -> Self {
         Self(events::Recorder::on_node(&client, "kubelet", host))
     }
 
     /// Records an event about a pod, or about one of its containers.
-    pub fn pod(
+    pub(crate) fn pod(
         &self,
         pod: &Pod,
         member: Option<&Member<'_>>,
@@ -35,7 +35,7 @@ impl Recorder {
     }
 
     /// Records an event about the node.
-    pub fn node(
+    pub(crate) fn node(
         &self,
         name: &str,
         event_type: EventType,

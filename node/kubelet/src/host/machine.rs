@@ -18,7 +18,7 @@ use crate::base::thresholds::Signal;
 
 /// The node's resources and system info.
 #[derive(Clone, Debug)]
-pub struct Machine {
+pub(crate) struct Machine {
     /// The node's total resources.
     pub capacity: List,
     /// The resources available to pods.

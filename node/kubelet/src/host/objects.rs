@@ -57,7 +57,7 @@ where
 {
     /// Creates a cache without watches.
     #[must_use]
-    pub fn new(client: Client) -> Self {
+    pub(crate) fn new(client: Client) -> Self {
         Self {
             client,
             watched: Mutex::new(HashMap::new()),
@@ -65,7 +65,12 @@ where
     }
 
     /// Watches an object, and wakes `listener` when it changes.
-    pub fn watch(&self, namespace: &str, name: &str, listener: &Arc<Notify>) -> Arc<Watched<K>> {
+    pub(crate) fn watch(
+        &self,
+        namespace: &str,
+        name: &str,
+        listener: &Arc<Notify>,
+    ) -> Arc<Watched<K>> {
         let key = Key {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
@@ -151,7 +156,7 @@ impl<K> Watched<K> {
     /// # Errors
     ///
     /// If the initial sync times out.
-    pub async fn get(&self) -> Result<Option<Arc<K>>, SyncTimeout> {
+    pub(crate) async fn get(&self) -> Result<Option<Arc<K>>, SyncTimeout> {
         Ok(self.synced().await?.get(&self.key))
     }
 

@@ -23,7 +23,7 @@ pub(crate) type VolumeLocations = BTreeMap<String, VolumeLocation>;
 
 /// A pod's directory under the kubelet's root.
 #[must_use]
-pub fn path(root: &Path, uid: &str) -> PathBuf {
+pub(crate) fn path(root: &Path, uid: &str) -> PathBuf {
     root.join("pods").join(uid)
 }
 

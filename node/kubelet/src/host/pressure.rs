@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 
 /// A resource that the node can be under pressure for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// `memory.available`.
     Memory,
     /// `nodefs.available` or `nodefs.inodesFree`.
@@ -57,7 +57,7 @@ impl Pressures {
     }
 
     /// Records the resources that are below their thresholds now.
-    pub fn record(&self, exceeded: &[Kind], now: Timestamp) {
+    pub(crate) fn record(&self, exceeded: &[Kind], now: Timestamp) {
         let before = self.conditions();
         let is_recent = |at| now.duration_since(at).unsigned_abs() < self.transition_period;
         let mut seen = self.seen.lock();
@@ -83,7 +83,7 @@ impl Pressures {
 
     /// Whether the node is under pressure for a resource, or was within the transition period.
     #[must_use]
-    pub fn has(&self, kind: Kind) -> bool {
+    pub(crate) fn has(&self, kind: Kind) -> bool {
         self.seen.lock().iter().any(|(seen, _)| *seen == kind)
     }
 }

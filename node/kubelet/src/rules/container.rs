@@ -16,7 +16,7 @@ use crate::rules::security::{self, ImageUser};
 use crate::rules::stop_annotations;
 
 /// The CRI label with the container's name.
-pub const NAME: &str = "io.kubernetes.container.name";
+pub(crate) const NAME: &str = "io.kubernetes.container.name";
 /// The annotation with the path of the termination message.
 pub(crate) const MESSAGE_PATH: &str = "io.kubernetes.container.terminationMessagePath";
 /// The annotation that holds the container's `terminationMessagePolicy`.
@@ -28,7 +28,7 @@ pub(crate) const GRACE: &str = stop_annotations::GRACE;
 
 /// The inputs of a container's CRI config, besides the pod.
 #[derive(Clone, Debug)]
-pub struct ContainerInputs<'a> {
+pub(crate) struct ContainerInputs<'a> {
     /// The restart count.
     pub attempt: u32,
     /// The runtime's reference to the image.
@@ -49,7 +49,11 @@ pub struct ContainerInputs<'a> {
 
 /// Builds the CRI config of a container. A command line that cannot be expanded stays as it is written.
 #[must_use]
-pub fn config(pod: &Pod, member: &Member<'_>, inputs: ContainerInputs<'_>) -> cri::ContainerConfig {
+pub(crate) fn config(
+    pod: &Pod,
+    member: &Member<'_>,
+    inputs: ContainerInputs<'_>,
+) -> cri::ContainerConfig {
     let container = &member.container;
     let written = || [&container.command, &container.args].map(|it| it.clone().unwrap_or_default());
     let [command, args] = command_line(member, inputs.variables).unwrap_or_else(|_| written());

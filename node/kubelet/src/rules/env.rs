@@ -43,7 +43,7 @@ pub(crate) struct Sources<'a> {
 }
 
 /// Environment variables by name. A value from a Secret or a file may have any bytes.
-pub type Variables = BTreeMap<String, Vec<u8>>;
+pub(crate) type Variables = BTreeMap<String, Vec<u8>>;
 
 /// Builds a container's environment. `fileKeyRef` reads from `volumes`.
 ///

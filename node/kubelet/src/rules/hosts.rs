@@ -36,7 +36,7 @@ pub(crate) fn name(pod: &Pod, domain: &str) -> (String, String) {
 
 /// Renders a pod's `/etc/hosts`. `host` is the node's file, which `hostNetwork` pods get.
 #[must_use]
-pub fn file(pod: &Pod, ips: &[String], domain: &str, host: &str) -> String {
+pub(crate) fn file(pod: &Pod, ips: &[String], domain: &str, host: &str) -> String {
     let mut text = if pod.is_host_network() {
         format!("# Kubernetes-managed hosts file (host network).\n{host}")
     } else {

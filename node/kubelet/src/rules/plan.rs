@@ -28,7 +28,7 @@ use crate::rules::restart;
 
 /// The actions that one sync of a pod takes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Plan {
+pub(crate) struct Plan {
     /// The actions to execute, in order.
     pub steps: Vec<Step>,
     /// When to sync again, even without an event.
@@ -39,7 +39,7 @@ pub struct Plan {
 
 /// One action of a [`Plan`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub(crate) enum Step {
     /// Stops the old sandboxes and creates a new one.
     Renew {
         /// The new sandbox's attempt number.
@@ -83,7 +83,7 @@ pub enum Step {
 
 /// Why a container is stopped while its pod keeps running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub(crate) enum Cause {
     /// Its startup probe has failed.
     Startup,
     /// Its liveness probe has failed.

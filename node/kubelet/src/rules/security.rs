@@ -93,7 +93,7 @@ pub(crate) fn of_sandbox(pod: &Pod) -> cri::LinuxSandboxSecurityContext {
 
 /// An image's default user: a UID or a name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ImageUser {
+pub(crate) struct ImageUser {
     /// The UID, if the user is numeric.
     pub uid: Option<i64>,
     /// The name otherwise; empty for root.

@@ -21,7 +21,7 @@ use crate::base::worker_state::{Failure, PodWorkerState};
 
 /// The inputs of a pod's status.
 #[derive(Clone, Copy, Debug)]
-pub struct StatusInputs<'a> {
+pub(crate) struct StatusInputs<'a> {
     /// The pod, with its status from the API server.
     pub pod: &'a Pod,
     /// The previously reported status.
@@ -44,7 +44,7 @@ pub struct StatusInputs<'a> {
 
 /// Computes the pod's status.
 #[must_use]
-pub fn status(inputs: &StatusInputs<'_>) -> PodStatus {
+pub(crate) fn status(inputs: &StatusInputs<'_>) -> PodStatus {
     let (pod, previous) = (inputs.pod, inputs.previous);
     let generation = pod.generation();
     let some = |list: Vec<_>| (!list.is_empty()).then_some(list);

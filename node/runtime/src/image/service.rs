@@ -59,7 +59,7 @@ impl Drop for Leftovers {
 impl Service {
     /// Creates the service on top of an image store.
     #[must_use]
-    pub fn new(images: Images) -> Self {
+    pub(crate) fn new(images: Images) -> Self {
         Self { images }
     }
 

@@ -39,8 +39,11 @@ pub(super) struct Cni {
     programs: Vec<PathBuf>,
     /// The directory with a file for each attached pod.
     pods: PathBuf,
-    status: Mutex<Option<(Instant, Result<(), Arc<Error>>)>>,
+    status: Mutex<Option<(Instant, Readiness)>>,
 }
+
+/// The result of the plugins' `STATUS`.
+type Readiness = Result<(), Arc<Error>>;
 
 /// The cached config and result of a pod's `ADD`.
 #[derive(Debug, Serialize, Deserialize)]

@@ -124,7 +124,7 @@ impl HashPlan {
     }
 
     /// Scans the next batch of keys. Returns true when none is left.
-    pub fn step(&mut self, store: &Store) -> bool {
+    pub(crate) fn step(&mut self, store: &Store) -> bool {
         let Some(from) = self.next.take() else {
             return true;
         };
@@ -145,7 +145,7 @@ impl HashPlan {
     ///
     /// # Panics
     /// If the scan is not complete.
-    pub fn begin(self, store: &mut Store) -> Begun {
+    pub(crate) fn begin(self, store: &mut Store) -> Begun {
         assert!(self.next.is_none(), "a hash is begun before it is planned");
         if !Arc::ptr_eq(&self.backend, &store.backend) || self.removed != store.removed {
             return Begun::Stale;

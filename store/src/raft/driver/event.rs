@@ -203,7 +203,7 @@ pub struct Actions {
 
 /// Counts of append messages in each direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Appends {
+pub struct Appends {
     /// Appends sent to followers.
     pub(crate) sent: u64,
     /// Appends received from the leader.

@@ -150,12 +150,6 @@ impl Replayed {
         Some((first, next.map_or(self.last, |next| next - 1)))
     }
 
-    /// The compact revision as of an entry.
-    pub(crate) fn compacted_at(&self, index: u64) -> i64 {
-        let upto = self.compactions.iter().take_while(|(at, ..)| *at <= index);
-        upto.map(|(_, revision, _)| *revision).max().unwrap_or(-1)
-    }
-
     /// An event's `prev_kv`.
     pub(crate) fn previous(&self, event: &Event) -> Option<&KeyValue> {
         let kv = event.kv.as_ref()?;

@@ -39,7 +39,7 @@ fn get(key: &'static str) -> pb::RangeRequest {
 impl Scenario {
     fn call(&mut self, request: Request) -> u64 {
         self.now += 10;
-        self.history.call(0, 1, request, self.now)
+        self.history.call(0, request, self.now)
     }
 
     /// Appends a command to the log and returns its response.

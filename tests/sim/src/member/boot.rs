@@ -28,7 +28,7 @@ use crate::timeline::MS;
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// An injected disk failure.
-    Disk(String),
+    Disk,
     /// A broken invariant.
     Broken(String),
 }
@@ -59,7 +59,7 @@ impl Member {
         };
         let (wal, replay) = opened.map_err(|error| match error {
             wal::Error::Io { .. } | wal::Error::NoSpace { .. } | wal::Error::Stopped { .. } => {
-                Failure::Disk(error.to_string())
+                Failure::Disk
             }
             _ => broken("the log", &error),
         })?;

@@ -97,16 +97,13 @@ impl Member {
             Err(error @ wal::Error::Order { .. }) => {
                 return Err(Failure::Broken(error.to_string()));
             }
-            Err(error) => return Err(Failure::Disk(error.to_string())),
+            Err(_) => return Err(Failure::Disk),
         };
         if let Some(hard_state) = &writing.gathered.batch.hard_state {
             running.durable_commit = hard_state.commit;
         }
         if let Some(before) = writing.gathered.cut_before {
-            running
-                .wal
-                .cut(before)
-                .map_err(|error| Failure::Disk(error.to_string()))?;
+            running.wal.cut(before).map_err(|_| Failure::Disk)?;
         }
         running.is_full = running.wal.space_is_low();
         let entries = writing.gathered.batch.entries.iter();

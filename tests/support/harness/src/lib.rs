@@ -65,7 +65,6 @@ pub use fuzz::{change, fuzz_decoder};
 pub use http::get;
 pub use kubernetes::Kubernetes;
 pub use links::Held;
-pub(crate) use links::Links;
 pub use ports::free_port;
 pub use process::signal;
 pub use registry::Registry;

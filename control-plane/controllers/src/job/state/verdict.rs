@@ -11,7 +11,7 @@ use crate::pods;
 
 /// The outcome of a Job.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub(crate) struct Verdict {
     /// Whether it has succeeded.
     pub is_success: bool,
     /// The reason of the condition.

@@ -208,6 +208,7 @@ fn shown(value: &Value) -> String {
 
 /// A path as conflicts show it: `.spec.containers[name="x"].image`.
 #[must_use]
+#[cfg(test)]
 pub(crate) fn show(path: &[PathElement]) -> String {
     path.iter().map(ToString::to_string).collect()
 }

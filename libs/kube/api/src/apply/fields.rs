@@ -180,19 +180,6 @@ impl FieldSet {
         });
     }
 
-    /// The paths that have no descendant in the set.
-    #[must_use]
-    pub(crate) fn leaves(&self) -> Self {
-        let leaves = self
-            .members
-            .iter()
-            .filter(|member| !self.children.contains_key(member));
-        Self {
-            members: leaves.cloned().collect(),
-            children: self.each_child(|_, set| Some(set.leaves())),
-        }
-    }
-
     fn each_child(
         &self,
         transform: impl Fn(&PathElement, &Self) -> Option<Self>,

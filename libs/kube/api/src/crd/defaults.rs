@@ -12,7 +12,7 @@ const VALUES_MAX: usize = 100_000;
 /// An object's defaults exceed the limit. It then has only some of them.
 #[derive(Debug, thiserror::Error)]
 #[error("the defaults of the schema add more than 3 MiB or 100,000 values to the object")]
-pub(crate) struct TooManyDefaults;
+pub struct TooManyDefaults;
 
 impl From<TooManyDefaults> for Status {
     fn from(error: TooManyDefaults) -> Self {

@@ -120,8 +120,6 @@ pub enum Kind {
     TooShort,
     /// It has too many items.
     TooMany,
-    /// It has too few items.
-    TooFew,
     /// The server failed.
     Internal,
     /// It is of another type.
@@ -142,7 +140,6 @@ impl Kind {
             Self::TooLong => "FieldValueTooLong",
             Self::TooShort => "FieldValueTooShort",
             Self::TooMany => "FieldValueTooMany",
-            Self::TooFew => "FieldValueTooFew",
             Self::Internal => "InternalError",
             Self::TypeInvalid => "FieldValueTypeInvalid",
         }
@@ -159,7 +156,6 @@ impl Kind {
             Self::TooLong => "Too long",
             Self::TooShort => "Too short",
             Self::TooMany => "Too many",
-            Self::TooFew => "Too few",
             Self::Internal => "Internal error",
         }
     }
@@ -226,16 +222,6 @@ impl Error {
         }
     }
 
-    /// A value of another type.
-    #[must_use]
-    pub(crate) fn type_invalid(
-        path: &Path<'_>,
-        value: impl Into<Value>,
-        detail: impl Into<String>,
-    ) -> Self {
-        Self::new(Kind::TypeInvalid, path, Some(value.into()), detail)
-    }
-
     /// A value that is none of these, reported in this order (Kubernetes sorts most of its sets).
     #[must_use]
     pub fn not_supported<'a>(
@@ -292,14 +278,6 @@ impl Error {
         let unit = plural(max, "item", "items");
         let detail = format!("must have at most {max} {unit}");
         Self::new(Kind::TooMany, path, actual.map(Value::from), detail)
-    }
-
-    /// A list of less than `min` items; without `actual` their number is not reported.
-    #[must_use]
-    pub(crate) fn too_few(path: &Path<'_>, actual: Option<usize>, min: usize) -> Self {
-        let unit = plural(min, "item", "items");
-        let detail = format!("must have at least {min} {unit}");
-        Self::new(Kind::TooFew, path, actual.map(Value::from), detail)
     }
 
     /// A failure of the server.

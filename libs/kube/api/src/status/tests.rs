@@ -172,7 +172,6 @@ fn field_errors_match_kubernetes() {
             Error::invalid(&at, json!({"b": [1.5, "<"], "a": null}), ""),
             r#"f: Invalid value: {"a":null,"b":[1.5,"\u003c"]}"#,
         ),
-        (Error::type_invalid(&at, true, ""), "f: Invalid value: true"),
         (Error::duplicate(&at, "a"), "f: Duplicate value: \"a\""),
         (Error::not_found(&at, "a"), "f: Not found: \"a\""),
         (
@@ -194,10 +193,6 @@ fn field_errors_match_kubernetes() {
         (
             Error::too_many(&at, None, 1),
             "f: Too many: must have at most 1 item",
-        ),
-        (
-            Error::too_few(&at, Some(0), 1),
-            "f: Too few: 0: must have at least 1 item",
         ),
         (Error::internal(&at, "boom"), "f: Internal error: boom"),
     ];

@@ -120,7 +120,7 @@ enum Transport {
 }
 
 /// A handle for reporting the exit status. Dropping it aborts the session.
-pub(crate) struct Ending {
+pub struct Ending {
     errors: Writer,
     /// The unused write halves of the client's input streams. They stay open, because Go's clients would close their
     /// half too.

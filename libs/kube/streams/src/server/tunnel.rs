@@ -11,7 +11,7 @@ use crate::websocket::{self, Tunnel};
 pub const TUNNEL: &str = "SPDY/3.1+portforward.k8s.io";
 
 /// The tunnelled byte stream.
-pub type Tunnelled = Tunnel<Upgraded>;
+pub(crate) type Tunnelled = Tunnel<Upgraded>;
 
 /// Accepts a request to tunnel SPDY over WebSocket.
 ///

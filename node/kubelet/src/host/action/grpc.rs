@@ -11,7 +11,7 @@ use tonic::transport::Endpoint;
 use super::{Outcome, address};
 
 /// Checks the health of a service; an empty name means the whole server.
-pub async fn check(host: &str, port: u16, service: &str, timeout: Duration) -> Outcome {
+pub(crate) async fn check(host: &str, port: u16, service: &str, timeout: Duration) -> Outcome {
     let target = address(host, port);
     let Ok(endpoint) = Endpoint::from_shared(format!("http://{target}")) else {
         return Outcome::bad(format!("invalid gRPC probe address {target}"));

@@ -40,12 +40,7 @@ enum RequestError {
     TooManyRedirects,
 }
 
-/// Sends the request. A status from 200 to 399 is a success.
-pub async fn get(action: &HTTPGetAction, host: &str, port: u16, limit: Duration) -> Outcome {
-    probe(action, host, port, limit).await.0
-}
-
-/// Like [`get`], and also returns a warning if the success is a redirect that was not followed.
+/// Sends the request. A status from 200 to 399 is a success, with a warning if it is a redirect that was not followed.
 pub(crate) async fn probe(
     action: &HTTPGetAction,
     host: &str,

@@ -31,7 +31,7 @@ const PRIVATE: u32 = 0o600;
 
 /// A file of a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct File {
+pub(crate) struct File {
     /// The content.
     pub data: Vec<u8>,
     /// The file's permission bits.
@@ -41,7 +41,7 @@ pub struct File {
 }
 
 /// Files by their paths within the volume.
-pub type Payload = BTreeMap<String, File>;
+pub(crate) type Payload = BTreeMap<String, File>;
 
 /// The inputs of the files.
 #[derive(Clone, Copy, Debug)]

@@ -31,7 +31,7 @@ const NEXT: &str = "..data_tmp";
 /// # Errors
 ///
 /// If a path escapes the directory, or on an I/O error.
-pub fn write(
+pub(crate) fn write(
     volume_dir: &Path,
     payload: &Payload,
     group: Option<u32>,

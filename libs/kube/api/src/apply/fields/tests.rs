@@ -25,7 +25,7 @@ fn an_empty_object_is_a_member() {
     let shown: Vec<String> = set
         .paths()
         .iter()
-        .map(|path| crate::apply::show(path))
+        .map(|path| crate::apply::element::show(path))
         .collect();
     assert_eq!(shown, [".a", ".b", ".e", ".c.d"]);
     assert_eq!(
@@ -66,7 +66,6 @@ fn differences() {
     );
     let both = parent.union(&child);
     assert_eq!(both, FieldSet::of(&["a", "b", "c", "a.x", "b.y"]));
-    assert_eq!(both.leaves(), child);
     let path = |names: &[&str]| {
         names
             .iter()

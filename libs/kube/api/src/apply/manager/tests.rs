@@ -70,7 +70,7 @@ fn owners(object: &Value) -> Vec<String> {
         let paths: Vec<String> = set
             .paths()
             .iter()
-            .map(|path| crate::apply::show(path))
+            .map(|path| crate::apply::element::show(path))
             .collect();
         format!(
             "{} {} {}: {}",
