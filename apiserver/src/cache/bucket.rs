@@ -61,7 +61,6 @@ pub struct Bucket {
     unpacked: Unpacked,
     pub(super) backfill: super::backfill::Slot,
     pub(crate) digests: digests::Digests,
-    pub(crate) runs: runs::SharedRuns,
 }
 
 #[derive(Debug, Default)]
@@ -81,6 +80,7 @@ struct State {
     index: Option<FieldIndex>,
     /// The snapshots of paginated lists with the time of their last use, oldest first.
     paged: VecDeque<(Snapshot, Instant)>,
+    listed: Option<runs::Listed>,
 }
 
 /// The requested events have left the ring buffer.
@@ -174,6 +174,7 @@ impl Bucket {
         state.paged.clear();
         state.ahead.clear();
         state.objects = by_key(state.objects.values().map(|it| it.with_shape(shape)));
+        state.listed = None;
     }
 
     /// Expires all cursors and drops the recent events, so that every watcher lists again. The cache has reached
@@ -196,11 +197,12 @@ impl Bucket {
 
     /// Replaces an object with its packed form, unless it has changed meanwhile.
     pub(super) fn set_packed(&self, recent: &Arc<Recent>, packed: Object) {
-        let objects = &mut self.state.lock().objects;
-        if let Some(Object::Recent(current)) = objects.get(packed.key())
+        let state = &mut *self.state.lock();
+        if let Some(Object::Recent(current)) = state.objects.get(packed.key())
             && Arc::ptr_eq(current, recent)
         {
-            objects.insert_mut(packed.shared_key(), packed);
+            state.listed = None;
+            state.objects.insert_mut(packed.shared_key(), packed);
         }
     }
 
@@ -333,6 +335,7 @@ impl State {
     fn push(&mut self, event: Event) {
         let (at, event) = (event.at, Arc::new(event));
         self.last = event.revision;
+        self.listed = None;
         self.overtake(&event.object.key, event.revision);
         if let Some(index) = &mut self.index {
             index.update(event.before.as_deref(), event.after());

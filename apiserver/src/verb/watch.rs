@@ -216,7 +216,7 @@ pub(crate) async fn watch<F: Framer>(
             let matching = Box::pin(matching).await?;
             Arc::new(matching.into_iter().map(Object::Plain).collect())
         } else if selector.is_everything() {
-            bucket.runs.of(&snapshot, &prefix)
+            bucket.runs(&snapshot, &prefix)
         } else {
             let matching = all.filter(|it| selector.matches_object(it));
             Arc::new(matching.cloned().collect())

@@ -1,10 +1,9 @@
 //! The objects that a watch begins with, in runs whose events are encoded together.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
-use parking_lot::Mutex;
-
-use super::Snapshot;
+use super::snapshot::Objects;
+use super::{Bucket, Snapshot};
 use crate::cache::Object;
 use crate::cache::encodings::Shortcut;
 
@@ -21,23 +20,15 @@ pub(crate) struct Run {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Runs {
-    runs: Vec<Run>,
-    /// The snapshot and the key prefix, if the runs have all its objects.
-    source: Option<(Snapshot, String)>,
-}
+pub(crate) struct Runs(Vec<Run>);
 
 impl Runs {
     pub(crate) fn get(&self, index: usize) -> Option<&Run> {
-        self.runs.get(index)
+        self.0.get(index)
     }
 
     pub(crate) fn object_count(&self) -> usize {
-        self.runs.iter().map(|it| it.objects.len()).sum()
-    }
-
-    fn is_of(&self, snapshot: &Snapshot, prefix: &str) -> bool {
-        matches!(&self.source, Some((own, start)) if own.is_same(snapshot) && start == prefix)
+        self.0.iter().map(|it| it.objects.len()).sum()
     }
 }
 
@@ -56,27 +47,37 @@ impl FromIterator<Object> for Runs {
                 bytes = 0;
             }
         }
-        Self { runs, source: None }
+        Self(runs)
     }
 }
 
-/// The runs of the last watch that selects everything, for as long as a watch is sending them.
-#[derive(Debug, Default)]
-pub(crate) struct SharedRuns(Mutex<Weak<Runs>>);
+/// The runs of the last watch that began with all objects of a key prefix. A bucket drops them when its objects change,
+/// so they keep no old version alive.
+#[derive(Debug)]
+pub(super) struct Listed {
+    objects: Objects,
+    prefix: String,
+    runs: Arc<Runs>,
+}
 
-impl SharedRuns {
-    /// Returns the runs of all objects whose keys begin with `prefix`.
-    pub(crate) fn of(&self, snapshot: &Snapshot, prefix: &str) -> Arc<Runs> {
-        // Held throughout, so that of the clients that reconnect at once only the first walks the snapshot.
-        let mut last = self.0.lock();
-        if let Some(runs) = last.upgrade().filter(|it| it.is_of(snapshot, prefix)) {
-            return runs;
+impl Bucket {
+    /// Returns the runs of all objects whose keys begin with `prefix`. Clients that reconnect at once share them.
+    pub(crate) fn runs(&self, snapshot: &Snapshot, prefix: &str) -> Arc<Runs> {
+        if let Some(listed) = &self.state.lock().listed
+            && listed.objects.ptr_eq(&snapshot.objects)
+            && listed.prefix == prefix
+        {
+            return listed.runs.clone();
         }
-        let runs = Arc::new(Runs {
-            source: Some((snapshot.clone(), prefix.to_owned())),
-            ..snapshot.range(prefix, "").cloned().collect()
-        });
-        *last = Arc::downgrade(&runs);
+        let runs = Arc::new(Runs::from_iter(snapshot.range(prefix, "").cloned()));
+        let mut state = self.state.lock();
+        if state.objects.ptr_eq(&snapshot.objects) {
+            state.listed = Some(Listed {
+                objects: snapshot.objects.clone(),
+                prefix: prefix.to_owned(),
+                runs: runs.clone(),
+            });
+        }
         runs
     }
 }
@@ -87,7 +88,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cache::{Bucket, Entry, ObjectShape};
+    use crate::cache::{Entry, ObjectShape};
 
     fn object(key: &str, revision: i64) -> Object {
         let shape = ObjectShape::of(&Gvk::new("", "v1", "ConfigMap"));
@@ -95,10 +96,7 @@ mod tests {
     }
 
     fn keys(runs: &Runs) -> Vec<Vec<&str>> {
-        let keys = runs
-            .runs
-            .iter()
-            .map(|it| it.objects.iter().map(Object::key));
+        let keys = runs.0.iter().map(|it| it.objects.iter().map(Object::key));
         keys.map(Iterator::collect).collect()
     }
 
@@ -111,20 +109,18 @@ mod tests {
 
     #[test]
     fn only_watches_of_the_same_objects_share_runs() {
-        let insert = |snapshot: &mut Snapshot, key: &str| {
-            snapshot.objects.insert_mut(key.into(), object(key, 1));
-        };
-        let mut snapshot = Bucket::default().snapshot(1);
-        insert(&mut snapshot, "a/1");
-        insert(&mut snapshot, "b/1");
-        let shared = SharedRuns::default();
-        let all = shared.of(&snapshot, "");
-        assert!(Arc::ptr_eq(&all, &shared.of(&snapshot.clone(), "")));
+        let bucket = Bucket::default();
+        bucket.put(object("a/1", 1));
+        bucket.put(object("b/1", 2));
+        let runs = |prefix| bucket.runs(&bucket.snapshot(2), prefix);
+        let all = Arc::downgrade(&runs(""));
+        assert!(Arc::ptr_eq(&all.upgrade().unwrap(), &runs("")));
+        assert_eq!(keys(&runs("a/")), [["a/1"]]);
 
-        let before = shared.of(&snapshot, "a/");
-        assert_eq!(keys(&before), [["a/1"]]);
-        insert(&mut snapshot, "a/2");
-        assert_eq!(keys(&shared.of(&snapshot, "a/")), [["a/1", "a/2"]]);
-        assert!(shared.0.lock().upgrade().is_none());
+        let (older, before) = (bucket.snapshot(2), Arc::downgrade(&runs("a/")));
+        bucket.put(object("a/2", 3));
+        assert!(before.upgrade().is_none());
+        assert_eq!(keys(&runs("a/")), [["a/1", "a/2"]]);
+        assert_eq!(keys(&bucket.runs(&older, "a/")), [["a/1"]]);
     }
 }
