@@ -149,11 +149,13 @@ fn renew(secret: &mut Value) -> bool {
 
 /// Changes the keys of a configuration that covers only Secrets. One that the user has written stays as it is.
 fn with_keys(config: &str, change: impl FnOnce(&mut Vec<Value>)) -> anyhow::Result<String> {
-    let mut parsed: Value = serde_norway::from_str(config).unwrap_or_default();
+    let mut parsed: Value = gocompat::yaml::read(config.as_bytes())
+        .map(|it| it.value)
+        .unwrap_or_default();
     let is_generated = parsed["resources"][0]["resources"] == json!(["secrets"]);
     match parsed.pointer_mut(KEYS).and_then(Value::as_array_mut) {
         Some(keys) if is_generated => change(keys),
         _ => return Ok(config.to_owned()),
     }
-    Ok(serde_norway::to_string(&parsed)?)
+    Ok(gocompat::yaml::write(&parsed))
 }

@@ -130,7 +130,7 @@ pub(crate) fn peek_keys(path: &Path) -> Vec<String> {
 
 /// The text of a config file that stands for the flags in `matches`, with absolute paths.
 pub(crate) fn render(command: &Command, matches: &ArgMatches) -> anyhow::Result<String> {
-    let mut document = serde_norway::Mapping::new();
+    let mut document = serde_json::Map::new();
     for arg in command.get_arguments() {
         let is_wanted = |_: &&str| arg.get_id() != ID && is_given(matches, arg);
         if let Some(key) = arg.get_long().filter(is_wanted) {
@@ -140,7 +140,7 @@ pub(crate) fn render(command: &Command, matches: &ArgMatches) -> anyhow::Result<
     }
     Ok(match document.is_empty() {
         true => String::new(),
-        false => serde_norway::to_string(&document)?,
+        false => gocompat::yaml::write(&document.into()),
     })
 }
 

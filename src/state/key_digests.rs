@@ -116,7 +116,7 @@ pub(crate) fn with_earlier_keys(present: &str, earlier: &str) -> anyhow::Result<
             None => entries.push(old.clone()),
         }
     }
-    Ok(serde_norway::to_string(&config)?)
+    Ok(gocompat::yaml::write(&config))
 }
 
 /// The digests of a provider's keys. A stored value names its provider and its key.
@@ -130,7 +130,9 @@ fn keys(provider: &Value) -> Vec<String> {
 
 /// The API server reports a file that is invalid.
 fn parse(yaml: &str) -> Value {
-    serde_norway::from_str(yaml).unwrap_or_default()
+    gocompat::yaml::read(yaml.as_bytes())
+        .map(|it| it.value)
+        .unwrap_or_default()
 }
 
 fn array(value: &Value) -> &[Value] {

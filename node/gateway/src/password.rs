@@ -10,7 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sha_crypt::{PasswordVerifier as _, ShaCrypt};
-use sha1::Sha1;
+use sha1::{Digest as _, Sha1};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
 

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::{Arg, ArgAction, Command, ValueHint};
-use serde_norway::Value;
+use serde_json::Value;
 
 use super::{ID, flag_of};
 use crate::state::document::item::{Content, Item};
@@ -82,7 +82,7 @@ pub(super) fn to_value<'a>(
         values.push(Value::from(text));
     }
     Ok(match is_list(arg) {
-        true => Value::Sequence(values),
+        true => Value::Array(values),
         false => values.pop().unwrap_or_default(),
     })
 }

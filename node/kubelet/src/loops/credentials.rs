@@ -208,7 +208,7 @@ impl Sources {
         std::fs::create_dir_all(osutil::fs::parent(&self.kubeconfig))?;
         Ok(osutil::fs::write_private(
             &self.kubeconfig,
-            serde_norway::to_string(&file)?.as_bytes(),
+            api::wire::yaml::write(&file).as_bytes(),
         )?)
     }
 }

@@ -67,6 +67,8 @@ fn what_only_libyaml_accepts_is_read() {
     for (text, expected) in [
         ("a:\n  b: [\n  c\n  ]", json!({"a": {"b": ["c"]}})),
         ("a:\tb", json!({"a": "b"})),
+        ("a: [cat, -]", json!({"a": ["cat", "-"]})),
+        ("a: \"b\"#c", json!({"a": "b"})),
         ("a:\n  b: \"one\ntwo\"", json!({"a": {"b": "one two"}})),
         ("\u{feff}a: |\n b", json!({"a": "b"})),
     ] {
