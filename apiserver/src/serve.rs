@@ -37,8 +37,6 @@ pub(crate) use self::tunnel::Tunnel;
 /// The type of response bodies.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 
-/// The delay after a failed accept, for example when file descriptors run out.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// Connections that may wait to be accepted: all nodes reconnect after a restart. `net.core.somaxconn` caps it.
 const BACKLOG: u32 = 65_535;
 /// How long requests in flight may take after shutdown begins.
@@ -80,13 +78,11 @@ pub async fn serve<A: Handler>(
 ) {
     let mut connections = JoinSet::new();
     loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
+        let (socket, address) = tokio::select! {
+accepted = osutil::open_files::accept("API", || listener.accept()) => accepted,
             _ = stop.wait_for(|stopped| *stopped) => break,
             Some(_) = connections.join_next() => continue,
         };
-        match accepted {
-            Ok((socket, address)) => {
                 // A dual-stack listener reports IPv4 clients as IPv4-mapped addresses.
                 let address = SocketAddr::new(address.ip().to_canonical(), address.port());
                 let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
@@ -94,12 +90,6 @@ pub async fn serve<A: Handler>(
                     let serving = pin!(connection(socket, address, tls, handler, stop));
                     let _ = faults::catch_async(Unit::Connection, address, serving).await;
                 });
-            }
-            Err(error) => {
-                tracing::warn!(%error, "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-            }
-        }
     }
     drop(listener);
     let ended = async { while connections.join_next().await.is_some() {} };

@@ -8,8 +8,6 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// After this, a connection goes to the next target.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// After a failure to accept, as for lack of descriptors.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Joins each connection to the first of the client's `targets` that accepts it.
 pub(crate) async fn forward(
@@ -24,15 +22,7 @@ pub(crate) async fn forward(
 
 /// The next connection, and its client's address.
 pub(super) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
-    loop {
-        match listener.accept().await {
-            Ok(accepted) => return accepted,
-            Err(error) => {
-                tracing::warn!(%error, "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-            }
-        }
-    }
+    osutil::open_files::accept("forwarded port", || listener.accept()).await
 }
 
 /// Connects to the first target that accepts.

@@ -57,7 +57,7 @@ pub enum AuthChange {
 
 /// Issues a simple token to a user.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Assign {
+pub struct Assign {
     /// The user who owns the token.
     #[prost(string, tag = "1")]
     pub(crate) user: String,

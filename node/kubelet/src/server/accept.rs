@@ -19,8 +19,6 @@ use tokio_util::sync::CancellationToken;
 use super::Server;
 use super::reply::{Body, Reply};
 
-/// The delay after a failed accept, such as for lack of file descriptors.
-const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a connection is idle before TCP probes its peer, which ends the streams of a server that has lost power.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(180);
 
@@ -31,12 +29,10 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
     on_connection: impl Fn(TcpStream) -> F,
 ) {
     loop {
-        let accepted = tokio::select! {
-            accepted = listener.accept() => accepted,
+        let (socket, _) = tokio::select! {
+accepted = osutil::open_files::accept("kubelet", || listener.accept()) => accepted,
             () = stop.cancelled() => return,
         };
-        match accepted {
-            Ok((socket, _)) => {
                 // Best effort: Nagle's algorithm delays interactive input.
                 let _ = socket.set_nodelay(true);
                 let _ = sockopt::set_tcp_keepidle(&socket, KEEPALIVE_IDLE);
@@ -48,12 +44,6 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
                         () = stop.cancelled() => {}
                     }
                 });
-            }
-            Err(error) => {
-                tracing::warn!(%error, "failed to accept connection");
-                tokio::time::sleep(ACCEPT_RETRY_INTERVAL).await;
-            }
-        }
     }
 }
 

@@ -11,8 +11,6 @@ use crate::error::StartError;
 
 /// How long a member may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Backoff after a failed accept, such as when file descriptors run out.
-const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// A member that has accepted no connection.
 #[derive(Debug, thiserror::Error)]
@@ -62,13 +60,6 @@ pub(super) async fn bind(address: SocketAddr) -> Result<TcpListener, StartError>
 }
 
 pub(super) async fn accept(listener: &TcpListener) -> TcpStream {
-    loop {
-        match listener.accept().await {
-            Ok((socket, _)) => return socket,
-            Err(error) => {
-                tracing::warn!(%error, "failed to accept a connection");
-                tokio::time::sleep(ACCEPT_BACKOFF).await;
-            }
-        }
-    }
+    let (socket, _) = osutil::open_files::accept("gateway", || listener.accept()).await;
+    socket
 }
