@@ -23,6 +23,7 @@ use tokio::sync::watch;
 
 use available::Availability;
 pub(crate) use handler::respond;
+#[cfg(test)]
 pub(crate) use inner::ReadHandler;
 pub use inner::{Inner, ReadRequest};
 pub use remote::Remote;

@@ -79,17 +79,17 @@ pub async fn serve<A: Handler>(
     let mut connections = JoinSet::new();
     loop {
         let (socket, address) = tokio::select! {
-accepted = osutil::open_files::accept("API", || listener.accept()) => accepted,
-            _ = stop.wait_for(|stopped| *stopped) => break,
-            Some(_) = connections.join_next() => continue,
-        };
-                // A dual-stack listener reports IPv4 clients as IPv4-mapped addresses.
-                let address = SocketAddr::new(address.ip().to_canonical(), address.port());
-                let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
-                connections.spawn(async move {
-                    let serving = pin!(connection(socket, address, tls, handler, stop));
-                    let _ = faults::catch_async(Unit::Connection, address, serving).await;
-                });
+        accepted = osutil::open_files::accept("API", || listener.accept()) => accepted,
+                    _ = stop.wait_for(|stopped| *stopped) => break,
+                    Some(_) = connections.join_next() => continue,
+                };
+        // A dual-stack listener reports IPv4 clients as IPv4-mapped addresses.
+        let address = SocketAddr::new(address.ip().to_canonical(), address.port());
+        let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
+        connections.spawn(async move {
+            let serving = pin!(connection(socket, address, tls, handler, stop));
+            let _ = faults::catch_async(Unit::Connection, address, serving).await;
+        });
     }
     drop(listener);
     let ended = async { while connections.join_next().await.is_some() {} };

@@ -2,10 +2,10 @@
 //! `pod-security-admission`). Without a [`config`], nothing is exempt and an unlabelled namespace is `privileged`.
 
 mod baseline;
-mod checks;
+pub(super) mod checks;
 mod config;
 mod namespace;
-mod policy;
+pub(super) mod policy;
 mod restricted;
 mod violation;
 

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 
 use super::fixture::{Cluster, creates_pod, request_for};
 use super::limit_ranger::LimitRanger;
-use super::pod_security::{Level, Pod, Rules, Version, details, violations};
+use super::pod_security::checks::details;
+use super::pod_security::policy::Version;
+use super::pod_security::{Level, Pod, Rules, violations};
 use super::quota::charge;
 use super::request::Operation;
 

@@ -13,6 +13,7 @@ use super::available::{has_condition, is_available, precheck, set};
 use super::registration::{Reference, Registration};
 use super::*;
 use crate::authn::{ClientRoots, FrontProxy};
+use crate::extension_api::ReadHandler;
 use crate::extension_api::available::Availability;
 use crate::flags::Flags;
 use crate::service_resolver::{of_endpoint, of_service};

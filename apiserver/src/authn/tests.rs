@@ -7,6 +7,7 @@ use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 
 use super::impersonate::impersonation;
+use super::x509::user_of;
 use super::*;
 
 fn now() -> SystemTime {

@@ -5,8 +5,9 @@ use std::time::Instant;
 use http::Method;
 use prometheus::TextEncoder;
 
-use super::{Metrics, Operation, RequestLabels};
+use super::{Metrics, RequestLabels};
 use crate::chain::info::{Info, ListQuery};
+use crate::storage::timings::Operation;
 
 fn rendered(metrics: &Metrics) -> String {
     let mut text = String::new();

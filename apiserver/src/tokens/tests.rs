@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 use crate::authn::{Authenticators, User};
 use crate::authz::review;
 
+use super::claims::{Bound, Claims, Named};
+use super::request::Issued;
 use super::*;
 
 mod key;

@@ -96,7 +96,7 @@ pub struct Options {
     pub(crate) settle_ms: u64,
     /// Number of load generator threads
     #[arg(long, global = true, default_value_t = 1)]
-    pub(crate) threads: usize,
+    pub threads: usize,
     /// Fail on a regression against the newest JSON results in this file or directory
     #[arg(long, global = true)]
     pub(crate) last: Option<PathBuf>,

@@ -330,7 +330,7 @@ fn parse<T, E: fmt::Display>(
     role: &str,
     own: Vec<String>,
     given: &[RoleArg],
-    configure: fn(Vec<String>) -> Result<(T, Warnings), E>,
+    configure: impl FnOnce(Vec<String>) -> Result<(T, Warnings), E>,
 ) -> anyhow::Result<(T, Vec<String>)> {
     refused::check(role, given)?;
     let mut arguments = merge(own, given);

@@ -7,7 +7,7 @@ use super::{Effect, Outcome, Reply};
 use crate::command::Command;
 
 /// A command's type name, and whether it succeeded.
-pub type Kind = (&'static str, bool);
+pub(crate) type Kind = (&'static str, bool);
 
 /// Operation counts of an applied batch. As in etcd, a range or put inside a transaction counts too.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 use serde_json::json;
 
+use super::policy::Version;
 use super::*;
 use crate::admission::fixture::{Cluster, creates_pod, namespace, rejection, request_for};
 

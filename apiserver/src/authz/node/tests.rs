@@ -3,7 +3,8 @@ use serde_json::{Value, json};
 use crate::authn::User;
 use crate::authz::{Attributes, Authorizer, Decision, FieldRequirement};
 
-use super::{Graph, NodeAuthorizer, node_of, pod_fields};
+use super::graph::Graph;
+use super::{NodeAuthorizer, node_of, pod_fields};
 
 fn node(name: &str) -> User {
     User {

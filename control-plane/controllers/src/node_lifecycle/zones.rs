@@ -70,7 +70,7 @@ impl Count {
 
 /// The zone of a node. Nodes without zone labels share one.
 #[must_use]
-pub fn of(node: &Node) -> String {
+pub(crate) fn of(node: &Node) -> String {
     let label = |key: &str| reconcile::labels::get(node.labels(), key).map_or("", String::as_str);
     let (region, zone) = (
         label("topology.kubernetes.io/region"),
@@ -91,7 +91,7 @@ pub(crate) struct Zones {
 impl Zones {
     /// Updates the zones' states. Returns `false` if no node is ready in any zone: evictions then stop, since the pods
     /// could not run elsewhere either.
-    pub fn update(
+    pub(crate) fn update(
         &mut self,
         counts: &BTreeMap<String, Count>,
         rates: &Rates,
@@ -116,7 +116,7 @@ impl Zones {
     }
 
     /// Takes a token for evicting one node of a zone, if one is available.
-    pub fn take(&mut self, zone: &str, now: Instant) -> bool {
+    pub(crate) fn take(&mut self, zone: &str, now: Instant) -> bool {
         // A stopped zone keeps its token for later.
         self.all
             .get_mut(zone)

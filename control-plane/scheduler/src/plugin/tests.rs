@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::node_resources::Strategy;
 use super::*;
 use crate::cluster_event::ClusterEvent;
 use crate::fixture::{cpu, labelled, node, pod, world};

@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::agent::Workers;
 use super::objects::PENDING;
+use super::record::ReclaimPolicy;
 use super::worker::{Shared, Status};
 use super::*;
 

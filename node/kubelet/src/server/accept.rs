@@ -30,20 +30,20 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
 ) {
     loop {
         let (socket, _) = tokio::select! {
-accepted = osutil::open_files::accept("kubelet", || listener.accept()) => accepted,
-            () = stop.cancelled() => return,
-        };
-                // Best effort: Nagle's algorithm delays interactive input.
-                let _ = socket.set_nodelay(true);
-                let _ = sockopt::set_tcp_keepidle(&socket, KEEPALIVE_IDLE);
-                let _ = sockopt::set_socket_keepalive(&socket, true);
-                let (serving, stop) = (on_connection(socket), stop.clone());
-                tokio::spawn(async move {
-                    tokio::select! {
-                        () = serving => {}
-                        () = stop.cancelled() => {}
-                    }
-                });
+        accepted = osutil::open_files::accept("kubelet", || listener.accept()) => accepted,
+                    () = stop.cancelled() => return,
+                };
+        // Best effort: Nagle's algorithm delays interactive input.
+        let _ = socket.set_nodelay(true);
+        let _ = sockopt::set_tcp_keepidle(&socket, KEEPALIVE_IDLE);
+        let _ = sockopt::set_socket_keepalive(&socket, true);
+        let (serving, stop) = (on_connection(socket), stop.clone());
+        tokio::spawn(async move {
+            tokio::select! {
+                () = serving => {}
+                () = stop.cancelled() => {}
+            }
+        });
     }
 }
 

@@ -50,28 +50,28 @@ fn round_trip(contents: &Contents) {
     assert_eq!(&read(&path), contents);
 }
 
-proptest! {
 mod long {
-use super::*;
+    use super::*;
 
-    #![proptest_config(ProptestConfig::with_cases(96))]
-    #[test]
-    fn written_data_round_trips(
-        contents in prop::collection::btree_map(
-            prop::collection::vec(any::<u8>(), 1..40),
-            prop::collection::btree_map(
-                prop::collection::vec(any::<u8>(), 1..600),
-                (0usize..9000, any::<u8>(), 0u8..8).prop_map(|(length, fill, shrink)| {
-                    vec![fill; length >> shrink]
-                }),
-                0..120,
-            ),
-            0..12,
-        )
-    ) {
-        round_trip(&contents);
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(96))]
+        #[test]
+        fn written_data_round_trips(
+            contents in prop::collection::btree_map(
+                prop::collection::vec(any::<u8>(), 1..40),
+                prop::collection::btree_map(
+                    prop::collection::vec(any::<u8>(), 1..600),
+                    (0usize..9000, any::<u8>(), 0u8..8).prop_map(|(length, fill, shrink)| {
+                        vec![fill; length >> shrink]
+                    }),
+                    0..120,
+                ),
+                0..12,
+            )
+        ) {
+            round_trip(&contents);
+        }
     }
-}
 }
 
 #[test]

@@ -1,6 +1,7 @@
 use serde_json::json;
 
-use crate::{Activation, Env, PER_CALL_LIMIT, Schema, escape, unescape};
+use super::{escape, unescape};
+use crate::{Activation, Env, PER_CALL_LIMIT, Schema};
 
 #[test]
 fn escaping_is_reversible() {
