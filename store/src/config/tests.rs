@@ -1,5 +1,6 @@
 //! Tests of the command line against results recorded from etcd 3.7.1.
 
+use super::parse::Parsed;
 use super::*;
 use crate::cluster::Initial;
 use std::time::Duration;

@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tonic::{Code, Status};
 
+use super::handshake::Rejection;
 use super::*;
 use crate::inline_executor::InlineExecutor;
 use crate::metrics::Metrics;

@@ -13,6 +13,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
+use super::memory::MemoryStaging;
 use super::*;
 use crate::apply::{self, EntryContext, Meta, State};
 use crate::backend::MemoryBackend;

@@ -15,7 +15,8 @@ use rand::{Rng, SeedableRng};
 
 use super::batch::MERGED_BYTES_MAX;
 use super::mailbox::{BYTES_MAX, DELIVERIES_MAX};
-use super::{CreateError, Hub, Spec, Stream, Update};
+use super::stream::CreateError;
+use super::{Hub, Spec, Stream, Update};
 use crate::apply::{self, Effect, EntryContext, Meta, Shared};
 use crate::backend::MemoryBackend;
 use crate::command::Command;

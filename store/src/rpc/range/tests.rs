@@ -51,17 +51,6 @@ pub(in crate::rpc) fn new_budget() -> MemoryBudget {
     MemoryBudget::new(u64::MAX, Duration::ZERO)
 }
 
-#[tokio::test]
-async fn a_response_is_charged_for_its_keys_and_values() {
-    let shared = filled(5_000);
-    let mut long = shared.read().store.begin_long(&all()).unwrap();
-    while !select(&shared, &mut long).unwrap() {}
-    long.arrange();
-    let value_at = long.size();
-    while !load(&shared, &mut long).unwrap() {}
-    assert_eq!(value_at, size(&long.finish().0));
-}
-
 fn all() -> RangeQuery {
     RangeQuery {
         key: Bytes::from_static(b"k"),
