@@ -126,7 +126,7 @@ mod long {
             JSON | YAML => send(&admin, "POST", NOTES, how, &note),
             "application/apply-patch+yaml" => send(&admin, "PATCH", &applied, how, &note),
             _ => {
-                send(&admin, "POST", NOTES, JSON, &self::note("n", 2));
+                send(&admin, "POST", NOTES, JSON, &super::note("n", 2));
                 let replace = json!([{"op": "replace", "path": "/spec", "value": note["spec"]}]);
                 send(
                     &admin,

@@ -66,7 +66,7 @@ mod long {
             server.signal(Signal::STOP).unwrap();
             tokio::time::sleep(PAUSE).await;
             server.signal(Signal::CONT).unwrap();
-            super::serves_reads(&mut client).await;
+            crate::faults::serves_reads(&mut client).await;
         }
         load.await_revisions(LOAD).await.unwrap();
         server.kill();

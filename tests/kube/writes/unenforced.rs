@@ -30,7 +30,7 @@ mod long {
         for sample in &samples {
             let expected = UNENFORCED.contains(&text(&sample.object["kind"]));
             let (path, stored) = (&sample.path, session.get(&sample.path).value());
-            let mut name = super::named(text(&stored["metadata"]["name"]));
+            let mut name = crate::writes::named(text(&stored["metadata"]["name"]));
             for field in ["apiVersion", "kind"] {
                 name[field] = stored[field].clone();
             }

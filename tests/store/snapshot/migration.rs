@@ -6,7 +6,7 @@ use harness::{Options, Server, binary, peers};
 use store::snapshot::status;
 
 use super::client::{self, Client, Contents};
-use super::{as_json, etcd_restored_from, run, status_by_etcdutl};
+use super::{as_json, contents_of, etcd_restored_from, run, status_by_etcdutl};
 
 /// The observable state that a migration must preserve.
 #[derive(Debug, PartialEq)]
@@ -157,7 +157,7 @@ mod long {
         let skip = ["--skip-hash-check"];
         let ours = ours_restored_from(&database, directory.path(), &skip);
         let mut client = Client::connect(&ours.client_url());
-        let before = super::contents_of(&file, store::snapshot::Digest::Required).1;
+        let before = contents_of(&file, store::snapshot::Digest::Required).1;
         let found = client.contents();
         assert_eq!(found.revision, before.revision + 5000);
         assert_eq!((found.pairs, found.leases), (before.pairs, before.leases));
@@ -185,7 +185,7 @@ mod long {
             for round in 0..5 {
                 let file = files.path().join(format!("{round}.db"));
                 save(&ours, &file);
-                let read = super::contents_of(&file, store::snapshot::Digest::Required).1;
+                let read = contents_of(&file, store::snapshot::Digest::Required).1;
                 let value = |key: &str| {
                     let pair = read.pairs.iter().find(|pair| pair.key == key);
                     pair.map(|pair| (pair.value.clone(), pair.mod_revision))
