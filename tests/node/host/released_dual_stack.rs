@@ -6,6 +6,5 @@ fn opens_with_its_volumes_trash_and_records() {
 $ cp "$FIXTURES"/3188665/* . && bash golden-node.list.sh golden-node.tar.xz > shown
 ...
 $ diff golden-node.expect shown"#;
-    let name = "released_dual_stack::opens_with_its_volumes_trash_and_records";
-    super::run(name, text);
+    super::run(text);
 }
