@@ -252,3 +252,13 @@ fn as_container(container: &EphemeralContainer) -> Container {
         working_dir,
     }
 }
+
+/// A pod for tests.
+#[cfg(test)]
+pub(crate) fn with_spec(spec: serde_json::Value) -> Pod {
+    serde_json::from_value(serde_json::json!({
+        "metadata": { "name": "web", "namespace": "default", "uid": "1234" },
+        "spec": spec,
+    }))
+    .expect("the spec is valid")
+}

@@ -120,7 +120,7 @@ fn only_listed_sysctls_of_the_pods_own_namespaces_pass() {
         let context = serde_json::json!({"sysctls": [{"name": name, "value": "1"}]});
         let spec = serde_json::json!({"containers": [], shared: true, "securityContext": context});
         assert_eq!(
-            list.admit(&crate::rules::plan::tests::pod(spec)).is_ok(),
+            list.admit(&crate::base::pod::with_spec(spec)).is_ok(),
             is_admitted,
             "{name} {shared}"
         );

@@ -3,7 +3,7 @@ use serde_json::{Value, json};
 
 use super::{class, huge_page_size, limits, of_container, requests};
 use crate::base::pod::PodExt as _;
-use crate::rules::plan::tests::pod;
+use crate::base::pod::with_spec as pod;
 
 fn of(resources: Value) -> Pod {
     pod(json!({ "containers": [{ "name": "a", "resources": resources }] }))

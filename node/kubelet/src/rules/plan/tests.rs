@@ -12,16 +12,8 @@ use serde_json::{Value, json};
 use super::{Cause, Plan, Step, back_off_key, plan};
 use crate::base::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::base::pod::PodExt as _;
+pub(crate) use crate::base::pod::with_spec as pod;
 use crate::base::worker_state::{PodWorkerState, ProbeResults};
-
-/// A pod with this spec.
-pub(crate) fn pod(spec: Value) -> Pod {
-    serde_json::from_value(json!({
-        "metadata": { "name": "web", "namespace": "default", "uid": "1234" },
-        "spec": spec,
-    }))
-    .unwrap()
-}
 
 /// A ready sandbox with these containers, oldest first.
 pub(crate) fn observed(containers: &[(&str, State)]) -> RuntimePodStatus {
