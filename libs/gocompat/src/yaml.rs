@@ -33,6 +33,8 @@ pub struct Document {
     pub value: Value,
     /// go-yaml's message for each duplicate key.
     pub duplicates: Vec<String>,
+    /// The first of them that one mapping spells twice. The others override a key of a merge (`<<`).
+    pub repeated: Option<String>,
 }
 
 /// Reads the first document of UTF-8 or UTF-16 input.
@@ -70,4 +72,12 @@ pub fn check_aliases(bytes: &[u8]) -> Result<(), Error> {
 #[must_use]
 pub fn write(value: &Value) -> String {
     print::print(value)
+}
+
+#[test]
+fn a_key_that_overrides_a_merge_is_not_repeated() {
+    let repeated = |text: &str| read(text.as_bytes()).unwrap().repeated;
+    assert_eq!(repeated("a: &a {x: 1}\nb: {<<: [*a, *a], x: 2}"), None);
+    let message = repeated("x: 1\nx: 2");
+    assert_eq!(message.unwrap(), "line 2: key \"x\" already set in map");
 }

@@ -42,7 +42,7 @@ impl Document {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, Invalid> {
         let read = gocompat::yaml::read(bytes)?;
         // kubectl ignores a second document and the first of two equal keys, which a rewrite would lose.
-        if let Some(message) = read.duplicates.into_iter().next() {
+        if let Some(message) = read.repeated {
             return Err(Invalid::DuplicateKey(message));
         }
         if let Some(line) = yaml::first_ignored_line(&yaml::decode(bytes)) {

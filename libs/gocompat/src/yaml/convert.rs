@@ -1,6 +1,6 @@
 //! Conversion of YAML nodes to a JSON value, resolving aliases and merge keys.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use crate::quote::quote;
 use serde_json::{Map, Value};
@@ -18,6 +18,7 @@ pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Docum
         nodes,
         is_text,
         duplicates: Vec::new(),
+        repeated: None,
         aliases: HashSet::new(),
         depth: 0,
         decoded_nodes: 0,
@@ -35,6 +36,7 @@ pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Docum
         None => Ok(Document {
             value,
             duplicates: converter.duplicates,
+            repeated: converter.repeated,
         }),
     }
 }
@@ -43,6 +45,7 @@ struct Converter<'d> {
     nodes: &'d [Node],
     is_text: fn(&str) -> bool,
     duplicates: Vec<String>,
+    repeated: Option<String>,
     /// Aliases that are being followed.
     aliases: HashSet<usize>,
     depth: usize,
@@ -58,8 +61,9 @@ struct Converter<'d> {
 #[derive(Default)]
 struct Mapping {
     map: Map<String, Value>,
-    /// The keys in Go syntax, by which go-yaml detects duplicates.
-    keys: HashSet<String>,
+    /// The keys in Go syntax, by which go-yaml detects duplicates. Each has the nodes of the mapping and the key
+    /// that last set it, which may be merged ones.
+    keys: HashMap<String, (usize, usize)>,
 }
 
 impl<'d> Converter<'d> {
@@ -171,13 +175,19 @@ impl<'d> Converter<'d> {
         };
         self.nested(|converter| {
             for pair in held.chunks_exact(2) {
-                converter.entry(pair[0], pair[1], mapping)?;
+                converter.entry(at, pair[0], pair[1], mapping)?;
             }
             Ok(())
         })
     }
 
-    fn entry(&mut self, key: usize, value: usize, mapping: &mut Mapping) -> Result<(), Error> {
+    fn entry(
+        &mut self,
+        owner: usize,
+        key: usize,
+        value: usize,
+        mapping: &mut Mapping,
+    ) -> Result<(), Error> {
         if self.is_merge(key) {
             return self.merge(value, mapping);
         }
@@ -196,9 +206,12 @@ impl<'d> Converter<'d> {
                 return Ok(());
             }
         };
-        if !mapping.keys.insert(shown.clone()) {
-            self.duplicates
-                .push(format!("line {line}: key {shown} already set in map"));
+        if let Some(earlier) = mapping.keys.insert(shown.clone(), (owner, key)) {
+            let message = format!("line {line}: key {shown} already set in map");
+            if earlier.0 == owner && earlier.1 != key {
+                self.repeated.get_or_insert_with(|| message.clone());
+            }
+            self.duplicates.push(message);
         }
         mapping.map.insert(text, value);
         Ok(())

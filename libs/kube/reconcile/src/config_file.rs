@@ -43,7 +43,7 @@ pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<Parsed<T>, Error> {
 
 fn read(bytes: &[u8]) -> Result<Value, Error> {
     let mut document = gocompat::yaml::read(bytes)?;
-    if let Some(duplicate) = document.duplicates.into_iter().next() {
+    if let Some(duplicate) = document.repeated {
         return Err(Error::Duplicate(duplicate));
     }
     remove_nulls(&mut document.value);
