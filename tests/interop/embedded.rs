@@ -24,7 +24,8 @@ mod long {
     fn the_manual_shows_that_test() {
         let page = include_str!("../../docs/store/clients.md");
         let example = page.split("```rust\n").nth(1).unwrap().split("```").next();
-        assert!(include_str!("embedded.rs").contains(example.unwrap()));
+        let source = include_str!("embedded.rs").replace("\n    ", "\n");
+        assert!(source.contains(example.unwrap()));
     }
 
     #[tokio::test]
