@@ -4,6 +4,7 @@
 //! accept ─ TLS (a client certificate is requested here and verified in authn) ─ hyper ─▶ chain
 //! ```
 
+mod reads;
 #[cfg(test)]
 mod tests;
 mod truncation;
@@ -26,10 +27,12 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::CertificateDer;
 use serving::server::HEADER_READ_TIMEOUT;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use self::reads::ShortReads;
 use self::truncation::Checked;
 pub(crate) use self::truncation::Truncation;
 pub(crate) use self::tunnel::Tunnel;
@@ -79,10 +82,10 @@ pub async fn serve<A: Handler>(
     let mut connections = JoinSet::new();
     loop {
         let (socket, address) = tokio::select! {
-        accepted = osutil::open_files::accept("API", || listener.accept()) => accepted,
-                    _ = stop.wait_for(|stopped| *stopped) => break,
-                    Some(_) = connections.join_next() => continue,
-                };
+            accepted = osutil::open_files::accept("API", || listener.accept()) => accepted,
+            _ = stop.wait_for(|stopped| *stopped) => break,
+            Some(_) = connections.join_next() => continue,
+        };
         // A dual-stack listener reports IPv4 clients as IPv4-mapped addresses.
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
         let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
@@ -119,11 +122,11 @@ async fn connection<A: Handler>(
         address: Some(address),
     };
     let ended = match tls {
-        None => http(TokioIo::new(socket), peer, handler, stop).await,
+        None => http(socket, peer, handler, stop).await,
         Some(tls) => match tls.accept(socket).await {
             Ok(stream) => {
                 peer.certificates = Arc::new(tls::Server::peer_chain(&stream));
-                http(TokioIo::new(stream), peer, handler, stop).await
+                http(stream, peer, handler, stop).await
             }
             Err(rejected) => {
                 tracing::debug!(%address, %rejected, "TLS handshake error");
@@ -144,7 +147,7 @@ async fn http<A, I>(
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>>
 where
     A: Handler,
-    I: hyper::rt::Read + hyper::rt::Write + Unpin + Send + 'static,
+    I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let mut builder = serving::server::builder();
     builder
@@ -171,7 +174,7 @@ where
             Ok::<_, Infallible>(Checked::response(response))
         }
     });
-    let serving = builder.serve_connection_with_upgrades(io, service);
+    let serving = builder.serve_connection_with_upgrades(TokioIo::new(ShortReads(io)), service);
     tokio::pin!(serving);
     tokio::select! {
         ended = &mut serving => return ended,

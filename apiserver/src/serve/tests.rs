@@ -21,12 +21,7 @@ async fn a_connection_without_a_request_is_closed() {
     for sent in ["", "PRI * HTTP/2.0\r\n"] {
         let (mut client, server) = tokio::io::duplex(1024);
         client.write_all(sent.as_bytes()).await.unwrap();
-        let serving = http(
-            TokioIo::new(server),
-            Peer::default(),
-            Arc::new(Empty),
-            stopped.clone(),
-        );
+        let serving = http(server, Peer::default(), Arc::new(Empty), stopped.clone());
         let served = tokio::time::timeout(2 * HEADER_READ_TIMEOUT, serving).await;
         assert!(served.is_ok(), "{sent:?}");
         assert_eq!(client.read(&mut [0]).await.unwrap(), 0);
@@ -38,7 +33,7 @@ async fn status(version: Version, count: usize, length: usize) -> u16 {
     use hyper::client::conn::{http1, http2};
 
     let (client, server) = tokio::io::duplex(4 << 20);
-    let (client, server) = (TokioIo::new(client), TokioIo::new(server));
+    let client = TokioIo::new(client);
     let (_stop, stopped) = watch::channel(false);
     tokio::spawn(http(server, Peer::default(), Arc::new(Empty), stopped));
     let mut request = Request::get("https://kubernetes/version");
@@ -85,7 +80,6 @@ fn connect() -> tokio::io::DuplexStream {
     let (client, server) = tokio::io::duplex(4 << 20);
     tokio::spawn(async {
         let (_stop, stopped) = watch::channel(false);
-        let server = TokioIo::new(server);
         http(server, Peer::default(), Arc::new(Empty), stopped).await
     });
     client
@@ -194,7 +188,7 @@ impl Handler for Endless {
 async fn a_client_that_stops_reading_holds_two_chunks() {
     let (mut client, server) = tokio::io::duplex(1024);
     let (_stop, stopped) = watch::channel(false);
-    let (server, handler) = (TokioIo::new(server), Arc::new(Endless::default()));
+    let handler = Arc::new(Endless::default());
     tokio::spawn(http(server, Peer::default(), handler.clone(), stopped));
     client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
     for (read, made) in [(0, 2), (10 * (64 << 10) + 5000, 12)] {
