@@ -26,6 +26,7 @@ mod logs;
 mod reply;
 mod route;
 mod run;
+mod seen;
 mod stats;
 mod stream;
 
@@ -104,6 +105,7 @@ struct Server {
     root: PathBuf,
     config: serde_json::Value,
     stats: stats::StatsState,
+    seen: Arc<seen::Seen>,
     stream_idle_timeout: Option<Duration>,
     handlers: Handlers,
     cgroups: Option<Config>,
@@ -137,6 +139,7 @@ pub async fn serve(
         root: settings.root,
         config: settings.config,
         stats: stats::StatsState::default(),
+        seen: Arc::default(),
         stream_idle_timeout: options.stream_idle_timeout,
         handlers: options.handlers,
         cgroups: options.cgroups,

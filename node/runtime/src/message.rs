@@ -63,7 +63,13 @@ pub(crate) enum Request {
     },
     /// Attaches to a container's standard streams through pipes sent with the request (one to read from, if there is
     /// input, and two to write to) until either side closes. The response is [`Done`].
-    Attach { container: String, stdin: bool },
+    Attach {
+        container: String,
+        stdin: bool,
+        /// The lines of stdout and stderr that the client has just read from the log.
+        #[serde(default)]
+        seen: Option<[u64; 2]>,
+    },
     /// Signals a container's main process, or all its processes. The response is [`Done`].
     Signal {
         container: String,

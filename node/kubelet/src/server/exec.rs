@@ -104,6 +104,7 @@ pub(super) async fn attach(
         tty,
         stdout: wanted.stdout,
         stderr: wanted.stderr,
+        seen: server.seen.just_now(id),
     };
     let response = server.runtime.clone().attach(request).await;
     let response = response

@@ -65,6 +65,7 @@ pub(super) async fn handle(
         }
         path => PathBuf::from(path),
     };
+    let (seen, container_id) = (server.seen.clone(), bare(&id).to_owned());
     let runtime = server.runtime.clone();
     let is_running = move || {
         let (mut runtime, id) = (runtime.clone(), bare(&id).to_owned());
@@ -87,8 +88,13 @@ pub(super) async fn handle(
     tokio::spawn(async move {
         let name = path.display().to_string();
         let now = Timestamp::now();
-        let sending = std::pin::pin!(read::send_output(path, options, now, sender, is_running));
-        let _ = faults::catch_async(faults::Unit::Request, name, sending).await;
+        let is_whole = options == Options::default();
+        // `sender` keeps the response open until the read is recorded.
+        let sending = read::send_output(path, options, now, sender.clone(), is_running);
+        let sent = faults::catch_async(faults::Unit::Request, name, std::pin::pin!(sending)).await;
+        if is_whole && let Ok(lines) = sent {
+            seen.record(container_id, lines);
+        }
     });
     let mut response = Response::new(streaming(futures::stream::poll_fn(move |cx| {
         receiver.poll_recv(cx)

@@ -165,6 +165,7 @@ impl Runtime {
         let request = Request::Attach {
             container: container.clone(),
             stdin: stdin.is_some(),
+            seen: wanted.seen.map(|lines| [lines.stdout, lines.stderr]),
         };
         let theirs = std::mem::take(&mut pipes.theirs);
         let channel = shim::send_request(&state, &request, &theirs).await?;

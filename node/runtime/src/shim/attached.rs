@@ -1,7 +1,8 @@
 //! Attached clients: fans a container's stdout and stderr out to the clients of `attach`.
 //!
-//! `kubectl run -i` attaches after the container has started, when a fast program has already written all its output.
-//! A container with `stdinOnce` expects a client, so its early output is buffered for the first one.
+//! `kubectl run` attaches after the container has started, when a fast program has already written its output. So early
+//! output is buffered for the first client. One that has just read the log, as kubectl does since 1.36, gets the rest.
+//! Any other gets all of it if the container has `stdinOnce`, and so expects a client.
 //!
 //! As with containerd, a client that does not read holds the program up, so that it loses no output.
 
@@ -16,10 +17,10 @@ use crate::stream::Stream;
 /// Pipe sizes that hold whatever an exited program has left in its own pipe. Without root only the second is allowed.
 const FINAL_PIPE_BYTES: [usize; 2] = [4 << 20, 1 << 20];
 
-/// How long a program that has filled the buffer waits for the first client. Then the whole buffer is discarded.
+/// How long a program that has filled the buffer waits for an expected client. Then the whole buffer is discarded.
 const FIRST_CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The limit on buffered early output, in bytes. It fits into a new pipe.
+/// The limit on buffered early output, in bytes. With the chunk that exceeds it, it fits into a new pipe.
 const MAX_BACKLOG_BYTES: usize = 32 << 10;
 
 /// The output streams of one attached client.
@@ -29,16 +30,14 @@ pub(super) struct Listener {
     pub(super) errors: Option<Stream>,
 }
 
-/// Output chunks, each with the name of its stream.
-type Chunks = Vec<(&'static str, Vec<u8>)>;
-
 /// The clients attached to a container, and the output buffered for the first one.
 #[derive(Debug)]
 pub(super) struct AttachedClients {
     /// `None` once the program has exited.
     listeners: RefCell<Option<Vec<Rc<Listener>>>>,
-    /// Output that no client has received; `None` if it is not buffered, or no longer.
-    backlog: RefCell<Option<Chunks>>,
+    /// All of stdout and of stderr so far; `None` once a client has attached, or there is too much.
+    backlog: RefCell<Option<[Vec<u8>; 2]>>,
+    is_expected: bool,
     /// Cancelled once a client has attached, or the program has exited.
     first_client: CancellationToken,
 }
@@ -56,20 +55,26 @@ impl Listener {
 }
 
 impl AttachedClients {
-    /// Starts without clients; `is_expected` enables buffering for the first one.
+    /// Starts without clients.
     pub(super) fn new(is_expected: bool) -> Self {
         Self {
             listeners: RefCell::new(Some(Vec::new())),
-            backlog: RefCell::new(is_expected.then(Vec::new)),
+            backlog: RefCell::new(Some([Vec::new(), Vec::new()])),
+            is_expected,
             first_client: CancellationToken::new(),
         }
     }
 
     /// Sends output to all attached clients.
-    pub(super) async fn broadcast(&self, bytes: &[u8], name: &'static str) {
+    pub(super) async fn broadcast(&self, bytes: &[u8], name: &str) {
         if self.overflows_backlog(bytes, name) {
-            let _ = tokio::time::timeout(FIRST_CLIENT_TIMEOUT, self.first_client.cancelled()).await;
+            if self.is_expected {
+                let first_client = self.first_client.cancelled();
+                let _ = tokio::time::timeout(FIRST_CLIENT_TIMEOUT, first_client).await;
+            }
             self.backlog.take();
+            // A client that has come meanwhile got these bytes with the backlog.
+            return;
         }
         let listeners = self.listeners.borrow().clone();
         for one in listeners.into_iter().flatten() {
@@ -79,16 +84,19 @@ impl AttachedClients {
         }
     }
 
-    /// Adds a client, which first receives the buffered output.
-    pub(super) fn join(&self, one: Listener) -> Weak<Listener> {
+    /// Adds a client, which first receives the buffered output after the lines that it has `seen`.
+    pub(super) fn join(&self, one: Listener, seen: Option<[u64; 2]>) -> Weak<Listener> {
         let one = Rc::new(one);
-        let backlog = self.backlog.take().unwrap_or_default();
-        for (name, stream) in [("stdout", &one.output), ("stderr", &one.errors)] {
-            let chunks = backlog.iter().filter(|(of, _)| *of == name);
-            let bytes: Vec<u8> = chunks.flat_map(|(_, bytes)| bytes).copied().collect();
-            if let Some(stream) = stream {
-                // The client may have left already.
-                let _ = stream.write_now(&bytes);
+        let seen = seen.or(self.is_expected.then_some([0, 0]));
+        if let (Some(backlog), Some(seen)) = (self.backlog.take(), seen) {
+            let streams = [&one.output, &one.errors];
+            for ((stream, bytes), seen) in streams.into_iter().zip(backlog).zip(seen) {
+                let lines = bytes.split_inclusive(|byte| *byte == b'\n');
+                let start: usize = lines.take(seen as usize).map(<[u8]>::len).sum();
+                if let Some(stream) = stream {
+                    // The client may have left already.
+                    let _ = stream.write_now(&bytes[start..]);
+                }
             }
         }
         self.first_client.cancel();
@@ -127,18 +135,17 @@ impl AttachedClients {
         self.listeners.take();
     }
 
-    /// Adds output to the backlog, if there is one. Returns true if it does not fit.
-    fn overflows_backlog(&self, bytes: &[u8], name: &'static str) -> bool {
+    /// Adds output to the backlog, if there is one. Returns true if that is now too long.
+    fn overflows_backlog(&self, bytes: &[u8], name: &str) -> bool {
         let mut backlog = self.backlog.borrow_mut();
-        let Some(chunks) = &mut *backlog else {
+        let Some([output, errors]) = &mut *backlog else {
             return false;
         };
-        let kept: usize = chunks.iter().map(|(_, bytes)| bytes.len()).sum();
-        let overflows = kept + bytes.len() > MAX_BACKLOG_BYTES;
-        if !overflows {
-            chunks.push((name, bytes.to_vec()));
+        match name {
+            "stdout" => output.extend_from_slice(bytes),
+            _ => errors.extend_from_slice(bytes),
         }
-        overflows
+        output.len() + errors.len() > MAX_BACKLOG_BYTES
     }
 }
 

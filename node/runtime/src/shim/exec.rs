@@ -126,6 +126,7 @@ pub(super) async fn attach(
     live: Option<Rc<RunningContainer>>,
     connection: &Channel,
     stdin: bool,
+    seen: Option<[u64; 2]>,
     streams: Vec<OwnedFd>,
 ) -> std::io::Result<()> {
     let Some(live) = live else {
@@ -139,7 +140,7 @@ pub(super) async fn attach(
         output: streams.next(),
         errors: streams.next(),
     };
-    let listener = live.attached.join(listener);
+    let listener = live.attached.join(listener, seen);
     connection.send(&Done::Ok(()), &[]).await?;
     // A slow client must not keep the log of an exited container open.
     let container = Rc::downgrade(&live);

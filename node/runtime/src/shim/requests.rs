@@ -70,8 +70,12 @@ async fn handle(
         } => {
             return exec::exec(shim, connection, &container, command, terminal, descriptors).await;
         }
-        Request::Attach { container, stdin } => {
-            return exec::attach(live(&container), connection, stdin, descriptors).await;
+        Request::Attach {
+            container,
+            stdin,
+            seen,
+        } => {
+            return exec::attach(live(&container), connection, stdin, seen, descriptors).await;
         }
         Request::Watch => return watch(shim, connection).await,
         Request::Unrecorded => {

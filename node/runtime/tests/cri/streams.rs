@@ -105,6 +105,7 @@ pub(crate) async fn attach(node: &mut Node, id: &str) -> Command {
         tty: false,
         stdout: true,
         stderr: true,
+        seen: None,
     };
     let url = node.cri.attach(request).await.unwrap().into_inner().url;
     command(node, &url, wanted).await

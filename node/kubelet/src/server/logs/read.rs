@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use jiff::Timestamp;
+use proto::cri::LoggedLines;
 use reconcile::Backoff;
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncSeekExt as _, BufReader};
@@ -37,23 +38,25 @@ enum Error {
     Read(String, #[source] io::Error),
 }
 
-/// Streams a log. Errors are appended to the body, since the response has already started.
+/// Streams a log, and counts the lines read. Errors are appended to the body, since the response has already started.
 pub(super) async fn send_output<F: Future<Output = bool> + Send>(
     path: PathBuf,
     options: Options,
     now: Timestamp,
     to: Sender<Bytes>,
     is_running: impl Fn() -> F + Send + Sync,
-) {
+) -> LoggedLines {
     let mut log_stream = LogStream {
         filter: LineFilter::new(&options, now),
         lines: options.tail.filter(|_| !options.follow).unwrap_or(u64::MAX),
+        read: LoggedLines::default(),
         to: to.clone(),
     };
     if let Err(error) = read(&path, &options, &mut log_stream, is_running).await {
         // The client may have disconnected.
         let _ = to.send(error.to_string().into()).await;
     }
+    log_stream.read
 }
 
 /// A pod that mounts the log directory can put anything in a log's place.
@@ -147,6 +150,7 @@ struct LogStream {
     filter: LineFilter,
     /// The number of lines left to send.
     lines: u64,
+    read: LoggedLines,
     to: Sender<Bytes>,
 }
 
@@ -177,6 +181,11 @@ impl LogStream {
             } else if let Some(line) = Line::read(&line) {
                 self.filter.append(&line, &mut display_path);
                 self.lines -= 1;
+                let read = match line.stream {
+                    "stdout" => &mut self.read.stdout,
+                    _ => &mut self.read.stderr,
+                };
+                *read += u64::from(line.text.ends_with(b"\n"));
             }
             let is_done = self.filter.is_full() || self.lines == 0;
             if (is_end || is_done || display_path.len() >= CHUNK_SIZE)

@@ -27,15 +27,32 @@ async fn only_the_first_client_gets_the_backlog() {
         attached.broadcast(b"x ", "stderr").await;
         attached.broadcast(b"b ", "stdout").await;
         let (one, first) = listener();
-        attached.join(one);
+        attached.join(one, None);
         let (one, second) = listener();
-        attached.join(one);
+        attached.join(one, None);
         attached.broadcast(b"c", "stdout").await;
         attached.end();
         assert_eq!(
             (all(first).as_str(), all(second).as_str()),
             (first_output, "c")
         );
+    }
+}
+
+#[tokio::test]
+async fn a_client_continues_after_the_lines_that_it_has_read_in_the_log() {
+    for is_expected in [true, false] {
+        for (seen, expected) in [(0, "a\r\nb\n> c"), (1, "b\n> c"), (2, "> c")] {
+            let attached = AttachedClients::new(is_expected);
+            attached.broadcast(b"a\r\nb", "stdout").await;
+            attached.broadcast(b"x\n", "stderr").await;
+            attached.broadcast(b"\n> ", "stdout").await;
+            let (one, reader) = listener();
+            attached.join(one, Some([seen, 1]));
+            attached.broadcast(b"c", "stdout").await;
+            attached.end();
+            assert_eq!(all(reader), expected);
+        }
     }
 }
 
@@ -47,12 +64,12 @@ async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
         .broadcast(&[b'x'; MAX_BACKLOG_BYTES], "stdout")
         .await;
     let (one, reader) = listener();
-    attached.join(one);
+    attached.join(one, None);
     attached.broadcast(b"end", "stdout").await;
     attached.end();
     assert_eq!(all(reader), "end");
     let (one, reader) = listener();
-    attached.join(one);
+    attached.join(one, None);
     assert_eq!(all(reader), "");
 }
 
@@ -60,7 +77,7 @@ async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
 async fn a_client_that_pauses_beyond_the_exit_gets_all_output() {
     let attached = AttachedClients::new(false);
     let (one, reader) = listener();
-    attached.join(one);
+    attached.join(one, None);
     let output = "x".repeat(200 << 10);
     let mut writing = std::pin::pin!(attached.broadcast(output.as_bytes(), "stdout"));
     tokio::time::pause();
@@ -80,7 +97,7 @@ async fn a_program_that_fills_the_backlog_waits_for_its_client() {
         .await;
     let (one, reader) = listener();
     tokio::join!(attached.broadcast(b"end", "stdout"), async {
-        attached.join(one)
+        attached.join(one, None)
     });
     attached.end();
     assert_eq!(all(reader), "x".repeat(MAX_BACKLOG_BYTES) + "end");
