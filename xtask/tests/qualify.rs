@@ -347,11 +347,13 @@ mod long {
             let page = repository.read("docs/reference/qualification.md");
             let rows = page.lines().filter(|line| line.starts_with('|'));
             String::from_iter(
-                rows.filter(|row| row.contains("(before "))
+                rows.filter(|row| row.ends_with("| earlier |"))
                     .map(|row| &row[..5]),
             )
         };
         assert_eq!(marked_rows(), "| c |");
+        let page = repository.read("docs/reference/qualification.md");
+        assert!(page.contains("Of 4 suites, 3 ran on the final product."));
         repository.green("--again --only c");
         assert_eq!(marked_rows(), "");
     }

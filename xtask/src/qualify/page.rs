@@ -6,12 +6,12 @@ use crate::expected::{Expected, Outcome};
 /// The page's path in the workspace.
 pub(super) const FILE: &str = "docs/reference/qualification.md";
 
-const INTRODUCTION: &str = "# Qualification results
+const INTRODUCTION: &str = "The others ran before its last fixes, and
+[were not repeated](../contribute/releasing.md#fixes-after-the-freeze). In a suite that has passed, all failures and skips are
+[expected](#expected-failures-and-skips). Minutes with `~` are estimates.
 
-[`cargo xtask qualify`](../contribute/releasing.md) generates this page from its record. It shows how the suites stood at the last run;
-`cargo xtask qualify --status` shows how they stand for your checkout. Minutes with `~` are estimates, and a commit with `+` had
-uncommitted changes. `A (before B)` ran on A, and [was not repeated](../contribute/releasing.md#fixes-after-the-freeze) for the fixes up to B.
-In a suite that has passed, all failures and skips are [expected](#expected-failures-and-skips).
+[`cargo xtask qualify`](../contribute/releasing.md) generates this page. `cargo xtask qualify --status` shows how the suites stand for your
+checkout, and the commit that each has tested.
 
 ";
 
@@ -23,8 +23,21 @@ const EXPECTED: &str = "
 ";
 
 pub(super) fn text(summaries: &[Summary], expected: &Expected) -> String {
-    let mut text = INTRODUCTION.to_owned() + &row(&COLUMNS) + "|---|---|--:|--:|--:|--:|--:|---|\n";
-    text.extend(summaries.iter().map(|summary| row(&summary.cells)));
+    let fresh = summaries.iter().filter(|it| it.is_fresh).count();
+    let mut text = format!(
+        "# Qualification results\n\nOf {} suites, {fresh} ran on the final product. {INTRODUCTION}",
+        summaries.len()
+    );
+    let mut columns = COLUMNS;
+    let [.., commit] = &mut columns;
+    *commit = "product";
+    text += &(row(&columns) + "|---|---|--:|--:|--:|--:|--:|---|\n");
+    for summary in summaries {
+        let mut cells = summary.cells.each_ref().map(String::as_str);
+        let [.., commit] = &mut cells;
+        *commit = if summary.is_fresh { "final" } else { "earlier" };
+        text += &row(&cells);
+    }
     let notes = Vec::from_iter(summaries.iter().flat_map(|summary| &summary.notes));
     if !notes.is_empty() {
         text += "\n## Problems\n\n";

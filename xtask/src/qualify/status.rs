@@ -26,6 +26,8 @@ pub(super) struct Summary {
     /// The values of [`COLUMNS`].
     pub(super) cells: [String; COLUMNS.len()],
     pub(super) notes: Vec<String>,
+    /// Whether every shard has run on the present product, so that no result was kept over a fix.
+    pub(super) is_fresh: bool,
     /// The time for the shards that have not passed.
     remaining: Duration,
 }
@@ -142,8 +144,13 @@ impl Summary {
             .all(|job| measured_seconds(*job, record).is_some());
         let total = minutes(jobs.iter().map(|job| duration(*job, record)).sum());
         let commits = BTreeSet::from_iter(entries.iter().map(|entry| entry.origin()));
+        let is_fresh = |job: &Job<'_>| {
+            let entry = record.0.get(&job.id());
+            entry.is_some_and(|it| it.key == keys.of(*job) && it.predates.is_none())
+        };
         Self {
             standing,
+            is_fresh: jobs.iter().all(is_fresh),
             cells: [
                 suite.name.clone(),
                 standing.to_string(),
