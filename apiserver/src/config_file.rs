@@ -28,6 +28,9 @@ pub(crate) enum ConfigError {
     Yaml(#[from] api::wire::DecodeError),
     #[error(transparent)]
     Json(#[from] serde_json::Error),
+    /// A value does not fit its field, which the message names.
+    #[error(transparent)]
+    Field(#[from] serde_path_to_error::Error<serde_json::Error>),
     #[error(transparent)]
     Tls(#[from] tls::Error),
     /// A validation error.
@@ -133,7 +136,7 @@ pub(crate) fn decode<T: DeserializeOwned>(
         .into());
     }
     remove_nulls(&mut document);
-    serde_json::from_value(document)
+    serde_path_to_error::deserialize(document)
         .map_err(|error| ConfigError::context("strict decoding error", error))
 }
 

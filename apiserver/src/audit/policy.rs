@@ -91,10 +91,12 @@ impl Policy {
         let read = api::wire::yaml::read_any(bytes);
         let mut read = read.map_err(|error| ConfigError::context("failed decoding", error))?;
         remove_nulls(&mut read.value);
-        let policy: Self = serde_ignored::deserialize(&read.value, |field| {
+        let mut warn = |field: serde_ignored::Path<'_>| {
             tracing::warn!("audit policy field {field} has no effect: it is unknown");
-        })
-        .map_err(|error| ConfigError::context("failed decoding", error))?;
+        };
+        let fields = serde_ignored::Deserializer::new(&read.value, &mut warn);
+        let policy: Self = serde_path_to_error::deserialize(fields)
+            .map_err(|error| ConfigError::context("failed decoding", error))?;
         if (&*policy.api_version, &*policy.kind) != ("audit.k8s.io/v1", "Policy") {
             return Err(format!(
                 "failed decoding: no kind {:?} is registered for version {:?}",

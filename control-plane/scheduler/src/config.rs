@@ -168,15 +168,15 @@ pub(crate) struct Loaded {
 
 impl Loaded {
     pub(crate) fn open(path: &Path) -> Result<Self, ConfigError> {
-        let text = osutil::fs::read_to_string(path).map_err(|source| ConfigError::Open {
+        let bytes = osutil::fs::read(path).map_err(|source| ConfigError::Open {
             path: path.display().to_string(),
             source,
         })?;
-        Self::parse(&text)
+        Self::parse(&bytes)
     }
 
-    fn parse(text: &str) -> Result<Self, ConfigError> {
-        let Parsed { file, tree } = config_file::parse::<File>(text.as_bytes())?;
+    fn parse(bytes: &[u8]) -> Result<Self, ConfigError> {
+        let Parsed { file, tree } = config_file::parse::<File>(bytes)?;
         let warnings = ignored::check(&tree, &file);
         let (version, kind) = (file.api_version, file.kind);
         if version != "kubescheduler.config.k8s.io/v1" || kind != "KubeSchedulerConfiguration" {

@@ -102,7 +102,7 @@ impl DynamicPlugin for ImagePolicyWebhook {
 
 impl Backend {
     fn new(config: Option<Value>) -> std::result::Result<Self, ConfigError> {
-        let document = serde_json::from_value(config.ok_or("no config specified")?);
+        let document = serde_path_to_error::deserialize(config.ok_or("no config specified")?);
         let Document {
             image_policy: settings,
         } = document?;

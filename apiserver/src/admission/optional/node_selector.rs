@@ -42,7 +42,7 @@ impl PodNodeSelector {
         let Some(config) = config else {
             return Ok(Self::default());
         };
-        let document: Document = serde_json::from_value(config)?;
+        let document: Document = serde_path_to_error::deserialize(config)?;
         let mut allowed = BTreeMap::new();
         for (namespace, selector) in document.pod_node_selector_plugin_config {
             allowed.insert(namespace, parse(&selector.unwrap_or_default())?);

@@ -121,14 +121,17 @@ fn decode(source: &[u8]) -> Result<File, ConfigError> {
     if let Some(duplicate) = read.problems.first() {
         return Err(format!("strict decoding error: {duplicate}").into());
     }
-    let file = File::deserialize(&read.value).map_err(|error| {
+    let file: File = serde_path_to_error::deserialize(&read.value).map_err(|error| {
         // serde quotes a misplaced value, which may be a key.
-        let text = error.to_string();
+        let text = error.inner().to_string();
         match text.rsplit_once(", expected ") {
             Some((_, expected)) if text.starts_with("invalid") => {
-                format!("a field has the wrong type, expected {expected}")
+                format!(
+                    "{}: the field has the wrong type, expected {expected}",
+                    error.path()
+                )
             }
-            _ => text,
+            _ => error.to_string(),
         }
     })?;
     match (&*file.api_version, &*file.kind) {

@@ -96,7 +96,10 @@ fn an_invalid_file_is_rejected_without_showing_a_key() {
             provider("{aesgcm: {keys: [{name: a, secret: MDEy!}]}}"),
             "base64",
         ),
-        (provider("{aesgcm: {keys: MDEy}}"), "wrong type"),
+        (
+            provider("{aesgcm: {keys: MDEy}}"),
+            "aesgcm.keys: the field has the wrong type",
+        ),
         (provider("{aes: {}}"), "unknown field `aes`"),
         (
             provider("{kms: {name: a, endpoint: 'unix:///a'}}"),

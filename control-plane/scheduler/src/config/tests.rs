@@ -2,7 +2,7 @@ use super::*;
 
 fn parse(rest: &str) -> Result<Config, String> {
     let head = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n";
-    let loaded = Loaded::parse(&format!("{head}{rest}"));
+    let loaded = Loaded::parse(format!("{head}{rest}").as_bytes());
     loaded
         .map(|it| it.config)
         .map_err(|error| error.to_string())
@@ -97,7 +97,14 @@ fn a_file_is_read_as_kubernetes_reads_it() {
     let elects = "leaderElection: {leaderElect: yes}\n";
     assert_eq!(parse(elects).unwrap().elects, Some(true));
     let saved = "\u{feff}apiVersion: kubescheduler.config.k8s.io/v1\r\nkind: KubeSchedulerConfiguration\r\nprofiles:\r\n";
-    assert_eq!(Loaded::parse(saved).unwrap().config.profiles.len(), 1);
+    assert_eq!(
+        Loaded::parse(saved.as_bytes())
+            .unwrap()
+            .config
+            .profiles
+            .len(),
+        1
+    );
     let error = parse("profiles:\n- schedulerName: on\nparallelism: 1").unwrap_err();
     assert!(error.contains("line 4: invalid type: boolean"), "{error}");
 
@@ -107,4 +114,7 @@ fn a_file_is_read_as_kubernetes_reads_it() {
     assert!(error.contains("duplicate"), "{error}");
     let error = parse("podMaxBackoffSeconds: long").unwrap_err();
     assert!(error.contains("line 3"), "{error}");
+    let plugin = "{name: NodeResourcesFit, args: {scoringStrategy: {type: 1}}}";
+    let error = parse(&format!("profiles: [{{pluginConfig: [{plugin}]}}]")).unwrap_err();
+    assert!(error.contains("scoringStrategy.type"), "{error}");
 }

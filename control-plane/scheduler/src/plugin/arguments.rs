@@ -90,7 +90,7 @@ pub(crate) enum ArgumentError {
     #[error("arguments for plugin {0} are not supported")]
     Plugin(String),
     #[error("invalid arguments for plugin {0}: {1}")]
-    Form(String, serde_json::Error),
+    Form(String, serde_path_to_error::Error<serde_json::Error>),
     #[error("scoring strategy {0} is not supported")]
     Strategy(String),
     #[error("utilization values must be sorted in increasing order")]
@@ -147,7 +147,8 @@ pub(crate) fn warn_of_unread(name: &str, arguments: &Value, prefix: &str, warnin
 }
 
 fn read<T: DeserializeOwned>(name: &str, arguments: &Value) -> Result<T, ArgumentError> {
-    T::deserialize(arguments).map_err(|error| ArgumentError::Form(name.to_owned(), error))
+    serde_path_to_error::deserialize(arguments)
+        .map_err(|error| ArgumentError::Form(name.to_owned(), error))
 }
 
 /// Upstream's defaults where nothing is named; a weight of nothing is 1.

@@ -23,6 +23,9 @@ pub enum Error {
     /// It sets a key twice.
     #[error("duplicate key: {0}")]
     Duplicate(String),
+    /// It describes something else.
+    #[error("expected kind {0}, found {1:?}")]
+    Kind(&'static str, String),
     /// It does not match the schema, at the line that is given if it is known.
     #[error("{}{}", .0.map(|line| format!("line {line}: ")).unwrap_or_default(), .1)]
     Schema(Option<usize>, serde_json::Error),
@@ -34,20 +37,40 @@ pub enum Error {
 ///
 /// If it is not YAML, has duplicate keys, or is no `T`.
 pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<Parsed<T>, Error> {
-    let tree = read(bytes)?;
+    let document = read(bytes)?;
+    match document.repeated {
+        Some(duplicate) => Err(Error::Duplicate(duplicate)),
+        None => decode(bytes, document.value),
+    }
+}
+
+/// As [`parse`], for the kubelet's and kube-proxy's own files, in which the last of duplicate keys counts.
+///
+/// # Errors
+///
+/// If it is not YAML, has another kind, or is no `T`.
+pub fn parse_kind<T: DeserializeOwned>(
+    bytes: &[u8],
+    kind: &'static str,
+) -> Result<Parsed<T>, Error> {
+    let tree = read(bytes)?.value;
+    match tree["kind"].as_str().unwrap_or_default() {
+        found if found == kind => decode(bytes, tree),
+        found => Err(Error::Kind(kind, found.to_owned())),
+    }
+}
+
+fn read(bytes: &[u8]) -> Result<gocompat::yaml::Document, Error> {
+    let mut document = gocompat::yaml::read(bytes)?;
+    remove_nulls(&mut document.value);
+    Ok(document)
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8], tree: Value) -> Result<Parsed<T>, Error> {
     match T::deserialize(&tree) {
         Ok(file) => Ok(Parsed { file, tree }),
         Err(error) => Err(Error::Schema(line_of::<T>(bytes, &error), error)),
     }
-}
-
-fn read(bytes: &[u8]) -> Result<Value, Error> {
-    let mut document = gocompat::yaml::read(bytes)?;
-    if let Some(duplicate) = document.repeated {
-        return Err(Error::Duplicate(duplicate));
-    }
-    remove_nulls(&mut document.value);
-    Ok(document.value)
 }
 
 /// In Go, a key without a value is an unset field of any type.
@@ -74,7 +97,7 @@ fn line_of<T: DeserializeOwned>(bytes: &[u8], error: &serde_json::Error) -> Opti
     let lines = bytes.split_inclusive(|it| *it == b'\n');
     let index = lines.take(LINES_SEARCHED_MAX).position(|line| {
         end += line.len();
-        let found = read(&bytes[..end]).map(|tree| T::deserialize(&tree).err());
+        let found = read(&bytes[..end]).map(|it| T::deserialize(&it.value).err());
         matches!(found, Ok(Some(found)) if found.to_string() == message)
     });
     index.map(|index| index + 1)

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api::quantity::Quantity;
 use k8s_openapi::api::core::v1::Taint;
+use reconcile::config_file::{self, Parsed};
 use reconcile::process::Failure;
 use serde::Deserialize;
 use unenforced::Warnings;
@@ -124,13 +125,8 @@ impl File {
 
     fn parse(path: &Path) -> Result<Self, Failure> {
         let bytes = std::fs::File::open(path).and_then(osutil::fs::read_settings)?;
-        let (json, _) = api::wire::yaml::to_json(&bytes).map_err(|error| error.to_string())?;
-        let tree: serde_json::Value = serde_json::from_slice(&json)?;
-        let kind = tree["kind"].as_str().unwrap_or_default();
-        if kind != "KubeletConfiguration" {
-            return Err(format!("expected kind KubeletConfiguration, found {kind:?}").into());
-        }
-        let mut file = Self::deserialize(&tree)?;
+        let Parsed::<Self> { mut file, tree } =
+            config_file::parse_kind(&bytes, "KubeletConfiguration")?;
         file.warnings = file.check(&tree);
         Ok(file)
     }

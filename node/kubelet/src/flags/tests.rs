@@ -38,6 +38,18 @@ fn flags_override_the_config_file() {
 }
 
 #[test]
+fn a_section_may_be_empty_and_a_wrong_type_has_a_line() {
+    let read = |fields: &str| {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, format!("kind: KubeletConfiguration\n{fields}")).unwrap();
+        File::read(file.path()).map_err(|error| error.to_string())
+    };
+    read("systemReserved:\n#  cpu: 100m\nauthentication:\nmaxPods: 1\nmaxPods: 2\n").unwrap();
+    let error = read("maxPods: 1\nsystemReserved:\n  cpu: 1\n").unwrap_err();
+    assert!(error.contains("line 4: invalid type"), "{error}");
+}
+
+#[test]
 fn durations_follow_go_and_zero_means_unset() {
     assert_eq!(
         duration("1500us").unwrap(),

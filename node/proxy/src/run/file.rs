@@ -4,8 +4,8 @@ use std::path::Path;
 
 use anyhow::{anyhow, bail};
 use nftables::{InvalidPrefix, Prefix};
+use reconcile::config_file::{self, Parsed};
 use serde::Deserialize;
-use serde_json::Value;
 use unenforced::{Rule, Warnings, no_effect};
 
 use super::{CONNTRACK, Flags, LOCAL_TRAFFIC, ONLY_MODE, SYNC};
@@ -67,13 +67,11 @@ struct Backend {
 /// Reads the file into the flags. A flag that is on the command line takes precedence.
 pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> anyhow::Result<()> {
     let bytes = std::fs::File::open(path).and_then(osutil::fs::read_settings)?;
-    let (json, _) = api::wire::yaml::to_json(&bytes)?;
-    let tree: Value = serde_json::from_slice(&json)?;
-    let (version, kind) = (&tree["apiVersion"], &tree["kind"]);
-    if version != API_VERSION || kind != KIND {
-        bail!("expected a {KIND} of {API_VERSION}, found kind {kind} of {version}");
+    let Parsed::<File> { file, tree } = config_file::parse_kind(&bytes, KIND)?;
+    let version = &tree["apiVersion"];
+    if version != API_VERSION {
+        bail!("expected a {KIND} of {API_VERSION}, found one of {version}");
     }
-    let file = File::deserialize(&tree)?;
     warnings.add_fields::<File>("", &tree, FIELDS);
     let set = |text: Option<String>| text.filter(|text| !text.is_empty());
     let backend = match set(file.mode).as_deref() {

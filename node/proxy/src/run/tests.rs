@@ -66,6 +66,7 @@ typo: 1
     for (fields, cause) in [
         ("clusterCIDR: 10.0.0.0", "clusterCIDR: "),
         ("mode: fast", "\"fast\""),
+        ("iptables:\nnodePortAddresses: primary", "line 4: "),
     ] {
         let error = with_file(fields, &[]).unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");
