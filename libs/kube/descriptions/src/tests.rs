@@ -34,3 +34,28 @@ fn every_type_is_described_except_lists_and_request_options() {
         "{text:?}"
     );
 }
+
+#[test]
+fn k8s_openapi_knows_every_field_of_a_pod_template() {
+    let words = BuiltinDescriptions::load();
+    let names = [
+        "PodSpec",
+        "Container",
+        "PodSecurityContext",
+        "SecurityContext",
+    ];
+    let names = names.map(|name| format!("io.k8s.api.core.v1.{name}"));
+    let types = api::schema::builtin().types().map(|(_, of)| of);
+    let types = Vec::from_iter(types.filter(|of| names.iter().any(|it| *it == *of.name)));
+    assert_eq!(types.len(), names.len());
+    for of in types {
+        for field in &of.fields {
+            assert!(
+                words.field(&of.name, &field.json).is_some(),
+                "k8s-openapi lacks {}.{}, so the controllers would drop it from templates",
+                of.name,
+                field.json
+            );
+        }
+    }
+}
