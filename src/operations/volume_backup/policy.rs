@@ -83,7 +83,7 @@ impl PasswordFlag {
     /// As [`PasswordFlag::or_recorded`], for a command that cannot do without.
     pub(crate) fn required(&self, data_dir: &Path) -> anyhow::Result<Policy> {
         self.or_recorded(data_dir)?
-            .context("this server does not back volumes up: pass --volume-backup-password-file")
+            .context("this server does not back volumes up: run this on the one that does, or pass --volume-backup-password-file")
     }
 }
 

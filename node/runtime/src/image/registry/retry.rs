@@ -198,17 +198,15 @@ impl Backoff {
 /// What to change so that a request gets through.
 fn hint(error: &reqwest::Error) -> Option<String> {
     let url = error.url()?;
+    let host = url.authority().rsplit('@').next()?;
     match tls_error(error) {
-        Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
-            Some("put the registry's CA into <registry config dir>/<host>/ca.crt".to_owned())
-        }
-        Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
-            let host = url.authority().rsplit('@').next()?;
-            Some(format!(
-                "http: server gave HTTP response to HTTPS client; to allow plain HTTP, write server = \"http://{host}\" \
+        Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Some(format!(
+            "put the registry's CA into {host}/ca.crt in /etc/containerd/certs.d, or in --registry-config-dir"
+        )),
+        Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => Some(format!(
+            "http: server gave HTTP response to HTTPS client; to allow plain HTTP, write server = \"http://{host}\" \
                  into {host}/hosts.toml in /etc/containerd/certs.d, or in --registry-config-dir"
-            ))
-        }
+        )),
         None if error.is_connect() => {
             // This URI has no login in it.
             let proxy = Matcher::from_env().intercept(&url.as_str().parse().ok()?)?;
