@@ -66,7 +66,7 @@ pub(crate) enum Request {
     Attach {
         container: String,
         stdin: bool,
-        /// The lines of stdout and stderr that the client has just read from the log.
+        /// The bytes of stdout and of stderr, without carriage returns, that the client has just read from the log.
         #[serde(default)]
         seen: Option<[u64; 2]>,
     },

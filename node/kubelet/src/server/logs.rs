@@ -92,8 +92,8 @@ pub(super) async fn handle(
         // `sender` keeps the response open until the read is recorded.
         let sending = read::send_output(path, options, now, sender.clone(), is_running);
         let sent = faults::catch_async(faults::Unit::Request, name, std::pin::pin!(sending)).await;
-        if is_whole && let Ok(lines) = sent {
-            seen.record(container_id, lines);
+        if is_whole && let Ok(position) = sent {
+            seen.record(container_id, position);
         }
     });
     let mut response = Response::new(streaming(futures::stream::poll_fn(move |cx| {

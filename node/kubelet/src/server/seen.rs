@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use proto::cri::LoggedLines;
+use proto::cri::OutputPosition;
 use tokio::time::Instant;
 
 /// An attach that comes later has nothing to do with the read.
@@ -16,18 +16,18 @@ const READS_MAX: usize = 256;
 
 /// The latest reads of whole logs, by container ID.
 #[derive(Default)]
-pub(super) struct Seen(Mutex<VecDeque<(String, Instant, LoggedLines)>>);
+pub(super) struct Seen(Mutex<VecDeque<(String, Instant, OutputPosition)>>);
 
 impl Seen {
-    pub(super) fn record(&self, container: String, lines: LoggedLines) {
+    pub(super) fn record(&self, container: String, position: OutputPosition) {
         let mut reads = self.0.lock();
         reads.truncate(READS_MAX - 1);
-        reads.push_front((container, Instant::now(), lines));
+        reads.push_front((container, Instant::now(), position));
     }
 
-    pub(super) fn just_now(&self, container: &str) -> Option<LoggedLines> {
+    pub(super) fn just_now(&self, container: &str) -> Option<OutputPosition> {
         let reads = self.0.lock();
-        let (_, time, lines) = reads.iter().find(|(id, ..)| id == container)?;
-        (time.elapsed() < LIFETIME).then_some(*lines)
+        let (_, time, position) = reads.iter().find(|(id, ..)| id == container)?;
+        (time.elapsed() < LIFETIME).then_some(*position)
     }
 }

@@ -165,7 +165,7 @@ impl Runtime {
         let request = Request::Attach {
             container: container.clone(),
             stdin: stdin.is_some(),
-            seen: wanted.seen.map(|lines| [lines.stdout, lines.stderr]),
+            seen: wanted.seen.map(|it| [it.stdout, it.stderr]),
         };
         let theirs = std::mem::take(&mut pipes.theirs);
         let channel = shim::send_request(&state, &request, &theirs).await?;

@@ -6,22 +6,26 @@
 //!
 //! As with containerd, a client that does not read holds the program up, so that it loses no output.
 
+mod backlog;
+
 use std::cell::RefCell;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::backlog::Backlog;
 use crate::stream::Stream;
 
 /// Pipe sizes that hold whatever an exited program has left in its own pipe. Without root only the second is allowed.
 const FINAL_PIPE_BYTES: [usize; 2] = [4 << 20, 1 << 20];
 
-/// How long a program that has filled the buffer waits for an expected client. Then the whole buffer is discarded.
+/// How long a program that has filled the buffer waits for an expected client.
 const FIRST_CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The limit on buffered early output, in bytes. With the chunk that exceeds it, it fits into a new pipe.
-const MAX_BACKLOG_BYTES: usize = 32 << 10;
+/// A full buffer keeps the newest output for this long after the start, which is how long kubectl waits for a pod.
+const EARLY: Duration = Duration::from_secs(60);
 
 /// The output streams of one attached client.
 #[derive(Debug)]
@@ -35,8 +39,9 @@ pub(super) struct Listener {
 pub(super) struct AttachedClients {
     /// `None` once the program has exited.
     listeners: RefCell<Option<Vec<Rc<Listener>>>>,
-    /// All of stdout and of stderr so far; `None` once a client has attached, or there is too much.
-    backlog: RefCell<Option<[Vec<u8>; 2]>>,
+    /// Of stdout and of stderr; `None` once a client has attached, or none is likely to.
+    backlog: RefCell<Option<[Backlog; 2]>>,
+    start: Instant,
     is_expected: bool,
     /// Cancelled once a client has attached, or the program has exited.
     first_client: CancellationToken,
@@ -59,7 +64,8 @@ impl AttachedClients {
     pub(super) fn new(is_expected: bool) -> Self {
         Self {
             listeners: RefCell::new(Some(Vec::new())),
-            backlog: RefCell::new(Some([Vec::new(), Vec::new()])),
+            backlog: RefCell::new(Some(Default::default())),
+            start: Instant::now(),
             is_expected,
             first_client: CancellationToken::new(),
         }
@@ -67,14 +73,8 @@ impl AttachedClients {
 
     /// Sends output to all attached clients.
     pub(super) async fn broadcast(&self, bytes: &[u8], name: &str) {
-        if self.overflows_backlog(bytes, name) {
-            if self.is_expected {
-                let first_client = self.first_client.cancelled();
-                let _ = tokio::time::timeout(FIRST_CLIENT_TIMEOUT, first_client).await;
-            }
-            self.backlog.take();
-            // A client that has come meanwhile got these bytes with the backlog.
-            return;
+        if self.backlog.borrow().is_some() {
+            return self.buffer(bytes, usize::from(name != "stdout")).await;
         }
         let listeners = self.listeners.borrow().clone();
         for one in listeners.into_iter().flatten() {
@@ -84,18 +84,16 @@ impl AttachedClients {
         }
     }
 
-    /// Adds a client, which first receives the buffered output after the lines that it has `seen`.
+    /// Adds a client, which first receives the buffered output after what it has `seen`.
     pub(super) fn join(&self, one: Listener, seen: Option<[u64; 2]>) -> Weak<Listener> {
         let one = Rc::new(one);
-        let seen = seen.or(self.is_expected.then_some([0, 0]));
-        if let (Some(backlog), Some(seen)) = (self.backlog.take(), seen) {
-            let streams = [&one.output, &one.errors];
-            for ((stream, bytes), seen) in streams.into_iter().zip(backlog).zip(seen) {
-                let lines = bytes.split_inclusive(|byte| *byte == b'\n');
-                let start: usize = lines.take(seen as usize).map(<[u8]>::len).sum();
-                if let Some(stream) = stream {
+        if let Some(backlogs) = self.backlog.take() {
+            let is_whole = backlogs.iter().all(Backlog::is_whole);
+            let seen = seen.or((self.is_expected && is_whole).then_some([0, 0]));
+            for (index, stream) in [&one.output, &one.errors].into_iter().enumerate() {
+                if let (Some(stream), Some(seen)) = (stream, seen) {
                     // The client may have left already.
-                    let _ = stream.write_now(&bytes[start..]);
+                    let _ = stream.write_now(backlogs[index].after(seen[index]));
                 }
             }
         }
@@ -135,17 +133,21 @@ impl AttachedClients {
         self.listeners.take();
     }
 
-    /// Adds output to the backlog, if there is one. Returns true if that is now too long.
-    fn overflows_backlog(&self, bytes: &[u8], name: &str) -> bool {
-        let mut backlog = self.backlog.borrow_mut();
-        let Some([output, errors]) = &mut *backlog else {
-            return false;
-        };
-        match name {
-            "stdout" => output.extend_from_slice(bytes),
-            _ => errors.extend_from_slice(bytes),
+    /// Adds output to a stream's backlog, and makes room for more.
+    async fn buffer(&self, bytes: &[u8], stream: usize) {
+        let must_wait = self.backlog.borrow_mut().as_mut().is_some_and(|backlogs| {
+            backlogs[stream].push(bytes);
+            self.is_expected && backlogs[stream].is_full() && backlogs.iter().all(Backlog::is_whole)
+        });
+        if must_wait {
+            let _ = tokio::time::timeout(FIRST_CLIENT_TIMEOUT, self.first_client.cancelled()).await;
         }
-        output.len() + errors.len() > MAX_BACKLOG_BYTES
+        let mut backlog = self.backlog.borrow_mut();
+        match &mut *backlog {
+            Some(backlogs) if !backlogs[stream].is_full() => {}
+            Some(backlogs) if self.start.elapsed() < EARLY => backlogs[stream].trim(),
+            _ => *backlog = None,
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use jiff::Timestamp;
-use proto::cri::LoggedLines;
+use proto::cri::OutputPosition;
 use reconcile::Backoff;
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncSeekExt as _, BufReader};
@@ -38,18 +38,18 @@ enum Error {
     Read(String, #[source] io::Error),
 }
 
-/// Streams a log, and counts the lines read. Errors are appended to the body, since the response has already started.
+/// Streams a log, and returns how far it has read. Errors are appended to the body, since the response has already started.
 pub(super) async fn send_output<F: Future<Output = bool> + Send>(
     path: PathBuf,
     options: Options,
     now: Timestamp,
     to: Sender<Bytes>,
     is_running: impl Fn() -> F + Send + Sync,
-) -> LoggedLines {
+) -> OutputPosition {
     let mut log_stream = LogStream {
         filter: LineFilter::new(&options, now),
         lines: options.tail.filter(|_| !options.follow).unwrap_or(u64::MAX),
-        read: LoggedLines::default(),
+        read: OutputPosition::default(),
         to: to.clone(),
     };
     if let Err(error) = read(&path, &options, &mut log_stream, is_running).await {
@@ -150,7 +150,7 @@ struct LogStream {
     filter: LineFilter,
     /// The number of lines left to send.
     lines: u64,
-    read: LoggedLines,
+    read: OutputPosition,
     to: Sender<Bytes>,
 }
 
@@ -185,7 +185,7 @@ impl LogStream {
                     "stdout" => &mut self.read.stdout,
                     _ => &mut self.read.stderr,
                 };
-                *read += u64::from(line.text.ends_with(b"\n"));
+                *read += line.text.iter().filter(|byte| **byte != b'\r').count() as u64;
             }
             let is_done = self.filter.is_full() || self.lines == 0;
             if (is_end || is_done || display_path.len() >= CHUNK_SIZE)

@@ -2,6 +2,7 @@ use std::io::Read as _;
 
 use rustix::pipe::{PipeFlags, pipe_with};
 
+use super::backlog::MAX_BACKLOG_BYTES;
 use super::*;
 
 /// A listener, and the read end of its pipe.
@@ -40,19 +41,35 @@ async fn only_the_first_client_gets_the_backlog() {
 }
 
 #[tokio::test]
-async fn a_client_continues_after_the_lines_that_it_has_read_in_the_log() {
+async fn a_client_continues_after_what_it_has_read_in_the_log() {
     for is_expected in [true, false] {
-        for (seen, expected) in [(0, "a\r\nb\n> c"), (1, "b\n> c"), (2, "> c")] {
+        for (seen, expected) in [(0, "a\r\nb\n> c"), (2, "b\n> c"), (5, " c"), (9, "c")] {
             let attached = AttachedClients::new(is_expected);
             attached.broadcast(b"a\r\nb", "stdout").await;
             attached.broadcast(b"x\n", "stderr").await;
             attached.broadcast(b"\n> ", "stdout").await;
             let (one, reader) = listener();
-            attached.join(one, Some([seen, 1]));
+            attached.join(one, Some([seen, 2]));
             attached.broadcast(b"c", "stdout").await;
             attached.end();
             assert_eq!(all(reader), expected);
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_continues_after_a_long_log_if_it_comes_early() {
+    for (delay, expected) in [(Duration::ZERO, "unread"), (EARLY, "")] {
+        let attached = AttachedClients::new(false);
+        tokio::time::advance(delay).await;
+        for _ in 0..100_000 {
+            attached.broadcast(b"x\r\n", "stdout").await;
+        }
+        attached.broadcast(b"unread", "stdout").await;
+        let (one, reader) = listener();
+        attached.join(one, Some([200_000, 0]));
+        attached.end();
+        assert_eq!(all(reader), expected);
     }
 }
 
