@@ -8,6 +8,7 @@ use std::{fs, io};
 use anyhow::{Context, bail, ensure};
 
 use crate::host::progress::warn;
+use crate::operations::backup::departure;
 use crate::running::local_node::graceful_stop::{Grace, GraceFlags};
 use crate::running::local_node::lasting_data::Purge;
 use crate::running::local_node::stop_order::StopOrder;
@@ -25,7 +26,8 @@ pub(crate) struct Down {
     #[arg(long, default_value = "pintle-data")]
     data_dir: PathBuf,
     /// Delete the cluster's data as well. Kept are snapshots, other files in the data directory, and volumes that have
-    /// the reclaim policy Retain, are on a disk of their own, or belong to a cluster with a server elsewhere
+    /// the reclaim policy Retain, are on a disk of their own, or belong to a cluster with a server elsewhere. A removed
+    /// server loses its unencrypted scheduled snapshots
     #[arg(long)]
     purge: bool,
     /// With --purge, delete all local volumes of this machine
@@ -69,6 +71,7 @@ impl Down {
         }
         if self.purge {
             let access = Access::read(&path);
+            departure::purge(&path, out)?;
             let kept = removal::purge(&path, deletion, out)?;
             self.report(&kept, out)?;
             if let Ok(access) = access {

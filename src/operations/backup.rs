@@ -6,13 +6,16 @@
 //!                  └─ restore ─ (history: replay the store's archive) ─▶ install ─▶ data directory
 //! ```
 
+pub(crate) mod departure;
 pub(crate) mod directory;
 pub(crate) mod encryption;
 pub(crate) mod file;
+mod grants;
 pub(crate) mod history;
 pub(crate) mod install;
 pub(crate) mod local_directory;
 pub(crate) mod name;
+pub(crate) mod permissions;
 mod policy;
 pub(crate) mod revocations;
 pub(crate) mod save;

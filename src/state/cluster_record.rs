@@ -83,6 +83,12 @@ pub(crate) struct ServerRecord {
     pub(crate) snapshots: Value,
     /// Whether it backs volumes up.
     pub(crate) backs_up_volumes: bool,
+    /// Whether it does so only to keep a second copy for another server.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_deputy: bool,
+    /// Whether it would back them up if it had restic.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_restic: bool,
     /// Its public key for the [`Bequest`]. No snapshot has the private one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) backup_key: Option<String>,
@@ -152,7 +158,13 @@ impl ClusterRecord {
 
     /// Release 0.1.3 says so only in the entries of the servers that make them.
     pub(crate) fn wants_volume_backups(&self) -> bool {
-        self.volume_backups.is_some() || self.servers.values().any(|it| it.backs_up_volumes)
+        self.volume_backups.is_some() || self.principals().next().is_some()
+    }
+
+    /// The servers that back volumes up, except deputies.
+    pub(crate) fn principals(&self) -> impl Iterator<Item = &ServerRecord> {
+        let servers = self.servers.values();
+        servers.filter(|it| it.backs_up_volumes && !it.is_deputy)
     }
 
     /// The protections of all servers, which a new one takes.

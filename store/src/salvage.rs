@@ -114,6 +114,20 @@ pub fn run(restore: &Restore<'_>, allow_auth_off: bool) -> Result<Report, Error>
     Ok(report)
 }
 
+/// Writes the state of the stopped member in `source`, damaged or not, as a backup without a digest to `file`, whose
+/// directory must be empty.
+///
+/// # Errors
+/// As [`run`].
+pub fn to_backup(source: &Path, file: &Path) -> Result<Report, Error> {
+    let _lock = lock(source)?;
+    let remains = Remains::read(source)?;
+    let target = Target::claim(osutil::fs::parent(file))?;
+    let (staging, report) = remains.best_backup(&target, true)?;
+    std::fs::rename(staging.path().join(BACKUP), file).map_err(failed(file))?;
+    Ok(report)
+}
+
 /// The name of the intermediate backup.
 const BACKUP: &str = "salvaged.db";
 

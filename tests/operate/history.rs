@@ -161,6 +161,68 @@ mod long {
     }
 
     #[test]
+    fn a_restore_gives_back_neither_tokens_of_deleted_accounts_nor_withdrawn_permissions() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let mut one = network.machine("one", 0);
+        let up = ["up", FLAGS[0], FLAGS[1]];
+        one.start(&up);
+        one.pintle(&["snapshot", "save", "empty"]);
+        one.kubectl("create serviceaccount ci");
+        one.kubectl("create role reader --verb=get,list --resource=pods");
+        one.kubectl("create rolebinding ci --role=reader --serviceaccount=default:ci");
+        for user in ["left", "stays"] {
+            one.kubectl(&format!(
+                "create rolebinding {user} --role=reader --user={user}"
+            ));
+        }
+        let token = one.kubectl("create token ci");
+        one.pintle(&["snapshot", "save", "before"]);
+        one.kubectl("delete serviceaccount/ci rolebinding/ci rolebinding/left");
+        one.kubectl(
+            r#"patch role reader --type=json -p [{"op":"remove","path":"/rules/0/verbs/1"}]"#,
+        );
+        let access = |one: &Machine| {
+            let may = |verb: &str, user: &str| {
+                one.try_kubectl(&format!("auth can-i {verb} pods --as={user}"))
+                    .is_ok()
+            };
+            let review = format!(
+                r#"{{"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {{"token": "{}"}}}}"#,
+                token.trim()
+            );
+            fs::write(one.directory().join("review.json"), review).unwrap();
+            let reviewed = one.kubectl("create -f review.json -o jsonpath={.status.authenticated}");
+            assert!(may("get", "stays") && may("get", "system:serviceaccount:default:ci"));
+            [reviewed == "true", may("get", "left"), may("list", "stays")]
+        };
+        one.stop();
+
+        let restore = ["snapshot", "restore", "before", "--keep-removals=false"];
+        let planned = printed(&one, &[&restore[..3], &["--dry-run"]].concat());
+        for name in [
+            ": default/ci",
+            "role default/reader, rolebinding default/left",
+        ] {
+            assert!(planned.contains(name), "{planned}");
+        }
+        // What an earlier snapshot merely lacks has not been withdrawn.
+        one.pintle(&["snapshot", "restore", "empty"]);
+        one.pintle(&restore[..3]);
+        one.start(&up);
+        assert_eq!(access(&one), [false; 3]);
+        one.stop();
+
+        one.pintle(&restore);
+        one.start(&up);
+        assert_eq!(access(&one), [true; 3]);
+        one.kubectl("delete rolebinding stays");
+        one.stop();
+        refused(&one, &["snapshot", "restore", "--undo"], r#"user "stays""#);
+    }
+
+    #[test]
     fn neither_a_restore_nor_its_undo_revives_rotated_keys_or_revoked_tokens() {
         let Some(network) = Network::isolated() else {
             return;

@@ -21,8 +21,9 @@ mod rule;
 mod rules;
 
 pub use aggregate::aggregate;
+pub use covers::uncovered;
 pub use reconcile::{Change, reconcile};
-pub(crate) use rule::Rule;
+pub use rule::Rule;
 pub(crate) use rules::{RoleRef, Rules};
 
 /// The API group of roles and bindings.

@@ -51,8 +51,8 @@ pub(super) struct Restore {
     /// [default: true]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     keep_keys: Option<bool>,
-    /// Leave out the Nodes that were deleted after the snapshot; false brings them back with valid certificates
-    /// [default: true]
+    /// Leave out the Nodes, tokens of service accounts and permissions that were withdrawn after the snapshot; false
+    /// makes them valid again [default: true]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     keep_removals: Option<bool>,
     /// Restore the volumes and images that nodes lack from their backups; implied by --volume-backup-password-file
@@ -104,7 +104,7 @@ impl Restore {
             check_alone(data_dir).await?;
         }
         if self.undo {
-            return self.go_back(installer, out);
+            return self.go_back(installer, out).await;
         }
         let progress = Progress::shown();
         let source = match (&self.snapshot, self.to) {
@@ -116,7 +116,7 @@ impl Restore {
         let database = Import::open(&source.database, Digest::Required);
         let database = database.context("the snapshot's store.db is invalid")?;
         progress.step("comparing it with the present cluster");
-        let plan = Plan::new(self, &source, &database, &target).await?;
+        let plan = Plan::new(self, &source, &database, &target, &installer.scratch()).await?;
         drop(progress);
         plan.warnings.iter().for_each(|text| warn(text));
         let state = if source.manifest.standing.confirmed == Some(false) {
@@ -155,10 +155,10 @@ impl Restore {
         Ok(())
     }
 
-    fn go_back(&self, installer: Installer, out: &mut dyn Write) -> anyhow::Result<()> {
+    async fn go_back(&self, installer: Installer, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &self.admin.data_dir;
         let name = replacement::predecessor(data_dir)?;
-        undo::prepare(self, &name)?;
+        undo::prepare(self, &name, &installer.scratch()).await?;
         if self.dry_run {
             return Ok(writeln!(
                 out,

@@ -6,16 +6,17 @@ use anyhow::{Context as _, ensure};
 use reconcile::call;
 
 use super::volumes;
-use crate::host::progress::Progress;
+use crate::host::progress::{Progress, warn};
 use crate::operations::admin::Admin;
 use crate::operations::backup::target::Target;
 use crate::operations::cluster_record;
 use crate::operations::volume_backup::catalog::{self, Backup, Catalog};
-use crate::operations::volume_backup::is_ready;
 use crate::operations::volume_backup::order::Existing;
 use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::volume_backup::restore::{self, Request};
+use crate::operations::volume_backup::{coverage, is_ready};
 use crate::operations::volumes::{Cluster, split_claim};
+use crate::state::cluster_record::ClusterRecord;
 use crate::state::data_dir::HERE;
 
 /// The flags of `pintle snapshot restore-volume`.
@@ -72,7 +73,20 @@ impl RestoreVolume {
             .as_ref()
             .map(|it| &*it.record.persistent_volume)
             .or(bound);
-        let backup = self.choose(&catalog, volume).await?;
+        let record = cluster_record::read(self.admin.store()?).await?.record;
+        let chosen = self.choose(&catalog, &record, volume).await;
+        let mut covered = coverage::read(&api, &record).await?.into_iter();
+        let last = covered.find(|it| self.backup.is_none() && it.record.claim == *claim);
+        if let Some((time, place)) = last.and_then(|it| it.last_backup.zip(it.place))
+            && !chosen
+                .as_ref()
+                .is_ok_and(|it| it.time >= time || catalog.place(&it.repository) == place)
+        {
+            warn(&format!(
+                "the last backup of {claim}, of {time}, is in {place}: to get that one, run this command there"
+            ));
+        }
+        let backup = chosen?;
         let recorded = backup
             .record
             .as_ref()
@@ -161,19 +175,23 @@ impl RestoreVolume {
     }
 
     /// `volume` is the name of the claim's present PV.
-    async fn choose(&self, catalog: &Catalog, volume: Option<&str>) -> anyhow::Result<Backup> {
-        let record = cluster_record::read(self.admin.store()?).await?.record;
+    async fn choose(
+        &self,
+        catalog: &Catalog,
+        record: &ClusterRecord,
+        volume: Option<&str>,
+    ) -> anyhow::Result<Backup> {
         let own = volume.map(|name| format!("{}{name}", catalog::VOLUMES));
         if let Some(own) = own.filter(|_| self.backup.is_none())
             && catalog.repositories().await?.contains(&own)
-            && let Some(last) = catalog::of_history(catalog.backups(&own).await?, &record).pop()
+            && let Some(last) = catalog::of_history(catalog.backups(&own).await?, record).pop()
         {
             return Ok(last);
         }
         let mut all = volumes::all(catalog).await?;
         let Some(id) = &self.backup else {
             all.retain(|it| it.label() == self.claim);
-            return catalog::of_history(all, &record).pop().with_context(|| {
+            return catalog::of_history(all, record).pop().with_context(|| {
                 format!(
                     "{} has no backup: see `pintle snapshot list --volumes{HERE}`",
                     self.claim

@@ -275,6 +275,11 @@ impl Target {
         recorded.is_some() && recorded == self.absolute().ok().and_then(|it| it.snapshot_dir)
     }
 
+    /// Whether backups go to the data directory, and so are lost with the server.
+    pub(crate) fn is_data_dir(&self) -> bool {
+        self.snapshot_dir.is_none() && !self.has_bucket()
+    }
+
     /// Whether snapshots are uploaded.
     pub(crate) fn has_bucket(&self) -> bool {
         self.s3 != S3Flags::default()

@@ -3,6 +3,9 @@
 //! That server keeps the password and the bucket's settings in the cluster's record, encrypted to a key of each server.
 //! Those keys are in no snapshot, so one that lies beside the repositories does not open them. When no such server is
 //! left, another one inherits the settings, as if it had been given the flags.
+//!
+//! If the backups are in that server's data directory, its own volumes would be lost together with them. Then one
+//! other server inherits at once, as its *deputy*, and makes backups of its own.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -48,6 +51,8 @@ struct Settings {
 pub(crate) struct Heir {
     last_check: Option<Instant>,
     unreachable_since: Option<Instant>,
+    /// As of its last attempt to inherit.
+    pub(crate) lacks_restic: bool,
 }
 
 /// The public key of a server.
@@ -64,8 +69,13 @@ impl Heir {
         record: &ClusterRecord,
         member: &str,
     ) -> anyhow::Result<()> {
-        let (Some(bequest), Some(own)) = (&record.volume_backups, record.servers.get(member))
-        else {
+        let Some(own) = record.servers.get(member) else {
+            return Ok(());
+        };
+        if own.is_deputy && !coverage::needs_deputy(record) {
+            return end_deputyship(&admin.data_dir, record);
+        }
+        let Some(bequest) = &record.volume_backups else {
             return Ok(());
         };
         let is_due = self
@@ -82,11 +92,17 @@ impl Heir {
             .as_ref()
             .is_some_and(|it| bequest.recipients.contains(it));
         let gone = backing_up(record);
+        let is_deputy = coverage::needs_deputy(record)
+            && gone.len() == 1
+            && !Target::of_server(own).interval().is_zero();
         if can_open
             && !record.is_copy
-            && (gone.is_empty() || (is_due && self.are_lost(admin, record).await?))
+            && (gone.is_empty() || is_deputy || (is_due && self.are_lost(admin, record).await?))
         {
-            inherit(admin, bequest, member, &gone).await?;
+            let restic = crate::clients::restic::version();
+            self.lacks_restic = restic.is_err();
+            restic.context("cannot back the volumes up for another server")?;
+            inherit(admin, bequest, member, &gone, is_deputy).await?;
         }
         Ok(())
     }
@@ -107,7 +123,22 @@ impl Heir {
     }
 }
 
-/// Of several servers that make backups, the first one leaves its settings.
+/// A deputy succeeds a server that has been removed. Otherwise its backups are not needed any more.
+fn end_deputyship(data_dir: &Path, record: &ClusterRecord) -> anyhow::Result<()> {
+    let is_successor = record.wants_volume_backups() && record.principals().next().is_none();
+    match Policy::recorded(data_dir)? {
+        Some(mut policy) if is_successor => {
+            policy.is_deputy = false;
+            policy.record(data_dir)
+        }
+        _ => {
+            Policy::forget(data_dir)?;
+            Ok(sys::fs::remove_tree(&data_dir.join(INHERITED_SECRETS))?)
+        }
+    }
+}
+
+/// Of several servers that make backups, the first one that is no deputy leaves its settings.
 async fn leave(
     admin: &Admin,
     record: &ClusterRecord,
@@ -117,7 +148,7 @@ async fn leave(
     let with_keys = || record.servers.iter().filter(|it| it.1.backup_key.is_some());
     let recipients = Vec::from_iter(with_keys().filter_map(|it| it.1.backup_key.clone()));
     let is_first = with_keys()
-        .find(|it| it.1.backs_up_volumes)
+        .find(|it| it.1.backs_up_volumes && !it.1.is_deputy)
         .is_some_and(|it| it.0 == member);
     let present = record
         .volume_backups
@@ -141,28 +172,31 @@ async fn leave(
     Ok(())
 }
 
-/// Takes over from the servers that are `gone`, unless another server has been quicker.
+/// Takes over from the servers that are `gone`, or becomes their deputy, unless another server has been quicker.
 async fn inherit(
     admin: &Admin,
     bequest: &Bequest,
     member: &str,
     gone: &BTreeSet<String>,
+    is_deputy: bool,
 ) -> anyhow::Result<()> {
-    crate::clients::restic::version().context("cannot take the backups of volumes over")?;
     let settings = Settings::open(bequest, &admin.data_dir)?;
     let claim = |record: &mut ClusterRecord| {
         if record.volume_backups.is_some()
             && backing_up(record).is_subset(gone)
             && let Some(own) = record.servers.get_mut(member)
         {
-            own.backs_up_volumes = true;
+            (own.backs_up_volumes, own.is_deputy) = (true, is_deputy);
         }
     };
     if backing_up(&cluster_record::update(admin.store()?, claim).await?).contains(member) {
-        settings.install(&std::path::absolute(&admin.data_dir)?)?;
-        tracing::warn!(
-            "this server backs the volumes up from now on, since the one that did is gone"
-        );
+        settings.install(&std::path::absolute(&admin.data_dir)?, is_deputy)?;
+        match is_deputy {
+            true => tracing::info!("this server keeps a second backup of the volumes"),
+            false => tracing::warn!(
+                "this server backs the volumes up from now on, since the one that did is gone"
+            ),
+        }
     }
     Ok(())
 }
@@ -222,7 +256,7 @@ impl Settings {
             .context("the backup settings are of a later release")
     }
 
-    fn install(mut self, data_dir: &Path) -> anyhow::Result<()> {
+    fn install(mut self, data_dir: &Path, is_deputy: bool) -> anyhow::Result<()> {
         let directory = data_dir.join(INHERITED_SECRETS);
         let write = |name: &str, text: String| {
             let path = directory.join(name);
@@ -244,7 +278,11 @@ impl Settings {
         Target::recorded(data_dir)?
             .standing_in_for(self.target)
             .record(data_dir)?;
-        Policy { password_file }.record(data_dir)
+        Policy {
+            password_file,
+            is_deputy,
+        }
+        .record(data_dir)
     }
 }
 
@@ -262,7 +300,12 @@ fn only_a_recipient_inherits_the_password_and_the_bucket() {
         "[default]\naws_access_key_id = a\naws_secret_access_key = b=",
     )
     .unwrap();
-    Policy { password_file }.record(giver.path()).unwrap();
+    Policy {
+        password_file,
+        is_deputy: false,
+    }
+    .record(giver.path())
+    .unwrap();
     let mut target = Target::default();
     (target.s3.bucket, target.s3.credentials_file) =
         (Some("backups".to_owned()), Some(credentials));
@@ -275,7 +318,7 @@ fn only_a_recipient_inherits_the_password_and_the_bucket() {
     assert!(Settings::open(&bequest, stranger.path()).is_err());
     Settings::open(&bequest, heir.path())
         .unwrap()
-        .install(heir.path())
+        .install(heir.path(), false)
         .unwrap();
     let inherited = Settings::read(heir.path()).unwrap();
     assert_eq!(inherited.password, "right");

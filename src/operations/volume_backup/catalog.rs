@@ -110,7 +110,7 @@ impl Catalog {
     }
 
     /// As [`Catalog::location`], for any machine: a path begins with the server's name and a colon.
-    pub(super) fn place(&self, repository: &str) -> String {
+    pub(crate) fn place(&self, repository: &str) -> String {
         let server = self.server.as_ref().map(|it| format!("{it}:"));
         server.unwrap_or_default() + &self.location(repository)
     }

@@ -14,7 +14,7 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use kube::{Client, ResourceExt as _};
 use kubelet::volume::AWAITS_RESTORE;
 use reconcile::call::{self, text};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::order::Content;
 use super::{API_TIMEOUT, NODES, VOLUMES};
@@ -30,6 +30,9 @@ use crate::state::data_dir::HERE;
 const LAST_BACKUP: &str = "pintle.io/last-backup";
 const PLACE: &str = "pintle.io/last-backup-place";
 const DAMAGE: &str = "pintle.io/last-backup-damage";
+/// The time and place of the last backup in another place, which counts once the server of the last one is gone.
+const SPARE_BACKUP: &str = "pintle.io/spare-backup";
+const SPARE_PLACE: &str = "pintle.io/spare-backup-place";
 /// What a backup may take beyond two intervals, and by how much the servers' clocks may differ.
 const SLACK: SignedDuration = SignedDuration::from_mins(2);
 /// How long a new volume may be without a backup.
@@ -79,6 +82,10 @@ pub(crate) enum Verdict {
         that has --volume-backup-password-file"
     )]
     Lost(String),
+    #[error(
+        "the only backup is on the volume's own machine: install restic on server {0}, which then keeps a second one"
+    )]
+    SameMachine(String),
     #[error("{0}: run `pintle snapshot save{HERE}`")]
     Damaged(String),
     #[error("two scheduled backups in a row are missing: run `pintle snapshot save{HERE}`")]
@@ -99,6 +106,7 @@ impl Verdict {
             Self::AwaitsRestore => "AwaitsRestore",
             Self::NoServer => "NoServer",
             Self::Missing | Self::Lost(_) => "Missing",
+            Self::SameMachine(_) => "SameMachine",
             Self::Damaged(_) => "Damaged",
             Self::Stale | Self::Future => "Stale",
         })
@@ -123,6 +131,12 @@ pub(crate) fn interval(record: &ClusterRecord) -> Option<Duration> {
     let servers = record.servers.values().filter(|it| it.backs_up_volumes);
     let intervals = servers.map(|it| Target::of_server(it).interval());
     intervals.filter(|it| !it.is_zero()).min()
+}
+
+/// Whether one server alone has been told to make backups, and keeps its scheduled ones in its data directory.
+pub(super) fn needs_deputy(record: &ClusterRecord) -> bool {
+    let targets = Vec::from_iter(record.principals().map(Target::of_server));
+    matches!(&targets[..], [only] if only.is_data_dir() && !only.interval().is_zero())
 }
 
 /// The volumes of a cluster, sorted by their claims.
@@ -173,16 +187,22 @@ pub(super) async fn note_backup(
     place: &str,
 ) -> Result<(), reconcile::Error> {
     let time = format!("{time:.0}");
-    annotate(
-        api,
-        volume,
-        &[
-            (LAST_BACKUP, Some(&time)),
-            (PLACE, Some(place)),
-            (DAMAGE, None),
-        ],
-    )
-    .await
+    edit_annotations(api, volume, |all| note(all, &time, place)).await
+}
+
+fn note(annotations: &mut Map<String, Value>, time: &str, place: &str) {
+    let earlier_time = annotations.insert(LAST_BACKUP.to_owned(), time.into());
+    let earlier_place = annotations.insert(PLACE.to_owned(), place.into());
+    let was_sound = annotations.remove(DAMAGE).is_none();
+    if let Some((time, place)) = earlier_time.zip(earlier_place.filter(|it| it != place)) {
+        annotations.retain(|key, _| key != SPARE_BACKUP && key != SPARE_PLACE);
+        if was_sound {
+            annotations.extend([
+                (SPARE_BACKUP.to_owned(), time),
+                (SPARE_PLACE.to_owned(), place),
+            ]);
+        }
+    }
 }
 
 /// Notes that the last backup of a PV cannot be restored.
@@ -200,15 +220,26 @@ pub(super) async fn annotate(
     volume: &str,
     values: &[(&str, Option<&str>)],
 ) -> Result<(), reconcile::Error> {
-    let edit = |object: &mut Value| {
-        let annotations = &mut object["metadata"]["annotations"];
-        let mut all = annotations.as_object().cloned().unwrap_or_default();
+    let set = |all: &mut Map<String, Value>| {
         for &(key, value) in values {
             match value {
                 Some(value) => all.insert(key.to_owned(), value.into()),
                 None => all.remove(key),
             };
         }
+    };
+    edit_annotations(api, volume, set).await
+}
+
+async fn edit_annotations(
+    api: &Client,
+    volume: &str,
+    change: impl Fn(&mut Map<String, Value>),
+) -> Result<(), reconcile::Error> {
+    let edit = |object: &mut Value| {
+        let annotations = &mut object["metadata"]["annotations"];
+        let mut all = annotations.as_object().cloned().unwrap_or_default();
+        change(&mut all);
         Ok(std::mem::replace(annotations, all.into()) != *annotations)
     };
     let path = format!("{VOLUMES}/{volume}");
@@ -274,26 +305,65 @@ impl Judge<'_> {
             Err(Unsupported::NodeLost) => Err(Verdict::NodeLost),
             source => source.map_err(Verdict::Unsupported),
         };
-        let last_backup = annotations.get(LAST_BACKUP).and_then(|it| it.parse().ok());
+        let is_there = |key| {
+            annotations
+                .get(key)
+                .is_some_and(|it| self.lost_server(it).is_none())
+        };
+        let (time, place, damage) = match !is_there(PLACE) && is_there(SPARE_PLACE) {
+            true => (SPARE_BACKUP, SPARE_PLACE, None),
+            false => (LAST_BACKUP, PLACE, annotations.get(DAMAGE)),
+        };
+        let last_backup = annotations.get(time).and_then(|it| it.parse().ok());
+        let place = annotations.get(place);
         let verdict = match &source {
             _ if !self.record.wants_volume_backups() => Verdict::Off,
             Err(verdict) => verdict.clone(),
-            Ok(_) => self.backup(object, last_backup),
+            Ok((node, _)) => match self.backup(object, last_backup, place, damage) {
+                Verdict::Current => self
+                    .lacking_deputy(node)
+                    .map_or(Verdict::Current, Verdict::SameMachine),
+                verdict => verdict,
+            },
         };
         Some(Covered {
             record: Record::of(object, VolumeType::Directory),
             uid: object.uid(),
             is_released: phase == Some("Released"),
             last_backup,
-            place: annotations.get(PLACE).cloned(),
+            place: place.cloned(),
             source: source.ok(),
             verdict,
         })
     }
 
-    fn backup(&self, object: &PersistentVolume, last_backup: Option<Timestamp>) -> Verdict {
-        let (annotations, servers) = (object.annotations(), &self.record.servers);
-        if !servers.values().any(|it| it.backs_up_volumes) {
+    /// The server of a place, if it is gone or makes no backups. No other server looks for lost files, and a replaced
+    /// machine may have the old one's name.
+    fn lost_server<'p>(&self, place: &'p str) -> Option<&'p str> {
+        let (name, _) = place
+            .split_once(":/")
+            .filter(|_| !place.starts_with("s3://"))?;
+        let mut servers = self.record.servers.values();
+        (!servers.any(|it| it.name == name && it.backs_up_volumes)).then_some(name)
+    }
+
+    /// The server that would keep a second backup of a node's volumes if it had restic, while none does.
+    fn lacking_deputy(&self, node: &str) -> Option<String> {
+        let servers = || self.record.servers.values();
+        let is_exposed = needs_deputy(self.record)
+            && servers().all(|it| !it.backs_up_volumes || it.name == node);
+        let deputy = servers().find(|it| is_exposed && it.lacks_restic)?;
+        Some(deputy.name.clone())
+    }
+
+    fn backup(
+        &self,
+        object: &PersistentVolume,
+        last_backup: Option<Timestamp>,
+        place: Option<&String>,
+        damage: Option<&String>,
+    ) -> Verdict {
+        if !self.record.servers.values().any(|it| it.backs_up_volumes) {
             return Verdict::NoServer;
         }
         let limit = interval(self.record).and_then(|it| {
@@ -315,17 +385,9 @@ impl Judge<'_> {
                 Verdict::Missing
             };
         };
-        let place = annotations.get(PLACE).filter(|it| !it.starts_with("s3://"));
-        let server = place.and_then(|it| Some(it.split_once(":/")?.0));
-        // No other server looks for lost files, and a replaced machine may have the old one's name.
-        let is_watched = |name: &str| {
-            servers
-                .values()
-                .any(|it| it.name == name && it.backs_up_volumes)
-        };
-        if let Some(server) = server.filter(|name| !is_watched(name)) {
+        if let Some(server) = place.and_then(|it| self.lost_server(it)) {
             Verdict::Lost(server.to_owned())
-        } else if let Some(damage) = annotations.get(DAMAGE) {
+        } else if let Some(damage) = damage {
             Verdict::Damaged(damage.clone())
         } else if age < -SLACK {
             Verdict::Future

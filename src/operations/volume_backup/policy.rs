@@ -1,7 +1,7 @@
 //! Whether a server backs volumes up, and with which password. The setting lasts from one start to the next.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
@@ -38,6 +38,9 @@ pub(crate) struct PasswordFlag {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Policy {
     pub(super) password_file: PathBuf,
+    /// Whether it lasts only while another server [needs a deputy](super::coverage::needs_deputy).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_deputy: bool,
 }
 
 impl PolicyFlags {
@@ -55,10 +58,8 @@ impl PolicyFlags {
 
     /// Applies the flags to the data directory's record.
     pub(crate) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
-        let path = data_dir.join(VOLUME_BACKUPS);
-        if self.no_volume_backup && path.exists() {
-            fs::remove_file(&path)
-                .with_context(|| format!("failed to remove {}", path.display()))?;
+        if self.no_volume_backup {
+            Policy::forget(data_dir)?;
         }
         let given = Policy::of(self.volume_backup_password_file.as_deref())?;
         given.map_or(Ok(()), |it| it.record(data_dir))
@@ -107,6 +108,11 @@ impl Policy {
             .with_context(|| format!("failed to write {}", path.display()))
     }
 
+    pub(super) fn forget(data_dir: &Path) -> anyhow::Result<()> {
+        sys::fs::remove_tree(&data_dir.join(VOLUME_BACKUPS))?;
+        Ok(())
+    }
+
     /// Reads the password as `restic --password-file` does.
     pub(super) fn password(&self) -> anyhow::Result<String> {
         let shown = self.password_file.display();
@@ -122,7 +128,10 @@ impl Policy {
 
     fn of(file: Option<&Path>) -> io::Result<Option<Self>> {
         let file = file.map(std::path::absolute).transpose()?;
-        Ok(file.map(|password_file| Self { password_file }))
+        Ok(file.map(|password_file| Self {
+            password_file,
+            is_deputy: false,
+        }))
     }
 }
 
@@ -130,7 +139,7 @@ impl Policy {
 fn the_setting_lasts_until_it_is_turned_off() {
     let directory = tempfile::tempdir().unwrap();
     let data_dir = directory.path();
-    fs::write(
+    std::fs::write(
         data_dir.join(VOLUME_BACKUPS),
         r#"{"passwordFile":"/etc/key"}"#,
     )

@@ -17,7 +17,8 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::audit::{self, Extent};
-use super::catalog::Catalog;
+use super::catalog::{Catalog, VOLUMES};
+use super::coverage::Covered;
 use super::policy::Policy;
 use super::{exclusively, restore, save};
 use crate::host::progress::Progress;
@@ -205,11 +206,18 @@ impl Upkeep {
         let Ok(volumes) = super::metrics::read(admin).await else {
             return false;
         };
-        let lacking = volumes.into_iter().filter(|it| it.verdict.needs_backup());
-        let before = std::mem::replace(
-            &mut self.tried,
-            lacking.map(|it| it.record.persistent_volume).collect(),
-        );
+        // Another server's backup satisfies the verdict, and may be lost with the volume.
+        let has_repository = |volume: &Covered| {
+            let folder = format!("{VOLUMES}{}/", volume.record.persistent_volume);
+            let next = self.files.range(folder.clone()..).next();
+            next.is_some_and(|it| it.0.starts_with(&folder))
+        };
+        let is_lacking = |it: &Covered| {
+            it.verdict.needs_backup() || (it.source.is_some() && !has_repository(it))
+        };
+        let lacking = volumes.into_iter().filter(is_lacking);
+        let lacking = lacking.map(|it| it.record.persistent_volume).collect();
+        let before = std::mem::replace(&mut self.tried, lacking);
         !self.tried.is_subset(&before)
     }
 

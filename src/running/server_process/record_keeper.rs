@@ -114,6 +114,8 @@ impl UpFlags {
             shared_flags: shared.into_values(),
             snapshots: serde_json::to_value(Target::recorded(data_dir)?)?,
             backs_up_volumes: false,
+            is_deputy: false,
+            lacks_restic: false,
             backup_key: None,
             protections: self.protections.get().cloned(),
             later: Default::default(),
@@ -133,7 +135,10 @@ impl Keeper<'_> {
         let member = member_key(members::register::responder(&list)?);
         let volumes = self.volumes.all();
         let previous = LocalCopy::of_present_cluster(data_dir);
-        own.backs_up_volumes = Policy::recorded(data_dir)?.is_some();
+        let policy = Policy::recorded(data_dir)?;
+        own.backs_up_volumes = policy.is_some();
+        own.is_deputy = policy.is_some_and(|it| it.is_deputy);
+        own.lacks_restic = self.heir.lacks_restic && !own.backs_up_volumes;
         let is_wanted = previous
             .as_ref()
             .is_some_and(|it| it.record.wants_volume_backups());
@@ -148,7 +153,14 @@ impl Keeper<'_> {
         // The store may have come back from before a move, with `snapshot restore --undo`.
         let remembered = previous.map(|it| it.record.volumes).unwrap_or_default();
         let edit = |record: &mut ClusterRecord| {
-            let was_wanted = record.wants_volume_backups() && !self.ends_volume_backups;
+            // A deputy that is about to succeed a removed server keeps them wanted.
+            let is_succeeding = record.principals().next().is_none()
+                && record
+                    .servers
+                    .iter()
+                    .any(|it| it.1.is_deputy && *it.0 != member);
+            let was_wanted =
+                record.wants_volume_backups() && (!self.ends_volume_backups || is_succeeding);
             // A server that this list lacks by mistake enters itself again.
             record
                 .servers

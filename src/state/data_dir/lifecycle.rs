@@ -127,7 +127,7 @@ impl Lifecycle {
     }
 
     /// Whether the cluster that it belongs or belonged to has a server elsewhere.
-    pub(super) fn has_other_servers(&self) -> bool {
+    pub(crate) fn has_other_servers(&self) -> bool {
         match self.state {
             State::New | State::Restoring => false,
             State::Server => self.peer.as_ref().is_some_and(|it| !it.others.is_empty()),

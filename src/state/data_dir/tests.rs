@@ -269,7 +269,8 @@ fn kept_volumes_outlive_later_clusters_until_their_deletion_is_requested() {
     write(directory, "pintle.server", FIRST_OF_TWO);
     let (kept, printed) = purge(directory, Deletion::Reclaimable);
     assert_eq!(kept, ["volumes"]);
-    let expected = "kept volume photos (shop/photos): its reclaim policy is Retain
+    let expected =
+        "kept volume photos (shop/photos): its reclaim policy is Retain, or no PV leads to it
 kept volume pvc-1 (shop/pvc-1): its cluster has a server on another machine
 kept volume pvc-2: its reclaim policy is unknown
 `pintle down --purge --delete-volumes --data-dir ";

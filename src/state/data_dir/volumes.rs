@@ -118,7 +118,7 @@ impl fmt::Display for Volume {
 impl fmt::Display for Keep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Retained => "its reclaim policy is Retain",
+            Self::Retained => "its reclaim policy is Retain, or no PV leads to it",
             Self::UnknownPolicy => "its reclaim policy is unknown",
             Self::OtherServers => "its cluster has a server on another machine",
             Self::UnknownCluster => "its cluster's store is not here",

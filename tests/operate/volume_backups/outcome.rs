@@ -192,6 +192,7 @@ mod long {
             token.trim(),
             "--volume-backup-password-file=password",
             "--snapshot-interval=30s",
+            "--snapshot-dir=backups",
         ]);
         let places =
             "get pv -o jsonpath={.items[*].metadata.annotations.pintle\\.io/last-backup-place}";
@@ -221,6 +222,62 @@ mod long {
             heir.printed_status()
                 .contains("no server has --volume-backup-password-file")
         });
+    }
+
+    #[test]
+    fn a_volume_outlasts_the_server_that_held_it_and_was_told_to_back_it_up() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let [mut lost, mut deputy] = ["lost", "deputy"].map(|it| network.machine(it, 0));
+        fs::write(lost.directory().join("password"), "right").unwrap();
+        let schedule = "--snapshot-interval=30s";
+        lost.start(&["up", schedule, "--volume-backup-password-file=password"]);
+        lost.import_image();
+        apply_database(&lost);
+        shell(&lost, "echo kept > /a/file");
+        deputy.start(&["join", "--token", &lost.token("server"), schedule]);
+        deputy.import_image();
+        let list = ["snapshot", "list", "--volumes"];
+        let has_backup = || {
+            deputy
+                .try_pintle(&list)
+                .is_ok_and(|it| it.contains("a-db-0"))
+        };
+        wait_until(has_backup);
+
+        // Turning the backups off ends the deputy's too.
+        let policy = deputy.data_dir().join("pintle.volume-backups");
+        lost.stop();
+        lost.start(&["up", "--no-volume-backup"]);
+        wait_until(|| !policy.exists());
+        lost.stop();
+        lost.start(&["up", "--volume-backup-password-file=password"]);
+        wait_until(has_backup);
+
+        lost.pintle(&["snapshot", "save", "--no-volumes"]);
+        wait_until(|| deputy.try_pintle(&["server", "remove", "lost"]).is_ok());
+        lost.wait();
+        let purged = lost.pintle(&["down", "--purge", "--delete-volumes"]);
+        assert!(purged.contains("kept unencrypted snapshots"), "{purged}");
+        let kept = fs::read_dir(lost.data_dir().join("snapshots")).unwrap();
+        let kept = Vec::from_iter(kept.map(|it| it.unwrap().file_name().into_string().unwrap()));
+        assert!(
+            !kept.iter().any(|it| it.contains("-scheduled-")),
+            "{kept:?}"
+        );
+        assert!(kept.iter().any(|it| it.contains("-manual-")), "{kept:?}");
+        drop(lost);
+
+        deputy.kubectl("scale statefulset db --replicas=0");
+        deputy.kubectl("delete pod db-0 --force --ignore-not-found");
+        for claim in ["default/a-db-0", "default/b-db-0"] {
+            let restore = ["snapshot", "restore-volume", claim, "--node=deputy"];
+            harness::wait_for_ok(claim, || deputy.try_pintle(&restore));
+        }
+        deputy.kubectl("scale statefulset db --replicas=1");
+        assert_eq!(shell(&deputy, "cat /a/file"), "kept");
+        wait_until(|| !fs::read_to_string(&policy).unwrap().contains("isDeputy"));
     }
 
     #[test]

@@ -12,7 +12,7 @@ const SUBRULE_BYTES: usize = 256;
 ///
 /// Each subrule is checked by itself, so several held rules can cover one rule together.
 #[must_use]
-pub(crate) fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
+pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
     let subrules = wanted.flat_map(subrules);
     subrules

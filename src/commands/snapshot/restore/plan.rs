@@ -14,6 +14,7 @@ use super::{Restore, Source, keys};
 use crate::commands::snapshot::volumes;
 use crate::operations::admin;
 use crate::operations::backup::install::Edit;
+use crate::operations::backup::permissions::{Permissions, Restriction};
 use crate::operations::backup::revocations::{Granted, Revocations};
 use crate::operations::backup::succession::{self, Contents, NODES, Succession, VOLUMES};
 use crate::operations::backup::target::Target;
@@ -37,6 +38,8 @@ pub(super) struct Plan {
     pub(super) warnings: Vec<String>,
     succession: Succession,
     revocations: Revocations,
+    /// The objects that lose withdrawn permissions, by their keys; `None` omits one.
+    restricted: BTreeMap<String, Option<Bytes>>,
     baseline: Baseline,
     /// The record with the servers' entries: as this server last saw it, or else as the snapshot has it.
     recorded: ClusterRecord,
@@ -63,6 +66,7 @@ impl Plan {
         source: &Source,
         database: &Import,
         target: &Target,
+        scratch: &Path,
     ) -> anyhow::Result<Self> {
         let data_dir = &flags.admin.data_dir;
         let cluster = &source.manifest.cluster;
@@ -104,6 +108,15 @@ impl Plan {
         let mut tokens = access.map(|it| it.tokens.clone()).unwrap_or_default();
         tokens.retain(|id| granted.tokens().contains(&id.as_str()));
         warnings.extend_from_slice(&revocations.warnings);
+        let both = async {
+            ensure!(is_same_cluster, "it has no store of the cluster");
+            let present = Permissions::of_server(data_dir, scratch).await?;
+            Ok((Permissions::read(database, &source.files).await?, present))
+        };
+        let legacy = Baseline::read(data_dir).map(|it| it.permissions);
+        let restriction =
+            Restriction::new(both.await, &legacy.unwrap_or_default(), flags.keep_removals)?;
+        warnings.extend(restriction.warnings);
         if source.manifest.standing.confirmed == Some(false) {
             let revision = save::revision(database)?;
             warnings.push(format!("no majority confirmed the snapshot, so it may lack earlier writes; it ends at revision {revision}"));
@@ -133,6 +146,7 @@ impl Plan {
             baseline: Baseline {
                 keys: KeyDigests::of(&files),
                 tokens,
+                permissions: restriction.legacy,
             },
             recorded: present
                 .as_ref()
@@ -142,6 +156,7 @@ impl Plan {
             warnings,
             succession,
             revocations,
+            restricted: restriction.edits,
             origin: origin.cloned(),
             arguments: present
                 .as_ref()
@@ -313,7 +328,10 @@ impl Edit for Plan {
             return Some(succession::awaiting_restore(&value, node.as_deref()).unwrap_or(value));
         }
         let node = below(NODES);
-        if node.is_some_and(|it| self.renamed.contains_key(it)) || self.revocations.omits(key) {
+        if node.is_some_and(|it| self.renamed.contains_key(it))
+            || self.revocations.omits(key)
+            || str::from_utf8(key).is_ok_and(|it| self.restricted.contains_key(it))
+        {
             return None;
         }
         self.succession.value(key, value)
@@ -321,6 +339,8 @@ impl Edit for Plan {
 
     fn additions(&self) -> Vec<(Bytes, Bytes)> {
         let mut additions = self.revocations.additions.clone();
+        let restricted = self.restricted.clone().into_iter();
+        additions.extend(restricted.filter_map(|(key, value)| Some((key.into(), value?))));
         additions.push(self.succession.addition());
         additions
     }

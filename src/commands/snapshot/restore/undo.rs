@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Restore;
 use crate::operations::backup::name::cluster_of;
+use crate::operations::backup::permissions::{Legacy, Permissions};
 use crate::state::cluster_record::LocalCopy;
 use crate::state::data_dir::MEMBER;
 use crate::state::data_dir::cluster_files::ClusterFiles;
@@ -27,9 +28,15 @@ pub(super) struct Baseline {
     pub(super) keys: KeyDigests,
     /// The IDs of the tokens that the replaced cluster has too.
     pub(super) tokens: BTreeSet<String>,
+    pub(super) permissions: Legacy,
 }
 
 impl Baseline {
+    /// `None` for a store that no restore has made, or one of release 0.1.3.
+    pub(super) fn read(data_dir: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(data_dir.join(MEMBER).join(FILE)).ok()?).ok()
+    }
+
     pub(super) fn write(&self, member: &Path) -> anyhow::Result<()> {
         let path = member.join(FILE);
         osutil::fs::write_private(&path, &serde_json::to_vec(self)?)
@@ -38,28 +45,32 @@ impl Baseline {
 }
 
 /// Checks that the cluster which was replaced at the time `name` may return, and gives it the present setting of WireGuard.
-pub(super) fn prepare(flags: &Restore, name: &str) -> anyhow::Result<()> {
+pub(super) async fn prepare(flags: &Restore, name: &str, scratch: &Path) -> anyhow::Result<()> {
     let data_dir = &flags.admin.data_dir;
     let replaced = data_dir.join(REPLACED).join(name);
     if cluster_of(data_dir)? != cluster_of(&replaced)? {
         return Ok(());
     }
-    check_access(flags, name, &replaced)?;
+    check_access(flags, name, &replaced, scratch).await?;
     if flags.dry_run {
         return Ok(());
     }
     wireguard::hand_over(data_dir, &replaced)
 }
 
-fn check_access(flags: &Restore, name: &str, replaced: &Path) -> anyhow::Result<()> {
+async fn check_access(
+    flags: &Restore,
+    name: &str,
+    replaced: &Path,
+    scratch: &Path,
+) -> anyhow::Result<()> {
     let data_dir = &flags.admin.data_dir;
-    let recorded = fs::read(data_dir.join(MEMBER).join(FILE)).unwrap_or_default();
-    let baseline = match serde_json::from_slice(&recorded) {
-        Ok(baseline) => baseline,
-        // A restore of release 0.1.3 has recorded none.
-        Err(_) => Baseline {
+    let baseline = match Baseline::read(data_dir) {
+        Some(baseline) => baseline,
+        None => Baseline {
             keys: KeyDigests::of(&ClusterFiles::read(replaced)?),
             tokens: BTreeSet::new(),
+            permissions: Legacy::default(),
         },
     };
     let present = ClusterFiles::read(data_dir);
@@ -70,13 +81,17 @@ fn check_access(flags: &Restore, name: &str, replaced: &Path) -> anyhow::Result<
          again, and then rotate them again"
     );
     let copy = LocalCopy::of_present_cluster(data_dir);
-    let Some(access) = copy.and_then(|it| it.access) else {
-        return Ok(());
-    };
-    let tokens = baseline.tokens.difference(&access.tokens);
-    let nodes = access.removed_since(name.parse().unwrap_or(Timestamp::MIN));
-    let mut ended = Vec::from_iter(tokens.map(|id| format!("token {id}")));
-    ended.extend(nodes.iter().map(|node| format!("node {node}")));
+    let mut ended = Vec::new();
+    if let Some(access) = copy.and_then(|it| it.access) {
+        let tokens = baseline.tokens.difference(&access.tokens);
+        let nodes = access.removed_since(name.parse().unwrap_or(Timestamp::MIN));
+        ended.extend(tokens.map(|id| format!("token {id}")));
+        ended.extend(nodes.iter().map(|node| format!("node {node}")));
+    }
+    // A restored store that cannot be read may be the reason for the undo.
+    if let Ok(present) = Permissions::of_server(data_dir, scratch).await {
+        ended.extend(present.withdrawn_since(&baseline.permissions));
+    }
     ensure!(
         ended.is_empty() || flags.keep_removals == Some(false),
         "these have lost their access since the restore: {}; pass --keep-removals=false to give it back, and then \

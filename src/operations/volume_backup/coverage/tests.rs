@@ -48,6 +48,48 @@ fn annotated(key: &str, value: &str) -> Verdict {
 }
 
 #[test]
+fn the_backup_of_another_server_counts_when_the_last_one_is_lost() {
+    let after = |places: &[&str], damage: Option<&str>| {
+        verdict(|volume, _| {
+            let mut all = Map::new();
+            for place in places {
+                all.extend(damage.map(|it| (DAMAGE.to_owned(), it.into())));
+                note(&mut all, "2030-01-09T23:00:00Z", place);
+            }
+            volume["metadata"]["annotations"] = all.into();
+        })
+    };
+    let (places, lost) = (
+        ["one:/a", "gone:/a", "gone:/a"],
+        Verdict::Lost("gone".to_owned()),
+    );
+    assert_eq!(after(&places, None), Verdict::Current);
+    assert_eq!(after(&places[1..], None), lost);
+    assert_eq!(after(&places, Some("corrupt")), lost);
+}
+
+#[test]
+fn a_backup_beside_its_volume_is_a_problem_if_only_restic_is_lacking_for_a_second() {
+    let with_other = |is_deputy: bool, directory: Option<&str>| {
+        verdict(|_, record| {
+            let own = record.servers.values_mut().next().unwrap();
+            own.snapshots["snapshotDir"] = json!(directory);
+            let mut other = own.clone();
+            other.name = "two".to_owned();
+            (other.backs_up_volumes, other.is_deputy) = (is_deputy, is_deputy);
+            other.lacks_restic = true;
+            record.servers.insert("other".to_owned(), other);
+        })
+    };
+    assert_eq!(
+        with_other(false, None),
+        Verdict::SameMachine("two".to_owned())
+    );
+    assert_eq!(with_other(true, None), Verdict::Current);
+    assert_eq!(with_other(false, Some("/mnt")), Verdict::Current);
+}
+
+#[test]
 fn a_backup_is_judged_by_its_age_place_and_damage() {
     assert_eq!(verdict(|_, _| {}), Verdict::Current);
     assert_eq!(

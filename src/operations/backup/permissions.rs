@@ -1,0 +1,189 @@
+//! Keeps a restore from giving back the [grants](super::grants) that were withdrawn after its snapshot.
+//!
+//! They are read from the stopped store. A running server keeps no copy of them, since that would cost each change a write.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use apiserver::storage::encoding;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use store::snapshot::{Digest, Import};
+
+use super::grants::{self, Grants, Objects, PREFIXES, SECRETS};
+use crate::state::data_dir::cluster_files::ClusterFiles;
+use crate::state::key_digests::ENCRYPTION;
+use crate::state::settings::encryption;
+
+/// The objects of a store that decide on permissions.
+pub(crate) struct Permissions {
+    objects: Objects,
+    /// The keys of those that are stored encrypted.
+    encrypted: BTreeSet<String>,
+    revision: i64,
+}
+
+/// What a restore leaves for the next one, and for its undo.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Legacy {
+    /// What the restore has dropped because it is newer than the snapshot. Nobody has withdrawn it.
+    set_aside: Grants,
+    /// What both the replaced and the restored store grant.
+    shared: Grants,
+}
+
+/// The changes to a snapshot that keep withdrawals in force.
+#[derive(Default)]
+pub(crate) struct Restriction {
+    /// The new values by their keys; `None` omits one.
+    pub(crate) edits: BTreeMap<String, Option<Bytes>>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) legacy: Legacy,
+}
+
+impl Permissions {
+    /// Reads the store of a stopped server, which stays unchanged. `scratch` gets a temporary copy.
+    pub(crate) async fn of_server(data_dir: &Path, scratch: &Path) -> anyhow::Result<Self> {
+        let files = ClusterFiles::read(data_dir)?;
+        let scratch = tempfile::tempdir_in(scratch)?;
+        let file = scratch.path().join("present.db");
+        let report = store::salvage::to_backup(&data_dir.join("store"), &file)?;
+        ensure!(report.is_complete(), "its store is damaged");
+        Self::read(&Import::open(&file, Digest::Ignored)?, &files).await
+    }
+
+    /// `files` have the keys with which the store is encrypted.
+    pub(crate) async fn read(database: &Import, files: &ClusterFiles) -> anyhow::Result<Self> {
+        // A restored store has no record at its revision before its first write.
+        let mut revision = database.description().scheduled_compaction.unwrap_or(0);
+        let mut values = BTreeMap::new();
+        for record in database.records() {
+            let record = record?;
+            let pair = record.decode()?;
+            let key = String::from_utf8_lossy(&pair.key).into_owned();
+            revision = revision.max(record.main);
+            if record.tombstone {
+                values.remove(&key);
+            } else if PREFIXES.iter().any(|it| key.starts_with(it)) {
+                values.insert(key, Bytes::copy_from_slice(&pair.value));
+            }
+        }
+        let is_encrypted = |(_, value): &(&String, &Bytes)| value.starts_with(encryption::PREFIX);
+        let encrypted = values.iter().filter(is_encrypted).map(|it| it.0.clone());
+        let encrypted = BTreeSet::from_iter(encrypted);
+        if let Some(config) = files.get(ENCRYPTION).filter(|_| !encrypted.is_empty()) {
+            apiserver::storage::decrypt_all(config, "/registry", &mut values).await;
+        }
+        let mut objects = Objects::new();
+        for (key, value) in values {
+            let object = encoding::decode(&value);
+            // Most Secrets are no tokens, so one that cannot be read must not end the comparison.
+            let is_token =
+                |it: &serde_json::Value| it["type"] == "kubernetes.io/service-account-token";
+            if !key.starts_with(SECRETS) || object.as_ref().is_ok_and(is_token) {
+                let unreadable = || format!("{} cannot be read", grants::name(&key));
+                objects.insert(key.clone(), object.ok().with_context(unreadable)?);
+            }
+        }
+        Ok(Self {
+            objects,
+            encrypted,
+            revision,
+        })
+    }
+
+    /// What has been withdrawn since the restore that left `legacy`.
+    pub(crate) fn withdrawn_since(&self, legacy: &Legacy) -> BTreeSet<String> {
+        legacy.shared.withdrawn_in(&Grants::of(&self.objects))
+    }
+}
+
+impl Restriction {
+    /// Compares a snapshot with the present store, which a restore may have made and given a `legacy`. If the flag
+    /// `keeps_removals` is false, nothing is taken out.
+    pub(crate) fn new(
+        both: anyhow::Result<(Permissions, Permissions)>,
+        legacy: &Legacy,
+        keeps_removals: Option<bool>,
+    ) -> anyhow::Result<Self> {
+        let both = both.and_then(|(snapshot, present)| {
+            ensure!(
+                snapshot.revision <= present.revision,
+                "its store is older than the snapshot"
+            );
+            Ok((snapshot, present))
+        });
+        let (snapshot, present) = match both {
+            Ok(both) => both,
+            Err(cause) => {
+                let unknown = format!(
+                    "this machine does not know which service accounts and permissions were withdrawn after the \
+                     snapshot ({cause:#}), so withdraw them again"
+                );
+                return Ok(Self {
+                    warnings: vec![unknown],
+                    ..Self::default()
+                });
+            }
+        };
+        let present = Grants::of(&present.objects);
+        let held = present.with(&legacy.set_aside);
+        let mut restored = snapshot.objects.clone();
+        held.restrict(&mut restored, &present);
+        let mut restriction = Self::default();
+        if keeps_removals == Some(false) {
+            let returning = Grants::of(&snapshot.objects).withdrawn_in(&Grants::of(&restored));
+            restriction.warn("this withdrawn access returns", returning);
+            restored = snapshot.objects;
+        } else {
+            restriction.edit(&snapshot, &restored)?;
+        }
+        let restored = Grants::of(&restored);
+        restriction.legacy = Legacy {
+            set_aside: held.without(&restored),
+            shared: present.shared_with(&restored),
+        };
+        Ok(restriction)
+    }
+
+    fn edit(&mut self, snapshot: &Permissions, restored: &Objects) -> anyhow::Result<()> {
+        let (mut accounts, mut others) = (BTreeSet::new(), BTreeSet::new());
+        for (key, earlier) in &snapshot.objects {
+            let (name, object) = (grants::name(key), restored.get(key));
+            if object == Some(earlier) {
+                continue;
+            }
+            ensure!(
+                object.is_none() || !snapshot.encrypted.contains(key),
+                "{name} is encrypted, so the restore cannot take its withdrawn access out: pass --keep-removals=false, \
+                 and withdraw that again"
+            );
+            let stored = object.map(|it| encoding::encode(&mut it.clone(), true));
+            let stored = stored.transpose();
+            let stored = stored.with_context(|| format!("failed to encode {name}"))?;
+            self.edits.insert(key.clone(), stored);
+            match name.strip_prefix("serviceaccount ") {
+                Some(account) => accounts.insert(account.to_owned()),
+                None => others.insert(name),
+            };
+        }
+        self.warn(
+            "these deleted service accounts return, but their old tokens stay invalid unless you restore with \
+             --keep-removals=false",
+            accounts,
+        );
+        self.warn(
+            "the access that was withdrawn from these stays withdrawn, unless you restore with --keep-removals=false",
+            others,
+        );
+        Ok(())
+    }
+
+    fn warn(&mut self, sentence: &str, names: BTreeSet<String>) {
+        if !names.is_empty() {
+            let names = Vec::from_iter(names).join(", ");
+            self.warnings.push(format!("{sentence}: {names}"));
+        }
+    }
+}
