@@ -53,12 +53,14 @@ setups:
 
 suites:
   - name: audit
+    least-passed: 1
     after-every-fix: true
     sources: [xtask/src/audit.rs]
     shards:
       - {minutes: 1, run: cargo xtask audit}
 
   - name: lint
+    least-passed: 1
     needs: [cc, go, micromamba, python3]
     sources: [code, docs/examples]
     is-build: true
@@ -66,6 +68,7 @@ suites:
       - {minutes: 5, run: cargo xtask lint}
 
   - name: rust-version
+    least-passed: 1
     needs: [cc, make, micromamba]
     sources: [xtask/src/rust_version.rs]
     is-build: true
@@ -73,6 +76,7 @@ suites:
       - {minutes: 3, run: cargo xtask test rust-version}
 
   - name: gate
+    least-passed: 3400
     after-every-fix: true
     needs: &gate [root, go, python3, kubectl.1.27, kubectl.1.28, kubectl.1.29, kubectl.1.30, kubectl.1.31, kubectl.1.32, kubectl.1.33]
     setup: package
@@ -82,6 +86,7 @@ suites:
       - {name: 2, minutes: 6, run: cargo xtask ci --partition 2/2}
 
   - name: long
+    least-passed: 296
     after-every-fix: true
     needs: *gate
     setup: package
@@ -91,12 +96,14 @@ suites:
       - {name: 2, minutes: 13, run: cargo xtask ci --long --partition 2/2}
 
   - name: quick
+    least-passed: 1800
     needs: [cc]
     sources: [code, pages]
     shards:
       - {minutes: 3, run: cargo xtask quick}
 
   - name: conformance
+    least-passed: 462
     after-every-fix: true
     needs: [root, go]
     setup: package
@@ -109,6 +116,7 @@ suites:
 
   # The serial tests run on the default cluster only.
   - name: conformance-ha
+    least-passed: 433
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -117,6 +125,7 @@ suites:
       - {name: 2, minutes: 8, run: 'cargo xtask conformance --ha --skip "\[(Serial|Disruptive)\]" --partition 2/2'}
 
   - name: conformance-ipv6
+    least-passed: 433
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -125,6 +134,7 @@ suites:
       - {name: 2, minutes: 8, run: 'cargo xtask conformance --ip-family ipv6 --skip "\[(Serial|Disruptive)\]" --partition 2/2'}
 
   - name: conformance-others
+    least-passed: 312
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -133,6 +143,7 @@ suites:
       - {name: 2, minutes: 7, run: cargo xtask conformance --others --partition 2/2}
 
   - name: conformance-netpol
+    least-passed: 48
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -140,6 +151,7 @@ suites:
       - {minutes: 5, run: cargo xtask conformance --suite netpol}
 
   - name: conformance-network
+    least-passed: 81
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -147,6 +159,7 @@ suites:
       - {minutes: 8, run: cargo xtask conformance --suite network}
 
   - name: conformance-zones
+    least-passed: 6
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -154,6 +167,7 @@ suites:
       - {minutes: 2, run: cargo xtask conformance --suite zones}
 
   - name: conformance-storage
+    least-passed: 202
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -163,6 +177,7 @@ suites:
 
   # One test of the third part waits for 27 minutes of a container's backoff.
   - name: conformance-slow
+    least-passed: 135
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -173,6 +188,7 @@ suites:
       - {name: 3, minutes: 31, run: cargo xtask conformance --suite slow --partition 3/3}
 
   - name: conformance-dual-stack
+    least-passed: 22
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -180,6 +196,7 @@ suites:
       - {minutes: 4, run: cargo xtask conformance --suite dual-stack}
 
   - name: conformance-dra
+    least-passed: 101
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -187,6 +204,7 @@ suites:
       - {minutes: 10, run: cargo xtask conformance --suite dra}
 
   - name: conformance-dra-beta
+    least-passed: 3
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance]
@@ -194,6 +212,7 @@ suites:
       - {minutes: 2, run: cargo xtask conformance --suite dra-beta}
 
   - name: conformance-gateway
+    least-passed: 63
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance, tests/support/peers/gateway]
@@ -201,6 +220,7 @@ suites:
       - {minutes: 3, run: cargo xtask conformance --suite gateway}
 
   - name: conformance-example
+    least-passed: 6
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, conformance, docs/examples/three-tier.yaml]
@@ -208,6 +228,8 @@ suites:
       - {minutes: 3, run: cargo xtask conformance --suite example}
 
   - name: upgrade
+    least-passed: 8
+    after-every-fix: true
     needs: [root, go]
     setup: package
     sources: [tasks, harness, drills, tests/replication, xtask/src/upgrade.rs, xtask/src/releases.rs]
@@ -215,6 +237,7 @@ suites:
       - {minutes: 6, run: cargo xtask upgrade}
 
   - name: drills
+    least-passed: 134
     needs: [root, go]
     setup: package
     sources: [tasks, harness, drills, tests/support/peers/kube-apiserver, xtask/src/images*]
@@ -229,6 +252,8 @@ suites:
       - {name: backup-cost, minutes: 3, run: 'cargo xtask test drills backup_cost::'}
 
   - name: ha
+    least-passed: 1
+    after-every-fix: true
     needs: [root, go]
     setup: package
     sources: [tasks, harness, operate]
@@ -237,6 +262,8 @@ suites:
 
   # It looks for what grows with time, so it cannot be split.
   - name: soak
+    least-passed: 1
+    after-every-fix: true
     needs: [root, go]
     setup: package
     sources: [tasks, harness, drills, xtask/src/images*]
@@ -245,6 +272,8 @@ suites:
       - {minutes: 124, run: cargo xtask test soak}
 
   - name: operator
+    least-passed: 3
+    after-every-fix: true
     needs: [root, go]
     setup: package
     sources: [tasks, harness, operate]
@@ -254,6 +283,7 @@ suites:
       - {name: 3, minutes: 7, run: "PINTLE_OPERATOR_SEED=3 PINTLE_OPERATOR_STEPS=8 PINTLE_OPERATOR_PROCEDURES=heir,full,damage cargo xtask test operator"}
 
   - name: inflate
+    least-passed: 1
     needs: [root, go, python3]
     setup: package
     sources: [tasks, harness, tests/inflate, tests/kube/go, tests/kube/python, tests/kube/writes]
@@ -261,6 +291,8 @@ suites:
       - {minutes: 15, run: PINTLE_INFLATE_SINGLES=20 PINTLE_INFLATE_TEMPLATES=5 PINTLE_INFLATE_PAIRS=3 cargo xtask test inflate}
 
   - name: apps
+    least-passed: 16
+    after-every-fix: true
     needs: [root, go, micromamba, mvn]
     setup: package
     sources: [tasks, harness, tests/apps, docs/operate/site.md, docs/applications/programs.md, docs/store/programs.md]
@@ -273,6 +305,7 @@ suites:
       - {name: guide, minutes: 9, run: "cargo xtask test apps guide::"}
 
   - name: clusterdiff
+    least-passed: 5
     needs: [root, go, python3]
     setup: package
     sources: [tasks, harness, clusterdiff]
@@ -284,6 +317,7 @@ suites:
       - {name: random, minutes: 2, run: cargo xtask test clusterdiff random}
 
   - name: apidiff
+    least-passed: 2
     needs: [go]
     setup: package
     sources: [tasks, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/support/peers/kube-apiserver]
@@ -293,6 +327,7 @@ suites:
 
   # The API server repeats each short path the long way, and panics if the results differ (docs/adr/0039).
   - name: self-checks
+    least-passed: 150
     needs: [root, go]
     setup: debug-assertions
     sources: [tasks, cluster, conformance, harness, tests/apidiff, tests/kube/writes, libs/kube/api/tests, tests/support/peers/kube-apiserver]
@@ -301,6 +336,7 @@ suites:
       - {name: apidiff, minutes: 3, run: cargo xtask test apidiff --seeds=3}
 
   - name: apiextensions
+    least-passed: 403
     needs: [root, go]
     setup: package
     sources: &operators [tasks, xtask/src/operators*, xtask/src/isolation.rs, xtask/src/conformance/report.rs, tests/support/peers/operators]
@@ -308,6 +344,7 @@ suites:
       - {minutes: 5, run: cargo xtask test apiextensions}
 
   - name: controller-runtime
+    least-passed: 693
     needs: [root, go]
     setup: package
     sources: *operators
@@ -315,6 +352,7 @@ suites:
       - {minutes: 5, run: cargo xtask test controller-runtime}
 
   - name: interop
+    least-passed: 8
     needs: [go, java, mvn, node, npm, python3]
     setup: package
     sources: [tasks, harness, tests/interop, tests/apiserver, docs/examples/failover.rs, docs/store/clients.md]
@@ -322,18 +360,21 @@ suites:
       - {minutes: 5, run: cargo xtask test interop}
 
   - name: validation
+    least-passed: 2
     needs: [cc, go]
     sources: [tasks, harness, libs/kube/api/tests, tests/interop/go/validation]
     shards:
       - {minutes: 3, run: cargo xtask test validation}
 
   - name: cel
+    least-passed: 5
     needs: [cc, go, $PINTLE_CEL_SPEC]
     sources: [tasks, harness, libs/kube/cel/tests, tests/interop/go/cel]
     shards:
       - {minutes: 3, run: cargo xtask test cel}
 
   - name: kubectl
+    least-passed: 2
     needs: [go, kubectl.1.27, kubectl.1.28, kubectl.1.29, kubectl.1.30, kubectl.1.31, kubectl.1.32, kubectl.1.33]
     setup: package
     sources: [tasks, harness, kube]
@@ -341,6 +382,7 @@ suites:
       - {minutes: 5, run: cargo xtask test kubectl}
 
   - name: critest
+    least-passed: 112
     needs: [root, go]
     setup: package
     sources: [tasks, cluster, xtask/src/critest*, tests/support/peers/critest]
@@ -348,6 +390,7 @@ suites:
       - {minutes: 5, run: cargo xtask test critest}
 
   - name: imagediff
+    least-passed: 1
     needs: [root, apt-get, go]
     setup: package
     sources: [tasks, harness, node/runtime/tests]
@@ -355,6 +398,7 @@ suites:
       - {minutes: 4, run: cargo xtask test seeded imagediff}
 
   - name: csi
+    least-passed: 1
     needs: [root, go]
     setup: package
     sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/support/peers/csi]
@@ -362,6 +406,7 @@ suites:
       - {minutes: 3, run: cargo xtask test csi}
 
   - name: device-plugin
+    least-passed: 1
     needs: [root, go]
     setup: package
     sources: [tasks, harness, node/kubelet/tests, tests/node/host, tests/support/peers/e2e]
@@ -369,6 +414,7 @@ suites:
       - {minutes: 2, run: cargo xtask test device-plugin}
 
   - name: kubeadm
+    least-passed: 1
     needs: [root, go]
     setup: package
     sources: [tasks, harness, tests/kubeadm]
@@ -376,6 +422,7 @@ suites:
       - {minutes: 3, run: cargo xtask test kubeadm}
 
   - name: benches
+    least-passed: 4
     needs: [go]
     setup: package
     sources: [tasks, harness, benches/load/*.rs]
@@ -383,6 +430,7 @@ suites:
       - {minutes: 1, run: cargo xtask test benches}
 
   - name: install
+    least-passed: 7
     needs: [root, go]
     setup: package
     sources: [tasks, harness, node, install.sh, xtask/src/install*]
@@ -390,6 +438,7 @@ suites:
       - {minutes: 3, run: cargo xtask test install}
 
   - name: first-day
+    least-passed: 3
     is-build: true
     needs: [root, apt-get, rustup]
     sources: [code, pages, try]
@@ -399,6 +448,7 @@ suites:
       - {name: gate, minutes: 1, run: cargo xtask test first-day bookworm --gate}
 
   - name: seeded-store
+    least-passed: 8
     needs: [root, go]
     setup: package
     sources: [tasks, harness, tests/compat, tests/crash, tests/replication]
@@ -412,6 +462,7 @@ suites:
       - {name: point-in-time, minutes: 1, run: 'PINTLE_DRILL_WRITES=30000 cargo xtask test seeded replication point_in_time::'}
 
   - name: migration
+    least-passed: 1
     needs: [go, micromamba]
     setup: package
     sources: [code, pages]
@@ -422,6 +473,7 @@ suites:
           PINTLE_KUBE_APISERVER="$PWD/target/peers/kubernetes/bin/kube-apiserver" cargo xtask test seeded replication migration::under_load
 
   - name: seeded-apiserver
+    least-passed: 6
     needs: [go]
     setup: package
     sources: [tasks, harness, kube]
@@ -430,6 +482,7 @@ suites:
       - {name: kills, minutes: 2, run: 'PINTLE_KUBE_KILLS=30 cargo xtask test seeded kube kills::'}
 
   - name: seeded-libraries
+    least-passed: 39
     needs: [cc, go]
     sources: [tasks, harness, tests/sim, tests/interop/go/patches, '*/tests/*', '*/tests.rs']
     shards:
@@ -439,6 +492,7 @@ suites:
       - {name: patches, minutes: 11, run: PINTLE_PATCH_CASES=10000 cargo xtask test seeded patches}
 
   - name: fuzz
+    least-passed: 7
     needs: [root, c++, unshare]
     sources: [xtask/src/fuzz.rs, tests/fuzz]
     shards:
@@ -451,6 +505,7 @@ suites:
       - {name: token, minutes: 2, run: cargo xtask fuzz token --seconds=110}
 
   - name: guest
+    least-passed: 128
     needs: [root, x86-64, apt-get, go]
     setup: package
     sources: [tasks, harness, node, node/runtime/tests, xtask/src/guest*]
@@ -465,6 +520,7 @@ suites:
       - {name: 8, minutes: 10, run: cargo xtask guest --partition 8/8}
 
   - name: guest-sizes
+    least-passed: 1
     needs: [root, x86-64, apt-get, go]
     setup: package
     sources: [tasks, harness, drills, xtask/src/guest*]
@@ -472,6 +528,7 @@ suites:
       - {minutes: 6, run: 'cargo xtask guest --test drills cluster_files::sizes'}
 
   - name: hosts
+    least-passed: 30
     needs: [root, x86-64, apt-get, go]
     setup: package
     sources: [tasks, xtask/src/guest*]
@@ -480,6 +537,7 @@ suites:
       - {name: selinux, minutes: 6, run: cargo xtask guest --hosts "$PINTLE_TEST_PINTLE" --host selinux}
 
   - name: quick-start
+    least-passed: 1
     needs: [root, x86-64, apt-get, go]
     setup: package
     sources: [tasks, xtask/src/guest*, README.md]
@@ -487,6 +545,7 @@ suites:
       - {minutes: 10, run: cargo xtask guest --quick-start "$PINTLE_TEST_PINTLE"}
 
   - name: quick-start-arm64
+    least-passed: 1
     needs: [root, x86-64, apt-get]
     setup: package-arm64
     sources: [tasks, xtask/src/guest*, README.md]

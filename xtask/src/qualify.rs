@@ -64,6 +64,13 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     let table = Table::read(workspace)?;
     let jobs = table.select(&options.only)?;
     let keys = Keys::compute(workspace, &table)?;
+    for (id, entry) in Record::read(workspace)?.0 {
+        ensure!(
+            entry.open.is_empty() || table.jobs().any(|job| job.id() == id),
+            "{id} has an open failure, and is no shard any more: name its cause, or move it to its successor in {}",
+            record::FILE
+        );
+    }
     let mut blocked = 0;
     if !options.fix_touches.is_empty() {
         let touched = table.select(&options.fix_touches)?;

@@ -8,6 +8,7 @@
 //! FAILED: NAME    MESSAGE
 //! SKIPPED: NAME    MESSAGE
 //! SKIPPED, MESSAGE           a test has left out some or all of its checks
+//! == note: TEXT              for the record
 //! ```
 
 #[cfg(test)]
@@ -19,6 +20,7 @@ use std::fmt;
 use crate::say;
 
 const START: &str = "== testing";
+const NOTE: &str = "== note: ";
 
 /// How a test ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +45,7 @@ pub(crate) struct Results {
     /// A set, because a test that runs itself again in new namespaces is reported twice.
     pub(crate) tests: BTreeSet<Test>,
     pub(crate) has_started: bool,
+    pub(crate) notes: Vec<String>,
     /// The number of test binaries that have started and not printed their totals.
     open_binaries: usize,
     has_failed_binary: bool,
@@ -54,6 +57,11 @@ pub(crate) struct Results {
 /// Announces that the set-up is over.
 pub(crate) fn announce_start() -> anyhow::Result<()> {
     say(START)
+}
+
+/// Announces a fact that the result depends on.
+pub(crate) fn announce_note(text: &str) -> anyhow::Result<()> {
+    say(&format!("{NOTE}{text}"))
 }
 
 /// Runs a check, and announces it as one test.
@@ -114,6 +122,8 @@ impl Results {
         } else if let Some(rest) = line.strip_prefix("FAILED: ") {
             let (name, message) = rest.split_once('\t').unwrap_or((rest, ""));
             self.add(State::Failed, name, message);
+        } else if let Some(note) = line.strip_prefix(NOTE) {
+            self.notes.push(note.to_owned());
         } else if line == START {
             self.has_started = true;
         } else {

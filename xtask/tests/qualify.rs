@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -54,9 +55,15 @@ impl Repository {
     }
 
     fn commit(&self) {
-        self.shell(
-            "git add . :!target; git -c user.name=a -c user.email=a@example.com commit -qm a",
-        );
+        self.explain("");
+    }
+
+    /// Commits with the trailer that closes the failures of these shards.
+    fn explain(&self, shards: &str) {
+        let git = "git -c user.name=a -c user.email=a@example.com";
+        self.shell(&format!(
+            "git add . :!target; {git} commit -q --allow-empty -m a -m 'Cause-of: {shards}'"
+        ));
     }
 
     fn write(&self, file: &str, text: &str) {
@@ -151,9 +158,10 @@ mod long {
     }
 
     #[test]
-    fn a_failure_is_red_runs_first_and_is_flaky_if_it_goes_away() {
+    fn a_failure_runs_first_and_is_red_until_a_later_commit_names_its_cause() {
         let planted = format!("{PASS}; [ -e luck ] || {{ echo 'FAILED: planted'; exit 1; }}");
-        let repository = Repository::new(&[("a", PASS), ("b", &planted), ("c", PASS)]);
+        let mut repository = Repository::new(&[("a", PASS), ("b", &planted), ("c", PASS)]);
+        repository.explain("b");
         repository.red(
             "",
             &["a passed", "b failed", "b: failure: planted", "c passed"],
@@ -167,10 +175,46 @@ mod long {
                 .read("docs/reference/qualification.md")
                 .contains("| b | flaky |")
         );
-        repository.write("b", "a fix");
-        repository.green("");
-        repository.write("b", "");
+        repository.write("product", "an edit");
+        repository.explain("a b/1");
+        repository.red("--status", &["b stale", "planted; its command failed; open since"]);
         repository.red("", &["b flaky"]);
+        repository.table["suites"][1]["name"] = "renamed".into();
+        repository.red("", &["b has an open failure"]);
+        repository.table["suites"][1]["name"] = "b".into();
+        repository.explain("b");
+        repository.green("");
+        assert!(
+            !repository
+                .read("tests/qualify/record.yaml")
+                .contains("planted")
+        );
+    }
+
+    #[test]
+    fn a_suite_that_shrinks_is_red_and_its_notes_are_recorded() {
+        let mut repository = Repository::new(&[("a", &format!("{PASS}; echo '== note: of May'"))]);
+        repository.green("");
+        repository.table["suites"][0]["least-passed"] = 2.into();
+        let shrunk = "a: 1 tests have passed, and at least 2 must";
+        repository.red("--status", &["a failed", shrunk, "a: of May"]);
+    }
+
+    #[test]
+    fn a_pass_is_kept_over_three_fixes_of_the_product_at_most() {
+        let repository = Repository::new(&[("a", PASS), ("b", PASS)]);
+        repository.write(".gitignore", "target/qualify\nran");
+        repository.green("");
+        for (fix, repeated) in [("1", "a"), ("2", "a"), ("3", "a"), ("4", "b a")] {
+            repository.ran();
+            repository.commit();
+            repository.write("product", fix);
+            repository.commit();
+            repository.green("--fix-touches a");
+            repository.green("");
+            let sorted = |names: &str| BTreeSet::from_iter(names.split(' ').map(str::to_owned));
+            assert_eq!(sorted(&repository.ran()), sorted(repeated), "{fix}");
+        }
     }
 
     #[test]
@@ -179,6 +223,7 @@ mod long {
         let repository = Repository::new(&[("a", &skip)]);
         repository.red("", &["a failed", "unexpected skip: no tool"]);
         repository.expect("[{suites: [a], outcome: skipped, message: no tool, reason: r}]");
+        repository.explain("a");
         repository.green("");
         repository.expect("[{suites: [a], outcome: skipped, message: no tool, reason: reworded}]");
         repository.green("--status");
@@ -336,7 +381,7 @@ mod long {
         assert_eq!(repository.ran(), "a b c d");
         repository.shell("echo fix >product; echo target/qualify >.gitignore");
         repository.red("--fix-touches b", &["commit the fix first"]);
-        repository.commit();
+        repository.explain("d");
         repository.red("--fix-touches e", &["no suite or shard is named e"]);
         repository.green("--fix-touches b");
         repository.green("--fix-touches d");
@@ -365,9 +410,8 @@ mod long {
             Repository::new(&[("a", PASS), ("b", PASS), ("c", PASS), ("d", &planted)]);
         repository.red("--only d", &["d failed"]);
         repository.shell("echo fix >product; touch mended; echo target/qualify >.gitignore");
-        repository.green("");
+        repository.red("", &["d flaky"]);
 
-        // These are the sources on which d has failed.
         repository.write("product", "");
         repository.table["suites"][2]["shards"][0]["run"] = "false".into();
         repository.red("--status", &["b stale"]);

@@ -100,6 +100,7 @@ impl Execution {
             failed,
             skipped: results.count(State::Skipped),
             problems,
+            notes: results.notes.clone(),
             unmet: expected.unmet(results.tests.iter()),
             ..Entry::default()
         }

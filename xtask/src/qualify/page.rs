@@ -40,7 +40,7 @@ pub(super) fn text(summaries: &[Summary], expected: &Expected) -> String {
     }
     let notes = Vec::from_iter(summaries.iter().flat_map(|summary| &summary.notes));
     if !notes.is_empty() {
-        text += "\n## Problems\n\n";
+        text += "\n## Problems and notes\n\n";
         text.extend(notes.iter().map(|note| format!("    {note}\n")));
     }
     text += EXPECTED;

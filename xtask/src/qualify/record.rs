@@ -1,4 +1,4 @@
-//! The committed record: the latest result of each shard.
+//! The committed record: the latest result of each shard, and its failures whose cause no commit has named.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,8 +8,13 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
+use crate::checkout::git;
+
 /// The record's path in the workspace.
 pub(super) const FILE: &str = "tests/qualify/record.yaml";
+
+/// The trailer by which a commit names the cause of a shard's earlier failures.
+pub(super) const TRAILER: &str = "Cause-of";
 
 const HEADER: &str = "# Written by `cargo xtask qualify`; see docs/contribute/releasing.md.\n";
 /// How many of a shard's problems are kept. Its log has all.
@@ -25,8 +30,6 @@ pub(super) struct Record(pub(super) BTreeMap<String, Entry>);
 pub(super) enum Outcome {
     Passed,
     Failed,
-    /// It has passed under a key under which it had failed.
-    Flaky,
     /// A need was missing, or the set-up failed.
     #[default]
     CouldNotRun,
@@ -56,19 +59,35 @@ pub(super) struct Entry {
     /// The suite's expected failures and skips that did not occur in this shard.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) unmet: Vec<String>,
-    /// The key of the last failure. It outlives other results, so that undoing an edit does not hide a flaky shard.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) failed_key: Option<String>,
+    /// What the shard has said of its inputs that are not among the sources.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) notes: Vec<String>,
+    /// They outlive later results, since a rare fault passes most runs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) open: Vec<Failure>,
+}
+
+/// A failure whose cause is not known.
+#[derive(Clone, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Failure {
+    pub(super) commit: String,
+    pub(super) problems: Vec<String>,
 }
 
 impl Record {
+    /// Leaves out the failures that a later commit has explained.
     pub(super) fn read(workspace: &Path) -> anyhow::Result<Self> {
         let context = || format!("failed to read {FILE}");
         let text = match fs::read_to_string(workspace.join(FILE)) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::default()),
             text => text.with_context(context)?,
         };
-        Ok(Self(serde_norway::from_str(&text).with_context(context)?))
+        let mut record = Self(serde_norway::from_str(&text).with_context(context)?);
+        for (id, entry) in &mut record.0 {
+            entry.open.retain(|it| !it.is_explained(workspace, id));
+        }
+        Ok(record)
     }
 
     /// The file's content. It has a line for each shard, so that the records of two machines can be merged.
@@ -80,25 +99,38 @@ impl Record {
         Ok(text)
     }
 
-    /// Adds a result in the light of the previous one. A failure is remembered only if it `can_be_flaky`.
-    pub(super) fn add(&mut self, id: String, mut entry: Entry, can_be_flaky: bool) {
+    /// Adds a result in the light of the previous one. A failure stays open only if it `needs_cause`.
+    pub(super) fn add(&mut self, id: String, mut entry: Entry, needs_cause: bool) {
         shorten(&mut entry.problems);
         let previous = self.0.entry(id).or_default();
         let has_run = previous.key == entry.key && previous.outcome != Outcome::CouldNotRun;
-        entry.failed_key.clone_from(&previous.failed_key);
-        match entry.outcome {
-            Outcome::CouldNotRun if has_run => return,
-            Outcome::Failed if can_be_flaky => entry.failed_key = Some(entry.key.clone()),
-            Outcome::Passed if entry.failed_key.as_ref() == Some(&entry.key) => {
-                entry.outcome = Outcome::Flaky;
-                if has_run {
-                    entry.problems.clone_from(&previous.problems);
-                }
-            }
-            _ => {}
+        if entry.outcome == Outcome::CouldNotRun && has_run {
+            return;
+        }
+        entry.open = std::mem::take(&mut previous.open);
+        let failure = Failure {
+            commit: entry.commit.clone(),
+            problems: entry.problems.clone(),
+        };
+        if entry.outcome == Outcome::Failed && needs_cause && !entry.open.contains(&failure) {
+            entry.open.push(failure);
         }
         *previous = entry;
     }
+}
+
+impl Failure {
+    /// False also if the checkout lacks the commit that failed.
+    fn is_explained(&self, workspace: &Path, shard: &str) -> bool {
+        let format = format!("--format=%(trailers:key={TRAILER},valueonly)");
+        let named = git(workspace, &["log", &format, &since(&self.commit)]);
+        named.is_ok_and(|named| named.split_whitespace().any(|it| it == shard))
+    }
+}
+
+/// Git's name for the commits after a recorded one.
+pub(super) fn since(commit: &str) -> String {
+    format!("{}..HEAD", commit.trim_end_matches('+'))
 }
 
 impl Entry {

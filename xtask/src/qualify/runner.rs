@@ -21,6 +21,8 @@ use crate::{process, say};
 
 /// It has the logs, the locks, and the output of each set-up.
 const DIRECTORY: &str = "target/qualify";
+/// Over more commits that change the product, no pass is kept.
+const FIXES_MAX: usize = 3;
 
 /// The only run in a checkout.
 pub(super) struct Runner<'a> {
@@ -126,8 +128,8 @@ impl<'a> Runner<'a> {
             }
             let is_touched = job.suite.after_every_fix || touched.iter().any(|it| it.id() == id);
             let is_redefined = entry.definition != definition(self.table, job)?;
-            let has_failed_on_fix = entry.failed_key.as_deref() == Some(key);
-            if is_touched || is_redefined || has_failed_on_fix {
+            let is_too_old = fixes_since(self.workspace, self.table, &entry.commit)? > FIXES_MAX;
+            if is_touched || is_redefined || is_too_old || !entry.open.is_empty() {
                 entry.key.clear();
                 // Otherwise the next fix could keep it.
                 entry.definition.clear();
@@ -149,7 +151,7 @@ impl<'a> Runner<'a> {
         });
         due.sort_by_key(|job| match self.record.0.get(&job.id()) {
             Some(entry) => (
-                !matches!(entry.outcome, Outcome::Failed | Outcome::Flaky),
+                entry.outcome != Outcome::Failed && entry.open.is_empty(),
                 entry.time,
             ),
             None => (true, 0),
@@ -288,12 +290,12 @@ impl<'a> Runner<'a> {
         self.blocked += usize::from(entry.outcome == Outcome::CouldNotRun);
         // A compiler is not flaky: if it passes on the same sources, the machine was at fault. Its exit status counts
         // as one failure, so any further one is that of a doctest.
-        let can_be_flaky = !job.suite.is_build || entry.failed > 1;
+        let needs_cause = !job.suite.is_build || entry.failed > 1;
         entry.key = self.keys.of(job).to_owned();
         entry.definition = definition(self.table, job)?;
         entry.commit = commit(self.workspace)?;
         entry.time = UNIX_EPOCH.elapsed()?.as_secs();
-        self.record.add(job.id(), entry, can_be_flaky);
+        self.record.add(job.id(), entry, needs_cause);
         Ok(())
     }
 
@@ -328,6 +330,14 @@ fn commit(workspace: &Path) -> anyhow::Result<String> {
     } else {
         commit + "+"
     })
+}
+
+/// How many commits have changed the product after a recorded one.
+fn fixes_since(workspace: &Path, table: &Table, commit: &str) -> anyhow::Result<usize> {
+    let range = record::since(commit);
+    let mut arguments = vec!["rev-list", "--count", &range, "--"];
+    arguments.extend(table.product.iter().map(String::as_str));
+    Ok(git(workspace, &arguments)?.parse()?)
 }
 
 /// Replaces a file atomically.

@@ -5,13 +5,14 @@ use std::fmt;
 use std::time::Duration;
 
 use super::keys::Keys;
-use super::record::{Entry, Outcome, Record};
+use super::record::{Entry, Failure, Outcome, Record, TRAILER};
 use super::table::Job;
 
 /// The worst comes first. A suite stands as its worst shard does.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Standing {
     Failed,
+    /// It has passed, and has an open failure.
     Flaky,
     CouldNotRun,
     NotRun,
@@ -69,6 +70,9 @@ impl Standing {
         match record.0.get(&job.id()) {
             None => Self::NotRun,
             Some(entry) if entry.key != keys.of(job) => Self::Stale,
+            Some(entry) if entry.outcome == Outcome::Passed && !entry.open.is_empty() => {
+                Self::Flaky
+            }
             Some(entry) => entry.outcome.into(),
         }
     }
@@ -79,7 +83,6 @@ impl From<Outcome> for Standing {
         match outcome {
             Outcome::Passed => Self::Passed,
             Outcome::Failed => Self::Failed,
-            Outcome::Flaky => Self::Flaky,
             Outcome::CouldNotRun => Self::CouldNotRun,
         }
     }
@@ -124,6 +127,14 @@ impl Summary {
                 notes.push(format!(
                     "{}: expected, but in no shard: {label}",
                     suite.name
+                ));
+            }
+            let passed: usize = entries.iter().map(|it| it.passed).sum();
+            if passed < suite.least_passed {
+                standing = Standing::Failed;
+                notes.push(format!(
+                    "{}: {passed} tests have passed, and at least {} must",
+                    suite.name, suite.least_passed
                 ));
             }
         }
@@ -172,19 +183,25 @@ fn notes(job: Job<'_>, keys: &Keys, record: &Record) -> Vec<String> {
     let Some(entry) = record.0.get(&id) else {
         return Vec::new();
     };
+    let open = entry.open.iter().map(|Failure { commit, problems }| {
+        let problems = problems.join("; ");
+        format!("{id}: {problems}; open since {commit}, until a commit has the trailer `{TRAILER}: {id}`")
+    });
+    let mut notes = Vec::from_iter(open);
     if entry.key != keys.of(job) {
-        return vec![format!(
+        notes.push(format!(
             "{id}: {} at {}, before a change",
             Standing::from(entry.outcome),
             entry.commit
-        )];
+        ));
+        return notes;
     }
-    let mut notes = Vec::from_iter(
-        entry
-            .problems
-            .iter()
-            .map(|problem| format!("{id}: {problem}")),
-    );
+    let is_listed = entry
+        .open
+        .last()
+        .is_some_and(|it| it.problems == entry.problems);
+    let problems = entry.problems.iter().filter(|_| !is_listed);
+    notes.extend(problems.chain(&entry.notes).map(|it| format!("{id}: {it}")));
     let max_minutes = job.max_minutes();
     if entry.seconds > max_minutes * 60 && !job.suite.is_build {
         notes.push(format!(
@@ -196,7 +213,7 @@ fn notes(job: Job<'_>, keys: &Keys, record: &Record) -> Vec<String> {
 
 fn measured_seconds(job: Job<'_>, record: &Record) -> Option<u64> {
     let entry = record.0.get(&job.id())?;
-    matches!(entry.outcome, Outcome::Passed | Outcome::Flaky).then_some(entry.seconds)
+    (entry.outcome == Outcome::Passed).then_some(entry.seconds)
 }
 
 fn minutes(duration: Duration) -> u64 {

@@ -55,6 +55,9 @@ pub(super) struct Setup {
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Suite {
     pub(super) name: String,
+    /// With fewer passing tests in all its shards, it has shrunk.
+    #[serde(default)]
+    pub(super) least_passed: usize,
     #[serde(default)]
     pub(super) needs: Vec<String>,
     pub(super) setup: Option<String>,

@@ -112,6 +112,13 @@ fn every_shard_is_a_valid_command_and_declares_root() {
 }
 
 #[test]
+fn every_suite_has_a_least_number_of_tests() {
+    for suite in table().suites {
+        assert!(suite.least_passed >= suite.shards.len(), "{}", suite.name);
+    }
+}
+
+#[test]
 fn every_suite_has_a_shard() {
     let command = Task::command();
     let tests = command.find_subcommand("test").unwrap().get_subcommands();
