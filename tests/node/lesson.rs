@@ -12,7 +12,11 @@ fn end(up: &Up, others: &str) {
     assert!(!groups.is_empty());
     up.down().unwrap();
     netns::script(others).unwrap();
-    assert!(!data.exists());
+    // The first snapshot is taken after two minutes.
+    for entry in fs::read_dir(&data).into_iter().flatten() {
+        let name = entry.unwrap().file_name();
+        assert!(name == "snapshots" || name == ".gitignore", "{name:?}");
+    }
     for group in groups {
         assert!(!group.exists(), "{} is left", group.display());
     }

@@ -252,8 +252,7 @@ fn machine() -> tempfile::TempDir {
 /// Starts `pintle up`, and waits until its node is ready.
 fn start(dir: &Path, flags: &[String]) -> Process {
     let mut command = Command::new(harness::binary("pintle").unwrap());
-    // A purge would keep the snapshot that is due after two minutes.
-    command.args(["up", "--node-name=one", "--snapshot-interval=0"]);
+    command.args(["up", "--node-name=one"]);
     command.arg("--data-dir").arg(dir.join("data")).args(flags);
     let mut process = Process::start(&mut command, dir.join("log"));
     process.wait_for_line(&[" is ready after "]);

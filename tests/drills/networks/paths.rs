@@ -60,7 +60,8 @@ fn the_advised_mtu_carries_downloads_over_a_narrow_path() {
     site.server()
         .kubectl("create ingress host --rule=/*=host:8080");
     // A rule that matches lengths would also drop the large packets of segmentation offload.
-    router("ip link set m2 mtu 1400");
+    // A veth accepts four bytes beyond its MTU, for a VLAN tag, so this passes 1400 in both directions.
+    router("ip link set m2 mtu 1396; ip route change 10.99.1.0/24 dev m2 mtu lock 1400");
     for (subnet, machine) in site.machines.iter().enumerate() {
         // As if the router clamped the hosts' own TCP connections.
         machine.shell(&format!(
@@ -76,11 +77,9 @@ fn the_advised_mtu_carries_downloads_over_a_narrow_path() {
         site.await_doctor(0, &format!(r"FAILURE .*{flag} 13\d\d"));
         let rows = site.server().path_checks();
         let mtu = rows.split_whitespace().skip_while(|it| *it != flag).nth(1);
-        // A veth accepts four bytes beyond its MTU, for a VLAN tag.
-        let mtu = (mtu.unwrap().parse::<u16>().unwrap() - 4).to_string();
         for (machine, role) in site.machines.iter_mut().zip(["up", "join"]) {
             machine.stop();
-            machine.start(&[role, flag, &mtu]);
+            machine.start(&[role, flag, mtu.unwrap()]);
         }
         site.await_doctor(0, "path-ipv4 +ok");
         site.await_mesh();

@@ -10,8 +10,6 @@ up) # DIRECTORY [FLAG...]: starts a cluster, and prints why if it does not come 
   shift
   echo "$directory" >>directories
   : >out
-  # A purge would keep the snapshot that is due after two minutes.
-  set -- --snapshot-interval=0 "$@"
   "$PINTLE" up --node-name=one --data-dir "$directory" "$@" >>out 2>>log </dev/null &
   process=$!
   for _ in $(seq 2400); do
@@ -25,6 +23,9 @@ up) # DIRECTORY [FLAG...]: starts a cluster, and prints why if it does not come 
   done
   tail -n 1 log
   exit 1
+  ;;
+purged) # Filters the output of a purge, so that it reads the same before and after the first scheduled snapshot.
+  sed -E 's/^removed the cluster from (.*); kept snapshots$/removed \1/; s/, snapshots$//'
   ;;
 stop) # Stops the process; pods keep running.
   kill "$(cat pid)"
