@@ -69,6 +69,11 @@ mod long {
     use super::*;
 
     #[test]
+    fn a_released_server_opens_with_its_backups_and_its_pending_restore() {
+        run(include_str!("host/released-server.txt"));
+    }
+
+    #[test]
     fn down_removes_only_what_the_cluster_owns() {
         run(include_str!("host/ownership.txt"));
     }

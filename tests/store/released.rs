@@ -163,7 +163,17 @@ fn masked(transcript: &str, endpoint: &str) -> String {
 
 #[test]
 fn the_data_directory_of_565fbf1_opens_whole() {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/fixtures/565fbf1");
+    opens_whole("565fbf1");
+}
+
+#[test]
+fn the_data_directory_of_1e08476_opens_whole() {
+    opens_whole("1e08476");
+}
+
+fn opens_whole(commit: &str) {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/fixtures");
+    let fixtures = fixtures.join(commit);
     let dir = tempfile::tempdir().unwrap();
     let mut tar = Command::new("tar");
     tar.args(["--no-same-owner", "-xJf"])

@@ -200,9 +200,23 @@ impl Json {
     }
 }
 
+// A command must not lack this format unnoticed.
+#[deny(clippy::missing_trait_methods)]
 impl Printer for Json {
     fn name(&self) -> &'static str {
         "json"
+    }
+
+    fn is_simple(&self) -> bool {
+        false
+    }
+
+    fn shows_count(&self) -> bool {
+        false
+    }
+
+    fn value_only(&self) -> Option<Box<dyn Printer>> {
+        None
     }
 
     fn put(&self, out: Out<'_>, reply: &pb::PutResponse) -> Done {

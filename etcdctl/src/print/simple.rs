@@ -48,6 +48,8 @@ fn lines(out: Out<'_>, rows: Vec<Vec<String>>) -> Done {
     Ok(())
 }
 
+// A command must not lack this format unnoticed.
+#[deny(clippy::missing_trait_methods)]
 impl Printer for Simple {
     fn name(&self) -> &'static str {
         "simple"
@@ -55,6 +57,10 @@ impl Printer for Simple {
 
     fn is_simple(&self) -> bool {
         true
+    }
+
+    fn shows_count(&self) -> bool {
+        false
     }
 
     fn value_only(&self) -> Option<Box<dyn Printer>> {
