@@ -10,12 +10,14 @@
 //! credentials, reaches only the repositories of its order, and can delete nothing.
 //!
 //! The outcome is noted in each PV, where every server judges it ([`coverage`]). The repositories are read back
-//! ([`audit`]), and another server takes over when theirs is gone ([`bequest`]).
+//! ([`audit`]), and another server takes over when theirs is gone ([`bequest`]), or keeps a second backup
+//! ([`deputy`]).
 
 pub(crate) mod audit;
 pub(crate) mod bequest;
 pub(crate) mod catalog;
 pub(crate) mod coverage;
+pub(crate) mod deputy;
 mod metrics;
 pub(crate) mod order;
 pub(crate) mod policy;

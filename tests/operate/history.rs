@@ -178,8 +178,18 @@ mod long {
             ));
         }
         let token = one.kubectl("create token ci");
+        one.apply(
+            "---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token,
+  metadata: {name: ci, annotations: {kubernetes.io/service-account.name: ci}}}",
+        );
+        let lasting_token = |one: &Machine| {
+            let read = || one.kubectl("get secret ci -o jsonpath={.data.token}");
+            harness::wait_for("a token", read, |it| !it.is_empty())
+        };
+        let withdrawn = lasting_token(&one);
         one.pintle(&["snapshot", "save", "before"]);
         one.kubectl("delete serviceaccount/ci rolebinding/ci rolebinding/left");
+        wait_until(|| one.try_kubectl("get secret ci").is_err());
         one.kubectl(
             r#"patch role reader --type=json -p [{"op":"remove","path":"/rules/0/verbs/1"}]"#,
         );
@@ -212,6 +222,7 @@ mod long {
         one.pintle(&restore[..3]);
         one.start(&up);
         assert_eq!(access(&one), [false; 3]);
+        assert_ne!(lasting_token(&one), withdrawn);
         one.stop();
 
         one.pintle(&restore);

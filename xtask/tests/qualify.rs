@@ -177,7 +177,10 @@ mod long {
         );
         repository.write("product", "an edit");
         repository.explain("a b/1");
-        repository.red("--status", &["b stale", "planted; its command failed; open since"]);
+        repository.red(
+            "--status",
+            &["b stale", "planted; its command failed; open since"],
+        );
         repository.red("", &["b flaky"]);
         repository.table["suites"][1]["name"] = "renamed".into();
         repository.red("", &["b has an open failure"]);

@@ -19,19 +19,34 @@ pub(crate) fn purge(data_dir: &Path, out: &mut dyn Write) -> anyhow::Result<()> 
     let Some(lifecycle) = lifecycle.filter(Lifecycle::has_other_servers) else {
         return Ok(());
     };
-    let cluster = cluster_of(data_dir).ok().flatten();
-    let dir = Target::default().dir(data_dir);
-    // Other servers may share a directory that is not on this disk.
-    let is_elsewhere = dir.is_symlink() || sys::fs::is_mount_point(&dir).unwrap_or(true);
-    let is_abandoned = lifecycle.state() == State::Removed && !is_elsewhere;
+    let target = Target::recorded(data_dir).unwrap_or_default();
+    for dir in target.dirs(data_dir) {
+        // Other servers may share a directory that is not on this disk.
+        let is_own = dir
+            .canonicalize()
+            .is_ok_and(|it| it.parent() == Some(data_dir))
+            && sys::fs::is_mount_point(&dir).is_ok_and(|it| !it);
+        let is_abandoned = is_own && lifecycle.state() == State::Removed;
+        let cluster = cluster_of(data_dir).ok().flatten();
+        purge_directory(&dir, cluster.filter(|_| is_abandoned), out)?;
+    }
+    Ok(())
+}
+
+/// Deletes only those of the cluster `abandoned`.
+fn purge_directory(
+    dir: &Path,
+    abandoned: Option<String>,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
     let (mut deleted, mut kept) = (0, 0);
-    for path in directory::paths(&dir)? {
+    for path in directory::paths(dir).unwrap_or_default() {
         if directory::recipients(&path).is_ok_and(|it| !it.is_empty()) {
             continue;
         }
         let name = Name::parse(&directory::file_name(&path));
-        let is_own = |it: Name| it.kind == Kind::Scheduled && Some(it.cluster) == cluster;
-        if is_abandoned && name.is_some_and(is_own) {
+        let is_own = |it: Name| it.kind == Kind::Scheduled && Some(it.cluster) == abandoned;
+        if name.is_some_and(is_own) {
             fs::remove_file(&path)
                 .with_context(|| format!("failed to remove {}", path.display()))?;
             deleted += 1;
@@ -45,7 +60,7 @@ pub(crate) fn purge(data_dir: &Path, out: &mut dyn Write) -> anyhow::Result<()> 
             "deleted the scheduled snapshots, which had the keys of a cluster that has removed this server"
         )?;
         // It fails unless the directory is empty.
-        let _ = fs::remove_dir(&dir);
+        let _ = fs::remove_dir(dir);
     }
     if kept > 0 {
         writeln!(

@@ -10,7 +10,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Included, Unbounded};
 
-use apiserver::authz::rbac::{Rule, uncovered};
+use apiserver::authz::rbac::{Rule, aggregate, uncovered};
 use reconcile::call::{array, text};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -99,6 +99,12 @@ impl Grants {
         Self(&self.0 | &other.0)
     }
 
+    /// The roles that these give to users and groups.
+    pub(crate) fn of_people(&self) -> Self {
+        let is_of_person = |it: &&Grant| matches!(it, Grant::Binding { subject, .. } if !matches!(subject, Subject::Account(_)));
+        Self(self.0.iter().filter(is_of_person).cloned().collect())
+    }
+
     /// The accounts, Secrets and roles by which these grant more than `later` does, as kubectl names them.
     pub(crate) fn withdrawn_in(&self, later: &Self) -> BTreeSet<String> {
         let name = |grant: &Grant| match grant {
@@ -133,25 +139,76 @@ impl Grants {
         let undone = BTreeSet::from_iter(undone);
         // The roles through which somebody would gain access with the credentials that they have.
         let mut in_use = BTreeSet::new();
+        let renewed = self.renew_accounts(objects, present);
         objects.retain(|key, object| match text(object, "/kind") {
-            "ServiceAccount" if !self.0.contains(&identity(key, object)) => {
-                let successor = present.uid(key).or(self.uid(key)).map(str::to_owned);
-                let uid = successor.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
-                object["metadata"]["uid"] = uid.into();
-                true
-            }
-            "Secret" => self.0.contains(&Grant::Token(key.clone())),
+            "Secret" => self.restrict_token(key, object, &renewed),
             _ if undone.contains(text(object, "/metadata/namespace")) => true,
             "RoleBinding" | "ClusterRoleBinding" => self.restrict_binding(object, &mut in_use),
             _ => true,
         });
-        for key in in_use {
-            // The controller makes an aggregated role's rules from those of others.
-            if let Some(role) = objects.get_mut(&key)
-                && role["aggregationRule"].is_null()
-            {
+        let mut pending = Vec::from_iter(in_use.iter().cloned());
+        while let Some(key) = pending.pop() {
+            for part in parts_of(&key, objects) {
+                self.restrict_part(&part, &key, objects);
+                pending.extend(in_use.insert(part.clone()).then_some(part));
+            }
+            if let Some(role) = objects.get_mut(&key) {
                 restrict_role(role, &self.rules(&key));
             }
+        }
+    }
+
+    /// Gives each deleted account the UID of its successor, or a new one. Returns those by the accounts' keys.
+    fn renew_accounts(&self, objects: &mut Objects, present: &Self) -> BTreeMap<String, String> {
+        let mut renewed = BTreeMap::new();
+        for (key, object) in objects {
+            if key.starts_with(ACCOUNTS) && !self.0.contains(&identity(key, object)) {
+                let successor = present.uid(key).or(self.uid(key)).map(str::to_owned);
+                let uid = successor.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
+                object["metadata"]["uid"] = uid.as_str().into();
+                renewed.insert(key.clone(), uid);
+            }
+        }
+        renewed
+    }
+
+    /// Returns whether a token's Secret may return. That of a renewed account does so empty, and gets a new token.
+    fn restrict_token(
+        &self,
+        key: &str,
+        secret: &mut Value,
+        renewed: &BTreeMap<String, String>,
+    ) -> bool {
+        let name = text(
+            secret,
+            "/metadata/annotations/kubernetes.io~1service-account.name",
+        );
+        let account = format!("{ACCOUNTS}{}/{name}", text(secret, "/metadata/namespace"));
+        let is_held = self.0.contains(&Grant::Token(key.to_owned()));
+        let Some(uid) = renewed.get(&account) else {
+            return is_held;
+        };
+        secret["metadata"]["annotations"]["kubernetes.io/service-account.uid"] =
+            uid.as_str().into();
+        if let Some(data) = secret["data"].as_object_mut() {
+            data.remove("token");
+        }
+        is_held || self.uid(&account).is_none()
+    }
+
+    /// Takes a ClusterRole out of an aggregated one that it has left.
+    fn restrict_part(&self, part: &str, whole: &str, objects: &mut Objects) {
+        let selectors = array(&objects[whole], "/aggregationRule/clusterRoleSelectors").to_vec();
+        if !uncovered(&self.rules(whole), &self.rules(part)).is_empty()
+            && let Some(labels) = objects
+                .get_mut(part)
+                .and_then(|it| it["metadata"]["labels"].as_object_mut())
+        {
+            labels.retain(|label, _| {
+                selectors
+                    .iter()
+                    .all(|it| it["matchLabels"][label].is_null())
+            });
         }
     }
 
@@ -233,6 +290,26 @@ fn role_of(binding: &Value) -> String {
         "Role" => format!("{ROLES}{}/{name}", text(binding, "/metadata/namespace")),
         _ => format!("{CLUSTER_ROLES}{name}"),
     }
+}
+
+/// The keys of the ClusterRoles whose rules an aggregated one gets.
+fn parts_of(key: &str, objects: &Objects) -> Vec<String> {
+    let Some(whole) = objects
+        .get(key)
+        .filter(|it| it["aggregationRule"].is_object())
+    else {
+        return Vec::new();
+    };
+    let empty = json!({"metadata": whole["metadata"], "aggregationRule": whole["aggregationRule"]});
+    let is_part = |role: &Value| {
+        let part = json!({"metadata": role["metadata"], "rules": role["rules"]});
+        !aggregate(&[empty.clone(), part]).is_empty()
+    };
+    let roles = objects.iter().filter(|it| it.0.starts_with(CLUSTER_ROLES));
+    roles
+        .filter(|it| is_part(it.1))
+        .map(|it| it.0.clone())
+        .collect()
 }
 
 fn parse(rule: &str) -> Rule {

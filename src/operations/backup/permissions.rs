@@ -140,6 +140,13 @@ impl Restriction {
             restriction.edit(&snapshot, &restored)?;
         }
         let restored = Grants::of(&restored);
+        if keeps_removals != Some(false) {
+            restriction.warn(
+                "these roles return, because they were lost with their namespace or in an earlier restore, so take \
+                 away those that you had withdrawn",
+                restored.of_people().withdrawn_in(&present),
+            );
+        }
         restriction.legacy = Legacy {
             set_aside: held.without(&restored),
             shared: present.shared_with(&restored),
@@ -150,10 +157,12 @@ impl Restriction {
     fn edit(&mut self, snapshot: &Permissions, restored: &Objects) -> anyhow::Result<()> {
         let (mut accounts, mut others) = (BTreeSet::new(), BTreeSet::new());
         for (key, earlier) in &snapshot.objects {
-            let (name, object) = (grants::name(key), restored.get(key));
+            let (name, mut object) = (grants::name(key), restored.get(key));
             if object == Some(earlier) {
                 continue;
             }
+            // Without its token, the Secret would have to be encrypted again.
+            object.take_if(|_| key.starts_with(SECRETS) && snapshot.encrypted.contains(key));
             ensure!(
                 object.is_none() || !snapshot.encrypted.contains(key),
                 "{name} is encrypted, so the restore cannot take its withdrawn access out: pass --keep-removals=false, \
@@ -163,10 +172,11 @@ impl Restriction {
             let stored = stored.transpose();
             let stored = stored.with_context(|| format!("failed to encode {name}"))?;
             self.edits.insert(key.clone(), stored);
-            match name.strip_prefix("serviceaccount ") {
-                Some(account) => accounts.insert(account.to_owned()),
-                None => others.insert(name),
-            };
+            if let Some(account) = name.strip_prefix("serviceaccount ") {
+                accounts.insert(account.to_owned());
+            } else if object.is_none() || !key.starts_with(SECRETS) {
+                others.insert(name);
+            }
         }
         self.warn(
             "these deleted service accounts return, but their old tokens stay invalid unless you restore with \

@@ -31,10 +31,11 @@ use super::target::{DEFAULT_INTERVAL, Refusal, Target};
 use crate::host::progress::Progress;
 use crate::operations::cluster_record;
 use crate::operations::health::Condition;
-use crate::state::cluster_record::ClusterRecord;
-use crate::state::data_dir::SNAPSHOT_TARGET;
+use crate::operations::volume_backup::deputy;
+use crate::state::cluster_record::{ClusterRecord, LocalCopy};
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;
+use crate::state::data_dir::{CLUSTER_RECORD, SNAPSHOT_TARGET};
 use crate::state::key_digests::KeyDigests;
 
 /// The longest time between two rounds while uploads are refused, which a command or another server may end.
@@ -191,7 +192,8 @@ impl ScheduleFlags {
         let mut ledger = None;
         let mut backoff = schedule::backoff(interval);
         loop {
-            let changed = change_of(["pki", SNAPSHOT_TARGET].map(|it| data_dir.join(it)));
+            let changed =
+                change_of(["pki", SNAPSHOT_TARGET, CLUSTER_RECORD].map(|it| data_dir.join(it)));
             let wait = match schedule.round(&mut ledger).await {
                 Ok(wait) => {
                     let refusals = Vec::from_iter(schedule.refusal.map(|it| it.to_string()));
@@ -218,7 +220,7 @@ impl ScheduleFlags {
 }
 
 /// Completes soon after one of these, or a file in it, is replaced, from this call on.
-fn change_of(paths: [PathBuf; 2]) -> impl Future<Output = ()> {
+fn change_of(paths: [PathBuf; 3]) -> impl Future<Output = ()> {
     let modified = move || {
         paths
             .each_ref()
@@ -305,6 +307,10 @@ impl Schedule<'_> {
     async fn read_settings(&mut self) -> anyhow::Result<()> {
         let record = cluster_record::read_or_copy(self.store.clone(), self.data_dir).await;
         self.target = self.flags.policy.in_cluster(&record, self.data_dir)?;
+        let member = LocalCopy::of_present_cluster(self.data_dir).map(|it| it.member);
+        if let Some(limit) = member.and_then(|it| deputy::interval_of(&record, &it)) {
+            self.target.interval = Some(self.target.interval().min(limit));
+        }
         let refusal = self.target.restrict(&record, self.data_dir);
         if let Some(refusal) = refusal.filter(|_| refusal != self.refusal) {
             tracing::warn!("{refusal}");

@@ -3,9 +3,6 @@
 //! That server keeps the password and the bucket's settings in the cluster's record, encrypted to a key of each server.
 //! Those keys are in no snapshot, so one that lies beside the repositories does not open them. When no such server is
 //! left, another one inherits the settings, as if it had been given the flags.
-//!
-//! If the backups are in that server's data directory, its own volumes would be lost together with them. Then one
-//! other server inherits at once, as its *deputy*, and makes backups of its own.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,8 +16,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use snapshots::encryption::{self, Note};
 
-use super::coverage;
 use super::policy::Policy;
+use super::{coverage, deputy};
 use crate::operations::admin::Admin;
 use crate::operations::backup::target::Target;
 use crate::operations::cluster_record;
@@ -72,7 +69,7 @@ impl Heir {
         let Some(own) = record.servers.get(member) else {
             return Ok(());
         };
-        if own.is_deputy && !coverage::needs_deputy(record) {
+        if own.is_deputy && deputy::principal(record).is_none() {
             return end_deputyship(&admin.data_dir, record);
         }
         let Some(bequest) = &record.volume_backups else {
@@ -92,9 +89,8 @@ impl Heir {
             .as_ref()
             .is_some_and(|it| bequest.recipients.contains(it));
         let gone = backing_up(record);
-        let is_deputy = coverage::needs_deputy(record)
-            && gone.len() == 1
-            && !Target::of_server(own).interval().is_zero();
+        let is_deputy =
+            deputy::principal(record).is_some() && gone.len() == 1 && deputy::has_schedule(own);
         if can_open
             && !record.is_copy
             && (gone.is_empty() || is_deputy || (is_due && self.are_lost(admin, record).await?))
@@ -131,10 +127,7 @@ fn end_deputyship(data_dir: &Path, record: &ClusterRecord) -> anyhow::Result<()>
             policy.is_deputy = false;
             policy.record(data_dir)
         }
-        _ => {
-            Policy::forget(data_dir)?;
-            Ok(sys::fs::remove_tree(&data_dir.join(INHERITED_SECRETS))?)
-        }
+        _ => Policy::forget(data_dir),
     }
 }
 

@@ -17,7 +17,7 @@ use reconcile::call::{self, text};
 use serde_json::{Map, Value};
 
 use super::order::Content;
-use super::{API_TIMEOUT, NODES, VOLUMES};
+use super::{API_TIMEOUT, NODES, VOLUMES, deputy};
 use crate::operations::backup::local_directory::{Directory, Unsupported};
 use crate::operations::backup::succession::WANTS_BACKUP;
 use crate::operations::backup::target::Target;
@@ -82,10 +82,17 @@ pub(crate) enum Verdict {
         that has --volume-backup-password-file"
     )]
     Lost(String),
+    #[error("it is only on the volume's own machine so far")]
+    AwaitsDeputy,
     #[error(
-        "the only backup is on the volume's own machine: install restic on server {0}, which then keeps a second one"
+        "the only backup is on the volume's own machine: install restic on another server that takes scheduled snapshots, \
+         or give server {0} a bucket or a --snapshot-dir"
     )]
     SameMachine(String),
+    #[error(
+        "the only recent backup is on the volume's own machine: run `pintle snapshot save` on server {0}"
+    )]
+    StaleDeputy(String),
     #[error("{0}: run `pintle snapshot save{HERE}`")]
     Damaged(String),
     #[error("two scheduled backups in a row are missing: run `pintle snapshot save{HERE}`")]
@@ -100,13 +107,15 @@ impl Verdict {
     /// Its name in metrics, if it is a problem.
     pub(crate) fn problem(&self) -> Option<&'static str> {
         Some(match self {
-            Self::Current | Self::Off | Self::LeftOut | Self::Pending => return None,
+            Self::Current | Self::Off | Self::LeftOut | Self::Pending | Self::AwaitsDeputy => {
+                return None;
+            }
             Self::Unsupported(_) => "Unsupported",
             Self::NodeLost => "NodeLost",
             Self::AwaitsRestore => "AwaitsRestore",
             Self::NoServer => "NoServer",
             Self::Missing | Self::Lost(_) => "Missing",
-            Self::SameMachine(_) => "SameMachine",
+            Self::SameMachine(_) | Self::StaleDeputy(_) => "SameMachine",
             Self::Damaged(_) => "Damaged",
             Self::Stale | Self::Future => "Stale",
         })
@@ -131,12 +140,6 @@ pub(crate) fn interval(record: &ClusterRecord) -> Option<Duration> {
     let servers = record.servers.values().filter(|it| it.backs_up_volumes);
     let intervals = servers.map(|it| Target::of_server(it).interval());
     intervals.filter(|it| !it.is_zero()).min()
-}
-
-/// Whether one server alone has been told to make backups, and keeps its scheduled ones in its data directory.
-pub(super) fn needs_deputy(record: &ClusterRecord) -> bool {
-    let targets = Vec::from_iter(record.principals().map(Target::of_server));
-    matches!(&targets[..], [only] if only.is_data_dir() && !only.interval().is_zero())
 }
 
 /// The volumes of a cluster, sorted by their claims.
@@ -320,9 +323,7 @@ impl Judge<'_> {
             _ if !self.record.wants_volume_backups() => Verdict::Off,
             Err(verdict) => verdict.clone(),
             Ok((node, _)) => match self.backup(object, last_backup, place, damage) {
-                Verdict::Current => self
-                    .lacking_deputy(node)
-                    .map_or(Verdict::Current, Verdict::SameMachine),
+                Verdict::Current => self.second_backup(object, node),
                 verdict => verdict,
             },
         };
@@ -347,13 +348,46 @@ impl Judge<'_> {
         (!servers.any(|it| it.name == name && it.backs_up_volumes)).then_some(name)
     }
 
-    /// The server that would keep a second backup of a node's volumes if it had restic, while none does.
-    fn lacking_deputy(&self, node: &str) -> Option<String> {
-        let servers = || self.record.servers.values();
-        let is_exposed = needs_deputy(self.record)
-            && servers().all(|it| !it.backs_up_volumes || it.name == node);
-        let deputy = servers().find(|it| is_exposed && it.lacks_restic)?;
-        Some(deputy.name.clone())
+    /// Judges the backup that would outlast a volume's node. A server without a key has been told to make none.
+    fn second_backup(&self, object: &PersistentVolume, node: &str) -> Verdict {
+        let servers = self.record.servers.values();
+        let others =
+            Vec::from_iter(servers.filter(|it| it.name != node && it.backup_key.is_some()));
+        if others.is_empty() || deputy::principal(self.record).is_none_or(|it| it.name != node) {
+            return Verdict::Current;
+        }
+        if others
+            .iter()
+            .all(|it| it.lacks_restic || !deputy::has_schedule(it))
+        {
+            return Verdict::SameMachine(node.to_owned());
+        }
+        let elsewhere = |(time, place): (&str, &str)| {
+            let place = object.annotations().get(place)?;
+            let is_there =
+                |name: &str| place.starts_with("s3://") || place.starts_with(&format!("{name}:/"));
+            let deputy = others
+                .iter()
+                .find(|it| it.is_deputy && is_there(&it.name))?;
+            let time: Timestamp = object.annotations().get(time)?.parse().ok()?;
+            Some((self.now.duration_since(time), &deputy.name))
+        };
+        match [(LAST_BACKUP, PLACE), (SPARE_BACKUP, SPARE_PLACE)]
+            .into_iter()
+            .find_map(elsewhere)
+        {
+            None => Verdict::AwaitsDeputy,
+            Some((age, name)) if self.age_limit().is_some_and(|it| age > it) => {
+                Verdict::StaleDeputy(name.clone())
+            }
+            Some(_) => Verdict::Current,
+        }
+    }
+
+    /// Two intervals and some slack; `None` without a schedule.
+    fn age_limit(&self) -> Option<SignedDuration> {
+        let interval = SignedDuration::try_from(interval(self.record)?).ok()?;
+        interval.checked_mul(2)?.checked_add(SLACK)
     }
 
     fn backup(
@@ -366,12 +400,7 @@ impl Judge<'_> {
         if !self.record.servers.values().any(|it| it.backs_up_volumes) {
             return Verdict::NoServer;
         }
-        let limit = interval(self.record).and_then(|it| {
-            SignedDuration::try_from(it)
-                .ok()?
-                .checked_mul(2)?
-                .checked_add(SLACK)
-        });
+        let limit = self.age_limit();
         let Some(age) = last_backup.map(|it| self.now.duration_since(it)) else {
             let age = object
                 .creation_timestamp()

@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::clients::restic;
-use crate::state::data_dir::VOLUME_BACKUPS;
+use crate::state::data_dir::{INHERITED_SECRETS, VOLUME_BACKUPS};
 
 /// The flags of a server that change the setting.
 #[derive(clap::Args, Clone)]
@@ -38,7 +38,7 @@ pub(crate) struct PasswordFlag {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Policy {
     pub(super) password_file: PathBuf,
-    /// Whether it lasts only while another server [needs a deputy](super::coverage::needs_deputy).
+    /// Whether it lasts only while another server [needs a deputy](super::deputy).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_deputy: bool,
 }
@@ -108,7 +108,11 @@ impl Policy {
             .with_context(|| format!("failed to write {}", path.display()))
     }
 
+    /// A deputy also deletes its copy of the password. Another heir's may be the last one.
     pub(super) fn forget(data_dir: &Path) -> anyhow::Result<()> {
+        if Self::recorded(data_dir).is_ok_and(|it| it.is_some_and(|it| it.is_deputy)) {
+            sys::fs::remove_tree(&data_dir.join(INHERITED_SECRETS))?;
+        }
         sys::fs::remove_tree(&data_dir.join(VOLUME_BACKUPS))?;
         Ok(())
     }

@@ -24,6 +24,12 @@ fn reader(resources: &[&str], verbs: &[&str]) -> (String, Value) {
     object("ClusterRole", "reader", json!({"rules": [rule]}))
 }
 
+fn token() -> (String, Value) {
+    let (key, mut secret) = object("Secret", "shop/ci-token", json!({"data": {"token": "old"}}));
+    secret["metadata"]["annotations"] = json!({"kubernetes.io/service-account.name": "ci"});
+    (key, secret)
+}
+
 const ACCOUNT: &str = "/registry/serviceaccounts/shop/ci";
 const EVERYWHERE: &str = "/registry/clusterrolebindings/readers";
 const READER: &str = "/registry/clusterroles/reader";
@@ -32,7 +38,7 @@ fn snapshot() -> Objects {
     Objects::from([
         object("Namespace", "shop", json!({})),
         object("ServiceAccount", "shop/ci", json!({})),
-        object("Secret", "shop/ci-token", json!({})),
+        token(),
         bound("RoleBinding", "shop/staff", &["ann"]),
         bound("ClusterRoleBinding", "readers", &["bob", "shop/ci"]),
         reader(&["pods", "secrets"], &["*"]),
@@ -96,10 +102,19 @@ fn a_deleted_namespace_returns_with_its_permissions_but_not_its_tokens() {
         later.retain(|key, _| !key.contains("shop"));
         later.extend([bound("ClusterRoleBinding", "readers", &["bob"])]);
     });
-    let uid = &mut restored.get_mut(ACCOUNT).unwrap()["metadata"]["uid"];
-    assert_ne!(std::mem::replace(uid, "first".into()), "first");
+    let (account, secret) = (
+        restored.remove(ACCOUNT).unwrap(),
+        restored.remove(&token().0).unwrap(),
+    );
+    let uid = &account["metadata"]["uid"];
+    assert_ne!(uid, "first");
+    assert_eq!(
+        &secret["metadata"]["annotations"]["kubernetes.io/service-account.uid"],
+        uid
+    );
+    assert_eq!(secret["data"], json!({}));
     let mut expected = snapshot();
-    expected.remove("/registry/secrets/shop/ci-token");
+    expected.retain(|key, _| !key.contains("shop/ci"));
     assert_eq!(restored, expected);
 }
 
@@ -109,4 +124,36 @@ fn an_account_that_was_made_again_keeps_its_present_tokens() {
         later.get_mut(ACCOUNT).unwrap()["metadata"]["uid"] = "second".into();
     });
     assert_eq!(restored[ACCOUNT]["metadata"]["uid"], "second");
+}
+
+#[test]
+fn a_role_does_not_return_into_an_aggregated_one() {
+    const PART: &str = "/registry/clusterroles/part";
+    let mut earlier = snapshot();
+    let (_, mut part) = object(
+        "ClusterRole",
+        "part",
+        json!({"rules": earlier[READER]["rules"]}),
+    );
+    part["metadata"]["labels"] = json!({"reader": "true", "app": "shop"});
+    earlier.insert(PART.to_owned(), part);
+    earlier.get_mut(READER).unwrap()["aggregationRule"] =
+        json!({"clusterRoleSelectors": [{"matchLabels": {"reader": "true"}}]});
+    let restored_after = |change: fn(&mut Objects)| {
+        let (mut restored, mut later) = (earlier.clone(), earlier.clone());
+        later.get_mut(READER).unwrap()["rules"] = json!([]);
+        change(&mut later);
+        let present = Grants::of(&later);
+        present.restrict(&mut restored, &present);
+        assert_eq!(restored[READER]["rules"], json!([]));
+        restored.remove(PART).unwrap()
+    };
+    assert_eq!(
+        restored_after(|later| drop(later.remove(PART)))["rules"],
+        json!([])
+    );
+    let unlabelled =
+        restored_after(|later| later.get_mut(PART).unwrap()["metadata"]["labels"] = json!({}));
+    assert_eq!(unlabelled["rules"], earlier[PART]["rules"]);
+    assert_eq!(unlabelled["metadata"]["labels"], json!({"app": "shop"}));
 }

@@ -1,6 +1,7 @@
 use serde_json::json;
 
 use super::*;
+use crate::state::cluster_record::ServerRecord;
 
 const NOW: &str = "2030-01-10T00:00:00Z";
 
@@ -69,24 +70,45 @@ fn the_backup_of_another_server_counts_when_the_last_one_is_lost() {
 }
 
 #[test]
-fn a_backup_beside_its_volume_is_a_problem_if_only_restic_is_lacking_for_a_second() {
-    let with_other = |is_deputy: bool, directory: Option<&str>| {
-        verdict(|_, record| {
+fn a_backup_beside_its_volume_needs_a_recent_one_on_another_server() {
+    let with_other = |spare: Option<&str>, change: fn(&mut ServerRecord, &mut ServerRecord)| {
+        verdict(|volume, record| {
             let own = record.servers.values_mut().next().unwrap();
-            own.snapshots["snapshotDir"] = json!(directory);
             let mut other = own.clone();
-            other.name = "two".to_owned();
-            (other.backs_up_volumes, other.is_deputy) = (is_deputy, is_deputy);
-            other.lacks_restic = true;
+            (other.name, other.backup_key) = ("two".to_owned(), Some("key".to_owned()));
+            (other.backs_up_volumes, other.is_deputy) = (spare.is_some(), spare.is_some());
+            change(own, &mut other);
             record.servers.insert("other".to_owned(), other);
+            let mut all = Map::new();
+            spare.inspect(|time| note(&mut all, time, "two:/a"));
+            note(&mut all, NOW, "one:/a");
+            volume["metadata"]["annotations"] = all.into();
         })
     };
+    let alone = Verdict::SameMachine("one".to_owned());
+    assert_eq!(with_other(Some(NOW), |_, _| {}), Verdict::Current);
     assert_eq!(
-        with_other(false, None),
-        Verdict::SameMachine("two".to_owned())
+        with_other(Some("2030-01-09T00:00:00Z"), |_, _| {}),
+        Verdict::StaleDeputy("two".to_owned())
     );
-    assert_eq!(with_other(true, None), Verdict::Current);
-    assert_eq!(with_other(false, Some("/mnt")), Verdict::Current);
+    assert_eq!(with_other(None, |_, _| {}), Verdict::AwaitsDeputy);
+    assert_eq!(
+        with_other(None, |_, other| other.lacks_restic = true),
+        alone
+    );
+    assert_eq!(
+        with_other(None, |_, other| other.snapshots["interval"]["secs"] =
+            0.into()),
+        alone
+    );
+    assert_eq!(
+        with_other(None, |_, other| other.backup_key = None),
+        Verdict::Current
+    );
+    assert_eq!(
+        with_other(None, |own, _| own.snapshots["snapshotDir"] = "/mnt".into()),
+        Verdict::Current
+    );
 }
 
 #[test]
