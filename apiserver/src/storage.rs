@@ -19,8 +19,8 @@ mod store;
 mod streams;
 pub(crate) mod timings;
 
-pub use encryption::decrypt_all;
 pub(crate) use encryption::{Encryption, EncryptionError};
+pub use encryption::{decrypt_all, encrypt_all};
 pub use leases::Leases;
 pub(crate) use queues::{Queues, Turn};
 pub(crate) use quota_batch::QuotaBatches;

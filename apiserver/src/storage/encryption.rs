@@ -61,6 +61,12 @@ impl Encryption {
         Ok(Self::connect(path, prefix, rules, keys_changed).await)
     }
 
+    async fn of_text(config: &str, prefix: &str) -> Option<Arc<Self>> {
+        let (path, keys_changed) = (Path::new(""), Arc::new(Notify::new()));
+        let rules = config::parse(path, config.into(), &keys_changed).ok()?;
+        Some(Self::connect(path, prefix, rules, keys_changed).await)
+    }
+
     async fn connect(
         path: &Path,
         prefix: &str,
@@ -152,15 +158,26 @@ impl Encryption {
 /// Decrypts stored values, given by their keys below `prefix`, with the text of a configuration file. Those that it cannot
 /// decrypt still look encrypted.
 pub async fn decrypt_all(config: &str, prefix: &str, values: &mut BTreeMap<String, Bytes>) {
-    let path = Path::new("");
-    let keys_changed = Arc::new(Notify::new());
-    let Ok(rules) = config::parse(path, config.into(), &keys_changed) else {
+    let Some(encryption) = Encryption::of_text(config, prefix).await else {
         return;
     };
-    let encryption = Encryption::connect(path, prefix, rules, keys_changed).await;
     for (key, value) in values.iter_mut().filter(|it| it.1.starts_with(PREFIX)) {
         encryption.decrypt(key.as_bytes(), value).await;
     }
+}
+
+/// The reverse of [`decrypt_all`]. `None` if the configuration is invalid, or a provider fails.
+pub async fn encrypt_all(
+    config: &str,
+    prefix: &str,
+    values: BTreeMap<String, Bytes>,
+) -> Option<BTreeMap<String, Bytes>> {
+    let encryption = Encryption::of_text(config, prefix).await?;
+    let encrypt = |(key, value): (String, Bytes)| {
+        let value = encryption.encrypt(key.as_bytes(), value).ok()?;
+        Some((key, value))
+    };
+    values.into_iter().map(encrypt).collect()
 }
 
 /// Returns why a value that the store returned is still encrypted, or `None` if it is not.

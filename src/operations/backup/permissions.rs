@@ -19,13 +19,12 @@ use crate::state::settings::encryption;
 /// The objects of a store that decide on permissions.
 pub(crate) struct Permissions {
     objects: Objects,
-    /// The keys of those that are stored encrypted.
-    encrypted: BTreeSet<String>,
     revision: i64,
 }
 
 /// What a restore leaves for the next one, and for its undo.
 #[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct Legacy {
     /// What the restore has dropped because it is newer than the snapshot. Nobody has withdrawn it.
     set_aside: Grants,
@@ -36,8 +35,10 @@ pub(crate) struct Legacy {
 /// The changes to a snapshot that keep withdrawals in force.
 #[derive(Default)]
 pub(crate) struct Restriction {
-    /// The new values by their keys; `None` omits one.
-    pub(crate) edits: BTreeMap<String, Option<Bytes>>,
+    /// The keys of the objects that do not return as they were.
+    pub(crate) omitted: BTreeSet<String>,
+    /// The new values of some of those.
+    pub(crate) replacements: BTreeMap<String, Bytes>,
     pub(crate) warnings: Vec<String>,
     pub(crate) legacy: Legacy,
 }
@@ -69,10 +70,8 @@ impl Permissions {
                 values.insert(key, Bytes::copy_from_slice(&pair.value));
             }
         }
-        let is_encrypted = |(_, value): &(&String, &Bytes)| value.starts_with(encryption::PREFIX);
-        let encrypted = values.iter().filter(is_encrypted).map(|it| it.0.clone());
-        let encrypted = BTreeSet::from_iter(encrypted);
-        if let Some(config) = files.get(ENCRYPTION).filter(|_| !encrypted.is_empty()) {
+        let has_encrypted = values.values().any(|it| it.starts_with(encryption::PREFIX));
+        if let Some(config) = files.get(ENCRYPTION).filter(|_| has_encrypted) {
             apiserver::storage::decrypt_all(config, "/registry", &mut values).await;
         }
         let mut objects = Objects::new();
@@ -86,11 +85,7 @@ impl Permissions {
                 objects.insert(key.clone(), object.ok().with_context(unreadable)?);
             }
         }
-        Ok(Self {
-            objects,
-            encrypted,
-            revision,
-        })
+        Ok(Self { objects, revision })
     }
 
     /// What has been withdrawn since the restore that left `legacy`.
@@ -154,24 +149,33 @@ impl Restriction {
         Ok(restriction)
     }
 
+    /// Encrypts the replacements as a server with these files would.
+    pub(crate) async fn encrypt(&mut self, files: &ClusterFiles) -> anyhow::Result<()> {
+        if let Some(config) = files
+            .get(ENCRYPTION)
+            .filter(|_| !self.replacements.is_empty())
+        {
+            let plain = std::mem::take(&mut self.replacements);
+            self.replacements = apiserver::storage::encrypt_all(config, "/registry", plain).await.context(
+                "failed to encrypt the objects that lose withdrawn access: start the KMS plugin, or pass --keep-removals=false",
+            )?;
+        }
+        Ok(())
+    }
+
     fn edit(&mut self, snapshot: &Permissions, restored: &Objects) -> anyhow::Result<()> {
         let (mut accounts, mut others) = (BTreeSet::new(), BTreeSet::new());
         for (key, earlier) in &snapshot.objects {
-            let (name, mut object) = (grants::name(key), restored.get(key));
+            let (name, object) = (grants::name(key), restored.get(key));
             if object == Some(earlier) {
                 continue;
             }
-            // Without its token, the Secret would have to be encrypted again.
-            object.take_if(|_| key.starts_with(SECRETS) && snapshot.encrypted.contains(key));
-            ensure!(
-                object.is_none() || !snapshot.encrypted.contains(key),
-                "{name} is encrypted, so the restore cannot take its withdrawn access out: pass --keep-removals=false, \
-                 and withdraw that again"
-            );
-            let stored = object.map(|it| encoding::encode(&mut it.clone(), true));
-            let stored = stored.transpose();
-            let stored = stored.with_context(|| format!("failed to encode {name}"))?;
-            self.edits.insert(key.clone(), stored);
+            self.omitted.insert(key.clone());
+            if let Some(object) = object {
+                let stored = encoding::encode(&mut object.clone(), true);
+                let stored = stored.with_context(|| format!("failed to encode {name}"))?;
+                self.replacements.insert(key.clone(), stored);
+            }
             if let Some(account) = name.strip_prefix("serviceaccount ") {
                 accounts.insert(account.to_owned());
             } else if object.is_none() || !key.starts_with(SECRETS) {

@@ -38,8 +38,7 @@ pub(super) struct Plan {
     pub(super) warnings: Vec<String>,
     succession: Succession,
     revocations: Revocations,
-    /// The objects that lose withdrawn permissions, by their keys; `None` omits one.
-    restricted: BTreeMap<String, Option<Bytes>>,
+    restriction: Restriction,
     baseline: Baseline,
     /// The record with the servers' entries: as this server last saw it, or else as the snapshot has it.
     recorded: ClusterRecord,
@@ -114,9 +113,10 @@ impl Plan {
             Ok((Permissions::read(database, &source.files).await?, present))
         };
         let legacy = Baseline::read(data_dir).map(|it| it.permissions);
-        let restriction =
+        let mut restriction =
             Restriction::new(both.await, &legacy.unwrap_or_default(), flags.keep_removals)?;
-        warnings.extend(restriction.warnings);
+        restriction.encrypt(&files).await?;
+        warnings.extend_from_slice(&restriction.warnings);
         if source.manifest.standing.confirmed == Some(false) {
             let revision = save::revision(database)?;
             warnings.push(format!("no majority confirmed the snapshot, so it may lack earlier writes; it ends at revision {revision}"));
@@ -146,7 +146,7 @@ impl Plan {
             baseline: Baseline {
                 keys: KeyDigests::of(&files),
                 tokens,
-                permissions: restriction.legacy,
+                permissions: std::mem::take(&mut restriction.legacy),
             },
             recorded: present
                 .as_ref()
@@ -156,7 +156,7 @@ impl Plan {
             warnings,
             succession,
             revocations,
-            restricted: restriction.edits,
+            restriction,
             origin: origin.cloned(),
             arguments: present
                 .as_ref()
@@ -330,7 +330,7 @@ impl Edit for Plan {
         let node = below(NODES);
         if node.is_some_and(|it| self.renamed.contains_key(it))
             || self.revocations.omits(key)
-            || str::from_utf8(key).is_ok_and(|it| self.restricted.contains_key(it))
+            || str::from_utf8(key).is_ok_and(|it| self.restriction.omitted.contains(it))
         {
             return None;
         }
@@ -339,8 +339,8 @@ impl Edit for Plan {
 
     fn additions(&self) -> Vec<(Bytes, Bytes)> {
         let mut additions = self.revocations.additions.clone();
-        let restricted = self.restricted.clone().into_iter();
-        additions.extend(restricted.filter_map(|(key, value)| Some((key.into(), value?))));
+        let replacements = self.restriction.replacements.clone().into_iter();
+        additions.extend(replacements.map(|(key, value)| (key.into(), value)));
         additions.push(self.succession.addition());
         additions
     }

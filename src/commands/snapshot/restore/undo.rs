@@ -100,3 +100,20 @@ async fn check_access(
     );
     Ok(())
 }
+
+#[test]
+fn a_baseline_of_release_0_1_4_is_read_whole() {
+    let sample = serde_json::json!({
+        "keys": {"signing": {"ca.key": "00"}, "encrypting": ["aa"], "decrypting": ["aa"]},
+        "tokens": ["abcdef"],
+        "permissions": {
+            "setAside": [{"identity": ["/registry/serviceaccounts/a/b", "1"]}, {"token": "/registry/secrets/a/b"}],
+            "shared": [
+                {"binding": {"role": "/registry/roles/a/b", "namespace": "a", "subject": {"user": "c"}}},
+                {"rule": ["/registry/roles/a/b", "{}"]},
+            ],
+        },
+    });
+    let baseline: Baseline = serde_json::from_value(sample.clone()).unwrap();
+    assert_eq!(serde_json::json!(baseline), sample);
+}
