@@ -7,6 +7,7 @@
 //! ```
 
 pub(crate) mod departure;
+pub(crate) mod deputy;
 pub(crate) mod directory;
 pub(crate) mod encryption;
 pub(crate) mod file;

@@ -11,13 +11,12 @@
 //!
 //! The outcome is noted in each PV, where every server judges it ([`coverage`]). The repositories are read back
 //! ([`audit`]), and another server takes over when theirs is gone ([`bequest`]), or keeps a second backup
-//! ([`deputy`]).
+//! as its [deputy](super::backup::deputy).
 
 pub(crate) mod audit;
 pub(crate) mod bequest;
 pub(crate) mod catalog;
 pub(crate) mod coverage;
-pub(crate) mod deputy;
 mod metrics;
 pub(crate) mod order;
 pub(crate) mod policy;

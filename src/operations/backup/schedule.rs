@@ -22,6 +22,7 @@ use snapshots::s3::Unavailable;
 use snapshots::schedule::{self, CHECK_INTERVAL, DEFAULT_RETENTION};
 use tokio::sync::watch;
 
+use super::deputy;
 use super::directory::{self, Local};
 use super::history::{ARCHIVE, Archive};
 use super::name::{self, Kind, Name, store_id};
@@ -31,7 +32,6 @@ use super::target::{DEFAULT_INTERVAL, Refusal, Target};
 use crate::host::progress::Progress;
 use crate::operations::cluster_record;
 use crate::operations::health::Condition;
-use crate::operations::volume_backup::deputy;
 use crate::state::cluster_record::{ClusterRecord, LocalCopy};
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::data_dir::rotation::Rotation;

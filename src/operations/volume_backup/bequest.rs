@@ -16,9 +16,10 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use snapshots::encryption::{self, Note};
 
+use super::coverage;
 use super::policy::Policy;
-use super::{coverage, deputy};
 use crate::operations::admin::Admin;
+use crate::operations::backup::deputy;
 use crate::operations::backup::target::Target;
 use crate::operations::cluster_record;
 use crate::operations::members::{self, Role};

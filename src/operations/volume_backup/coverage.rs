@@ -17,7 +17,8 @@ use reconcile::call::{self, text};
 use serde_json::{Map, Value};
 
 use super::order::Content;
-use super::{API_TIMEOUT, NODES, VOLUMES, deputy};
+use super::{API_TIMEOUT, NODES, VOLUMES};
+use crate::operations::backup::deputy;
 use crate::operations::backup::local_directory::{Directory, Unsupported};
 use crate::operations::backup::succession::WANTS_BACKUP;
 use crate::operations::backup::target::Target;

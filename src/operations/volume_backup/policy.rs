@@ -38,7 +38,7 @@ pub(crate) struct PasswordFlag {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Policy {
     pub(super) password_file: PathBuf,
-    /// Whether it lasts only while another server [needs a deputy](super::deputy).
+    /// Whether it lasts only while another server [needs a deputy](crate::operations::backup::deputy).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_deputy: bool,
 }
