@@ -38,7 +38,8 @@ pub(crate) fn load(data_dir: &Path, kind: Kind) -> anyhow::Result<KeyPair> {
     };
     Ok(KeyPair {
         cert: field("client-certificate-data")?,
-        key: field("client-key-data")?,
+        // A kubeconfig has it in SEC 1, and a request for a certificate needs PKCS #8.
+        key: pki::to_pkcs8(&field("client-key-data")?)?,
     })
 }
 
