@@ -109,6 +109,15 @@ pub(crate) async fn list(admin: &Admin) -> anyhow::Result<Vec<ServerState>> {
     Ok(states)
 }
 
+/// Whether another server lists the members without this one. `false` if none responds.
+pub(crate) async fn is_removed(data_dir: &Path) -> bool {
+    let Some(peer) = Membership::read(data_dir).ok().and_then(|it| it.peer) else {
+        return false;
+    };
+    let listed = peer.id.zip(read_elsewhere(data_dir, &peer).await);
+    listed.is_some_and(|(own, members)| members.iter().all(|it| it.id != own))
+}
+
 /// Writes servers as a table.
 pub(crate) fn write_table(out: &mut dyn Write, servers: &[ServerState]) -> io::Result<()> {
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());

@@ -10,6 +10,8 @@ use anyhow::Context as _;
 use super::directory;
 use super::name::{Kind, Name, cluster_of};
 use super::target::Target;
+use crate::operations::{admin, members};
+use crate::state::data_dir::MEMBER;
 use crate::state::data_dir::lifecycle::{Lifecycle, State};
 
 /// Deletes the scheduled ones of a removed server, and names those that stay. Only a removal proves that other servers
@@ -19,6 +21,7 @@ pub(crate) fn purge(data_dir: &Path, out: &mut dyn Write) -> anyhow::Result<()> 
     let Some(lifecycle) = lifecycle.filter(Lifecycle::has_other_servers) else {
         return Ok(());
     };
+    let is_removed = is_removed(data_dir, &lifecycle)?;
     let target = Target::recorded(data_dir).unwrap_or_default();
     for dir in target.dirs(data_dir) {
         // Other servers may share a directory that is not on this disk.
@@ -26,11 +29,21 @@ pub(crate) fn purge(data_dir: &Path, out: &mut dyn Write) -> anyhow::Result<()> 
             .canonicalize()
             .is_ok_and(|it| it.parent() == Some(data_dir))
             && sys::fs::is_mount_point(&dir).is_ok_and(|it| !it);
-        let is_abandoned = is_own && lifecycle.state() == State::Removed;
+        let is_abandoned = is_own && is_removed;
         let cluster = cluster_of(data_dir).ok().flatten();
         purge_directory(&dir, cluster.filter(|_| is_abandoned), out)?;
     }
     Ok(())
+}
+
+/// A server that was off at the time has not learned of its removal.
+fn is_removed(data_dir: &Path, lifecycle: &Lifecycle) -> anyhow::Result<bool> {
+    match lifecycle.state() {
+        // An interrupted reset leaves this state too, without the store.
+        State::Removed => Ok(data_dir.join(MEMBER).exists()),
+        State::Server => admin::block_on(async { Ok(members::is_removed(data_dir).await) }),
+        _ => Ok(false),
+    }
 }
 
 /// Deletes only those of the cluster `abandoned`.
