@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use snapshots::encryption::{self, Note};
 
 use super::coverage;
-use super::policy::Policy;
+use super::policy::{INHERITED_PASSWORD, Policy};
 use crate::operations::admin::Admin;
 use crate::operations::backup::deputy;
 use crate::operations::backup::target::Target;
@@ -268,7 +268,7 @@ impl Settings {
             .authorities
             .map(|it| write("s3-ca.crt", it))
             .transpose()?;
-        let password_file = write("password", self.password)?;
+        let password_file = write(INHERITED_PASSWORD, self.password)?;
         Target::recorded(data_dir)?
             .standing_in_for(self.target)
             .record(data_dir)?;

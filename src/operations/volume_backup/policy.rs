@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use crate::clients::restic;
 use crate::state::data_dir::{INHERITED_SECRETS, VOLUME_BACKUPS};
 
+/// The file with the password in [`INHERITED_SECRETS`].
+pub(super) const INHERITED_PASSWORD: &str = "password";
+
 /// The flags of a server that change the setting.
 #[derive(clap::Args, Clone)]
 #[group(id = "volume_backups")]
@@ -111,7 +114,10 @@ impl Policy {
     /// A deputy also deletes its copy of the password. Another heir's may be the last one.
     pub(super) fn forget(data_dir: &Path) -> anyhow::Result<()> {
         if Self::recorded(data_dir).is_ok_and(|it| it.is_some_and(|it| it.is_deputy)) {
-            sys::fs::remove_tree(&data_dir.join(INHERITED_SECRETS))?;
+            let secrets = data_dir.join(INHERITED_SECRETS);
+            sys::fs::remove_tree(&secrets.join(INHERITED_PASSWORD))?;
+            // It fails if the snapshots still need a bucket's credentials from there.
+            let _ = std::fs::remove_dir(secrets);
         }
         sys::fs::remove_tree(&data_dir.join(VOLUME_BACKUPS))?;
         Ok(())
