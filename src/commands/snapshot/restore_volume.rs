@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use reconcile::call;
 
 use super::volumes;
@@ -10,13 +10,14 @@ use crate::host::progress::{Progress, warn};
 use crate::operations::admin::Admin;
 use crate::operations::backup::target::Target;
 use crate::operations::cluster_record;
+use crate::operations::members::{self, Role};
 use crate::operations::volume_backup::catalog::{self, Backup, Catalog};
 use crate::operations::volume_backup::order::Existing;
 use crate::operations::volume_backup::policy::PasswordFlag;
 use crate::operations::volume_backup::restore::{self, Request};
 use crate::operations::volume_backup::{coverage, is_ready};
 use crate::operations::volumes::{Cluster, split_claim};
-use crate::state::cluster_record::ClusterRecord;
+use crate::state::cluster_record::{ClusterRecord, LocalCopy};
 use crate::state::data_dir::HERE;
 
 /// The flags of `pintle snapshot restore-volume`.
@@ -82,8 +83,16 @@ impl RestoreVolume {
                 .as_ref()
                 .is_ok_and(|it| it.time >= time || catalog.place(&it.repository) == place)
         {
+            let last = format!("the last backup of {claim}, of {time}, is");
+            if let (Ok(own), Some(server)) = (&chosen, self.running_server(&place).await?) {
+                bail!(
+                    "{last} on server {server}: run this command there, or pass --backup {} for this server's of {:.0}",
+                    own.short_id(),
+                    own.time
+                );
+            }
             warn(&format!(
-                "the last backup of {claim}, of {time}, is in {place}: to get that one, run this command there"
+                "{last} in {place}: to get that one, run this command there"
             ));
         }
         let backup = chosen?;
@@ -172,6 +181,19 @@ impl RestoreVolume {
         notes
             .iter()
             .try_for_each(|note| Ok(writeln!(out, "{note}")?))
+    }
+
+    /// The other server that has a place of backups, unless it is unreachable.
+    async fn running_server(&self, place: &str) -> anyhow::Result<Option<String>> {
+        let own = LocalCopy::of_present_cluster(&self.admin.data_dir);
+        let own = own.as_ref().and_then(LocalCopy::own).map(|it| &it.name);
+        let mut servers = members::list(&self.admin).await?.into_iter();
+        let found = servers.find(|it| {
+            place.starts_with(&format!("{}:/", it.name))
+                && Some(&it.name) != own
+                && it.role != Role::Unreachable
+        });
+        Ok(found.map(|it| it.name))
     }
 
     /// `volume` is the name of the claim's present PV.

@@ -246,6 +246,13 @@ mod long {
         };
         wait_until(has_backup);
 
+        // Whichever schedule has run last, the other server does not pass its own backup off as the last one.
+        let restore = ["snapshot", "restore-volume", "default/a-db-0"];
+        wait_until(|| {
+            let refusal = deputy.try_pintle(&restore).unwrap_err();
+            refusal.contains("on server lost: run this command there, or pass --backup ")
+        });
+
         // Turning the backups off ends the deputy's too.
         let policy = deputy.data_dir().join("pintle.volume-backups");
         lost.stop();
