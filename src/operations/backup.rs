@@ -11,7 +11,7 @@ pub(crate) mod deputy;
 pub(crate) mod directory;
 pub(crate) mod encryption;
 pub(crate) mod file;
-mod grants;
+pub(crate) mod grants;
 pub(crate) mod history;
 pub(crate) mod install;
 pub(crate) mod local_directory;

@@ -33,6 +33,8 @@ pub(crate) struct Stored {
     pub(crate) store_id: u64,
     /// The revision that created the key. In a restored store, that is the last one before its first start.
     pub(crate) created: i64,
+    /// The member's revision when it was read.
+    pub(crate) read_at: i64,
     /// 0 if the key does not exist.
     revision: i64,
 }
@@ -94,6 +96,7 @@ async fn get(store: Route, serializable: bool) -> Result<Stored, Error> {
             .unwrap_or_default(),
         member: header.member_id,
         store_id: header.cluster_id,
+        read_at: header.revision,
         created: found.map_or(0, |it| it.create_revision),
         revision: found.map_or(0, |it| it.mod_revision),
     })

@@ -13,6 +13,7 @@ mod components;
 mod contested;
 mod growth;
 mod monitor;
+mod permissions_copy;
 mod quota;
 mod record_keeper;
 mod refusal;

@@ -47,6 +47,8 @@ pub(crate) const VOLUME_BACKUPS: &str = "pintle.volume-backups";
 pub(crate) const INHERITED_SECRETS: &str = "pintle.backup-secrets";
 /// A server's copy of the cluster's record.
 pub(crate) const CLUSTER_RECORD: &str = "pintle.cluster";
+/// A server's copy of what the cluster's accounts, roles and bindings grant.
+pub(crate) const PERMISSIONS: &str = "pintle.permissions";
 /// Records an upgrade that can still be rolled back.
 pub(crate) const UPGRADE: &str = "pintle.upgrade";
 /// Records the last `--volume-trash-retention`.
@@ -86,6 +88,7 @@ const CLUSTER_ENTRIES: &[&str] = &[
     VOLUME_BACKUPS,
     INHERITED_SECRETS,
     CLUSTER_RECORD,
+    PERMISSIONS,
     UPGRADE,
     TRASH_RETENTION,
     CRASHES,

@@ -234,6 +234,73 @@ mod long {
     }
 
     #[test]
+    fn withdrawn_access_outlasts_the_store() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let mut one = network.machine("one", 0);
+        let up = ["up", FLAGS[0], FLAGS[1]];
+        one.start(&up);
+        one.kubectl("create serviceaccount ci");
+        for user in ["left", "stays"] {
+            one.kubectl(&format!(
+                "create clusterrolebinding {user} --clusterrole=view --user={user}"
+            ));
+        }
+        let uid = |one: &Machine| one.kubectl("get serviceaccount ci -o jsonpath={.metadata.uid}");
+        let withdrawn = uid(&one);
+        one.pintle(&["snapshot", "save", "before"]);
+        one.kubectl("delete serviceaccount/ci clusterrolebinding/left");
+        wait_until(|| {
+            let copy = fs::read_to_string(one.data_dir().join("pintle.permissions"));
+            !copy.is_ok_and(|it| it.contains(r#""left""#) || it.contains(&withdrawn))
+        });
+        one.stop();
+        fs::remove_dir_all(one.data_dir().join("store")).unwrap();
+
+        let restored = printed(&one, &["snapshot", "restore", "before"]);
+        one.start(&up);
+        one.kubectl("auth can-i list pods --as=stays");
+        one.try_kubectl("auth can-i list pods --as=left")
+            .unwrap_err();
+        assert_ne!(uid(&one), withdrawn);
+        assert!(
+            restored.contains("--keep-removals=false: clusterrolebinding left\n"),
+            "{restored}"
+        );
+    }
+
+    #[test]
+    fn a_purge_deletes_the_keys_of_a_server_that_was_off_when_it_was_removed() {
+        let Some(network) = Network::isolated() else {
+            return;
+        };
+        let [mut one, mut member, mut removed] =
+            ["one", "member", "removed"].map(|it| network.machine(it, 0));
+        one.start(&[&["up"][..], &FLAGS].concat());
+        let token = one.token("server");
+        for server in [&mut member, &mut removed] {
+            server.start(
+                &[
+                    &["join", "--token", &token, "--snapshot-interval=2s"][..],
+                    &FLAGS,
+                ]
+                .concat(),
+            );
+            wait_until(|| !snapshots(server).is_empty());
+        }
+        removed.stop();
+        wait_until(|| one.try_pintle(&["server", "remove", "removed"]).is_ok());
+        removed.pintle(&["down", "--purge"]);
+        assert!(!removed.data_dir().exists());
+
+        // The cluster ends with this one, so its snapshots may be needed.
+        member.stop();
+        let purged = member.pintle(&["down", "--purge"]);
+        assert!(purged.contains("kept unencrypted snapshots"), "{purged}");
+    }
+
+    #[test]
     fn neither_a_restore_nor_its_undo_revives_rotated_keys_or_revoked_tokens() {
         let Some(network) = Network::isolated() else {
             return;

@@ -24,7 +24,12 @@ pub struct Changes(Arc<Notify>);
 impl Changes {
     /// Starts an informer that keeps what `extract` takes from each object. An update that leaves this unchanged
     /// wakes nothing.
-    pub fn watch<K, T>(&self, api: Api<K>, config: Config, extract: fn(K) -> T) -> Informer<T>
+    pub fn watch<K, T>(
+        &self,
+        api: Api<K>,
+        config: Config,
+        extract: impl Fn(K) -> T + Send + Sync + 'static,
+    ) -> Informer<T>
     where
         K: Resource + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
         T: PartialEq + Send + Sync + 'static,

@@ -31,6 +31,9 @@ pub(super) const PREFIXES: [&str; 7] = [
     "/registry/clusterrolebindings/",
 ];
 
+/// The type of the only Secrets that count.
+pub(crate) const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
+
 /// Objects by their keys in the store.
 pub(crate) type Objects = BTreeMap<String, Value>;
 
@@ -66,24 +69,28 @@ pub(crate) struct Grants(BTreeSet<Grant>);
 
 impl Grants {
     pub(crate) fn of(objects: &Objects) -> Self {
-        let mut grants = BTreeSet::new();
-        for (key, object) in objects {
-            let is_ending = !object["metadata"]["deletionTimestamp"].is_null();
-            match text(object, "/kind") {
-                "Namespace" | "ServiceAccount" if is_ending => {}
-                "Namespace" | "ServiceAccount" => grants.extend([identity(key, object)]),
-                "Secret" => grants.extend([Grant::Token(key.clone())]),
-                "Role" | "ClusterRole" => {
-                    let rules = array(object, "/rules").iter();
-                    grants.extend(rules.map(|it| Grant::Rule(key.clone(), it.to_string())));
-                }
-                _ => {
-                    let subjects = array(object, "/subjects").iter();
-                    grants.extend(subjects.map(|it| binding(object, it)));
-                }
+        let each = objects.iter().map(|(key, it)| Self::of_object(key, it));
+        Self(each.flat_map(|it| it.0).collect())
+    }
+
+    pub(crate) fn of_object(key: &str, object: &Value) -> Self {
+        let is_ending = !object["metadata"]["deletionTimestamp"].is_null();
+        // The store and the API may spell one rule differently.
+        let rule = |it| Grant::Rule(key.to_owned(), Rule::of(it).to_value().to_string());
+        Self(match text(object, "/kind") {
+            "Namespace" | "ServiceAccount" if is_ending => BTreeSet::new(),
+            "Namespace" | "ServiceAccount" => [identity(key, object)].into(),
+            "Secret" => [Grant::Token(key.to_owned())].into(),
+            "Role" | "ClusterRole" => array(object, "/rules").iter().map(rule).collect(),
+            _ => {
+                let subjects = array(object, "/subjects").iter();
+                subjects.map(|it| binding(object, it)).collect()
             }
-        }
-        Self(grants)
+        })
+    }
+
+    pub(crate) fn add(&mut self, other: &Self) {
+        self.0.extend(other.0.iter().cloned());
     }
 
     /// Those of both sets.

@@ -1,17 +1,20 @@
 //! Keeps a restore from giving back the [grants](super::grants) that were withdrawn after its snapshot.
 //!
-//! They are read from the stopped store. A running server keeps no copy of them, since that would cost each change a write.
+//! They are read from the stopped store, or else from the copy that the server kept beside it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::{fs, io};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use apiserver::storage::encoding;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use store::snapshot::{Digest, Import};
 
-use super::grants::{self, Grants, Objects, PREFIXES, SECRETS};
+use super::grants::{self, Grants, Objects, PREFIXES, SECRETS, TOKEN_TYPE};
+use super::name::cluster_of;
+use crate::state::data_dir::PERMISSIONS;
 use crate::state::data_dir::cluster_files::ClusterFiles;
 use crate::state::key_digests::ENCRYPTION;
 use crate::state::settings::encryption;
@@ -19,7 +22,16 @@ use crate::state::settings::encryption;
 /// The objects of a store that decide on permissions.
 pub(crate) struct Permissions {
     objects: Objects,
-    revision: i64,
+    pub(crate) revision: i64,
+}
+
+/// What a cluster granted when one of its servers last saw it. It holds no secret.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Present {
+    /// The ID of the cluster. A directory may have been reset and used for another.
+    pub(crate) cluster: String,
+    pub(crate) revision: i64,
+    pub(crate) grants: Grants,
 }
 
 /// What a restore leaves for the next one, and for its undo.
@@ -43,17 +55,60 @@ pub(crate) struct Restriction {
     pub(crate) legacy: Legacy,
 }
 
-impl Permissions {
-    /// Reads the store of a stopped server, which stays unchanged. `scratch` gets a temporary copy.
-    pub(crate) async fn of_server(data_dir: &Path, scratch: &Path) -> anyhow::Result<Self> {
-        let files = ClusterFiles::read(data_dir)?;
-        let scratch = tempfile::tempdir_in(scratch)?;
-        let file = scratch.path().join("present.db");
-        let report = store::salvage::to_backup(&data_dir.join("store"), &file)?;
-        ensure!(report.is_complete(), "its store is damaged");
-        Self::read(&Import::open(&file, Digest::Ignored)?, &files).await
+impl Present {
+    /// Reads what a stopped server knows, if that reaches the revision `since`. `scratch` gets a temporary file.
+    pub(crate) async fn of_server(
+        data_dir: &Path,
+        cluster: &str,
+        since: i64,
+        scratch: &Path,
+    ) -> anyhow::Result<Self> {
+        let of_store = async {
+            ensure!(
+                cluster_of(data_dir)?.as_deref() == Some(cluster),
+                "it has no store of the cluster"
+            );
+            let files = ClusterFiles::read(data_dir)?;
+            let scratch = tempfile::tempdir_in(scratch)?;
+            let file = scratch.path().join("present.db");
+            let report = store::salvage::to_backup(&data_dir.join("store"), &file)?;
+            ensure!(report.is_complete(), "its store is damaged");
+            let read = Permissions::read(&Import::open(&file, Digest::Ignored)?, &files).await?;
+            ensure!(
+                since <= read.revision,
+                "its store is older than the snapshot"
+            );
+            Ok(Self {
+                cluster: cluster.to_owned(),
+                revision: read.revision,
+                grants: Grants::of(&read.objects),
+            })
+        };
+        of_store
+            .await
+            .or_else(|error| match Self::read_copy(data_dir) {
+                Some(copy) if copy.cluster != cluster => Err(error),
+                Some(copy) if since <= copy.revision => Ok(copy),
+                Some(_) => Err(anyhow!("it saw none withdrawn, but {error:#}")),
+                None => Err(error),
+            })
     }
 
+    fn read_copy(data_dir: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(data_dir.join(PERMISSIONS)).ok()?).ok()
+    }
+
+    pub(crate) fn write_copy(&self, data_dir: &Path) -> io::Result<()> {
+        osutil::fs::write_private(&data_dir.join(PERMISSIONS), &serde_json::to_vec(self)?)
+    }
+
+    /// What has been withdrawn since the restore that left `legacy`.
+    pub(crate) fn withdrawn_since(&self, legacy: &Legacy) -> BTreeSet<String> {
+        legacy.shared.withdrawn_in(&self.grants)
+    }
+}
+
+impl Permissions {
     /// `files` have the keys with which the store is encrypted.
     pub(crate) async fn read(database: &Import, files: &ClusterFiles) -> anyhow::Result<Self> {
         // A restored store has no record at its revision before its first write.
@@ -78,8 +133,7 @@ impl Permissions {
         for (key, value) in values {
             let object = encoding::decode(&value);
             // Most Secrets are no tokens, so one that cannot be read must not end the comparison.
-            let is_token =
-                |it: &serde_json::Value| it["type"] == "kubernetes.io/service-account-token";
+            let is_token = |it: &serde_json::Value| it["type"] == TOKEN_TYPE;
             if !key.starts_with(SECRETS) || object.as_ref().is_ok_and(is_token) {
                 let unreadable = || format!("{} cannot be read", grants::name(&key));
                 objects.insert(key.clone(), object.ok().with_context(unreadable)?);
@@ -87,28 +141,16 @@ impl Permissions {
         }
         Ok(Self { objects, revision })
     }
-
-    /// What has been withdrawn since the restore that left `legacy`.
-    pub(crate) fn withdrawn_since(&self, legacy: &Legacy) -> BTreeSet<String> {
-        legacy.shared.withdrawn_in(&Grants::of(&self.objects))
-    }
 }
 
 impl Restriction {
     /// Compares a snapshot with the present store, which a restore may have made and given a `legacy`. If the flag
     /// `keeps_removals` is false, nothing is taken out.
     pub(crate) fn new(
-        both: anyhow::Result<(Permissions, Permissions)>,
+        both: anyhow::Result<(Permissions, Present)>,
         legacy: &Legacy,
         keeps_removals: Option<bool>,
     ) -> anyhow::Result<Self> {
-        let both = both.and_then(|(snapshot, present)| {
-            ensure!(
-                snapshot.revision <= present.revision,
-                "its store is older than the snapshot"
-            );
-            Ok((snapshot, present))
-        });
         let (snapshot, present) = match both {
             Ok(both) => both,
             Err(cause) => {
@@ -122,7 +164,7 @@ impl Restriction {
                 });
             }
         };
-        let present = Grants::of(&present.objects);
+        let present = present.grants;
         let held = present.with(&legacy.set_aside);
         let mut restored = snapshot.objects.clone();
         held.restrict(&mut restored, &present);
@@ -200,4 +242,21 @@ impl Restriction {
             self.warnings.push(format!("{sentence}: {names}"));
         }
     }
+}
+
+#[tokio::test]
+async fn a_copy_of_release_0_1_4_serves_only_its_cluster_and_earlier_snapshots() {
+    let directory = tempfile::tempdir().unwrap();
+    let data_dir = directory.path();
+    let sample =
+        r#"{"cluster": "own", "revision": 7, "grants": [{"token": "/registry/secrets/a/b"}]}"#;
+    fs::write(data_dir.join(PERMISSIONS), sample).unwrap();
+    let read = |cluster, since| Present::of_server(data_dir, cluster, since, data_dir);
+    let names = read("own", 7)
+        .await
+        .unwrap()
+        .grants
+        .withdrawn_in(&Grants::default());
+    assert_eq!(Vec::from_iter(names), ["secret a/b"]);
+    assert!(read("own", 8).await.is_err() && read("other", 7).await.is_err());
 }

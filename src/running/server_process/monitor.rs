@@ -100,13 +100,16 @@ impl UpFlags {
                 reported: BTreeMap::new(),
                 servers: Vec::new(),
             };
+            let permissions =
+                super::permissions_copy::keep(data_dir, store.clone(), client.clone());
             if self.server.safe_mode {
                 let monitoring = monitor.run(backup, volume_backup);
-                return tokio::join!(monitoring, self.keep_revocations(client)).0;
+                return tokio::join!(monitoring, permissions, self.keep_revocations(client)).0;
             }
             tokio::select! {
                 never = monitor.run(backup, volume_backup) => never,
                 never = volume_backup::schedule::run(data_dir, taken, volumes_sender) => never,
+                never = permissions => never,
                 never = self.keep_record(store, client) => never,
             }
         };

@@ -14,7 +14,7 @@ use super::{Restore, Source, keys};
 use crate::commands::snapshot::volumes;
 use crate::operations::admin;
 use crate::operations::backup::install::Edit;
-use crate::operations::backup::permissions::{Permissions, Restriction};
+use crate::operations::backup::permissions::{Permissions, Present, Restriction};
 use crate::operations::backup::revocations::{Granted, Revocations};
 use crate::operations::backup::succession::{self, Contents, NODES, Succession, VOLUMES};
 use crate::operations::backup::target::Target;
@@ -108,9 +108,9 @@ impl Plan {
         tokens.retain(|id| granted.tokens().contains(&id.as_str()));
         warnings.extend_from_slice(&revocations.warnings);
         let both = async {
-            ensure!(is_same_cluster, "it has no store of the cluster");
-            let present = Permissions::of_server(data_dir, scratch).await?;
-            Ok((Permissions::read(database, &source.files).await?, present))
+            let snapshot = Permissions::read(database, &source.files).await?;
+            let present = Present::of_server(data_dir, cluster, snapshot.revision, scratch).await?;
+            Ok((snapshot, present))
         };
         let legacy = Baseline::read(data_dir).map(|it| it.permissions);
         let mut restriction =

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Restore;
 use crate::operations::backup::name::cluster_of;
-use crate::operations::backup::permissions::{Legacy, Permissions};
+use crate::operations::backup::permissions::{Legacy, Present};
 use crate::state::cluster_record::LocalCopy;
 use crate::state::data_dir::MEMBER;
 use crate::state::data_dir::cluster_files::ClusterFiles;
@@ -89,7 +89,8 @@ async fn check_access(
         ended.extend(nodes.iter().map(|node| format!("node {node}")));
     }
     // A restored store that cannot be read may be the reason for the undo.
-    if let Ok(present) = Permissions::of_server(data_dir, scratch).await {
+    let cluster = cluster_of(data_dir)?.unwrap_or_default();
+    if let Ok(present) = Present::of_server(data_dir, &cluster, 0, scratch).await {
         ended.extend(present.withdrawn_since(&baseline.permissions));
     }
     ensure!(
