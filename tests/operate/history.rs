@@ -250,11 +250,16 @@ mod long {
         let uid = |one: &Machine| one.kubectl("get serviceaccount ci -o jsonpath={.metadata.uid}");
         let withdrawn = uid(&one);
         one.pintle(&["snapshot", "save", "before"]);
+        let await_copy = |has_them: bool| {
+            wait_until(|| {
+                let copy = fs::read_to_string(one.data_dir().join("pintle.permissions"));
+                let copy = copy.unwrap_or_default();
+                [r#""left""#, &withdrawn].map(|it| copy.contains(it)) == [has_them; 2]
+            });
+        };
+        await_copy(true);
         one.kubectl("delete serviceaccount/ci clusterrolebinding/left");
-        wait_until(|| {
-            let copy = fs::read_to_string(one.data_dir().join("pintle.permissions"));
-            !copy.is_ok_and(|it| it.contains(r#""left""#) || it.contains(&withdrawn))
-        });
+        await_copy(false);
         one.stop();
         fs::remove_dir_all(one.data_dir().join("store")).unwrap();
 

@@ -29,7 +29,7 @@ const KINDS: [(&str, &str); 7] = [
     (RBAC, "ClusterRoleBinding"),
 ];
 /// Each write is of the whole copy, so a pause of this many times its duration follows, within [`PAUSE`].
-const PAUSE_FACTOR: u32 = 50;
+const PAUSE_FACTOR: u32 = 10;
 const PAUSE: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(5)];
 
 /// Keeps the copy for as long as it is polled.
