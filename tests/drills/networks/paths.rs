@@ -61,7 +61,7 @@ fn the_advised_mtu_carries_downloads_over_a_narrow_path() {
         .kubectl("create ingress host --rule=/*=host:8080");
     // A rule that matches lengths would also drop the large packets of segmentation offload.
     // A veth accepts four bytes beyond its MTU, for a VLAN tag, so this passes 1400 in both directions.
-    router("ip link set m2 mtu 1396; ip route change 10.99.1.0/24 dev m2 mtu lock 1400");
+    router("ip link set m2 mtu 1396; ip route change 10.99.1.0/24 dev subnet1 mtu lock 1400");
     for (subnet, machine) in site.machines.iter().enumerate() {
         // As if the router clamped the hosts' own TCP connections.
         machine.shell(&format!(
