@@ -11,6 +11,7 @@ pub(crate) mod epoch;
 pub(crate) mod failover;
 pub(crate) mod network;
 pub(crate) mod own_node;
+pub(crate) mod patience;
 pub(crate) mod removal;
 pub(crate) mod rotation;
 pub(crate) mod servers;

@@ -15,6 +15,7 @@ use crate::running::node_bootstrap::csr::{Identity, Kind, NODE_PREFIX, Requester
 use crate::running::node_bootstrap::discovery::{Cluster, discover};
 use crate::running::node_bootstrap::network::Network;
 use crate::running::node_bootstrap::own_node::{self, OwnNode};
+use crate::running::node_bootstrap::patience::patient;
 use crate::running::node_bootstrap::servers::Known;
 use crate::running::node_bootstrap::{credentials, removal};
 use crate::running::report::nodes;
@@ -217,8 +218,10 @@ async fn as_admin(
         "kubeconfig {} has no CA certificate for the API server",
         path.display()
     );
-    let client = &reconcile::client::connect(config)?;
-    let network = Network::fetch(client).await?.complete(client).await?;
+    let client = reconcile::client::connect(config)?;
+    let network = Network::fetch(&client).await?;
+    let client = &patient(client);
+    let network = network.complete(client).await?;
     let node = &identity(data_dir, flags, network.settings)?;
     let is_new = !credentials::exist(data_dir) || is_rejected(data_dir).await;
     let admin = Requester {
@@ -273,9 +276,9 @@ async fn with_token(
         is_admin: false,
     };
     let kubelet = requester(&client).obtain(Kind::Kubelet, previous).await?;
-    let client = connect(&url, &ca, kubelet.auth())?;
+    let client = patient(connect(&url, &ca, kubelet.auth())?);
     let proxy = requester(&client).obtain(Kind::Proxy, None).await?;
-    let as_proxy = connect(&url, &ca, proxy.auth())?;
+    let as_proxy = patient(connect(&url, &ca, proxy.auth())?);
     let network = network.complete(&as_proxy).await?;
     if previous.is_none() {
         nodes::check_releases(&as_proxy).await?;

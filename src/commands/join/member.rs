@@ -23,6 +23,7 @@ use crate::clients::store::store_at;
 use crate::operations::cluster_record;
 use crate::operations::members::{self, register};
 use crate::running::local_node::node_name;
+use crate::running::node_bootstrap::patience::patient;
 use crate::running::node_bootstrap::shared_settings::Published;
 use crate::running::report::nodes;
 use crate::running::server_process::store_url::{self, Response};
@@ -267,7 +268,7 @@ async fn admin_client(api_url: &str, pki: &pki::Pki) -> anyhow::Result<Client> {
     );
     let file = Kubeconfig::from_yaml(&text)?;
     let config = reconcile::client::config(file).await?;
-    Ok(reconcile::client::connect(config)?)
+    Ok(patient(reconcile::client::connect(config)?))
 }
 
 fn is_loopback(api_url: &str) -> bool {

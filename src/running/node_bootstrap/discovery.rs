@@ -19,6 +19,7 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout};
 
 use super::connection::{connect, unverified_chain};
+use super::patience::patient;
 use crate::operations::join_token::format::{Pin, Token};
 use crate::operations::join_token::objects::CA_PATH;
 
@@ -93,7 +94,7 @@ async fn verify(url: &str, token: &Token) -> anyhow::Result<Option<Cluster>> {
         Ok(config_map) => Ok(Some(Cluster {
             url: url.to_owned(),
             ca: bundle(&config_map).to_owned(),
-            client,
+            client: patient(client),
         })),
         Err(error) if error.code() == Some(401) => Ok(None),
         Err(error) => bail!("failed to verify the server at {url}: {error}"),

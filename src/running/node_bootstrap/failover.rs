@@ -356,7 +356,7 @@ async fn probe(client: anyhow::Result<Client>) -> Option<Duration> {
 }
 
 /// Whether no connection was established, so that the server cannot have seen the request.
-fn is_refused(error: &kube::Error) -> bool {
+pub(super) fn is_refused(error: &kube::Error) -> bool {
     let error: &(dyn std::error::Error + 'static) = error;
     std::iter::successors(Some(error), |error| error.source())
         .filter_map(|error| error.downcast_ref::<io::Error>())
