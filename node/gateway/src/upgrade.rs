@@ -209,7 +209,7 @@ impl<'a> Lists<'a> {
 fn change(refusal: &Refusal) -> String {
     match refusal {
         Refusal::BackendHost(host) => format!(
-            "requests will get 500, because {host} is no Service of its namespace; allow it only if every namespace may publish that host"
+            "requests will fail, because {host} is no Service of its namespace; allow it only if every namespace may publish that host"
         ),
         Refusal::Endpoint { service, address } => format!(
             "the endpoint {address} of Service {service} will get no requests, because it is another namespace's pod or a cluster IP"

@@ -32,8 +32,9 @@ pub(super) struct Exchange<'a> {
 
 impl Exchange<'_> {
     pub(super) fn backend(&self, index: Option<usize>) -> Result<&Backend, StatusCode> {
-        // gRPC clients take a 503 as UNAVAILABLE.
-        let invalid = match self.action.rule.is_grpc {
+        // Gateway API requires a 500. ingress-nginx sends a 503, which gRPC clients take as UNAVAILABLE.
+        let rule = &self.action.rule;
+        let invalid = match rule.is_grpc || rule.owner.is_ingress() {
             true => StatusCode::SERVICE_UNAVAILABLE,
             false => StatusCode::INTERNAL_SERVER_ERROR,
         };
