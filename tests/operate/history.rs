@@ -241,6 +241,7 @@ mod long {
         let mut one = network.machine("one", 0);
         let up = ["up", FLAGS[0], FLAGS[1]];
         one.start(&up);
+        one.pintle(&["snapshot", "save", "empty"]);
         one.kubectl("create serviceaccount ci");
         for user in ["left", "stays"] {
             one.kubectl(&format!(
@@ -250,29 +251,50 @@ mod long {
         let uid = |one: &Machine| one.kubectl("get serviceaccount ci -o jsonpath={.metadata.uid}");
         let withdrawn = uid(&one);
         one.pintle(&["snapshot", "save", "before"]);
+        let path = one.data_dir().join("pintle.permissions");
+        let copy_has = |text: &str| fs::read_to_string(&path).is_ok_and(|it| it.contains(text));
         let await_copy = |has_them: bool| {
-            wait_until(|| {
-                let copy = fs::read_to_string(one.data_dir().join("pintle.permissions"));
-                let copy = copy.unwrap_or_default();
-                [r#""left""#, &withdrawn].map(|it| copy.contains(it)) == [has_them; 2]
-            });
+            wait_until(|| [r#""left""#, &withdrawn].map(copy_has) == [has_them; 2]);
         };
         await_copy(true);
+        one.stop();
+        one.shell("cp -a pintle-data/store behind");
+        one.start(&up);
         one.kubectl("delete serviceaccount/ci clusterrolebinding/left");
         await_copy(false);
         one.stop();
-        fs::remove_dir_all(one.data_dir().join("store")).unwrap();
+        let restore = ["snapshot", "restore", "before"];
+        let check = |one: &Machine| {
+            let planned = printed(one, &[&restore[..], &["--dry-run"]].concat());
+            let withdrawn = "--keep-removals=false: clusterrolebinding left\n";
+            assert!(planned.contains(withdrawn), "{planned}");
+        };
+        one.shell("mv pintle-data/store newest; mv behind pintle-data/store");
+        check(&one);
 
-        let restored = printed(&one, &["snapshot", "restore", "before"]);
+        // The undone restore has given everything back.
+        one.shell("rm -r pintle-data/store; mv newest pintle-data/store");
+        one.pintle(&[&restore[..], &["--keep-removals=false"]].concat());
+        one.start(&up);
+        await_copy(true);
+        one.stop();
+        one.pintle(&["snapshot", "restore", "--undo"]);
+        one.shell("rm -r pintle-data/store");
+        check(&one);
+
+        // What an earlier snapshot merely lacks has not been withdrawn.
+        one.pintle(&["snapshot", "restore", "empty"]);
+        one.start(&up);
+        one.kubectl("create namespace later");
+        wait_until(|| copy_has("namespaces/later"));
+        one.stop();
+        one.shell("rm -r pintle-data/store");
+        one.pintle(&restore);
         one.start(&up);
         one.kubectl("auth can-i list pods --as=stays");
         one.try_kubectl("auth can-i list pods --as=left")
             .unwrap_err();
         assert_ne!(uid(&one), withdrawn);
-        assert!(
-            restored.contains("--keep-removals=false: clusterrolebinding left\n"),
-            "{restored}"
-        );
     }
 
     #[test]

@@ -165,7 +165,9 @@ impl Restore {
                 "would bring back the cluster that was replaced at {name}; nothing was changed"
             )?);
         }
+        let permissions = undo::permissions(data_dir, &name, &installer.scratch()).await;
         let replaced = installer.undo()?;
+        permissions.map_or(Ok(()), |it| it.write_copy(data_dir))?;
         writeln!(out, "brought back the cluster that was replaced at {name}")?;
         writeln!(out, "the replaced data is in {}", replaced.display())?;
         let start = cluster_record::start_command(data_dir);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{fs, io};
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, bail, ensure};
 use apiserver::storage::encoding;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -27,11 +27,14 @@ pub(crate) struct Permissions {
 
 /// What a cluster granted when one of its servers last saw it. It holds no secret.
 #[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct Present {
     /// The ID of the cluster. A directory may have been reset and used for another.
     pub(crate) cluster: String,
     pub(crate) revision: i64,
     pub(crate) grants: Grants,
+    /// That of the [`Legacy`], which is lost with the store.
+    pub(crate) set_aside: Grants,
 }
 
 /// What a restore leaves for the next one, and for its undo.
@@ -39,7 +42,7 @@ pub(crate) struct Present {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Legacy {
     /// What the restore has dropped because it is newer than the snapshot. Nobody has withdrawn it.
-    set_aside: Grants,
+    pub(crate) set_aside: Grants,
     /// What both the replaced and the restored store grant.
     shared: Grants,
 }
@@ -53,6 +56,8 @@ pub(crate) struct Restriction {
     pub(crate) replacements: BTreeMap<String, Bytes>,
     pub(crate) warnings: Vec<String>,
     pub(crate) legacy: Legacy,
+    /// The server's copy after the restore.
+    pub(crate) copy: Option<Present>,
 }
 
 impl Present {
@@ -63,39 +68,48 @@ impl Present {
         since: i64,
         scratch: &Path,
     ) -> anyhow::Result<Self> {
-        let of_store = async {
-            ensure!(
-                cluster_of(data_dir)?.as_deref() == Some(cluster),
-                "it has no store of the cluster"
-            );
-            let files = ClusterFiles::read(data_dir)?;
-            let scratch = tempfile::tempdir_in(scratch)?;
-            let file = scratch.path().join("present.db");
-            let report = store::salvage::to_backup(&data_dir.join("store"), &file)?;
-            ensure!(report.is_complete(), "its store is damaged");
-            let read = Permissions::read(&Import::open(&file, Digest::Ignored)?, &files).await?;
-            ensure!(
-                since <= read.revision,
-                "its store is older than the snapshot"
-            );
-            Ok(Self {
-                cluster: cluster.to_owned(),
-                revision: read.revision,
-                grants: Grants::of(&read.objects),
-            })
+        let of_store = Self::of_store(data_dir, cluster, scratch).await;
+        let newest = match (of_store, Self::of_copy(data_dir, cluster)) {
+            // A store may have lost the end of its log unnoticed.
+            (Ok(stored), Some(copy)) if stored.revision < copy.revision => copy,
+            (Ok(known), _) | (Err(_), Some(known)) => known,
+            (Err(error), None) => bail!("{error:#}, and {PERMISSIONS} is missing or damaged"),
         };
-        of_store
-            .await
-            .or_else(|error| match Self::read_copy(data_dir) {
-                Some(copy) if copy.cluster != cluster => Err(error),
-                Some(copy) if since <= copy.revision => Ok(copy),
-                Some(_) => Err(anyhow!("it saw none withdrawn, but {error:#}")),
-                None => Err(error),
-            })
+        ensure!(
+            since <= newest.revision,
+            "the last change that it has seen is older than the snapshot"
+        );
+        Ok(newest)
     }
 
-    fn read_copy(data_dir: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(data_dir.join(PERMISSIONS)).ok()?).ok()
+    /// Reads a stopped store, which stays unchanged.
+    pub(crate) async fn of_store(
+        data_dir: &Path,
+        cluster: &str,
+        scratch: &Path,
+    ) -> anyhow::Result<Self> {
+        ensure!(
+            cluster_of(data_dir)?.as_deref() == Some(cluster),
+            "it has no store of the cluster"
+        );
+        let files = ClusterFiles::read(data_dir)?;
+        let scratch = tempfile::tempdir_in(scratch)?;
+        let file = scratch.path().join("present.db");
+        let report = store::salvage::to_backup(&data_dir.join("store"), &file)?;
+        ensure!(report.is_complete(), "its store is damaged");
+        let read = Permissions::read(&Import::open(&file, Digest::Ignored)?, &files).await?;
+        Ok(Self {
+            cluster: cluster.to_owned(),
+            revision: read.revision,
+            grants: Grants::of(&read.objects),
+            set_aside: Grants::default(),
+        })
+    }
+
+    pub(crate) fn of_copy(data_dir: &Path, cluster: &str) -> Option<Self> {
+        let copy: Self =
+            serde_json::from_slice(&fs::read(data_dir.join(PERMISSIONS)).ok()?).ok()?;
+        (copy.cluster == cluster).then_some(copy)
     }
 
     pub(crate) fn write_copy(&self, data_dir: &Path) -> io::Result<()> {
@@ -151,7 +165,7 @@ impl Restriction {
         legacy: &Legacy,
         keeps_removals: Option<bool>,
     ) -> anyhow::Result<Self> {
-        let (snapshot, present) = match both {
+        let (snapshot, known) = match both {
             Ok(both) => both,
             Err(cause) => {
                 let unknown = format!(
@@ -164,8 +178,8 @@ impl Restriction {
                 });
             }
         };
-        let present = present.grants;
-        let held = present.with(&legacy.set_aside);
+        let present = known.grants;
+        let held = present.with(&legacy.set_aside).with(&known.set_aside);
         let mut restored = snapshot.objects.clone();
         held.restrict(&mut restored, &present);
         let mut restriction = Self::default();
@@ -188,6 +202,11 @@ impl Restriction {
             set_aside: held.without(&restored),
             shared: present.shared_with(&restored),
         };
+        restriction.copy = Some(Present {
+            grants: restored,
+            set_aside: restriction.legacy.set_aside.clone(),
+            ..known
+        });
         Ok(restriction)
     }
 
@@ -248,8 +267,7 @@ impl Restriction {
 async fn a_copy_of_release_0_1_4_serves_only_its_cluster_and_earlier_snapshots() {
     let directory = tempfile::tempdir().unwrap();
     let data_dir = directory.path();
-    let sample =
-        r#"{"cluster": "own", "revision": 7, "grants": [{"token": "/registry/secrets/a/b"}]}"#;
+    let sample = r#"{"cluster": "own", "revision": 7, "grants": [{"token": "/registry/secrets/a/b"}], "setAside": []}"#;
     fs::write(data_dir.join(PERMISSIONS), sample).unwrap();
     let read = |cluster, since| Present::of_server(data_dir, cluster, since, data_dir);
     let names = read("own", 7)

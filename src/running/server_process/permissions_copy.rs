@@ -39,8 +39,9 @@ pub(super) async fn keep(data_dir: &Path, store: Route, admin: Client) -> Infall
     for informer in &informers {
         informer.synced().await;
     }
+    let mut set_aside = None;
     loop {
-        let written = write(data_dir, store.clone(), &informers).await;
+        let written = write(data_dir, store.clone(), &informers, &mut set_aside).await;
         let written = written.map_err(|error| format!("{error:#}"));
         failures.track("update", "the copy of the permissions", &written);
         match written {
@@ -77,16 +78,22 @@ fn watch(changes: &Changes, admin: &Client, group: &str, kind: &'static str) -> 
     changes.watch(informer::object_api(admin, &resource, ""), config, grants)
 }
 
-/// Returns how long the copy took to make.
+/// Returns how long the copy took to make. `set_aside` keeps what the last restore has left in it.
 async fn write(
     data_dir: &Path,
     store: Route,
     informers: &[Informer<Grants>],
+    set_aside: &mut Option<Grants>,
 ) -> anyhow::Result<Duration> {
     let revision = cluster_record::read(store).await?.read_at;
     let start = Instant::now();
+    let cluster = cluster_of(data_dir)?.unwrap_or_default();
+    let set_aside = set_aside.get_or_insert_with(|| {
+        Present::of_copy(data_dir, &cluster).map_or_else(Grants::default, |it| it.set_aside)
+    });
     let mut present = Present {
-        cluster: cluster_of(data_dir)?.unwrap_or_default(),
+        cluster,
+        set_aside: set_aside.clone(),
         revision,
         grants: Grants::default(),
     };

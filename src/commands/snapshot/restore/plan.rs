@@ -180,6 +180,9 @@ impl Plan {
     /// Records the backup settings, and says how to go on.
     pub(super) fn finish(&self, flags: &Restore, out: &mut dyn Write) -> anyhow::Result<()> {
         let data_dir = &flags.admin.data_dir;
+        if let Some(copy) = &self.restriction.copy {
+            copy.write_copy(data_dir)?;
+        }
         if let Some(policy) = &self.policy {
             policy.record(data_dir)?;
         }

@@ -58,6 +58,18 @@ pub(super) async fn prepare(flags: &Restore, name: &str, scratch: &Path) -> anyh
     wireguard::hand_over(data_dir, &replaced)
 }
 
+/// The server's copy of the permissions once that cluster has returned. If its store is unreadable, the present copy knows
+/// more.
+pub(super) async fn permissions(data_dir: &Path, name: &str, scratch: &Path) -> Option<Present> {
+    let replaced = data_dir.join(REPLACED).join(name);
+    let cluster = cluster_of(&replaced).ok()??;
+    let legacy = Baseline::read(&replaced).map(|it| it.permissions);
+    Some(Present {
+        set_aside: legacy.unwrap_or_default().set_aside,
+        ..Present::of_store(&replaced, &cluster, scratch).await.ok()?
+    })
+}
+
 async fn check_access(
     flags: &Restore,
     name: &str,
