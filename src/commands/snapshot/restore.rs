@@ -167,9 +167,10 @@ impl Restore {
         }
         let permissions = undo::permissions(data_dir, &name, &installer.scratch()).await;
         let replaced = installer.undo()?;
-        permissions.map_or(Ok(()), |it| it.write_copy(data_dir))?;
         writeln!(out, "brought back the cluster that was replaced at {name}")?;
         writeln!(out, "the replaced data is in {}", replaced.display())?;
+        // After the report, since a repeated undo would reverse this one.
+        permissions.map_or(Ok(()), |it| it.write_copy(data_dir))?;
         let start = cluster_record::start_command(data_dir);
         writeln!(
             out,
