@@ -2,34 +2,46 @@
 
 - suites: [gate, drills, guest]
   outcome: skipped
+  test: the_last_release
   message: PINTLE_RELEASED_BINARY is not set
-  reason: The suite `upgrade` runs these tests, with each release's binary.
+  reason: &released The suite `upgrade` runs these tests, with each release's binary.
+
+- suites: [drills]
+  outcome: skipped
+  test: 'upgrade::'
+  message: PINTLE_RELEASED_BINARY is not set
+  reason: *released
 
 - suites: [long]
   outcome: skipped
+  test: pods_use_nfs_volumes
   message: the kernel's NFS server is not available
   without: nfs-server
   reason: The machine has no NFS server. The suite `guest` has one.
 
 - suites: [gate]
   outcome: skipped
+  test: a_cgroup_v2_setting_is_applied_or_refused
   message: no cgroup v2 to apply a unified setting to
   without: cgroup-v2
   reason: The machine has cgroup v1. The suite `guest` has v2.
 
 - suites: [gate]
   outcome: skipped
+  test: without_a_device_controller_only_the_nodes_in_dev_work
   message: no cgroup v1 device controller to take away
   without: cgroup-v1
   reason: The machine has cgroup v2.
 
 - suites: [guest]
   outcome: skipped
+  test: without_a_device_controller_only_the_nodes_in_dev_work
   message: no cgroup v1 device controller to take away
   reason: The guest has cgroup v2.
 
 - suites: [guest]
   outcome: skipped
+  test: images_scheduling_and_streams
   message: 'not installed: kubectl.1.27'
   reason: The guest has only the current kubectl. The suite `long` runs this test with older ones too.
 

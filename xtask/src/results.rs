@@ -6,8 +6,7 @@
 //! == testing                 the set-up is over
 //! ok: NAME
 //! FAILED: NAME    MESSAGE
-//! SKIPPED: NAME    MESSAGE
-//! SKIPPED, MESSAGE           a test has left out some or all of its checks
+//! SKIPPED: NAME    MESSAGE   a test has left out some or all of its checks
 //! == note: TEXT              for the record
 //! ```
 
@@ -34,7 +33,6 @@ pub(crate) enum State {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Test {
     pub(crate) state: State,
-    /// Empty for a skip that does not name its test.
     pub(crate) name: String,
     pub(crate) message: String,
 }
@@ -113,9 +111,8 @@ impl Results {
     pub(crate) fn read(&mut self, line: &str) {
         let line = line.trim_end_matches(['\r', '\n']);
         // nextest indents the output of tests.
-        if let Some(rest) = line.trim_start().strip_prefix("SKIPPED") {
-            let rest = rest.trim_start_matches([',', ':']);
-            let (name, message) = rest.split_once('\t').unwrap_or(("", rest));
+        if let Some(rest) = line.trim_start().strip_prefix("SKIPPED: ") {
+            let (name, message) = rest.split_once('\t').unwrap_or((rest, ""));
             self.add(State::Skipped, name, message);
         } else if let Some(name) = line.strip_prefix("ok: ") {
             self.add(State::Passed, name, "");

@@ -222,18 +222,18 @@ mod long {
 
     #[test]
     fn a_skip_is_red_unless_it_is_listed_and_then_it_must_occur() {
-        let skip = format!("{PASS}; [ -e tool ] || echo 'SKIPPED, no tool' >&2");
+        let skip = format!("{PASS}; [ -e tool ] || echo 'SKIPPED: t\tno tool' >&2");
         let repository = Repository::new(&[("a", &skip)]);
-        repository.red("", &["a failed", "unexpected skip: no tool"]);
-        repository.expect("[{suites: [a], outcome: skipped, message: no tool, reason: r}]");
+        repository.red("", &["a failed", "unexpected skip: t: no tool"]);
+        repository.expect("[{suites: [a], outcome: skipped, test: t, reason: r}]");
         repository.explain("a");
         repository.green("");
-        repository.expect("[{suites: [a], outcome: skipped, message: no tool, reason: reworded}]");
+        repository.expect("[{suites: [a], outcome: skipped, test: t, reason: reworded}]");
         repository.green("--status");
         repository.write("tool", "");
         repository.red(
             "--again",
-            &["a failed", "expected, but in no shard: no tool"],
+            &["a failed", "expected, but in no shard: t"],
         );
     }
 

@@ -23,14 +23,14 @@ fn an_announced_test_is_read_back() {
 
 #[test]
 fn output_between_a_name_and_its_result_hides_neither() {
-    let output = "running 3 tests\r\ntest a ... SKIPPED, no NFS\r\nok\r\n\
+    let output = "running 3 tests\r\ntest a ... SKIPPED: a\tno NFS\r\nok\r\n\
         test b ... seed 1\nFAILED\ntest c ... ignored, slow\n";
     let cut_short = read(output);
     assert_eq!(
         lines(&cut_short),
         [
             "FAILED: b\t",
-            "SKIPPED: \tno NFS",
+            "SKIPPED: a\tno NFS",
             "SKIPPED: c\tignored, slow",
             "ok: a"
         ]
@@ -46,7 +46,7 @@ fn a_test_under_nextest_counts_once_and_a_retry_hides_no_failure() {
         PASS [   0.010s] (1/2) store wal::a
     running 1 test
     test wal::a ... ok
-    SKIPPED, no XFS
+    SKIPPED: wal::a\tno XFS
   TRY 1 FAIL [   1.000s] (───) store wal::b
   TRY 2 PASS [   1.000s] (2/2) store wal::b",
     );
@@ -54,7 +54,7 @@ fn a_test_under_nextest_counts_once_and_a_retry_hides_no_failure() {
         lines(&results),
         [
             "FAILED: store wal::b\t",
-            "SKIPPED: \tno XFS",
+            "SKIPPED: wal::a\tno XFS",
             "ok: store wal::a",
             "ok: store wal::b"
         ]

@@ -3,9 +3,12 @@
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
-/// Prints the line `SKIPPED, <reason>`. Unlike `eprintln!`, it bypasses libtest, which hides a passing test's output.
+/// Prints `SKIPPED:` with the test's name and the reason. Call it on the test's own thread, which has that name.
+///
+/// Unlike `eprintln!`, it bypasses libtest, which hides a passing test's output.
 pub fn skipped(reason: &str) {
-    let line = format!("SKIPPED, {reason}\n");
+    let test = std::thread::current();
+    let line = format!("SKIPPED: {}\t{reason}\n", test.name().unwrap_or_default());
     io::stderr()
         .write_all(line.as_bytes())
         .expect("stderr is writable");

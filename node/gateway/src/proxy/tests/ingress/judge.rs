@@ -8,7 +8,6 @@ mod probe;
 mod verdict;
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::ops::Range;
 use std::path::PathBuf;
 
@@ -63,10 +62,7 @@ impl Judge {
             .map(|it| it.join("nginx"))
             .find(|it| it.is_file());
         let Some(program) = Nginx::named_program().or(installed) else {
-            // libtest hides what a passing test prints with a macro.
-            std::io::stderr()
-                .write_all(b"SKIPPED, nginx is not installed\n")
-                .unwrap();
+            harness::skipped("nginx is not installed");
             return None;
         };
         let site = SITE.replace("\n  ", " ");
