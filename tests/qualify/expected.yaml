@@ -1,6 +1,6 @@
 # The tests that do not pass, each with its reason. docs/contribute/releasing.md describes the fields.
 
-- suites: [gate, drills, guest]
+- suites: [gate, drills]
   outcome: skipped
   test: the_last_release
   message: PINTLE_RELEASED_BINARY is not set
