@@ -221,6 +221,7 @@ impl Bucket {
     /// Drops all frames, and the oldest events until the rest hold at most this much memory, or only the newest is left.
     pub(super) fn shrink_history(&self, memory: usize) {
         let state = &mut *self.state.lock();
+        state.ring.trim_awaited(0);
         state.ring.frames().for_each(SharedFrames::release);
         while let Some(oldest) = state.ring.oldest()
             && state.ring.len() > 1

@@ -58,6 +58,15 @@ impl Cache {
         }
     }
 
+    /// Returns the cache as it is, or the store while the cache lags. For a write that compares the revision anyway.
+    pub(crate) fn recent(&self) -> Consistent<'_> {
+        let overdue = self.overdue.load(Ordering::Relaxed);
+        Consistent {
+            cache: self,
+            uncached: (self.revision() < overdue).then_some(overdue),
+        }
+    }
+
     /// Whether the cache still lacks a revision that a read has waited for in vain.
     pub(crate) fn is_lagging(&self) -> bool {
         self.revision() < self.overdue.load(Ordering::Relaxed)
@@ -147,9 +156,16 @@ impl Consistent<'_> {
         resource_prefix: &str,
         key: &str,
     ) -> Result<(Option<Object>, i64), StoreError> {
-        let key = self.full_key(resource_prefix, key);
-        let (stored, revision) = self.cache.store.get(&key).await?;
-        Ok((stored.and_then(|it| self.decode(&it)), revision))
+        let full_key = self.full_key(resource_prefix, key);
+        let (stored, revision) = self.cache.store.get(&full_key).await?;
+        // A cache lags under load, when decoding hurts most. Few of its objects are outdated even then.
+        let cached = |stored: &Stored| {
+            let is_held = self.cache.holds(resource_prefix);
+            let cached = is_held.then(|| self.cache.bucket(resource_prefix).object(key))??;
+            (cached.revision() == stored.revision && cached.is_decodable()).then_some(cached)
+        };
+        let object = stored.and_then(|it| cached(&it).or_else(|| self.decode(&it)));
+        Ok((object, revision))
     }
 
     fn decode(&self, stored: &Stored) -> Option<Object> {

@@ -58,7 +58,7 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
         assign(&mut pod, &binding, own);
         Ok(pod)
     };
-    if let Some(attempt) = Attempt::begin(cache, own, &admission)
+    if let Some(attempt) = Attempt::begin(cache, own, &admission).await
         && let Some(encoded) = attempt.edit(outlines::POD, |pod| {
             attempt.or_give_up(decide(Some(pod.clone())))
         })

@@ -73,7 +73,7 @@ pub(super) struct Excerpt<'a> {
 
 impl<'a> Attempt<'a> {
     /// Returns `None` if the addressed object must be written as a whole.
-    pub(super) fn begin(
+    pub(super) async fn begin(
         cache: &'a Cache,
         ctx: &'a RequestContext,
         admission: &'a Admission<'a>,
@@ -83,7 +83,12 @@ impl<'a> Attempt<'a> {
         }
         let relative_key = ctx.rest();
         let bucket = cache.bucket(&ctx.endpoint.folder);
-        let Some(object) = bucket.object(&relative_key).filter(|_| !cache.is_lagging()) else {
+        // The verb meets the store's error again.
+        let Ok(Some(object)) = cache
+            .recent()
+            .get(&ctx.endpoint.folder, &relative_key)
+            .await
+        else {
             count_fallback(ctx, "cache");
             return None;
         };

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 
 use crate::crd_changes::{CRD, KILNS, crd, kiln};
 use crate::support::{ApiServer, Client, Environment, Response, is_real, until};
+use crate::writes::sections;
 
 /// A connection stalls when etcd sends this on it.
 const MARKER: &str = "stall-this-connection";
@@ -366,6 +367,31 @@ mod long {
             assert!(is_retried || response.text.contains("wood"), "{response:?}");
         }
         assert_eq!(other.client.get(&path).await.ok()["fuel"], "wood");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_status_is_patched_by_section_on_the_stored_version() {
+        let pods = "/api/v1/namespaces/default/pods";
+        let path = format!("{pods}/a/status");
+        let (server, _stall) = stalled_after(async |client| {
+            let accounts = "/api/v1/namespaces/default/serviceaccounts";
+            client.post(accounts, &named("default")).await.ok();
+            let mut pod = named("a");
+            pod["spec"] = json!({"containers": [{"name": "a", "image": "a"}]});
+            client.post(pods, &pod).await.ok();
+            client.get(&path).await.ok();
+        })
+        .await;
+        let client = &server.client;
+        let before = sections::count(client, "pods").await;
+        // The cache has the version that the first patch replaces, but not its result.
+        for status in [json!({"message": "a"}), json!({"reason": "b"})] {
+            let patch = json!({"status": status});
+            client.patch(&path, "merge", &patch).await.ok();
+        }
+        let status = client.get(&path).await.ok()["status"].take();
+        assert_eq!([&status["message"], &status["reason"]], ["a", "b"]);
+        assert!(is_real() || sections::count(client, "pods").await == before + 2);
     }
 
     #[tokio::test(flavor = "multi_thread")]

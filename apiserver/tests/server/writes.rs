@@ -6,7 +6,7 @@ mod generic;
 mod kinds;
 mod pods;
 mod scale;
-mod sections;
+pub(crate) mod sections;
 mod services;
 
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::{Notify, watch};
 
 use super::reader::{Location, Reader};
-use super::routes::{FieldValue, Route};
+use super::routes::{FieldValue, Pending, Route};
 use super::{Bucket, Event, Expired, MAX_BATCH_BYTES, Snapshot};
 use crate::cache::Entry;
 
@@ -63,7 +63,7 @@ impl Cursor {
         };
         let route = Arc::new(Route {
             field,
-            pending: pending.into(),
+            pending: VecDeque::from_iter(pending.into_iter().map(Pending::from)).into(),
             wake: Notify::new(),
         });
         state.routes.add(route.clone());
@@ -106,7 +106,7 @@ impl Cursor {
         let mut state = self.bucket.state.lock();
         let mut pending = self.route.as_ref().map(|route| route.pending.lock());
         let number = match &pending {
-            Some(pending) => pending.front().copied(),
+            Some(pending) => pending.front().map(|it| it.number),
             None => Some(self.next).filter(|next| *next < state.ring.end()),
         };
         let Some(number) = number else {
@@ -116,11 +116,12 @@ impl Cursor {
             asked: self.passed,
             oldest: state.floor,
         })?;
-        match &mut pending {
-            Some(pending) => _ = pending.pop_front(),
-            None => self.next += 1,
-        }
-        Ok(Some(location))
+        let Some(pending) = &mut pending else {
+            self.next += 1;
+            return Ok(Some(location));
+        };
+        let awaited = pending.pop_front().and_then(|it| it.event.upgrade());
+        Ok(Some(awaited.map_or(location, Location::Uncompressed)))
     }
 
     /// Returns the revision that this cursor has reached: the cache's if no event is pending, and otherwise that of the

@@ -20,7 +20,7 @@ const MAX_MEMORY: usize = 32 << 20;
 
 /// Where the ring has an event.
 pub(super) enum Location {
-    Tail(Arc<Event>),
+    Uncompressed(Arc<Event>),
     Block {
         block: Arc<Block>,
         index: usize,
@@ -47,7 +47,7 @@ pub(super) struct Reader {
 impl Reader {
     pub(super) fn read(&mut self, location: Location) -> Arc<Event> {
         match location {
-            Location::Tail(event) => {
+            Location::Uncompressed(event) => {
                 *self = Self::default();
                 event
             }

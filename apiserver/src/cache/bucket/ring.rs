@@ -21,6 +21,7 @@ const MIN_TAIL_BYTES: usize = 512 << 10;
 const MAX_TAIL_BYTES: usize = 8 << 20;
 /// In a burst, readers are up to this far behind, and would decompress what has just been compressed.
 const READER_LAG: Duration = Duration::from_millis(250);
+const MAX_AWAITED_BYTES: usize = 16 << 20;
 
 /// Events by their number, which counts from the first that the resource has had.
 #[derive(Debug, Default)]
@@ -33,6 +34,10 @@ pub(super) struct Ring {
     blocks: VecDeque<Arc<Block>>,
     opened: Weak<OpenedBlocks>,
     tail: VecDeque<Arc<Event>>,
+    /// The events in blocks that an indexed watcher has yet to take, oldest first. It would decompress a whole block for
+    /// each of them.
+    awaited: VecDeque<Arc<Event>>,
+    awaited_memory: usize,
     /// The size of the objects of all events, and of those in the tail, before compression.
     bytes: usize,
     tail_bytes: usize,
@@ -79,12 +84,12 @@ impl Ring {
 
     /// The memory that the events hold, at most: some share their objects.
     pub(super) fn memory(&self) -> usize {
-        self.memory
+        self.memory + self.awaited_memory
     }
 
-    /// The frames that watchers share. Only the tail keeps any.
+    /// The frames that watchers share. Blocks keep none.
     pub(super) fn frames(&self) -> impl Iterator<Item = &SharedFrames> {
-        self.tail.iter().map(|event| &event.frames)
+        self.awaited.iter().chain(&self.tail).map(|it| &it.frames)
     }
 
     pub(super) fn oldest(&self) -> Option<Header> {
@@ -112,6 +117,7 @@ impl Ring {
         self.tail_bytes += size;
         self.memory += event.memory();
         self.tail.push_back(event);
+        self.trim_awaited(MAX_AWAITED_BYTES);
         let is_unread = self.readers > 0 && at - self.tail[0].at < READER_LAG;
         let kept = match is_unread {
             true => MAX_TAIL_BYTES,
@@ -126,6 +132,21 @@ impl Ring {
         let block = Block::new(&events, is_current);
         self.memory += block.memory();
         self.blocks.push_back(Arc::new(block));
+        for event in events.iter().filter(|it| is_awaited(it)) {
+            self.awaited_memory += event.memory();
+            self.awaited.push_back(event.clone());
+        }
+        self.trim_awaited(MAX_AWAITED_BYTES);
+    }
+
+    /// Drops the oldest awaited events while they have been taken, or all of them hold more than this much memory.
+    pub(super) fn trim_awaited(&mut self, memory: usize) {
+        while let Some(oldest) = self.awaited.front()
+            && (self.awaited_memory > memory || !is_awaited(oldest))
+        {
+            self.awaited_memory -= oldest.memory();
+            self.awaited.pop_front();
+        }
     }
 
     /// Drops the oldest event.
@@ -147,7 +168,7 @@ impl Ring {
     pub(super) fn locate(&mut self, number: u64) -> Option<Location> {
         if let Some(index) = number.checked_sub(self.tail_start()) {
             let event = self.tail.get(usize::try_from(index).ok()?)?;
-            return Some(Location::Tail(event.clone()));
+            return Some(Location::Uncompressed(event.clone()));
         }
         if number < self.first {
             return None;
@@ -186,4 +207,9 @@ impl Ring {
     pub(super) fn compressed_bytes(&self) -> usize {
         self.blocks.iter().map(|it| it.compressed_bytes()).sum()
     }
+}
+
+/// See [`Pending::event`](super::routes::Pending::event).
+fn is_awaited(event: &Arc<Event>) -> bool {
+    Arc::weak_count(event) > 0
 }

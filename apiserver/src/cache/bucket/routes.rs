@@ -1,7 +1,7 @@
 //! Watchers indexed by a field's value. A pod's event wakes the kubelet of its node, not all kubelets.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -41,18 +41,35 @@ impl FieldValue {
 #[derive(Debug)]
 pub(super) struct Route {
     pub(super) field: FieldValue,
-    /// The events' numbers, in ascending order.
-    pub(super) pending: Mutex<VecDeque<u64>>,
+    /// In ascending order.
+    pub(super) pending: Mutex<VecDeque<Pending>>,
     pub(super) wake: Notify,
+}
+
+/// An event that a route has queued.
+#[derive(Debug)]
+pub(super) struct Pending {
+    pub(super) number: u64,
+    /// Alive while the ring has it uncompressed. The ring takes this reference as a sign that the event is awaited.
+    pub(super) event: Weak<Event>,
+}
+
+impl From<u64> for Pending {
+    fn from(number: u64) -> Self {
+        let event = Weak::new();
+        Self { number, event }
+    }
 }
 
 impl Route {
     /// `oldest` is the number of the oldest event in the ring.
-    fn push(&self, number: u64, oldest: u64) {
+    fn push(&self, event: &Arc<Event>, number: u64, oldest: u64) {
         let mut pending = self.pending.lock();
         // An expired watcher's queue does not grow.
-        if pending.front().is_none_or(|first| *first >= oldest) && pending.back() != Some(&number) {
-            pending.push_back(number);
+        let is_expired = pending.front().is_some_and(|first| first.number < oldest);
+        if !is_expired && pending.back().is_none_or(|last| last.number != number) {
+            let event = Arc::downgrade(event);
+            pending.push_back(Pending { number, event });
         }
         self.wake.notify_one();
     }
@@ -85,8 +102,8 @@ impl Routes {
     }
 
     /// Queues an event for the watchers that it [concerns](FieldValue::concerns).
-    pub(super) fn deliver(&self, event: &Event, number: u64, oldest: u64) {
-        let push = |route: &Arc<Route>| route.push(number, oldest);
+    pub(super) fn deliver(&self, event: &Arc<Event>, number: u64, oldest: u64) {
+        let push = |route: &Arc<Route>| route.push(event, number, oldest);
         for (position, by_value) in &self.0 {
             for entry in std::iter::once(&event.object).chain(&event.before) {
                 match value_at(entry, *position) {
@@ -109,7 +126,7 @@ impl Routes {
             .flat_map(HashMap::values)
             .flat_map(HashMap::values)
         {
-            route.pending.lock().push_front(0);
+            route.pending.lock().push_front(0.into());
             route.wake.notify_one();
         }
     }

@@ -331,6 +331,32 @@ fn a_burst_is_compressed_only_once_its_watchers_have_had_time_to_read_it() {
 }
 
 #[test]
+fn narrowed_cursors_behind_a_burst_decompress_only_what_exceeds_the_limit() {
+    let shape = ObjectShape::of(&Gvk::new("", "v1", "Pod"));
+    let bucket = filled();
+    let mut cursor = bucket.follow(10).unwrap();
+    cursor.narrow(on("n1"));
+    let mut put = Vec::new();
+    for revision in 11..1500 {
+        let object =
+            json!({"metadata": {"generateName": "a".repeat(8000)}, "spec": {"nodeName": "n1"}});
+        let entry = Entry::new("p", revision, Ok(object), &shape);
+        put.push(entry.bare.clone().unwrap());
+        bucket.put(entry);
+    }
+    assert!(bucket.history_memory() < 20 << 20);
+    let batches = std::iter::repeat_with(|| cursor.take(50).unwrap());
+    let taken = batches.take_while(|batch| !batch.is_empty()).flatten();
+    let taken = Vec::from_iter(taken.map(|event| event.object.bare.clone().unwrap()));
+    assert!(taken == put);
+    let is_copy = |at: usize| taken[at].as_ptr() != put[at].as_ptr();
+    assert!(is_copy(1) && !(700..put.len()).any(is_copy));
+
+    bucket.put(pod("q", Some("n2"), 1500));
+    assert!(bucket.history_memory() < 4 << 20);
+}
+
+#[test]
 fn old_events_are_compressed_and_read_back_unchanged() {
     use rand::{Rng as _, SeedableRng as _};
 

@@ -30,7 +30,7 @@ pub(super) async fn delete_pod(
     if !ctx.endpoint.is(BuiltIn::Pod) || options.is_dry || options.orphans.is_some() {
         return Ok(Progress::None);
     }
-    let Some(attempt) = Attempt::begin(cache, ctx, admission) else {
+    let Some(attempt) = Attempt::begin(cache, ctx, admission).await else {
         return Ok(Progress::None);
     };
     let mut is_final = false;

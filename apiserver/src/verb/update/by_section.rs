@@ -52,7 +52,7 @@ pub(super) async fn replace(
     if body.len() > MAX_BODY_BYTES || !is_readable {
         return Ok(None);
     }
-    let Some(attempt) = Attempt::begin(cache, ctx, admission) else {
+    let Some(attempt) = Attempt::begin(cache, ctx, admission).await else {
         return Ok(None);
     };
     let encoded = match section {
@@ -88,7 +88,7 @@ pub(super) async fn patch_status(
     let Some(outline) = patch_outline(ctx, edit) else {
         return Ok(None);
     };
-    let Some(attempt) = Attempt::begin(cache, ctx, admission) else {
+    let Some(attempt) = Attempt::begin(cache, ctx, admission).await else {
         return Ok(None);
     };
     let Some(excerpt) = attempt.excerpt(outline) else {

@@ -327,7 +327,7 @@ async fn expect_writes(client: &Client, resource: &str, expected: u32, case: imp
     panic!("{counts:?} writes of {resource} were by section, and not {expected}");
 }
 
-async fn count(client: &Client, resource: &str) -> u32 {
+pub(crate) async fn count(client: &Client, resource: &str) -> u32 {
     let series = format!("pintle_apiserver_writes_by_section_total{{resource=\"{resource}\"}} ");
     counter(client, &series).await
 }
