@@ -1,15 +1,18 @@
 //! Private keys that sign JSON Web Tokens: RSA, and ECDSA on P-256, P-384 and P-521.
 //!
-//! `jsonwebtoken` makes the signatures, except for P-521, which it lacks. It cannot derive a public key from a private
-//! one, which the key ID and the JWKS need, so keys are loaded with ring and the crates of the curves.
+//! ring makes the signatures, except for P-521, which it lacks. `jsonwebtoken` would parse and check the key again for
+//! each one, and cannot derive the public key that the key ID and the JWKS need.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::{Algorithm, EncodingKey};
 use p256::elliptic_curve::sec1::ToEncodedPoint as _;
 use p521::ecdsa::signature::Signer as _;
 use pkcs8::{DecodePrivateKey as _, EncodePrivateKey as _, PrivateKeyInfo};
-use ring::signature::{KeyPair as _, RsaKeyPair};
+use ring::rand::SystemRandom;
+use ring::signature::{
+    ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _,
+    RSA_PKCS1_SHA256, RsaKeyPair,
+};
 use serde_json::{Value, json};
 
 use crate::key::{Kind, pem_blocks};
@@ -22,7 +25,8 @@ pub struct SigningKey {
 }
 
 enum Private {
-    Ring(EncodingKey, Algorithm),
+    Rsa(Box<RsaKeyPair>),
+    Ecdsa(Box<EcdsaKeyPair>),
     P521(Box<p521::ecdsa::SigningKey>),
 }
 
@@ -58,15 +62,21 @@ impl SigningKey {
         let header = json!({"alg": self.public.algorithm(), "kid": self.public.id()});
         let parts = [&header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
         let message = parts.join(".");
+        let failed = |error: &dyn std::fmt::Display| TokenError::Sign(error.to_string());
+        let (random, bytes) = (SystemRandom::new(), message.as_bytes());
         let signature = match &self.private {
-            Private::Ring(key, algorithm) => {
-                jsonwebtoken::crypto::sign(message.as_bytes(), key, *algorithm)
-                    .map_err(|error| TokenError::Sign(error.to_string()))?
+            Private::Rsa(key) => {
+                let mut signature = vec![0; key.public().modulus_len()];
+                key.sign(&RSA_PKCS1_SHA256, &random, bytes, &mut signature)
+                    .map_err(|error| failed(&error))?;
+                URL_SAFE_NO_PAD.encode(signature)
+            }
+            Private::Ecdsa(key) => {
+                URL_SAFE_NO_PAD.encode(key.sign(&random, bytes).map_err(|error| failed(&error))?)
             }
             Private::P521(key) => {
-                let signature: p521::ecdsa::Signature = key
-                    .try_sign(message.as_bytes())
-                    .map_err(|error| TokenError::Sign(error.to_string()))?;
+                let signature: p521::ecdsa::Signature =
+                    key.try_sign(bytes).map_err(|error| failed(&error))?;
                 URL_SAFE_NO_PAD.encode(signature.to_bytes())
             }
         };
@@ -77,20 +87,21 @@ impl SigningKey {
     /// smaller curve is also one of a larger curve.
     pub(crate) fn from_der(der: &[u8]) -> Option<Self> {
         let ecdsa = |pkcs8: pkcs8::SecretDocument, algorithm| {
-            Private::Ring(EncodingKey::from_ec_der(pkcs8.as_bytes()), algorithm)
+            let pair = EcdsaKeyPair::from_pkcs8(algorithm, pkcs8.as_bytes(), &SystemRandom::new());
+            Some(Private::Ecdsa(Box::new(pair.ok()?)))
         };
         if let Ok(key) =
             p256::SecretKey::from_pkcs8_der(der).or(p256::SecretKey::from_sec1_der(der))
         {
             let point = key.public_key().to_encoded_point(false);
-            let private = ecdsa(key.to_pkcs8_der().ok()?, Algorithm::ES256);
+            let private = ecdsa(key.to_pkcs8_der().ok()?, &ECDSA_P256_SHA256_FIXED_SIGNING)?;
             return Self::new(private, Kind::P256, point.as_bytes());
         }
         if let Ok(key) =
             p384::SecretKey::from_pkcs8_der(der).or(p384::SecretKey::from_sec1_der(der))
         {
             let point = key.public_key().to_encoded_point(false);
-            let private = ecdsa(key.to_pkcs8_der().ok()?, Algorithm::ES384);
+            let private = ecdsa(key.to_pkcs8_der().ok()?, &ECDSA_P384_SHA384_FIXED_SIGNING)?;
             return Self::new(private, Kind::P384, point.as_bytes());
         }
         if let Ok(key) =
@@ -106,8 +117,8 @@ impl SigningKey {
         }
         let pkcs1 = PrivateKeyInfo::try_from(der).map_or(der, |info| info.private_key);
         let pair = RsaKeyPair::from_der(pkcs1).ok()?;
-        let private = Private::Ring(EncodingKey::from_rsa_der(pkcs1), Algorithm::RS256);
-        Self::new(private, Kind::Rsa, pair.public_key().as_ref())
+        let public = pair.public_key().as_ref().to_vec();
+        Self::new(Private::Rsa(Box::new(pair)), Kind::Rsa, &public)
     }
 
     fn new(private: Private, kind: Kind, raw_public: &[u8]) -> Option<Self> {
