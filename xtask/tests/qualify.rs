@@ -231,10 +231,7 @@ mod long {
         repository.expect("[{suites: [a], outcome: skipped, test: t, reason: reworded}]");
         repository.green("--status");
         repository.write("tool", "");
-        repository.red(
-            "--again",
-            &["a failed", "expected, but in no shard: t"],
-        );
+        repository.red("--again", &["a failed", "expected, but in no shard: t"]);
     }
 
     #[test]
